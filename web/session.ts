@@ -9,7 +9,7 @@ import type { WebStatus, WebStatusListener } from './types.ts'
 /** Default `offlineWaitMs`. @limit Pages */
 export const PAGE_OFFLINE_WAIT_MS = 30_000
 /** Longest pause before a reconnect. @limit Pages */
-export const PAGE_MAX_BACKOFF_MS = 10_000
+const PAGE_MAX_BACKOFF_MS = 10_000
 const FIRST_BACKOFF_MS = 200
 
 /** A window or worker. Node has no such events. */

@@ -59,8 +59,7 @@ export function findActors(nameOrOptions?: string | FindOptions, options?: FindO
 }
 
 /**
- * Waits until an actor that matches a name and `where` is up anywhere in the mesh, and returns a portal to the oldest
- * match. A cancel point.
+ * Like `findActor`, but waits until a match is up. It returns a portal to the oldest match. A cancel point.
  *
  * It has no timeout of its own: wrap it in `failAfter`.
  *

@@ -23,7 +23,7 @@ import { isGuestId } from '../../rpc/guest/guest-invitation.ts'
 import type { GrantInfo } from '../grants/grant-info.ts'
 
 /** Valid invitations per gateway. @limit Guests */
-export const MAX_GUEST_INVITATIONS = 10_000
+const MAX_GUEST_INVITATIONS = 10_000
 const MAX_FILE_BYTES = 1024 * 1024
 
 /** A guest's invitation as the gateway stores it. */

@@ -17,11 +17,11 @@ import { settingsOf } from '../../nursery/runtime/feature.ts'
 
 /** Live grants beyond which a root takes none from the network. `--accept` still works. @limit Grants */
 // Any member can send one.
-export const MAX_DELIVERED_GRANTS = 128
+const MAX_DELIVERED_GRANTS = 128
 /** Taken from others, for each grant of this machine and for all the rest. @limit Grants */
-export const MAX_RECEIVED_REVOCATIONS = 4_096
+const MAX_RECEIVED_REVOCATIONS = 4_096
 /** Milliseconds between requests for missed revocations, each to one root. @limit Internal */
-export const REVOCATION_SYNC_MS = 10_000
+const REVOCATION_SYNC_MS = 10_000
 
 type Apply = (revoked: GrantPolicy['revoked'], held: readonly Uint8Array[]) => Promise<void>
 

@@ -21,7 +21,7 @@ import { GrantStore } from './grant-store.ts'
 import { gatewayLinkOf } from '../guest/feature.ts'
 
 /** Milliseconds that a root has to confirm a grant or revocation. @limit Internal */
-export const GRANT_TELL_MS = 5_000
+const GRANT_TELL_MS = 5_000
 
 /** What a program or command needs to manage the grants of one mesh. */
 export interface GrantSession {

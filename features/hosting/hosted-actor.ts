@@ -39,7 +39,7 @@ import { grantsOfActor } from '../grants/lazy-grants.ts'
 
 /** Events per actor, kept for a disconnected owner. @limit Placement */
 // The exit is always sent.
-export const MAX_TOLD = 64
+const MAX_TOLD = 64
 
 /** Timers may fire a little early, and the lease must have expired by then. */
 const LEASE_SLACK_MS = 5

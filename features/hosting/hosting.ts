@@ -30,9 +30,9 @@ import { ownHostings } from '../../nursery/placement/placed-carrier.ts'
 import { grantsOfActor } from '../grants/lazy-grants.ts'
 
 /** Timeout for the first frame of a spawn stream. @limit Internal */
-export const SPAWN_WAIT_MS = 5_000
+const SPAWN_WAIT_MS = 5_000
 /** Maximum streams, across all peers, that have not sent a first frame. Further streams are refused. @limit Internal */
-export const MAX_SILENT_SPAWNS = 256
+const MAX_SILENT_SPAWNS = 256
 
 /**
  * Joins the group of hosting roots, so that no peer finds this root without it. Requests wait for {@link openHosting}.

@@ -32,7 +32,7 @@ export interface VitalsOptions {
   readonly brief?: boolean
 }
 
-export const VITALS_OPTIONS: OptionTypes<VitalsOptions> = {
+const VITALS_OPTIONS: OptionTypes<VitalsOptions> = {
   roundTripMs: roundTripType,
   brief: option.flag,
 }

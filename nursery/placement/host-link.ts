@@ -39,7 +39,7 @@ import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../
  * After this many refused dials in a row, the error names them as the cause of the silence. They prove no death.
  * @limit Internal
  */
-export const HOST_REFUSALS = 3
+const HOST_REFUSALS = 3
 /** Time from a hosting root's exit until its actors have stopped as orphans. */
 const ORPHANS_GONE_MS = ORPHAN_GRACE_MS + LATE_END_MS
 /** First delay between redials. It doubles up to the heartbeat interval. */

@@ -14,7 +14,7 @@ import { PLACEMENT_ID_LENGTH } from './spawn-protocol.ts'
  * Lost placements that a root remembers for its tree. A hosting root asks about one only until its lease has expired.
  * @limit Internal
  */
-export const MAX_DISOWNED = 16_384
+const MAX_DISOWNED = 16_384
 
 /** What a root remembers. */
 interface Vouching {

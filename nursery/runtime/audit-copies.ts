@@ -10,9 +10,9 @@ import { isRef, readObserved } from '../events/observed.ts'
 import { encodeAct } from '../events/wire-acts.ts'
 
 /** Roots that receive a copy of the event when another root is cancelled, drained or killed. @limit Internal */
-export const MAX_WITNESSES = 3
+const MAX_WITNESSES = 3
 /** Milliseconds that the stopping root waits for them, at most. @limit Internal */
-export const WITNESS_MS = 200
+const WITNESS_MS = 200
 
 /** Copies the event that stops this root to other roots. A root has no parent to remember it. */
 export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: ActorEvent): Promise<void> {

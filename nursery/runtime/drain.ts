@@ -22,9 +22,9 @@ import type { Children } from '../process/children.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 
 /** An operator's drain, unless a `drainMs` is given. @limit Services */
-export const DRAIN_MS = 30_000
+const DRAIN_MS = 30_000
 /** Time to send queued messages when `main` returns or `leave()` is called, without a drain. @limit Topics */
-export const TOPIC_EXIT_MS = 10_000
+const TOPIC_EXIT_MS = 10_000
 /** A drain polls, so that calls do no work for it. */
 
 /** A peer that has called exposed functions here, and may not have received their answers yet. */

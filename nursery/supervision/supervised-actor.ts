@@ -18,7 +18,7 @@ import type { ChildExit, Supervised } from './supervisor.ts'
  * How long to wait for an unreachable local process to exit. Its connection breaks just before the exit is seen.
  * @limit Internal
  */
-export const EXIT_NOTICE_MS = 500
+const EXIT_NOTICE_MS = 500
 
 /** A supervised actor across all its restarts. Portals target this object, so they follow each new incarnation. */
 export class SupervisedActor implements Supervised, Target, RestartState {

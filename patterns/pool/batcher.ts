@@ -8,11 +8,11 @@ import type { PoolTask } from './pool-task.ts'
  * Milliseconds of expected work in one batch. It exceeds the time that a busy machine takes to wake a worker.
  * @limit Internal
  */
-export const POOL_BATCH_MS = 12
+const POOL_BATCH_MS = 12
 /** Tasks in one batch. @limit Internal */
-export const MAX_POOL_BATCH = 256
+const MAX_POOL_BATCH = 256
 /** Bytes of arguments in one batch, roughly. @limit Internal */
-export const MAX_POOL_BATCH_BYTES = 48 * 1024
+const MAX_POOL_BATCH_BYTES = 48 * 1024
 
 /** Decides which tasks are tiny enough to share a call, from how long their function took last time. */
 export class Batcher {

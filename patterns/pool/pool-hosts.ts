@@ -14,13 +14,13 @@ import type { Worker } from './worker.ts'
  * Milliseconds before a hosting root is tried again after a failed start or a crash. It doubles with each one in a row.
  * @limit Internal, with POOL_BACKOFF_MAX_MS
  */
-export const POOL_BACKOFF_MS = 250
+const POOL_BACKOFF_MS = 250
 export const POOL_BACKOFF_MAX_MS = 30_000
 /**
  * The longest pause after a crash in a task while no other worker is ready. The inputs may be at fault.
  * @limit Internal
  */
-export const POOL_LAST_WORKER_BACKOFF_MS = 4_000
+const POOL_LAST_WORKER_BACKOFF_MS = 4_000
 
 /** A place for workers: a hosting root, or this actor's own machine. */
 export class PoolHost {

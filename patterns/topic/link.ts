@@ -10,9 +10,9 @@ import type { Timeline } from './timeline.ts'
 import { TOPIC_DELIVER } from './builtins.ts'
 
 /** Unconfirmed by one peer before the oldest messages of the busiest topics are dropped and counted. @limit Topics */
-export const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
+const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
 /** Unconfirmed by one peer before publishers wait, unless it is slow. @limit Topics */
-export const TOPIC_WINDOW_BYTES = 8 * 1024 * 1024
+const TOPIC_WINDOW_BYTES = 8 * 1024 * 1024
 /** Milliseconds after which a peer is asked whether gossip or a post has reached it. */
 const CONFIRM_MS = 50
 /** The weight of a delivery without its batches. */

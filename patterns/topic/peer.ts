@@ -9,7 +9,7 @@ import { startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 const FIRST_RETRY_MS = 50
 /** Longest pause between attempts to reach a peer. @limit Topics */
-export const MAX_TOPIC_RETRY_MS = 5_000
+const MAX_TOPIC_RETRY_MS = 5_000
 
 /** Calls the built-ins of another actor in the background, until it is closed. */
 export class Peer {

@@ -9,7 +9,7 @@ import { TOPIC_REFUSED } from './builtins.ts'
 /** Refused rights that are reported to one peer, and logged for one peer. @limit Internal */
 export const MAX_TOPIC_REFUSALS = 16
 /** Characters of a refusal that are logged. @limit Internal */
-export const MAX_TOPIC_REFUSAL_TEXT = 2_000
+const MAX_TOPIC_REFUSAL_TEXT = 2_000
 
 type RightsByPeer = Map<string, Set<string>>
 

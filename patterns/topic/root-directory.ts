@@ -7,7 +7,7 @@ import { isStopping, lacksTopics, type Peer } from './peer.ts'
 import { TOPIC_INTEREST } from './builtins.ts'
 
 /** Wait of `subscribe()`, and of a tree's first `publish()`, for a silent root. @limit Topics */
-export const TOPIC_ANNOUNCE_MS = 5_000
+const TOPIC_ANNOUNCE_MS = 5_000
 
 interface Root {
   readonly announcer: Announcer

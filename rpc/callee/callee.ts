@@ -43,7 +43,7 @@ import { debugHooks } from '../debug-hooks.ts'
 export const MAX_LANES_PER_PEER = 8
 
 /** A stopping root's wait for peers to read its replies. A child uses its grace period. @limit Calls */
-export const REPLIES_READ_MS = 500
+const REPLIES_READ_MS = 500
 
 /** The callers that a draining actor refuses. */
 export type Refused = 'all' | 'other trees'

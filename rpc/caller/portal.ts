@@ -53,7 +53,7 @@ import { isStream } from '../streams/stream-sources.ts'
 import { debugHooks } from '../debug-hooks.ts'
 
 /** Without an acknowledgement by then, `cancelActor()` throws and asks the actor's parent. @limit Calls */
-export const CANCEL_ACTOR_ACK_MS = 1_000
+const CANCEL_ACTOR_ACK_MS = 1_000
 
 /** Keys of the methods with which a gateway forwards calls of functions that it has not imported. */
 export const CALL_BY_ID: unique symbol = Symbol('call by id')
