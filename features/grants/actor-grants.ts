@@ -17,7 +17,7 @@ import { GrantKeeper } from './grant-keeper.ts'
 import { type GrantPolicy, type GrantSettings, type GrantState, NO_GRANTS } from './grant-state.ts'
 import { GrantStore } from './grant-store.ts'
 import { hostedOwners } from '../../nursery/process/hosted-owners.ts'
-import { revokedType } from './read-policy.ts'
+import { readRevoked } from './read-policy.ts'
 
 /**
  * Milliseconds between checks for expired grants, new files, and children that have missed an update.
@@ -114,7 +114,7 @@ export class ActorGrants {
   /** Serves `grantUpdate`. */
   async receiveUpdate(revoked: unknown, held: unknown): Promise<void> {
     if (held !== null && !Array.isArray(held)) throw new InvalidArgument('the update of grants is malformed')
-    await this.#update(revokedType(revoked, 'revoked'), held?.map((one) => parseChain(one).bytes) ?? this.#state.held)
+    await this.#update(readRevoked(revoked), held?.map((one) => parseChain(one).bytes) ?? this.#state.held)
   }
 
   async #update(revoked: GrantPolicy['revoked'], held: readonly Uint8Array[]): Promise<void> {

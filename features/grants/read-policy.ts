@@ -1,24 +1,19 @@
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_NAME_BYTES } from '../../node/input/actor-name.ts'
-import * as option from '../../node/input/option-types.ts'
-import type { OptionType } from '../../node/input/read-options.ts'
+import * as v from '../../node/input/shapes.ts'
 import type { GrantPolicy } from './grant-state.ts'
 
-const text = option.string(MAX_NAME_BYTES)
-const time = option.integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
-
-export const revokedType: OptionType<GrantPolicy['revoked']> = option.list((entry, path) => {
-  const [id, why, expires] = option.list((field) => field, 3)(entry, path)
-  return [text(id, path), text(why, path), time(expires, path)] as const
-})
+const text = v.text(0, MAX_NAME_BYTES)
+const revocation = v.exactTuple({ id: text, why: text, expires: v.integer() })
+const revoked = v.list(v.map(revocation, ({ id, why, expires }) => [id, why, expires] as const))
+const policy = v.object({ authorities: v.list(v.object({ key: text, name: text }), 256), revoked })
 
 /** Validates the policy in a spawn order. @throws InvalidArgument */
 export function readPolicy(given: unknown): GrantPolicy {
-  const { authorities, revoked } = option.record(given, 'grants') ?? {}
-  return {
-    authorities: option.list((entry, path) => {
-      const { key, name } = option.record(entry, path) ?? {}
-      return { key: text(key, path), name: text(name, path) }
-    }, 256)(authorities, 'grants.authorities'),
-    revoked: revokedType(revoked, 'grants.revoked'),
-  }
+  return v.read(policy, given, (why) => new InvalidArgument(`the grant policy is malformed: ${why}`))
+}
+
+/** @throws InvalidArgument */
+export function readRevoked(given: unknown): GrantPolicy['revoked'] {
+  return v.read(revoked, given, (why) => new InvalidArgument(`the list of revoked grants is malformed: ${why}`))
 }

@@ -3,7 +3,7 @@ import { checkMetadata } from '../../discovery/records/metadata.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { checkLogLevel } from '../../node/actor/log.ts'
+import { LOG_LEVELS } from '../../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import * as v from '../../node/input/shapes.ts'
 import { stackPolicyType, TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
@@ -34,6 +34,7 @@ const orderShape = v.object({
   modules: v.list(v.object({ name: v.string, namespace: v.optional(text) }), MAX_PLACED_MODULES),
   statespace: record,
   metadata: record,
+  logLevel: v.oneOf(...LOG_LEVELS),
   graceMs: ms,
   normalGraceMs: v.nullish(ms),
   drainMs: v.optional(ms),
@@ -55,8 +56,6 @@ export function checkOrder(wire: unknown, runtime: ActorRuntime): SpawnOrder {
   if (order.lostAfterMs < 2 * order.beatMs) throw new InvalidArgument('lostAfterMs must be at least twice beatMs')
   checkActorName(order.name)
   checkActorName(order.owner.name)
-  const logLevel = sent['logLevel'] as SpawnOrder['logLevel']
-  checkLogLevel(logLevel)
   const limits = option.nested<SpawnOrder['limits']>(LIMIT_OPTIONS)(sent['limits'], 'limits')
   // A privileged host could start an actor with a higher priority than its own.
   const minNice = Math.max(0, getPriority())
@@ -66,7 +65,6 @@ export function checkOrder(wire: unknown, runtime: ActorRuntime): SpawnOrder {
     ...order,
     modules: order.modules.map(({ name, namespace }) => ({ name: checkModuleName(name), namespace })),
     metadata: checkMetadata(order.metadata),
-    logLevel,
     normalGraceMs: order.normalGraceMs ?? order.graceMs,
     bootTimeoutMs: Math.min(BOOT_TIMEOUT_MS, order.bootTimeoutMs),
     limits,

@@ -1,6 +1,7 @@
-// Shapes check data that a program wrote: messages from peers, and stored files. Options that a user types are checked
-// by option-types.ts, whose errors explain the option. Hand-written checks remain only where a microsecond counts (lane
-// frames, the value codec, history entries), and in the messages that `greenroom/web` reads, to keep it small.
+// Shapes check data that a program wrote: messages from peers, and stored files. Values that a user types are checked
+// by option-types.ts, whose errors explain the option, also when they arrive as arguments of a built-in. Hand-written
+// checks remain where a microsecond counts (lane frames, the value codec, history entries), and in the messages that
+// `greenroom/web` reads, to keep it small.
 //
 // Import valibot only through this file. Its own schemas visit all entries before they check a list's length, and turn
 // a wrong value into text, which takes seconds for a large bigint. A file that the public types import must not export

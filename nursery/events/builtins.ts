@@ -1,7 +1,8 @@
 // The built-ins that observe an actor.
-import { checkLevelMs, checkLogLevel, type LogLevel } from '../../node/actor/log.ts'
+import { checkLevelMs, checkLogLevel, LOG_LEVELS } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
+import * as v from '../../node/input/shapes.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, orElse, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
 import { type ActorTree, MAX_TREE_TIMEOUT_MS, TREE_TIMEOUT_MS, treeTimeoutType } from './actor-tree.ts'
@@ -63,31 +64,27 @@ function needsOfObserver(request: unknown): Need[] {
   return events === false && discovery !== true ? ['logs'] : ['see', 'logs']
 }
 
+const requestShape = v.object({
+  events: v.boolean,
+  level: v.oneOf(...LOG_LEVELS),
+  below: v.boolean,
+  recent: v.integer(0, MAX_RECALLED_ITEMS),
+  discovery: v.lenient(v.boolean),
+  actors: v.nullish(v.list(v.string, MAX_NAMED_ACTORS)),
+  timeoutMs: v.optional(v.number),
+})
+
 function readRequest(request: unknown): ObserveRequest {
   const {
-    events,
-    level,
-    below,
-    recent,
     discovery = false,
     actors,
     timeoutMs,
-  } = (request ?? {}) as Record<string, unknown>
-  if (typeof events !== 'boolean' || typeof below !== 'boolean')
-    throw new InvalidArgument('an observe request needs the boolean fields events and below')
-  checkLogLevel(level as LogLevel)
-  if (!(Number.isInteger(recent) && (recent as number) >= 0 && (recent as number) <= MAX_RECALLED_ITEMS))
-    throw new InvalidArgument(`recent must be an integer from 0 to ${MAX_RECALLED_ITEMS}`)
-  const isList = Array.isArray(actors) && actors.length <= MAX_NAMED_ACTORS
-  if (actors !== undefined && actors !== null && !(isList && actors.every((one) => typeof one === 'string')))
-    throw new InvalidArgument(`actors must be a list of at most ${MAX_NAMED_ACTORS} names or peer ids`)
+    ...filter
+  } = v.read(requestShape, request, (why) => new InvalidArgument(`an observe request is malformed: ${why}`))
   return {
-    events,
-    level: level as LogLevel,
-    below,
-    recent: recent as number,
-    discovery: discovery === true,
-    ...(timeoutMs === undefined ? {} : { timeoutMs: treeTimeoutType(timeoutMs, 'timeoutMs') }),
-    ...(isList ? { actors: actors as string[] } : {}),
+    ...filter,
+    discovery,
+    ...(timeoutMs !== undefined && { timeoutMs: treeTimeoutType(timeoutMs, 'timeoutMs') }),
+    ...(actors && { actors }),
   }
 }

@@ -8,6 +8,7 @@ import {
   RemoteActorError,
 } from '../../node/errors/errors.ts'
 import { failAfter } from '../../node/scopes/timeouts.ts'
+import * as v from '../../node/input/shapes.ts'
 import { decodeFailure, encodeFailure } from '../codec/error-codec.ts'
 import type { ReadyRequest } from '../streams/large-values.ts'
 import { MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
@@ -176,15 +177,16 @@ function encodeOutcome(outcome: Outcome, self: ActorRef, stacks: boolean): unkno
   }
 }
 
-function readRelay({ functionId, args }: ReadyRequest): { targets: readonly string[]; call: RelayedCall } {
-  const [targets, timeoutMs, inner] = args
-  const isTimeout = Number.isSafeInteger(timeoutMs) && (timeoutMs as number) >= 0 && (timeoutMs as number) < 2 ** 31
-  if (args.length !== 3 || !Array.isArray(inner) || !isTimeout || !isTargets(targets))
-    throw new ProtocolError('a relay has the wrong shape')
-  return { targets, call: { functionId, args: inner as unknown[], timeoutMs: timeoutMs as number } }
-}
+const relayShape = v.exactTuple({
+  targets: v.pipe(
+    v.list(v.string, MAX_RELAY_TARGETS, 1),
+    v.check((ids) => new Set(ids).size === ids.length),
+  ),
+  timeoutMs: v.integer(0, 2 ** 31 - 1),
+  inner: v.matching<unknown[]>('a list', Array.isArray),
+})
 
-function isTargets(value: unknown): value is readonly string[] {
-  if (!Array.isArray(value) || value.length === 0 || value.length > MAX_RELAY_TARGETS) return false
-  return value.every((id) => typeof id === 'string') && new Set(value).size === value.length
+function readRelay({ functionId, args }: ReadyRequest): { targets: readonly string[]; call: RelayedCall } {
+  const { targets, timeoutMs, inner } = v.read(relayShape, args, () => new ProtocolError('a relay has the wrong shape'))
+  return { targets, call: { functionId, args: inner, timeoutMs } }
 }

@@ -25,7 +25,7 @@ describe('a host', () => {
       [{ modules: [{ name: 'nobody/there.js' }] }, 'looked for'],
       [{ modules: Array.from({ length: 65 }, () => ({ name: 'a/b' })) }, 'modules has 65 entries, not 0 to 64'],
       [{ statespace: 7 }, 'statespace is 7, not an object'],
-      [{ logLevel: 'loud' }, 'log level'],
+      [{ logLevel: 'loud' }, "logLevel is 'loud'"],
       [{ graceMs: -1 }, 'graceMs'],
       [{ limits: { nice: -5 } }, 'limits.nice must be at least'],
       [{ limits: { memoryMb: 1 } }, 'limits.memoryMb'],
