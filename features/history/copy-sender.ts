@@ -6,7 +6,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { HISTORY_COPY } from './builtins.ts'
+import { type CopyReply, HISTORY_COPY } from './builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { keepsNoHistory } from './history-builtins.ts'
 import { headOf, openBatch, splitBatches } from './store/batch.ts'
@@ -20,8 +20,6 @@ const REQUEST_TIMEOUT_MS = 10_000
 /** Milliseconds for which a root is passed over after a failed request. */
 const RETRY_MS = 5_000
 
-/** The answer to `historyCopy`. */
-import type { CopyReply } from './builtins.ts'
 /** What is known of another root. */
 interface Peer {
   record: ActorRecord
