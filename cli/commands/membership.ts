@@ -37,7 +37,7 @@ export async function joinByInvitation(invitation: string, options: MembershipOp
   const { mesh, guest } = await greenroom.acceptInvitation(await givenInvitation(invitation))
   if (guest !== undefined) await printGuest(mesh, guest, output)
   else if (output.json) await output.document({ mesh })
-  else await output.line(`this machine has joined mesh '${mesh}': 'greenroom up --mesh ${mesh}' runs a peer of it here`)
+  else await output.line(`this machine has joined mesh '${mesh}': 'greenroom up --mesh ${mesh}' runs its resident root`)
 }
 
 export async function printGuest(mesh: string, guest: Welcome, output: Output): Promise<void> {

@@ -125,7 +125,7 @@ export class GrantGuard implements Guard {
     for (const [id, , expires] of this.revoked.values()) if (expires < oldest) hasChanged = this.revoked.delete(id)
     for (const entry of revoked) {
       const [id, , expires] = entry
-      // The later expiry wins, so that a placed actor's owner cannot shorten a revocation of its host.
+      // The later expiry wins, so that a placed actor's owner cannot shorten a revocation of its hosting root.
       if (expires <= (this.revoked.get(id)?.[2] ?? oldest)) continue
       this.revoked.set(id, entry)
       hasChanged = true
@@ -166,7 +166,7 @@ export class GrantGuard implements Guard {
     return isGuarded ? decide(this.#principal(peer), need, Date.now()) : { allowed: true }
   }
 
-  /** A draining host has left the group. */
+  /** A draining hosting root has left the group. */
   #isHost(): boolean {
     const isInGroup = this.runtime?.discovery.metadata.value.groups?.includes(HOSTS_GROUP) === true
     return isInGroup || this.runtime?.children.list().some((child) => hostedOwners.has(child)) === true
@@ -178,7 +178,7 @@ export class GrantGuard implements Guard {
     if (peer === root && this.#state.trustsRoot) return OWN_TREE
     const permits = this.#permitsOf(peer)
     const imply = (...can: Right[]): void => void permits.push({ id: '', ids: [], can, expires: Infinity })
-    // A host passes its injected faults on to the actors that it hosts.
+    // A hosting root passes its injected faults on to the actors that it hosts.
     if (peer === root) imply('chaos')
     const child = this.runtime?.children.find(peer)
     if (child?.host !== undefined) imply('call *')

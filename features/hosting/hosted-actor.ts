@@ -50,7 +50,7 @@ export interface HostedActorOptions {
   /** Peer id of the actor whose nursery owns this one. */
   readonly owner: string
   readonly order: SpawnOrder
-  /** The URLs of its modules on this host. */
+  /** The URLs of its modules on this machine. */
   readonly urls: readonly string[]
   readonly recorder: ChildRecorder
   /** Called when the process has exited. */
@@ -61,7 +61,7 @@ export interface HostedActorOptions {
 
 const log = areaLog('nursery')
 
-/** The host's side of a placement: a child process run for a remote owner, and stopped if the owner is lost. */
+/** The hosting root's side of a placement: a child process run for a remote owner, and stopped if the owner is lost. */
 export class HostedActor {
   readonly placement: string
   readonly owner: string
@@ -137,7 +137,7 @@ export class HostedActor {
   attach(stream: FrameStream, heard: number): void {
     const before = this.#stream
     this.#stream = stream
-    before?.abort(new Error('its owner has opened another stream'))
+    before?.abort(new Error("the actor's owner reconnected, so this stream is closed"))
     for (let number = heard + 1; number <= this.#events.length; number++)
       this.#send([TOLD, number, this.#events[number - 1]])
     this.#sendOutputTo(stream)
@@ -179,7 +179,7 @@ export class HostedActor {
   }
 
   /**
-   * Stops the actor on the host's own initiative, within `maxGraceMs`. A later call may shorten that.
+   * Stops the actor on the hosting root's own initiative, within `maxGraceMs`. A later call may shorten that.
    *
    * @param cause for the history; by default the loss of the owner
    */
@@ -259,7 +259,7 @@ export class HostedActor {
     events.onMessage(message)
   }
 
-  /** Negates the owner's request numbers, so that they cannot collide with this host's. */
+  /** Negates the owner's request numbers, so that they cannot collide with this root's. */
   #pass(message: ParentRequest): void {
     this.#carrier?.send('request' in message ? { ...message, request: -message.request } : message)
   }
@@ -323,7 +323,7 @@ export class HostedActor {
     if (isVouched === true) this.#renew(beat)
   }
 
-  /** Extends the lease from the send time of a heartbeat. The actor enforces it too, in case this host freezes. */
+  /** Extends the lease from the send time of a heartbeat. The actor enforces it too, in case this root freezes. */
   #renew(beat: number): void {
     const { order } = this.#options
     this.#answered = Math.max(this.#answered, beat)
@@ -333,11 +333,11 @@ export class HostedActor {
     stopTimer(this.#leaseTimer)
     this.#leaseTimer = startMeshTimer(Math.max(0, leftMs) + LEASE_SLACK_MS, () => this.#heartbeat())
     const killMs = leftMs + lostEndMs(order.graceMs) - LATE_END_MS
-    // The owner waits for a host that a debugger has paused.
+    // The owner waits for a hosting root that a debugger has paused.
     this.#carrier?.killAfter?.(debugHooks?.isAttached === true ? undefined : killMs)
   }
 
-  /** Lets the owner try another host. */
+  /** Lets the owner try another hosting root. */
   #refuse(cause: Error): void {
     const why = whyNotStarted('process', cause)
     log.warn(`refusing '${this.#options.order.name}': ${why}`)

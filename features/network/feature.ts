@@ -5,7 +5,7 @@ import { relaysIn } from '../../node/network/connections/multiaddrs.ts'
 import type { MeshSeeds } from '../joining/find-seeds.ts'
 import { type RelayOption, relayType } from '../joining/network-options.ts'
 import type { RelayConfig } from './relay.ts'
-import type { FromHostPeer } from './shared-port.ts'
+import type { FromResident } from './shared-port.ts'
 
 // The optional ways in which a root finds other roots, and in which they reach it.
 
@@ -74,16 +74,16 @@ export const handoff: Feature = {
     Boolean(network?.relays) && process.platform === 'linux' && (await import('./handoff.ts')).handoff(secrets),
 }
 
-export const sharedPort: Feature<object, { readonly isHostPeer?: boolean; readonly fromHostPeer?: FromHostPeer }> = {
-  configure(options: Addresses & RelayFeatureOptions & { readonly profile?: string }, { isHostPeer }) {
+export const sharedPort: Feature<object, { readonly isResident?: boolean; readonly fromResident?: FromResident }> = {
+  configure(options: Addresses & RelayFeatureOptions & { readonly profile?: string }, { isResident }) {
     const port = (options.listen ?? options.relay ?? options.announce?.[0]) === undefined
     const profile = options.profile === undefined
-    return !isHostPeer && (port || profile) ? { fromHostPeer: { port, profile } } : { isHostPeer }
+    return !isResident && (port || profile) ? { fromResident: { port, profile } } : { isResident }
   },
-  async start({ isHostPeer, fromHostPeer }, { options: { files } }) {
+  async start({ isResident, fromResident }, { options: { files } }) {
     if (files === undefined) return undefined
-    if (isHostPeer === true) return (await import('./shared-port.ts')).sharePort(files.rendezvous)
-    return fromHostPeer && (await (await import('./shared-port.ts')).useSharedPort(files.rendezvous, fromHostPeer))
+    if (isResident === true) return (await import('./shared-port.ts')).sharePort(files.rendezvous)
+    return fromResident && (await (await import('./shared-port.ts')).useSharedPort(files.rendezvous, fromResident))
   },
 }
 

@@ -8,7 +8,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 
 /** The settings that a root's options leave to this machine's resident root. */
-export interface FromHostPeer {
+export interface FromResident {
   readonly port: boolean
   readonly profile: boolean
 }
@@ -35,7 +35,7 @@ export function sharePort(rendezvous: Rendezvous): FeatureHooks {
 }
 
 /** For other programs: takes the settings that they leave open from the resident root, whenever one runs. */
-export async function useSharedPort(rendezvous: Rendezvous, inherits: FromHostPeer): Promise<FeatureHooks> {
+export async function useSharedPort(rendezvous: Rendezvous, inherits: FromResident): Promise<FeatureHooks> {
   let offer = offerIn(await rendezvous.entries())
   const relay = (): string | undefined => (inherits.port ? offer?.relay : undefined)
   return {

@@ -15,8 +15,6 @@ export interface Operator extends ActorRef {
 /** An operator action, such as `greenroom kill`. */
 export type OperatorAction = 'cancel' | 'drain' | 'kill' | 'call' | 'logLevel' | 'fault' | 'debug'
 
-export type { Operator as Actant, OperatorAction as Act }
-
 /** The fields of an {@link ActorEvent} that depend on its type. */
 export type ActorEventData =
   /** A child actor has started. */

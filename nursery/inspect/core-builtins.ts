@@ -1,7 +1,7 @@
 // The handlers of the built-ins that members use to observe and control an actor.
 import { hostname } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Act, type Actant, type ActorEvent, eventText } from '../../node/actor/actor-events.ts'
+import { type OperatorAction, type Operator, type ActorEvent, eventText } from '../../node/actor/actor-events.ts'
 import { type ActorRef, Cancelled, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
 import { because } from '../../node/history/causes.ts'
@@ -106,8 +106,8 @@ export const core: Feature = {
 /** Emits the event for an operator's request. */
 function note(
   { events, actor }: ActorRuntime,
-  act: Act,
-  by: Actant,
+  act: OperatorAction,
+  by: Operator,
   { target = actor, what, why }: { target?: ActorRef; what?: string; why?: string },
 ): ActorEvent {
   return events.emit({

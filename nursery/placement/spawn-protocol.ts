@@ -69,9 +69,7 @@ export interface SpawnOrder {
   readonly warmActors: number
   /** Trace context of the spawn. */
   readonly trace: string | undefined
-  /**
-   * Whether the owner will run a set-up function. An older hosting root ignores this, and its actor lacks the built-in.
-   */
+  /** Whether the owner will run a set-up function. An older build ignores this, and its actor lacks the built-in. */
   readonly hasSetup?: boolean | undefined
   readonly beatMs: number
   readonly lostAfterMs: number
@@ -139,7 +137,7 @@ const reply = v.matching<RelayedReply>('a known reply', (value) => v.fits(replyH
 
 export type OwnerFrame = Readonly<v.Infer<typeof ownerFrame>>
 const ownerFrame = v.variant('type', [
-  // The host validates the order later, so that it can refuse with a reason.
+  // The hosting root validates the order later, so that it can refuse with a reason.
   v.tuple({ type: v.oneOf(SPAWN), placement, order: v.unchecked() }),
   // Resumes after a lost connection. `heard` is the number of the last event received.
   v.tuple({ type: v.oneOf(RESUME), placement, heard: count }),

@@ -36,7 +36,7 @@ export const WITNESS = defineBuiltin({
 
 /**
  * From the parent or owner only: drains without refusing calls or stopping. With `isLast` it goes on to refuse calls and
- * finish the last ones, but keeps serving its own tree unless its host asks. Version 0.2.0 ignores `isLast`.
+ * finish the last ones, but keeps serving its own tree unless its hosting root asks. Version 0.2.0 ignores `isLast`.
  */
 export const DRAIN_TREE = defineBuiltin({
   name: 'drainTree',

@@ -69,7 +69,7 @@ export interface Feature<
 
 /** What a feature may know of a root when it reads its options. */
 export interface RootFacts {
-  readonly isHostPeer: boolean
+  readonly isResident: boolean
   /** @throws GreenroomError `ONLY_A_GUEST` if the root is a guest, which the mesh cannot reach */
   refuseInGuest(option: string): void
   /** @param needs begins the message, such as `grants need` @throws InvalidArgument in a private mesh */

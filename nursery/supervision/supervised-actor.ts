@@ -37,7 +37,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   readonly #givenUp = Promise.withResolvers<void>()
   isGivenUp = false
   isDraining = false
-  /** Peer id of the host whose loss ended the last incarnation, or on which its set-up failed. */
+  /** Peer id of the hosting root whose loss ended the last incarnation, or on which its set-up failed. */
   #lostHost: string | undefined
 
   /** @param onGone called when each incarnation exits */
@@ -130,7 +130,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     await pollUntil(() => !rpc.callsTo(peer).some(({ functionId }) => rpc.builtins.runsUserCode(functionId)))
   }
 
-  /** A remote actor's exit is certain only when its host reports it or has timed out. */
+  /** A remote actor's exit is certain only when its hosting root reports it or has timed out. */
   #noticeMs({ host }: ActorProcess): number {
     if (host === undefined) return EXIT_NOTICE_MS
     return goneAfterMs(placementTimes(profiles[this.#runtime.options.profile]), this.#spec.graceMs)

@@ -22,7 +22,7 @@ export interface WorkerEvents {
   onGained(functionId: string): void
   onBootFailed(error: unknown): void
   onLost(death: ActorDied): void
-  /** It was drained, or its host has left. */
+  /** It was drained, or its hosting root has left. */
   onDrained(why: string, isHostLeaving: boolean): void
 }
 
@@ -58,7 +58,7 @@ export class Worker {
   #portal: Portal | undefined
   #process: ActorProcess | undefined
 
-  /** @param hostId the host peer to start on, or `undefined` for a child of this actor */
+  /** @param hostId the hosting root to start on, or `undefined` for a child of this actor */
   constructor(
     runtime: ActorRuntime,
     settings: PoolSettings,

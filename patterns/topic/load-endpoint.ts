@@ -34,7 +34,7 @@ function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
   if (grants.state?.trustsRoot === false && grants.isRequired)
     throw new NotGranted(
       undefined,
-      "this actor requires grants, but its host does not, so it cannot use topics: start the host with '--grants required', or call the actor's owner",
+      "this actor requires grants, but its hosting root does not, so it cannot use topics: start that root with '--grants required', or call the actor's owner",
     )
   return endpoints.get(runtime) ?? outsideScopes(() => start(runtime, endpoints, createEndpoint))
 }

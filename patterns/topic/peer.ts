@@ -39,7 +39,7 @@ export class Peer {
   }
 
   async ask<B extends ValueBuiltin>(builtin: B, ...args: ArgumentsOf<B>): Promise<ResultOf<B>> {
-    // The host looks up the latest addresses.
+    // The dial looks up the latest addresses.
     const target = { name: this.name, id: this.id, addresses: [] }
     const call = { functionId: builtin.id, args, timeoutMs: 0 }
     const reply = await this.#scope.run(() => this.#runtime.rpc.callThrottled(target, call))

@@ -43,7 +43,7 @@ const MEMBER_OPTIONS = ['listen', 'announce', 'relay', 'identity', 'arbiter'] as
  * @param options each already checked by {@link MESH_OPTIONS}
  * @throws InvalidArgument when options conflict
  */
-export async function loadRootConfig(options: MeshOptions, isHostPeer = false): Promise<RootConfig> {
+export async function loadRootConfig(options: MeshOptions, isResident = false): Promise<RootConfig> {
   const {
     name = 'root',
     modules = [],
@@ -64,7 +64,7 @@ export async function loadRootConfig(options: MeshOptions, isHostPeer = false): 
   // A guest's own tree is a private mesh.
   const { mesh, join } = guest === undefined ? target : { mesh: undefined, join: [] }
   const root: RootFacts = {
-    isHostPeer,
+    isResident,
     refuseInGuest(option) {
       if (guest !== undefined) throw onlyAGuest(target.mesh!, `the option '${option}'`)
     },

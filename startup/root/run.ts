@@ -49,7 +49,7 @@ export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {
 }
 
 /** {@link run} for options that {@link RUN_OPTIONS} has already checked. */
-export async function runChecked<T>(main: () => T | Promise<T>, options: RunOptions, isHostPeer = false): Promise<T> {
+export async function runChecked<T>(main: () => T | Promise<T>, options: RunOptions, isResident = false): Promise<T> {
   const signals = new ProcessSignals()
   const unlisten = ignoreUnhandledCancellations()
   const disown = ownProcess()
@@ -57,7 +57,7 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
   let runtime: ActorRuntime | undefined
   let thrown: unknown
   try {
-    runtime = await startRoot(await loadRootConfig(options, isHostPeer), true)
+    runtime = await startRoot(await loadRootConfig(options, isResident), true)
     signals.cancelOn(runtime)
     const root = runtime
     const { scope } = root

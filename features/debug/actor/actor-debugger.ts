@@ -179,7 +179,7 @@ export class ActorDebugger implements DebugHooks {
 
   #startAgent(): AgentThread {
     if (this.#agent?.isClosed === false) return this.#agent
-    // A paused host cannot renew the leases of the actors that it hosts.
+    // A paused hosting root cannot renew the leases of the actors that it hosts.
     for (const { carrier } of this.#runtime.children.list()) carrier.killAfter?.(undefined)
     return (this.#agent = new AgentThread(this.#runtime, this.#stops))
   }

@@ -57,7 +57,7 @@ describe('a founder', () => {
     renameSync(join(a.home, 'run'), join(a.home, 'gone'))
     rmSync(join(a.home, 'gone'), { recursive: true })
     expect(await cron.members()).toEqual(['a'])
-    expect(await cron.fail(...UP)).toContain(`process ${peer.pid} is the peer`)
+    expect(await cron.fail(...UP)).toContain(`process ${peer.pid} is the resident root`)
 
     mkdirSync(join(a.home, 'run'))
     const files = ['secret', 'host-peer.json', `roots/${peer.id}.json`]
@@ -159,7 +159,7 @@ describe('with the first release on the same machine', () => {
       const a = machine('a')
       const [founder, other] = first === 'old' ? [a.with({ build }), a] : [a, a.with({ build })]
       const peer = await founder.up('a')
-      expect(await other.fail(...UP)).toContain(`process ${peer.pid} is the peer`)
+      expect(await other.fail(...UP)).toContain(`process ${peer.pid} is the resident root`)
       for (const one of [other, founder])
         expect(JSON.parse(await one.run('rotate', '--json'))).toMatchObject({ told: ['a'] })
       await other.run('ban', STOLEN)

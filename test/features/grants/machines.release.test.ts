@@ -143,7 +143,7 @@ test("actors on an open host keep their owner's policy, and expiry cancels their
   expect(await till.run(priceAt, 'placed')).toBe('9 at placed')
   expect(await placed.run(priceAt, 'shop')).toBe('9 at shop')
   await refusalOf(placed.run(priceAt, 'till'))
-  await expect(placed.run(announce, 'orders', 'secret')).rejects.toThrow("start the host with '--grants required'")
+  await expect(placed.run(announce, 'orders', 'secret')).rejects.toThrow("start that root with '--grants required'")
 
   const items = placed.run(watch)
   await items.next()

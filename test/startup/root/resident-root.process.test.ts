@@ -16,7 +16,9 @@ test('exactly one of several simultaneous `greenroom up` commands becomes the re
       async (name) => await startProgram(command, { args: ['up', '--mesh', 'studio', '--port', '0', '--name', name] }),
     ),
   )
-  const said = await Promise.all(programs.map(async (one) => await one.waitForLine(/is up in|is the peer of/, 20_000)))
+  const said = await Promise.all(
+    programs.map(async (one) => await one.waitForLine(/is up in|is the resident root of/, 20_000)),
+  )
   const up = programs.filter((_, i) => said[i]!.includes('is up in'))
   expect(up).toHaveLength(1)
   const [peer] = up
