@@ -23,3 +23,8 @@ export let debugHooks: DebugHooks | undefined
 export function setDebugHooks(hooks: DebugHooks | undefined): void {
   debugHooks = hooks
 }
+
+/** For code that loads lazily. Its chunk of the boot bundle would get a copy of the variable. */
+export function currentDebugHooks(): DebugHooks | undefined {
+  return debugHooks
+}

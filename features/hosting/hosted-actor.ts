@@ -32,7 +32,7 @@ import {
 } from '../../nursery/placement/spawn-protocol.ts'
 import { runningTime, stopTimer } from '../../node/scopes/clock.ts'
 import { encodeAct } from '../../nursery/events/wire-acts.ts'
-import { debugHooks } from '../../rpc/debug-hooks.ts'
+import { currentDebugHooks } from '../../rpc/debug-hooks.ts'
 import { because } from '../../node/history/causes.ts'
 import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 import { grantsOfActor } from '../grants/lazy-grants.ts'
@@ -294,7 +294,7 @@ export class HostedActor {
   #heartbeat(): void {
     const { beatMs, lostAfterMs, owner } = this.#options.order
     const now = this.#elapsed
-    if (debugHooks?.isPaused(this.owner) === true) this.#renew(now)
+    if (currentDebugHooks()?.isPaused(this.owner) === true) this.#renew(now)
     if (now - this.#answered > lostAfterMs)
       this.giveUp(`its owner ${owner.name} did not answer for ${lostAfterMs} ms (${SILENCE_CAUSES})`)
     else this.#send([BEAT, now])
@@ -334,7 +334,7 @@ export class HostedActor {
     this.#leaseTimer = startMeshTimer(Math.max(0, leftMs) + LEASE_SLACK_MS, () => this.#heartbeat())
     const killMs = leftMs + lostEndMs(order.graceMs) - LATE_END_MS
     // The owner waits for a hosting root that a debugger has paused.
-    this.#carrier?.killAfter?.(debugHooks?.isAttached === true ? undefined : killMs)
+    this.#carrier?.killAfter?.(currentDebugHooks()?.isAttached === true ? undefined : killMs)
   }
 
   /** Lets the owner try another hosting root. */
