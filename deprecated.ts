@@ -13,7 +13,7 @@ import type { RestartRecord, ShutdownStep } from './nursery/events/report.ts'
 import type { PlacementTarget } from './nursery/placement/host-choice.ts'
 import type { RestartPolicy } from './nursery/supervision/restart-policy.ts'
 import { type ResidentRoot, residentRootOf, runResidentRoot } from './startup/root/resident-root.ts'
-import type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-figures.ts'
+import type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-stats.ts'
 
 /** @deprecated Use {@link joinGroup}. */
 export const join: typeof joinGroup = joinGroup

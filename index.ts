@@ -185,7 +185,7 @@ export type {
 } from './nursery/events/actor-tree.ts'
 export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
 export type { ProcessReading } from './node/actor/process-meter.ts'
-export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-figures.ts'
+export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-stats.ts'
 
 // # History
 // See docs/history.md. The readers also work outside an actor.

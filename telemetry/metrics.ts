@@ -1,5 +1,5 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
-import type { PatternStats } from './pattern-figures.ts'
+import type { PatternStats } from './pattern-stats.ts'
 import { type ActorReading, type ActorTotals, creditTotals } from './reading.ts'
 
 /** The labels of a series, apart from those that identify the actor. */

@@ -1,7 +1,7 @@
 import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
 import type { ProcessReading } from '../node/actor/process-meter.ts'
-import type { PatternStats } from './pattern-figures.ts'
+import type { PatternStats } from './pattern-stats.ts'
 
 /** The part of an actor's vitals from which metrics are computed. Times are milliseconds since the epoch. */
 export interface ActorReading extends ActorRef, ProcessReading {

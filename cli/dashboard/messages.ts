@@ -1,5 +1,5 @@
 // The JSON between the dashboard's server and its page. The page is compiled apart, so this file imports no Node code.
-import type { PatternStats } from '../../telemetry/pattern-figures.ts'
+import type { PatternStats } from '../../telemetry/pattern-stats.ts'
 
 /** Milliseconds between two lines of an idle live stream. A page reconnects after four are missing. @limit Internal */
 export const PAGE_HEARTBEAT_MS = 5_000

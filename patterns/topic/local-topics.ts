@@ -1,4 +1,4 @@
-import type { PatternRegistry, TopicStats } from '../../telemetry/pattern-figures.ts'
+import type { PatternRegistry, TopicStats } from '../../telemetry/pattern-stats.ts'
 import type { Batch } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
 import type { TopicSubscription } from './subscription.ts'

@@ -4,7 +4,7 @@ import { MAX_VITAL_ENTRIES } from '../../nursery/events/actor-vitals.ts'
 import { treeTraffic } from '../../nursery/inspect/tree-traffic.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { METRICS } from '../../telemetry/metrics.ts'
-import { MAX_MEASURED_PATTERNS, PatternRegistry, type TopicStats } from '../../telemetry/pattern-figures.ts'
+import { MAX_MEASURED_PATTERNS, PatternRegistry, type TopicStats } from '../../telemetry/pattern-stats.ts'
 import { openTestMesh } from '../../testing/index.ts'
 import { eventually } from '../support/eventually.ts'
 
