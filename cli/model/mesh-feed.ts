@@ -75,7 +75,7 @@ export class MeshFeed {
           this.#options.onChange()
         }
       } catch (error) {
-        model.takeEvent({ at: Date.now(), type: 'silent', actor: observer.gate, why: this.#describeOrThrow(error) })
+        model.takeEvent({ at: Date.now(), type: 'silent', actor: observer.via, why: this.#describeOrThrow(error) })
       }
       await sleep(RETRY_MS)
     }

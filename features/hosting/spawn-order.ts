@@ -57,7 +57,7 @@ export function checkOrder(wire: unknown, runtime: ActorRuntime): SpawnOrder {
   checkActorName(order.name)
   checkActorName(order.owner.name)
   const limits = option.nested<SpawnOrder['limits']>(LIMIT_OPTIONS)(sent['limits'], 'limits')
-  // A privileged host could start an actor with a higher priority than its own.
+  // A privileged hosting root could start an actor with a higher priority than its own.
   const minNice = Math.max(0, getPriority())
   if ((limits.nice ?? minNice) < minNice)
     throw new InvalidArgument(`limits.nice must be at least ${minNice} on this host`)
