@@ -5,7 +5,7 @@ import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { CHAOS_LINKS } from './builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { atMost } from '../../nursery/runtime/teardown.ts'
+import { holdableWait } from '../../nursery/runtime/teardown.ts'
 import type { LinkRule } from './fault.ts'
 
 /** Milliseconds that a root waits for busy descendants before it applies a rule itself. */
@@ -52,7 +52,7 @@ export class LinkFault {
       )
       // Descendants go first, because this root's part may hold back their answers.
       const forwarded = Promise.all(this.#rootOf.keys().map(async (id) => await this.#forward(id)))
-      await atMost(Math.min(FORWARD_MS, leftMs / 2), forwarded)
+      await holdableWait(Math.min(FORWARD_MS, leftMs / 2), forwarded)
     }
     if (this.#isOver) return
     if (kind === 'partition') this.#undo.push(host.refusePeers((peer) => this.#affects(peer)))

@@ -8,7 +8,7 @@ import type { Identity } from '../../node/network/security/identity.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { msUntilStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { atMost } from '../../nursery/runtime/teardown.ts'
+import { holdableWait } from '../../nursery/runtime/teardown.ts'
 import { CopySender } from './copy-sender.ts'
 import { openLogKey } from './store/history-files.ts'
 import { sealSpool } from './store/seal-spool.ts'
@@ -54,13 +54,13 @@ export class HistoryKeeper {
   }
 
   async flush(): Promise<void> {
-    await atMost(Math.min(HISTORY_FLUSH_MS, spareMs()), this.#round())
+    await holdableWait(Math.min(HISTORY_FLUSH_MS, spareMs()), this.#round())
   }
 
   async close(): Promise<void> {
     clearInterval(this.#timer)
     this.#scope.cancel('the root has stopped')
-    await atMost(spareMs(), this.#seal())
+    await holdableWait(spareMs(), this.#seal())
   }
 
   async #round(): Promise<void> {

@@ -9,7 +9,7 @@ import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { MeshSeeds } from '../joining/find-seeds.ts'
 import type { RelayOption } from '../joining/network-options.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
-import { atMost } from '../../nursery/runtime/teardown.ts'
+import { holdableWait } from '../../nursery/runtime/teardown.ts'
 
 /** The relays through which a root is reached. */
 export interface RelayConfig {
@@ -32,7 +32,7 @@ export async function relay(
       const { host, options } = runtime
       reservations = new RelayReservations(host, [...found, ...listened], wanted === 'auto')
       runtime.atEnd(() => reservations?.close())
-      await atMost(profiles[options.profile].joinWait, reservations.first)
+      await holdableWait(profiles[options.profile].joinWait, reservations.first)
       // Children take their relay from these addresses.
       await runtime.publishAddresses(host.addresses())
     },

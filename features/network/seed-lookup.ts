@@ -1,7 +1,7 @@
 import { profiles } from '../../discovery/records/profile.ts'
 import { SeedWatch } from '../../discovery/seeds/seed-watch.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
-import { atMost } from '../../nursery/runtime/teardown.ts'
+import { holdableWait } from '../../nursery/runtime/teardown.ts'
 
 /** Keeps looking for roots at the `join` addresses that have no peer id. */
 export function seedLookup(addresses: readonly string[]): FeatureHooks {
@@ -10,7 +10,7 @@ export function seedLookup(addresses: readonly string[]): FeatureHooks {
       const { host, discovery, options } = runtime
       const watch = new SeedWatch({ host, discovery, seeds: addresses })
       runtime.atEnd(() => watch.close())
-      await atMost(profiles[options.profile].joinWait, watch.first)
+      await holdableWait(profiles[options.profile].joinWait, watch.first)
     },
   }
 }

@@ -9,7 +9,7 @@ import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import { sendAuditCopies } from './audit-copies.ts'
 import { requesterOf, EVENT_FLUSH_MS } from './requester.ts'
-import { atMost } from './teardown.ts'
+import { holdableWait } from './teardown.ts'
 
 /** Milliseconds to wait for a connection to the parent of an unresponsive actor. */
 const REACH_PARENT_MS = 200
@@ -53,7 +53,7 @@ export function escalateUnacknowledgedCancels({ rpc, children, discovery, actor,
     if (record === undefined) return
     const parent = targetOf(record)
     // This actor may exit next, and an unsent request would be lost.
-    await atMost(REACH_PARENT_MS, rpc.reach(parent))
+    await holdableWait(REACH_PARENT_MS, rpc.reach(parent))
     ask(rpc.portal(parent), END_CHILD, id, false, why, actor.name).catch(logFailure)
   }
   // Usually the actor has exited by itself in the meantime.

@@ -19,7 +19,7 @@ export class Teardown {
   async run(): Promise<void> {
     for (const step of this.#steps.splice(0).reverse()) {
       try {
-        await atMost(STOP_TIMEOUT_MS, step())
+        await holdableWait(STOP_TIMEOUT_MS, step())
       } catch (error) {
         areaLog('nursery').warn('clean-up failed while the actor stopped', error)
       }
@@ -28,7 +28,7 @@ export class Teardown {
 }
 
 /** {@link waitAtMost} in real time, without the time in which a debugger holds this actor's shutdown. */
-export async function atMost(ms: number, work: unknown): Promise<void> {
+export async function holdableWait(ms: number, work: unknown): Promise<void> {
   const timer: StartTimer = (after, due) => new HoldableTimer(SHUTDOWN, after, due, startRealTimer)
   await waitAtMost(Math.min(ms, MAX_TIMEOUT_MS), work, { timer })
 }

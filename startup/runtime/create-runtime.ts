@@ -11,7 +11,7 @@ import type { ActorRuntime, LiveNursery } from '../../nursery/runtime/actor-runt
 import type { Boot, Calls, LocalActor } from './boot-stages.ts'
 import type { CancelRequests } from '../../nursery/runtime/cancel-requests.ts'
 import { Drain } from '../../nursery/runtime/drain.ts'
-import { atMost, STOP_TIMEOUT_MS, type Teardown } from '../../nursery/runtime/teardown.ts'
+import { holdableWait, STOP_TIMEOUT_MS, type Teardown } from '../../nursery/runtime/teardown.ts'
 import { listWork, unfinishedCalls } from '../../nursery/runtime/unfinished-work.ts'
 import { runningTime } from '../../node/scopes/clock.ts'
 import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
@@ -139,16 +139,16 @@ async function stopRuntime(
   // Calls finish first, because they may use resources that the exit handlers release.
   const { graceMs = STOP_TIMEOUT_MS } = options
   const releaseMs = Math.min(RELEASE_MS, graceMs / 4)
-  await atMost(graceMs - releaseMs, rpc.idle())
+  await holdableWait(graceMs - releaseMs, rpc.idle())
   const cut = unfinishedCalls(runtime)
   if (cut.length > 0) areaLog('nursery').warn(`the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}`)
   const leftMs = (options.graceMs ?? Infinity) - (runningTime() - heldMs(SHUTDOWN) - begun)
   await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs)))
   // Clean-up code may have left new nurseries open. Their children get the usual time.
   for (const late of nurseries.keys()) late.scope.cancel(scope.reason)
-  await atMost(2 * graceMs, Promise.all(nurseries.values()))
+  await holdableWait(2 * graceMs, Promise.all(nurseries.values()))
   await runtime.history?.flush()
   // A busy parent needs time to read the last replies. Its shutdown escalation bounds this wait.
-  await atMost(graceMs, rpc.close(options.graceMs))
+  await holdableWait(graceMs, rpc.close(options.graceMs))
   await teardown.run()
 }
