@@ -46,10 +46,11 @@ export function layerOptions<Options extends CallOptions>(
   earlier: Layered<Partial<NoInfer<Options>>>,
   options: Options,
 ): Layered<Options> {
+  if (!('signal' in options)) return { ...earlier, ...options }
   const { signal, ...others } = options
   let { signals } = earlier
-  if (signal === undefined && 'signal' in options) signals = []
-  else if (signal !== undefined && !signals.includes(signal)) signals = [...signals, signal]
+  if (signal === undefined) signals = []
+  else if (!signals.includes(signal)) signals = [...signals, signal]
   return { ...earlier, ...others, signals }
 }
 
