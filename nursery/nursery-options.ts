@@ -28,7 +28,7 @@ import { type StartMethod, startMethodType } from './events/start-method.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
 import { type AnyArguments, readSetup, SETUP_OPTIONS, type SetupOptions } from './process/setup-options.ts'
 
-/** Default `graceMs` of a root's child. @limit Actors */
+/** Default `graceMs` of a root's child. @limit Option */
 export const CANCEL_GRACE_MS = 1_000
 /** Factor of `graceMs` per level; its minimum. @limit Actors, with MIN_GRACE_MS */
 // A parent needs time to kill its own children.

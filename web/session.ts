@@ -6,7 +6,7 @@ import type { Target } from '../rpc/caller/target.ts'
 import type { Connection } from './connection.ts'
 import type { WebStatus, WebStatusListener } from './types.ts'
 
-/** Default `offlineWaitMs`. @limit Pages */
+/** Default `offlineWaitMs`. @limit Option */
 export const PAGE_OFFLINE_WAIT_MS = 30_000
 /** Longest pause before a reconnect. @limit Pages */
 const PAGE_MAX_BACKOFF_MS = 10_000

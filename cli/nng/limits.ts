@@ -1,4 +1,4 @@
-/** Default `nng --timeout`. @limit WebSocket and nanomsg */
+/** Default `nng --timeout`. @limit Option */
 export const NNG_CALL_MS = 600_000
 /** One request to `greenroom nng`. @limit WebSocket and nanomsg */
 export const MAX_NNG_REQUEST_BYTES = 64 * 1024 * 1024

@@ -13,9 +13,9 @@ import * as v from '../../node/input/shapes.ts'
 
 /** Addresses in an invitation. @limit Membership */
 export const MAX_INVITATION_ADDRESSES = 16
-/** Highest `expiresInMs`. @limit Membership */
+/** Highest `expiresInMs`. @limit Option */
 export const MAX_INVITATION_MS = 366 * 24 * 60 * 60 * 1_000
-/** Highest `uses`. @limit Membership */
+/** Highest `uses`. @limit Option */
 export const MAX_INVITATION_USES = 10_000
 
 const VERSION = 1

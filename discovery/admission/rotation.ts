@@ -11,9 +11,9 @@ import { peerIdShape } from '../records/signing.ts'
 export const MAX_ROSTER = 4_096
 /** Maximum size of an encoded rotation. @limit Internal */
 const MAX_ROTATION_BYTES = 512 * 1024
-/** Default `overlapMs`. @limit Membership */
+/** Default `overlapMs`. @limit Option */
 export const OVERLAP_MS = 60_000
-/** Range of `overlapMs`. @limit Membership, with MAX_OVERLAP_MS */
+/** Range of `overlapMs`. @limit Option, with MAX_OVERLAP_MS */
 export const MIN_OVERLAP_MS = 1_000
 export const MAX_OVERLAP_MS = 3_600_000
 /** Old secrets that a rotation names. @limit Membership */

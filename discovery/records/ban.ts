@@ -6,7 +6,7 @@ import { peerIdShape } from './signing.ts'
 
 /** Per mesh. The oldest lifted ban is dropped first. @limit Membership */
 export const MAX_BANS = 1_024
-/** Characters per reason. @limit Membership */
+/** Characters per reason. @limit Option */
 export const MAX_BAN_REASON = 256
 /** An encoded ban. @limit Membership */
 const MAX_BAN_BYTES = 2_048

@@ -27,9 +27,9 @@ export const MAX_TAGS = 32
 export const MAX_TAG_BYTES = 128
 /** Groups per actor. @limit Discovery */
 export const MAX_GROUPS = 16
-/** A group's name. @limit Discovery */
+/** A group's name. @limit Option */
 export const MAX_GROUP_BYTES = 128
-/** A `version`. @limit Discovery */
+/** A `version`. @limit Option */
 export const MAX_VERSION_BYTES = 64
 
 export const METADATA_OPTIONS: OptionTypes<Required<MetadataOptions>> = {

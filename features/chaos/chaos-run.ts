@@ -8,7 +8,7 @@ import { EVENT_FLUSH_MS } from '../../nursery/runtime/requester.ts'
 import { type ChaosMesh, lifeOf, type MeshSurvey } from './chaos-mesh.ts'
 import type { ChaosReport, Fault, FaultResult } from './fault.ts'
 
-/** Default `recoverMs`. @limit Tests and the command */
+/** Default `recoverMs`. @limit Option */
 export const RECOVER_MS = 30_000
 /** A recovery must last for a quarter of the fault's time, up to this. @limit Tests and the command */
 // Actors that were given up during a long fault look healthy for a moment after it.

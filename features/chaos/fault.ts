@@ -1,9 +1,9 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 
 export const FAULT_KINDS = ['kill', 'freeze', 'partition', 'delay'] as const
-/** Longest freeze, partition or delay. @limit Tests and the command */
+/** Longest freeze, partition or delay. @limit Option */
 export const MAX_FAULT_MS = 600_000
-/** Faults in a chaos schedule. @limit Tests and the command */
+/** Faults in a chaos schedule. @limit Option */
 export const MAX_FAULTS = 10_000
 
 /** What a fault does to its target. */

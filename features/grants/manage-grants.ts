@@ -28,7 +28,7 @@ import { recordGrant } from './record-access.ts'
 import { type ArgumentsOf } from '../../rpc/functions/define-builtin.ts'
 import { GRANT_LIST, GRANT_OFFER, GRANT_REVOKE_GUEST } from './builtins.ts'
 
-/** Default and longest lifetime. @limit Grants, with MAX_GRANT_MS */
+/** Default and longest lifetime. @limit Option, with MAX_GRANT_MS */
 export const GRANT_MS = 30 * 24 * 3_600_000
 export const MAX_GRANT_MS = 3_653 * 24 * 3_600_000
 

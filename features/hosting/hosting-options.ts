@@ -5,10 +5,10 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 
-/** Default `maxActors` and `maxActorsPerPeer`. @limit Placement, with MAX_PLACED_ACTORS_PER_PEER */
+/** Default `maxActors` and `maxActorsPerPeer`. @limit Option, with MAX_PLACED_ACTORS_PER_PEER */
 const MAX_PLACED_ACTORS = 64
 const MAX_PLACED_ACTORS_PER_PEER = 32
-/** Highest value of both. @limit Placement */
+/** Highest value of both. @limit Option */
 export const PLACED_ACTORS_BOUND = 4_096
 
 /** Options for `allowSpawn`, which lets other members start actors under this root. */

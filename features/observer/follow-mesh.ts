@@ -23,7 +23,7 @@ import type { ObserverConnection } from './observer-connection.ts'
 import { SeenItems } from './seen-items.ts'
 import { TreeFollower, type TreeFollowerOptions } from './tree-follower.ts'
 
-/** Default wait for past items. @limit Observing */
+/** Default wait for past items. @limit Option */
 export const RECALLED_MS = 1_500
 /** The part of that wait that a tree may use. The rest is for connecting and for the reply. */
 const TREE_SHARE = 2 / 3

@@ -13,7 +13,7 @@ export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent'] 
 /** The lowest severity that is logged, or `silent` for none. */
 export type LogLevel = (typeof LOG_LEVELS)[number]
 type Severity = Exclude<LogLevel, 'silent'>
-/** Longest temporary log level. @limit Observing */
+/** Longest temporary log level. @limit Option */
 export const MAX_LEVEL_MS = 24 * 60 * 60 * 1_000
 
 /** Writes lines that carry time, level, actor name, id and area. */

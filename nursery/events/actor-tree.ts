@@ -13,7 +13,7 @@ export const MAX_TREE_ENDED = 10
 export const MAX_TREE_ALL_ENTRIES = 20_000
 /** Characters per text in a tree. @limit Observing */
 export const MAX_TREE_TEXT = 200
-/** Highest timeout of `describeTree`. @limit Observing */
+/** Highest timeout of `describeTree`. @limit Option */
 export const MAX_TREE_TIMEOUT_MS = 60_000
 /** Default timeout of `describeTree`, times 0.75 per level. @limit Observing */
 export const TREE_TIMEOUT_MS = 1_000

@@ -6,7 +6,7 @@ import type { StartMethod } from './start-method.ts'
 /** Connections, or streams, in vitals. @limit Observing */
 // The rest are only counted.
 export const MAX_VITAL_ENTRIES = 256
-/** Streams in brief vitals. @limit Observing */
+/** Streams in brief vitals. @limit Option */
 export const MAX_BRIEF_STREAMS = 16
 
 /** A plain-data snapshot of an actor's health and resource use. Times are milliseconds since 1970. */

@@ -18,7 +18,7 @@ export interface ObserveFilter {
   readonly lineActors?: readonly string[]
 }
 
-/** Entries in the `actors` filter. @limit Observing */
+/** Entries in the `actors` filter. @limit Option */
 export const MAX_NAMED_ACTORS = 64
 
 export interface ObserveRequest extends ObserveFilter {

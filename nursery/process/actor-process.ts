@@ -30,7 +30,7 @@ import { compilerAdvice } from './typescript-imports.ts'
 import { historyWriters } from '../../node/history/history-writer.ts'
 import { ProcessHistory } from './process-history.ts'
 
-/** Default `bootTimeoutMs`. @limit Actors */
+/** Default `bootTimeoutMs`. @limit Option */
 // It is generous because many children may boot at once on few cores.
 export const BOOT_TIMEOUT_MS = 60_000
 

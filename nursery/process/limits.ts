@@ -7,7 +7,7 @@ import type { StartMethod } from '../events/start-method.ts'
 
 /** Between checks of memory and CPU limits. @limit Actors */
 export const LIMIT_CHECK_MS = 50
-/** Lowest `limits.memoryMb`. @limit Actors */
+/** Lowest `limits.memoryMb`. @limit Option */
 // An actor cannot boot with less.
 export const MIN_MEMORY_MB = 64
 

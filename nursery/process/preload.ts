@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 
-/** `preload` modules. @limit Telemetry */
+/** `preload` modules. @limit Option */
 const MAX_PRELOADED = 16
 /** Characters per URL. @limit Telemetry */
 const MAX_PRELOAD_URL = 4_096

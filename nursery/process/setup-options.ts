@@ -11,7 +11,7 @@ import {
 } from '../../rpc/functions/exposed.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 
-/** Default `setupTimeoutMs`. @limit Actors */
+/** Default `setupTimeoutMs`. @limit Option */
 // Loading a model can take minutes.
 const SETUP_TIMEOUT_MS = 600_000
 

@@ -7,7 +7,7 @@ import type { Carrier, CarrierEvents } from './carrier.ts'
 import { startProcess } from './process-carrier.ts'
 import { changesSince, type ProcessEnvironment, processEnvironment } from './environment.ts'
 
-/** Default and highest `warmActors`. @limit Actors, with MAX_WARM_ACTORS */
+/** Default and highest `warmActors`. @limit Option, with MAX_WARM_ACTORS */
 export const WARM_ACTORS = 2
 export const MAX_WARM_ACTORS = 64
 

@@ -21,7 +21,7 @@ import type { ActorProcess } from '../process/actor-process.ts'
 import type { Children } from '../process/children.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
 
-/** An operator's drain, unless a `drainMs` is given. @limit Services */
+/** An operator's drain, unless a `drainMs` is given. @limit Option */
 const DRAIN_MS = 30_000
 /** Time to send queued messages when `main` returns or `leave()` is called, without a drain. @limit Topics */
 const TOPIC_EXIT_MS = 10_000

@@ -22,7 +22,7 @@ export type RestartPolicy = (typeof RESTARTS)[number]
 export const MAX_RESTARTS = 3
 /** Default window in which restarts are counted. */
 export const RESTART_WINDOW_MS = 5_000
-/** Highest `maxRestarts`. @limit Supervision */
+/** Highest `maxRestarts`. @limit Option */
 // Each restart is stored until it leaves the window.
 export const RESTARTS_BOUND = 10_000
 /** Default delay before a child's first restart, before jitter. */

@@ -4,7 +4,7 @@ import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { Collector } from './collector.ts'
 import { checkSource, type Source } from './open-source.ts'
 
-/** Items in one array of {@link batch}. @limit Streams */
+/** Items in one array of {@link batch}. @limit Option */
 const MAX_BATCH_SIZE = 1_000_000
 
 /** Options for {@link batch}. Give at least one. */

@@ -11,7 +11,7 @@ import { PoolTask } from './pool-task.ts'
 import type { PoolMapOptions, PoolStream, PoolTaskOptions } from './pool-types.ts'
 import type { Scheduler } from './scheduler.ts'
 
-/** Default `readAhead`, unless the pool is very large. @limit Pools */
+/** Default `readAhead`, unless the pool is very large. @limit Option */
 const POOL_READ_AHEAD = 1_024
 
 const MAP_OPTIONS: OptionTypes<PoolMapOptions> = {

@@ -7,11 +7,11 @@ import type { HostSelection } from '../../nursery/process/actor-spec.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { PoolOptions, PoolSize } from './pool-types.ts'
 
-/** Highest `size` and `concurrency`. @limit Pools */
+/** Highest `size` and `concurrency`. @limit Option */
 export const MAX_POOL_SIZE = 1_024
-/** Default `size.idleMs`. @limit Pools */
+/** Default `size.idleMs`. @limit Option */
 const POOL_IDLE_MS = 30_000
-/** Default `waitMs`. @limit Pools */
+/** Default `waitMs`. @limit Option */
 const POOL_WAIT_MS = 30_000
 
 /** Checked pool options with their defaults. */

@@ -4,7 +4,7 @@ import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, showGiven } from '../../node/input/read-options.ts'
 import { CALL_OPTIONS, type CallOptions } from '../../rpc/caller/call-options.ts'
 
-/** Default `waitMs`. @limit Services */
+/** Default `waitMs`. @limit Option */
 export const MEMBER_WAIT_MS = 10_000
 
 /** Options for `service` and its `with`. `timeoutMs` includes the wait for a member, and `retry` prefers another member. */

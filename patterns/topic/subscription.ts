@@ -7,7 +7,7 @@ import { Backlog, MAX_TOPIC_BUFFER_BYTES } from './backlog.ts'
 import { type Batch, decodeBatch, type Messages } from './batch.ts'
 import type { ReadTurns } from './read-turns.ts'
 
-/** Default and highest `buffer` of a subscription. @limit Topics, with MAX_TOPIC_BUFFER */
+/** Default and highest `buffer` of a subscription. @limit Option, with MAX_TOPIC_BUFFER */
 const TOPIC_BUFFER = 100_000
 export const MAX_TOPIC_BUFFER = 4_000_000
 

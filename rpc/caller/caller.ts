@@ -40,7 +40,7 @@ import type { Builtins } from '../functions/builtins.ts'
 const MAX_OPENING_ATTEMPTS = 3
 /** Milliseconds in which an actor that is asked to end has to accept the lane for that request. */
 const CANCEL_OPENING_MS = 3_000
-/** Peers pinged for vitals. @limit Observing */
+/** Peers pinged for vitals. @limit Option */
 const MAX_PINGED = 64
 
 /** The calling side of this process: one lane to each actor that it calls, dialled at the first call. */

@@ -3,7 +3,7 @@ import { docstringOf, requireDocstring, sentencesOf, withoutExamples } from './d
 import { type Export, type Section, sectionsOf } from './exports.ts'
 import { code, replaceGenerated, table } from './markdown.ts'
 import { type Member, membersOf } from './members.ts'
-import { optionTable } from './option-table.ts'
+import { OPTION_COLUMNS, optionRow } from './option-table.ts'
 import { callableOf, fieldType, signatureOf } from './signature.ts'
 import { type Declared, readSource, type Source } from './source.ts'
 
@@ -37,12 +37,13 @@ function showSection({ title, intro, exports }: Section, all: readonly Export[])
   const entries = current.filter((one) => findExport(all, one.declarations[0]) === one).map(toEntry)
   const repeated = current.filter(({ name }) => !entries.some((entry) => entry.name === name))
   const of = (...kinds: Kind[]): Entry[] => entries.filter(({ kind }) => kinds.includes(kind))
+  const options = of('options').flatMap((entry) => optionRows(entry, all))
   return [
     `## ${title}`,
     intro,
     of('function', 'object').flatMap(showFunctions).join('\n'),
     ...of('handle').flatMap(showHandle),
-    ...of('options').flatMap((entry) => showOptions(entry, all)),
+    options.length === 0 ? '' : table(OPTION_COLUMNS, options),
     sentence('Types: ', of('type').map(showType)),
     sentence(
       'As above: ',
@@ -96,23 +97,23 @@ function item(declarations: readonly Declared[]): string {
   return `- ${[...signatures].join(', ')} ${summaryOf(declarations[0]!)}`
 }
 
-/** Fields that come from another public type are described there. */
-function showOptions({ name, declared, members }: Entry, all: readonly Export[]): string[] {
+/** A row that names the type, and one for each field. Fields that come from another public type are described there. */
+function optionRows({ name, declared, members }: Entry, all: readonly Export[]): string[][] {
   if (members.length === 0) throw new Error(`${declared.source.path}: cannot find the fields of ${name}`)
   const byBase = Map.groupBy(members, ({ through }) => through.map((base) => findExport(all, base)).find(Boolean))
   const own = byBase.get(undefined) ?? []
   const bases = [...byBase].flatMap(([base, fields]) => (base ? [showInherited(toEntry(base), fields, members)] : []))
-  return [
-    own.length === 0 ? '' : optionTable(name, own, new Set(all.map((one) => one.name))),
-    sentence(`${code(name)} ${own.length === 0 ? '' : 'also '}has `, bases, ', and '),
-  ]
+  const publicNames = new Set(all.map((one) => one.name))
+  const title =
+    bases.length === 0 ? [`**${code(name)}**`] : [`**${code(name)}**`, '', '', sentence('Includes ', bases, ', and ')]
+  return [title, ...own.map((field) => optionRow(field, publicNames))]
 }
 
 function showInherited(base: Entry, inherited: readonly Member[], all: readonly Member[]): string {
   const omitted = base.members.filter(({ name }) => !all.some((member) => member.name === name))
   const names = (fields: readonly Member[]): string => fields.map(({ name }) => code(name)).join(', ')
   if (omitted.length > inherited.length) return `${names(inherited)} of ${code(base.name)}`
-  return `the fields of ${code(base.name)}${omitted.length === 0 ? '' : ` except ${names(omitted)}`}`
+  return `${code(base.name)}${omitted.length === 0 ? '' : ` except ${names(omitted)}`}`
 }
 
 function showType({ name, declared, members }: Entry): string {

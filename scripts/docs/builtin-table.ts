@@ -3,6 +3,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Builtin } from '../../rpc/functions/define-builtin.ts'
+import { table } from './markdown.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** In the order of the table. */
@@ -33,15 +34,14 @@ export async function withBuiltinTable(page: string): Promise<string> {
   const [before, after] = page.split(MARK)
   if (after === undefined) throw new Error(`docs/protocol.md lacks the line ${MARK}`)
   const rows = (await declaredBuiltins()).map(rowOf)
-  const table = ['| Function | Arguments | Needs | Effect and result |', '| --- | --- | --- | --- |', ...rows]
-  return `${before}${MARK}\n\n${table.join('\n')}\n${after.replace(/^\n+(?:\|.*\n)*/, '')}`
+  const head = ['Function', 'Arguments', 'Needs', 'Effect and result']
+  return `${before}${MARK}\n\n${table(head, rows)}\n${after.replace(/^\n+(?:\|.*\n)*/, '')}`
 }
 
-function rowOf({ builtin, docstring }: Declared): string {
+function rowOf({ builtin, docstring }: Declared): string[] {
   const [text = '', needs = needsOf(builtin)] = docstring.split(' @needs ')
   const args = builtin.args.map(([name]) => name).join(', ')
-  const cells = [`\`${builtin.name}\``, args && `\`${args}\``, needs, text + whileStopping(builtin)]
-  return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`.replaceAll('|  |', '| |')
+  return [`\`${builtin.name}\``, args && `\`${args}\``, needs, text + whileStopping(builtin)]
 }
 
 function needsOf({ name, needs }: Builtin): string {

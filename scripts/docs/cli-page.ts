@@ -1,7 +1,7 @@
 // The subcommand sections of docs/cli.md.
 import type { CommandUnknownOpts as Command, Option } from 'commander'
 import { greenroomCommand } from '../../cli/program.ts'
-import { replaceGenerated } from './markdown.ts'
+import { code, replaceGenerated } from './markdown.ts'
 
 /** Options that the page describes once for all subcommands. */
 const COMMON_OPTIONS = ['--mesh', '--context', '--json']
@@ -13,7 +13,7 @@ export function cliPage(page: string, examples = examplesIn(page)): string {
   const commands = greenroomCommand().commands.filter((one) => one.name() !== 'help')
   return replaceGenerated(
     page,
-    commands.map((one) => section(one, examples.get(one.name()) ?? [])),
+    commands.map((one) => section(one, commands, examples.get(one.name()) ?? [])),
   )
 }
 
@@ -25,19 +25,36 @@ function examplesIn(page: string): ReadonlyMap<string, readonly string[]> {
   )
 }
 
-function section(one: Command, examples: readonly string[]): string {
+function section(one: Command, all: readonly Command[], examples: readonly string[]): string {
   const name = `greenroom ${one.name()}`
+  const options = one.options.filter(
+    ({ long, description }) => !COMMON_OPTIONS.includes(long ?? '') && description !== COMMON_TIMEOUT,
+  )
+  const bySource = Map.groupBy(options, (option) => firstWith(option, all))
   const items = [
     ...one.commands
       .filter((part) => part.name() !== 'help')
       .map((part) => `- \`${name} ${synopsis(part)}\`: ${part.description()}`),
-    ...one.options
-      .filter(({ long, description }) => !COMMON_OPTIONS.includes(long ?? '') && description !== COMMON_TIMEOUT)
-      .map((option) => `- \`${option.flags}\`: ${describeOption(option)}`),
+    ...[...bySource].flatMap(([source, shared]) =>
+      source === one
+        ? shared.map((option) => `- ${code(option.flags)}: ${describeOption(option)}`)
+        : `- ${shared.map(({ flags }) => code(flags)).join(', ')}: as for ${code(source.name())}`,
+    ),
   ]
-  return [`## ${name}`, `\`${synopsis(one)}\`: ${one.description()}.`, items.join('\n'), ...examples]
-    .filter((text) => text !== '')
-    .join('\n\n')
+  return [`## ${name}`, summary(one), items.join('\n'), ...examples].filter((text) => text !== '').join('\n\n')
+}
+
+/** An option that several subcommands share is described at the first. */
+function firstWith(option: Option, all: readonly Command[]): Command {
+  const isSame = (other: Option): boolean =>
+    other.flags === option.flags && describeOption(other) === describeOption(option)
+  return all.find(({ options }) => options.some(isSame))!
+}
+
+/** Leaves out a synopsis that would only repeat the heading. */
+function summary(one: Command): string {
+  const text = `${one.description()}.`
+  return synopsis(one) === one.name() ? text[0]!.toUpperCase() + text.slice(1) : `${code(synopsis(one))}: ${text}`
 }
 
 function synopsis(one: Command): string {

@@ -21,7 +21,7 @@ const TREES = [
   ['circus', 'clown', 'lion'],
 ]
 
-/** Run in this order, and split at spaces. test/cli compares the JSON shapes with real output. */
+/** Run in this order, and split at spaces. Those that a guide shows are left out. test/cli compares the JSON shapes with real output. */
 export const EXAMPLES = [
   'members',
   'members --json',
@@ -35,19 +35,12 @@ export const EXAMPLES = [
   'rtt clown --json',
   'health',
   'doctor',
-  'call tenor troupe#add 1 2',
   'stream lion troupe#count 2',
   'cancel frank --reason upgrade',
   'kill chorus',
-  'history --actor frank --type act,ended',
   'drain gretchen',
-  'chaos --seed 7 --for 10s --pause 3s --dry-run',
   'level debug lion --for 5m --json',
   'bench berlin --for 200ms --json',
-  'invite --uses 1 --address 192.0.2.1:4001/p2p/12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb',
-  'grant 12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb see --at berlin',
-  'can',
-  'revoke 12D3KooWFW5kYHMgiVPGPunibZzPjDKGkHpc2fJZeLKnEcycKerb',
   'context add home stage',
 ]
 
@@ -74,11 +67,6 @@ export async function runExamples(): Promise<Map<string, readonly string[]>> {
       const [name = ''] = line.split(' ')
       outputs.set(name, [...(outputs.get(name) ?? []), await example(line)])
     }
-    const subscribed = Promise.withResolvers<void>()
-    const received = example('subscribe news --first 2', subscribed.resolve)
-    await Promise.race([subscribed.promise, received])
-    outputs.set('publish', [await example('publish news hello world')])
-    outputs.set('subscribe', [await received])
     return outputs
   } finally {
     for (const child of children) child.kill('SIGTERM')
@@ -92,10 +80,7 @@ async function startMesh(): Promise<void> {
     await startAndWait([program, 'stage', total, name, ...actors], `${name} is ready`)
   })
   await Promise.all(ready)
-  await startAndWait(
-    [command, 'up', '--name', 'berlin', '--allow-chaos', '--listen', '/ip4/127.0.0.1/tcp/0'],
-    'berlin is up',
-  )
+  await startAndWait([command, 'up', '--name', 'berlin', '--listen', '/ip4/127.0.0.1/tcp/0'], 'berlin is up')
 }
 
 async function startAndWait(args: string[], words: string): Promise<void> {
@@ -108,12 +93,8 @@ async function startAndWait(args: string[], words: string): Promise<void> {
   child.stdout.resume()
 }
 
-async function run(
-  args: readonly string[],
-  onStderr = (): void => {},
-): Promise<{ readonly text: string; readonly code: number | null }> {
+async function run(args: readonly string[]): Promise<{ readonly text: string; readonly code: number | null }> {
   const child = spawn(process.execPath, [command, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] })
-  child.stderr.once('data', onStderr)
   let text = ''
   for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (part) => (text += part))
   const late = setTimeout(() => child.kill('SIGKILL'), LIMIT_MS)
@@ -122,8 +103,8 @@ async function run(
   return { text: text.trimEnd(), code }
 }
 
-async function example(line: string, onStderr?: () => void): Promise<string> {
-  const { text, code } = await run(line.split(' '), onStderr)
+async function example(line: string): Promise<string> {
+  const { text, code } = await run(line.split(' '))
   if (code !== 0) throw new Error(`greenroom ${line} exited with ${code}: ${text}`)
   const lines = (line.endsWith('--json') ? compactJson(text) : text).split('\n')
   const shown = lines.length > MAX_LINES ? [...lines.slice(0, MAX_LINES), '…'] : lines
@@ -131,7 +112,6 @@ async function example(line: string, onStderr?: () => void): Promise<string> {
     .join('\n')
     .replaceAll(directory, '/run/user/1000')
     .replaceAll(/12D3KooW\w+(\w{8})/g, '…$1')
-    .replace(/(greenroom(?:-grant)?:[\w-]{24})[\w-]+/, '$1…')
 }
 
 function compactJson(text: string): string {

@@ -1,5 +1,6 @@
 // The tables of docs/limits.md, from the constants whose docstring ends in `@limit <section>`.
 // `@limit <section>, with B C` puts the constants B and C of that file into the same row.
+// `@limit Option` gives no row, because docs/api.md or docs/cli.md shows the number with its option.
 import { globSync, readFileSync } from 'node:fs'
 import { constantValue } from './constant-value.ts'
 import { docstringOf } from './docstring.ts'
@@ -21,6 +22,7 @@ const FIRST_SECTIONS = [
   'Topics',
 ]
 const INTERNAL = 'Internal'
+const OPTION = 'Option'
 
 const DURATIONS = { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1_000, ms: 1 }
 const SIZES = { GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, B: 1 }
@@ -36,6 +38,7 @@ export function limitsPage(page: string, files: ReadonlyMap<string, string> = re
   const rows = [...files]
     .filter(([path, text]) => text.includes('@limit') || path.endsWith('/limits.ts'))
     .flatMap(([path, text]) => rowsOf(path, text))
+    .filter(({ section }) => section !== OPTION)
   checkThrownLimits(files, rows)
   const sections = Map.groupBy(rows, ({ section }) => section)
   const titles = new Set([...FIRST_SECTIONS, ...[...sections.keys()].toSorted()])

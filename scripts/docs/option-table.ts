@@ -1,5 +1,5 @@
 import { requireDocstring, sentencesOf, withoutExamples } from './docstring.ts'
-import { code, table } from './markdown.ts'
+import { code } from './markdown.ts'
 import type { Member } from './members.ts'
 import { fieldType, signatureOf } from './signature.ts'
 import { resolve } from './source.ts'
@@ -9,14 +9,9 @@ const DEFAULT = /(?:^Default|; default):? (.+)\.$/
 /** The page states this range once. */
 const ANY_DURATION = /, [01] to 2\^31-1(?:,(?= that| in))?/
 
-export function optionTable(title: string, fields: readonly Member[], publicNames: ReadonlySet<string>): string {
-  return table(
-    [code(title), 'Type', 'Default', 'Meaning'],
-    fields.map((field) => optionRow(field, publicNames)),
-  )
-}
+export const OPTION_COLUMNS = ['Option', 'Type', 'Default', 'Meaning']
 
-function optionRow(field: Member, publicNames: ReadonlySet<string>): string[] {
+export function optionRow(field: Member, publicNames: ReadonlySet<string>): string[] {
   const sentences = sentencesOf(requireDocstring(field).text)
   const stated = sentences.map((sentence) => DEFAULT.exec(sentence)?.[1]).find(Boolean)
   const fallback = 'optional' in field.node && field.node.optional ? stated : 'required'

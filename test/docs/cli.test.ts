@@ -21,7 +21,7 @@ describe('docs/cli.md', () => {
   })
 
   test('shows an example of every subcommand that the docs script runs', () => {
-    const names = [...EXAMPLES.map((line) => line.split(' ')[0]!), 'publish', 'subscribe']
+    const names = EXAMPLES.map((line) => line.split(' ')[0]!)
     expect(names.filter((name) => !sectionOf(name).includes('```console\n$ greenroom '))).toEqual([])
   })
 

@@ -1,7 +1,7 @@
 import { hashOf } from '../registry/digest.ts'
 import { compareStrings } from '../registry/version.ts'
 
-/** Declared electors. @limit Discovery */
+/** Declared electors. @limit Option */
 export const MAX_ELECTORS = 15
 
 /** A declared electorate: the names of its electors, or only how many there are. */

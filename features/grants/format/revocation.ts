@@ -1,7 +1,7 @@
 import { type Chain, MAX_GRANT_BYTES, readChain } from './chain.ts'
 import { badGrant, checkSignature, readSigned, type Signer, writeSigned } from './signed.ts'
 
-/** Characters of a revocation's reason. @limit Grants */
+/** Characters of a revocation's reason. @limit Option */
 export const MAX_REVOKE_REASON = 256
 
 const DOMAIN = 'greenroom/revocation'

@@ -19,7 +19,7 @@ import { remoteSource } from './remote-source.ts'
 import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
 import { guestInvitationOf, readJoinTarget } from '../../joining/find-seeds.ts'
 
-/** Default wait for each answer. @limit History */
+/** Default wait for each answer. @limit Option */
 const HISTORY_TIMEOUT_MS = 10_000
 const DEFAULT_MESH = 'default'
 
