@@ -115,8 +115,8 @@ export { runOnArbiter, type RunOnArbiterOptions } from './nursery/run-on-arbiter
 
 // # Managing a mesh
 // Bans and rotation work only in a root of a named mesh.
-export { acceptInvitation } from './features/invitations/accept-invitation.ts'
-export { invite, type InviteOptions } from './features/invitations/invite.ts'
+export { acceptInvitation } from './features/joining/accept-invitation.ts'
+export { invite, type InviteOptions } from './features/joining/invite.ts'
 export { leaveMesh } from './startup/root/leave-mesh.ts'
 export { residentRootOf, runResidentRoot, type ResidentRoot } from './startup/root/resident-root.ts'
 export { bannedMembers, banMember, unbanMember, type BanOptions } from './discovery/admission/ban-member.ts'
@@ -127,7 +127,7 @@ export { rotateSecret, type RotateResult, type RotateOptions } from './discovery
 
 // # Grants
 // See docs/grants.md.
-export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './features/grants/grants.ts'
+export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './features/grant-admin/grants.ts'
 export type { GrantInfo } from './features/grants/grant-info.ts'
 export type {
   GrantMeshOptions,
@@ -135,7 +135,7 @@ export type {
   IssuedGrant,
   RevokeOptions,
   RevokeResult,
-} from './features/grants/grant-options.ts'
+} from './features/grant-admin/grant-options.ts'
 
 // # Observing
 // `events` and `logs` yield a `Gap` where items may be missing; see docs/observing.md#when-a-root-fails.
@@ -170,7 +170,7 @@ export type {
   SelfSnapshot,
   SnapshotOptions,
   SuspicionSnapshot,
-} from './discovery/lookup/snapshot.ts'
+} from './discovery/shell/snapshot.ts'
 export type { DiscoveryEvent } from './discovery/lookup/events.ts'
 export type { LeadershipSnapshot } from './discovery/shell/leadership-history.ts'
 export type { OperatorAction, Operator, ActorEvent, ActorEventData } from './node/actor/actor-events.ts'

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import { chaosCommands } from '../features/chaos/cli/declare.ts'
 import { debugCommands } from '../features/debug/cli/declare.ts'
-import { grantsCommands } from '../features/grants/cli/declare.ts'
+import { grantsCommands } from '../features/grant-admin/cli/declare.ts'
 import { historyCommands } from '../features/history/cli/declare.ts'
 // Importing index.ts would make --help load the library.
 import { GREENROOM_VERSION } from '../node/system/version.ts'

@@ -2,7 +2,7 @@ import type { ActorRef } from '../../node/errors/errors.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { LOOK } from './builtins.ts'
+import { LOOK } from '../shell/builtins.ts'
 
 /**
  * Roots that a revocation, ban or rotation asks which roots they declared dead; the timeout.

@@ -5,7 +5,7 @@ import type { Seniority } from '../core/registry/version.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
 import { events } from './events.ts'
 import { readSnapshot } from './read-snapshot.ts'
-import { type DiscoverySnapshot, SNAPSHOT_MEMBERS, SNAPSHOT_OPTIONS, type SnapshotOptions } from './snapshot.ts'
+import { type DiscoverySnapshot, SNAPSHOT_MEMBERS, SNAPSHOT_OPTIONS, type SnapshotOptions } from '../shell/snapshot.ts'
 
 /**
  * Returns this actor's view of the mesh: members, suspicions, arbiter, neighbours and counters.

@@ -1,7 +1,7 @@
 import { readOptions } from '../../node/input/read-options.ts'
 import type { ActorRecord } from '../records/record.ts'
 import { FIND_OPTIONS, type FindOptions, selectionOf } from './selection.ts'
-import type { MemberSnapshot } from './snapshot.ts'
+import type { MemberSnapshot } from '../shell/snapshot.ts'
 
 /** Filters a snapshot's members by `where`. @throws InvalidArgument naming the invalid option */
 export function selectMembers(members: readonly MemberSnapshot[], options: FindOptions): MemberSnapshot[] {

@@ -19,7 +19,7 @@ import {
   type SelfSnapshot,
   SNAPSHOT_ENDED,
   type SuspicionSnapshot,
-} from './snapshot.ts'
+} from '../shell/snapshot.ts'
 
 export interface SnapshotRequest {
   readonly mesh: string

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { MemberSnapshot } from '../../discovery/lookup/snapshot.ts'
+import type { MemberSnapshot } from '../../discovery/shell/snapshot.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { currentScope, currentSignal, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'

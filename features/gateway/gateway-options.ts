@@ -2,7 +2,7 @@ import { isMultiaddr } from '@multiformats/multiaddr'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionType, OptionTypes } from '../../node/input/read-options.ts'
-import { addressesType } from '../joining/network-options.ts'
+import { addressesType } from '../../discovery/seeds/address-options.ts'
 import { MAX_GATEWAY_CONNECTIONS } from './limits.ts'
 
 /** Where a gateway accepts guests. */

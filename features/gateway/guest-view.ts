@@ -9,7 +9,7 @@ import {
   SNAPSHOT_MEMBERS,
   SNAPSHOT_OPTIONS,
   type SnapshotOptions,
-} from '../../discovery/lookup/snapshot.ts'
+} from '../../discovery/shell/snapshot.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { ActorDied, type ActorRef, GreenroomError } from '../../node/errors/errors.ts'

@@ -11,7 +11,7 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { parseRights, type Right } from '../../rpc/access/rights.ts'
 import { encodeGuestInvitation, GUEST_KEY_BYTES } from '../../rpc/guest/guest-invitation.ts'
 import { recordGrant } from '../grants/record-access.ts'
-import { addressesType } from '../joining/network-options.ts'
+import { addressesType } from '../../discovery/seeds/address-options.ts'
 import { GatewayFiles, hashOfToken, infoOfInvitation, type StoredInvitation } from './gateway-files.ts'
 import type { GuestLimits } from './gateway-options.ts'
 

@@ -8,7 +8,7 @@ import { isInvitation } from '../../node/input/find-invitation.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 import { splitList } from '../../node/input/unquote.ts'
-import { meshOfInvitation, redeemOnce } from '../invitations/accept-invitation.ts'
+import { meshOfInvitation, redeemOnce } from './accept-invitation.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 /** The roots of a mesh to contact first. */

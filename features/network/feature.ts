@@ -3,7 +3,7 @@ import type { Feature } from '../../nursery/runtime/feature.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { relaysIn } from '../../node/network/connections/multiaddrs.ts'
 import type { MeshSeeds } from '../joining/find-seeds.ts'
-import { type RelayOption, relayType } from '../joining/network-options.ts'
+import { type RelayOption, relayType } from '../../discovery/seeds/address-options.ts'
 import type { RelayConfig } from './relay.ts'
 import type { FromResident } from './shared-port.ts'
 

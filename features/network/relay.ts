@@ -7,7 +7,7 @@ import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { RelayReservations } from '../../node/network/nat/relay-reservations.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { MeshSeeds } from '../joining/find-seeds.ts'
-import type { RelayOption } from '../joining/network-options.ts'
+import type { RelayOption } from '../../discovery/seeds/address-options.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import { holdableWait } from '../../nursery/runtime/teardown.ts'
 

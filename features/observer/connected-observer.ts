@@ -6,7 +6,7 @@ import {
   type MemberSnapshot,
   SNAPSHOT_OPTIONS,
   type SnapshotOptions,
-} from '../../discovery/lookup/snapshot.ts'
+} from '../../discovery/shell/snapshot.ts'
 import { type ActorRef, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
@@ -14,7 +14,7 @@ import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../../node/actor/log.t
 import type { LogLine } from '../../node/actor/log-buffer.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { BANS } from '../../discovery/lookup/builtins.ts'
+import { BANS } from '../../discovery/shell/builtins.ts'
 import { END_CHILD, KILL } from '../../nursery/runtime/builtins.ts'
 import { SET_LOG_LEVEL, TREE } from '../../nursery/events/builtins.ts'
 import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from '../../rpc/caller/drain-options.ts'

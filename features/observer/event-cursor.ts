@@ -1,6 +1,6 @@
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
-import { type EndedSnapshot, type MemberSnapshot, SNAPSHOT_ENDED } from '../../discovery/lookup/snapshot.ts'
+import { type EndedSnapshot, type MemberSnapshot, SNAPSHOT_ENDED } from '../../discovery/shell/snapshot.ts'
 import type { ActorInfo } from '../../discovery/records/actor-info.ts'
 
 /** Two roots' reports of a change within this time count as one. @limit Observing */

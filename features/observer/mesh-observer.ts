@@ -1,7 +1,7 @@
 import type { BannedMember } from '../../discovery/admission/banned-member.ts'
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import type { FindOptions } from '../../discovery/lookup/selection.ts'
-import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../../discovery/lookup/snapshot.ts'
+import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../../discovery/shell/snapshot.ts'
 import type { ActorEvent } from '../../node/actor/actor-events.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { LogLevel } from '../../node/actor/log.ts'

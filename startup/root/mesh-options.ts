@@ -9,7 +9,7 @@ import { checkModules, type ExposedModule } from '../../rpc/functions/exposed.ts
 import { type StackPolicy, stackPolicyType } from '../../rpc/wire/tree-auth.ts'
 import { type StartMethod, startMethodType } from '../../nursery/events/start-method.ts'
 import { JOIN_OPTIONS } from '../../features/joining/find-seeds.ts'
-import { addressesType, portMappingType } from '../../features/joining/network-options.ts'
+import { addressesType, portMappingType } from '../../discovery/seeds/address-options.ts'
 import { checkPreload } from '../../nursery/process/preload.ts'
 import { warmActorsType } from '../../nursery/process/warm-pool.ts'
 import { type FeatureOptions, FEATURES } from '../features.ts'

@@ -1,5 +1,5 @@
 import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
-import type { MemberSnapshot } from '../../../discovery/lookup/snapshot.ts'
+import type { MemberSnapshot } from '../../../discovery/shell/snapshot.ts'
 import { describeError, GreenroomError, showActor } from '../../../node/errors/errors.ts'
 import { readEnv } from '../../../node/input/environment.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'

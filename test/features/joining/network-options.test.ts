@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { MAX_GATEWAYS } from '../../../node/network/nat/port-mapping-limits.ts'
-import { addressesType, portMappingType, relayType } from '../../../features/joining/network-options.ts'
+import { addressesType, portMappingType, relayType } from '../../../discovery/seeds/address-options.ts'
 import { findRelays } from '../../../features/network/relay.ts'
 import { loadRootConfig } from '../../../startup/root/root-config.ts'
 

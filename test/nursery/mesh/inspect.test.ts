@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { claim, discovery, type DiscoveryEvent, failAfter, InvalidArgument, joinMesh } from '../../../index.ts'
-import { MAX_SNAPSHOT_ENTRIES, SNAPSHOT_MEMBERS } from '../../../discovery/lookup/snapshot.ts'
+import { MAX_SNAPSHOT_ENTRIES, SNAPSHOT_MEMBERS } from '../../../discovery/shell/snapshot.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'

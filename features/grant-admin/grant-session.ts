@@ -16,8 +16,8 @@ import { type Answer, askAll, reasonOf, unanswered } from '../observer/ask-all.t
 import { rootsTriedIn } from '../observer/roots-tried.ts'
 import { observeMesh, runtimeHere } from '../observer/observe-mesh.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Signer } from './format/signed.ts'
-import { GrantStore } from './grant-store.ts'
+import type { Signer } from '../grants/format/signed.ts'
+import { GrantStore } from '../grants/grant-store.ts'
 import { gatewayLinkOf } from '../guest/feature.ts'
 
 /** Milliseconds that a root has to confirm a grant or revocation. @limit Internal */

@@ -1,5 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
+import { readJoinSeeds } from './join-addresses.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'

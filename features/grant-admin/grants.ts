@@ -1,5 +1,5 @@
 // The public functions. Their code is loaded at first use.
-import type { GrantInfo } from './grant-info.ts'
+import type { GrantInfo } from '../grants/grant-info.ts'
 import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokeOptions, RevokeResult } from './grant-options.ts'
 
 /**

@@ -17,16 +17,16 @@ import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-in
 import { refOf } from '../../nursery/events/observed.ts'
 import { unanswered, type Unanswered } from '../observer/ask-all.ts'
 import { listWork } from '../../nursery/runtime/unfinished-work.ts'
-import { type Chain, LATEST_EXPIRY, readChain, signLink, type Terms } from './format/chain.ts'
-import { GRANT_PREFIX, grantText, readGrantText } from './format/grant-text.ts'
-import { MAX_REVOKE_REASON, readRevocation, signRevocation } from './format/revocation.ts'
-import { badGrant } from './format/signed.ts'
-import type { GrantInfo } from './grant-info.ts'
+import { type Chain, LATEST_EXPIRY, readChain, signLink, type Terms } from '../grants/format/chain.ts'
+import { GRANT_PREFIX, grantText, readGrantText } from '../grants/format/grant-text.ts'
+import { MAX_REVOKE_REASON, readRevocation, signRevocation } from '../grants/format/revocation.ts'
+import { badGrant } from '../grants/format/signed.ts'
+import type { GrantInfo } from '../grants/grant-info.ts'
 import type { GrantMeshOptions, GrantOptions, IssuedGrant, RevokeOptions, RevokeResult } from './grant-options.ts'
 import { askRoots, type GrantSession, openSession, type RootAnswer } from './grant-session.ts'
-import { recordGrant } from './record-access.ts'
+import { recordGrant } from '../grants/record-access.ts'
 import { type ArgumentsOf } from '../../rpc/functions/define-builtin.ts'
-import { GRANT_LIST, GRANT_OFFER, GRANT_REVOKE_GUEST } from './builtins.ts'
+import { GRANT_LIST, GRANT_OFFER, GRANT_REVOKE_GUEST } from '../grants/builtins.ts'
 
 /** Default and longest lifetime. @limit Option, with MAX_GRANT_MS */
 export const GRANT_MS = 30 * 24 * 3_600_000

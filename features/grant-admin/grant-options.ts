@@ -1,5 +1,5 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
-import type { GrantInfo } from './grant-info.ts'
+import type { GrantInfo } from '../grants/grant-info.ts'
 
 /** Options that all grant functions take. */
 export interface GrantMeshOptions {

@@ -2,7 +2,7 @@ import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 import type { ProfileName } from '../records/profile.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
-import type { LeadershipSnapshot } from '../shell/leadership-history.ts'
+import type { LeadershipSnapshot } from './leadership-history.ts'
 
 /** Default number of members in a page. */
 export const SNAPSHOT_MEMBERS = 1_000
