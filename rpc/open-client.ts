@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import type { CallingHost } from '../node/network/host.ts'
+import type { CallingNetwork } from '../node/network/network.ts'
 import { type Identity, openIdentity } from '../node/network/security/identity.ts'
 import { CancelScope, outsideScopes } from '../node/scopes/cancel-scope.ts'
 import type { Target } from './caller/target.ts'
@@ -8,7 +8,7 @@ import { TREE_KEY_BYTES } from './wire/tree-auth.ts'
 
 /** A libp2p node that makes calls, but is no actor and has no record in the mesh. */
 export interface Client extends AsyncDisposable {
-  readonly host: CallingHost
+  readonly network: CallingNetwork
   readonly rpc: Rpc
   /** Cancelled when the client closes. */
   readonly scope: CancelScope
@@ -27,16 +27,16 @@ export interface ClientOptions extends Pick<RpcOptions, 'stats' | 'callerClass'>
 /** Opens a client, which outlives the current scope. A cancel interrupts neither opening nor closing. */
 export async function openClient(
   name: string,
-  startHost: (identity: Identity) => Promise<CallingHost>,
+  startNetwork: (identity: Identity) => Promise<CallingNetwork>,
   { identity, serves = false, ...options }: ClientOptions = {},
 ): Promise<Client> {
   return await outsideScopes(async () => {
-    const host = await startHost(identity ?? (await openIdentity()))
-    const self = { name, id: host.peerId }
+    const network = await startNetwork(identity ?? (await openIdentity()))
+    const self = { name, id: network.peerId }
     const scope = new CancelScope()
     const rpc = await startRpc({
       ...options,
-      host,
+      network,
       self,
       scope,
       serves,
@@ -46,17 +46,17 @@ export async function openClient(
       treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
       stacks: 'none',
     }).catch(async (error: unknown) => {
-      await host.stop()
+      await network.stop()
       throw error
     })
     const close = async (): Promise<void> => {
       scope.cancel('the client has closed')
       await outsideScopes(async () => {
         await rpc.close(0)
-        await host.stop()
+        await network.stop()
       })
     }
-    const target = (): Target => ({ ...self, addresses: host.addresses() })
-    return { host, rpc, scope, target, close, [Symbol.asyncDispose]: close }
+    const target = (): Target => ({ ...self, addresses: network.addresses() })
+    return { network, rpc, scope, target, close, [Symbol.asyncDispose]: close }
   })
 }

@@ -2,7 +2,7 @@ import type { Stream } from '@libp2p/interface'
 import type { CancelScope } from '../node/scopes/cancel-scope.ts'
 import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorDied, ActorRef, Cancelled, ProtocolError } from '../node/errors/errors.ts'
-import type { CallingHost } from '../node/network/host.ts'
+import type { CallingNetwork } from '../node/network/network.ts'
 import { type Outcome, BroadcastRelay, type RelayedCall } from './callee/broadcast-relay.ts'
 import { Builtins } from './functions/builtins.ts'
 import type { Guard } from './access/guard.ts'
@@ -22,7 +22,7 @@ import { libp2pWire, type PeerTraffic, type Wire } from './wire/wire.ts'
 import type { PendingCall } from './caller/pending-call.ts'
 
 export interface RpcOptions {
-  readonly host: CallingHost
+  readonly network: CallingNetwork
   readonly self: ActorRef
   /** The actor's scope: calls served here run below it. */
   readonly scope: CancelScope
@@ -121,10 +121,10 @@ export interface Rpc {
 export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const treeAuth = new TreeAuth(options.self.id, options.treeKey, options.stacks)
   const stats = options.stats ?? new Stats()
-  const violations = new Violations((...args) => options.host.drop(...args), stats)
-  const isAlive = (peer: string): boolean => options.host.liveness.isAlive(peer)
+  const violations = new Violations((...args) => options.network.drop(...args), stats)
+  const isAlive = (peer: string): boolean => options.network.liveness.isAlive(peer)
   const owners = new WireOwners(violations, stats, isAlive)
-  options.host.onFlood((peer) => violations.flood(peer))
+  options.network.onFlood((peer) => violations.flood(peer))
   let findBelow: (peerId: string) => Target | undefined = () => undefined
   const relays = new BroadcastRelay({
     self: options.self,
@@ -144,7 +144,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   if (options.guard !== undefined) callee.setGuard(options.guard)
   for (const namespace of options.namespaces) callee.allow(namespace)
   const caller: Caller = new (options.callerClass ?? Caller)(
-    options.host,
+    options.network,
     options.self,
     callee,
     treeAuth,
@@ -155,10 +155,10 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const serves = options.serves !== false
   caller.canLend = serves
   const refuse = (stream: Stream): void => stream.abort(new Error('this peer does not serve calls'))
-  await options.host.handle(LANE_PROTOCOL, (stream, peer) =>
+  await options.network.handle(LANE_PROTOCOL, (stream, peer) =>
     serves ? callee.acceptLane(libp2pWire(stream, owners.of(peer)), peer) : refuse(stream),
   )
-  await options.host.handle(STREAM_PROTOCOL, (stream, peer, connection) =>
+  await options.network.handle(STREAM_PROTOCOL, (stream, peer, connection) =>
     serves ? callee.acceptStream(libp2pWire(stream, owners.of(peer, connection)), peer) : refuse(stream),
   )
   return {

@@ -29,13 +29,13 @@ export function cutOff(...actors: readonly TestActor[]): Disposable {
   partitioned = all
   const undo: (() => void)[] = [() => (partitioned = undefined)]
   const sides = new Map(all.map(({ self, root }) => [self.id, actors.some(({ id }) => id === root)]))
-  for (const { self, host } of all) {
+  for (const { self, network } of all) {
     const isAcross = (peer: string): boolean => sides.get(peer) === !sides.get(self.id)
-    const unwatch = host.eachConnection((connection) => {
+    const unwatch = network.eachConnection((connection) => {
       if (isAcross(connection.remotePeer.toString())) undo.push(delayInput(connection, Infinity))
     })
     // Peers are let in again before the held input is delivered.
-    undo.unshift(host.refusePeers(isAcross), unwatch)
+    undo.unshift(network.refusePeers(isAcross), unwatch)
   }
   return {
     [Symbol.dispose]: () => {

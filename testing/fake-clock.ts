@@ -4,7 +4,7 @@ import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import * as option from '../node/input/option-types.ts'
 import { readOptions } from '../node/input/read-options.ts'
 import { useMeshClock } from '../node/scopes/mesh-clock.ts'
-import { isDialling } from './memory-host.ts'
+import { isDialling } from './memory-network.ts'
 import { SkippingClock } from './skipping-clock.ts'
 
 /** Timers per `advance()`. @limit Tests and the command */

@@ -1,5 +1,5 @@
 import { Cancelled, describeError } from '../node/errors/errors.ts'
-import type { Host } from '../node/network/host.ts'
+import type { Network } from '../node/network/network.ts'
 import { areaLog } from '../node/actor/log.ts'
 import { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
 import { currentScope, machineOf, type SimulatedMachine } from '../node/scopes/cancel-scope.ts'
@@ -14,7 +14,7 @@ import type { Carrier, CarrierEvents } from '../nursery/process/carrier.ts'
 import type { CarrierStarter } from '../nursery/process/carriers.ts'
 import type { StartMethod } from '../nursery/events/start-method.ts'
 import { eventually } from './eventually.ts'
-import { startMemoryHost } from './memory-host.ts'
+import { startMemoryNetwork } from './memory-network.ts'
 import { trackActor } from './running-actors.ts'
 
 /** Milliseconds to wait for a child's record to reach its parent. */
@@ -61,7 +61,7 @@ class InProcessCarrier implements Carrier {
   #gone = false
   #ending = false
   #self = { name: 'actor', id: '' }
-  #host: Host | undefined
+  #network: Network | undefined
   #runtime: ActorRuntime | undefined
   #requests: ParentRequests | undefined
   #boot: Promise<void> | undefined
@@ -101,8 +101,8 @@ class InProcessCarrier implements Carrier {
     let module: string | undefined
     try {
       const secrets = new MeshSecrets(message.secrets)
-      const { identity, host } = await startMemoryHost(secrets)
-      this.#host = host
+      const { identity, network } = await startMemoryNetwork(secrets)
+      this.#network = network
       this.#self = { name: message.name, id: identity.peerId }
       this.#events.onMessage({ type: 'identified', id: identity.peerId })
       const namespaces: string[] = []
@@ -118,7 +118,7 @@ class InProcessCarrier implements Carrier {
         secrets,
         modules: namespaces.map((namespace) => ({ namespace })),
         identity,
-        host,
+        runningNetwork: network,
         sharesProcess: true,
         carriers,
       })
@@ -130,7 +130,7 @@ class InProcessCarrier implements Carrier {
       if (this.#carriers.parent !== undefined) await untilKnown(this.#carriers.parent, runtime)
       this.#events.onMessage({ type: 'ready', target: runtime.self })
     } catch (error) {
-      await this.#host?.stop()
+      await this.#network?.stop()
       this.#events.onMessage({ type: 'bootFailed', failure: encodeFailure(error, this.#self, true), module })
       this.#exit('it did not start', 1)
     }
@@ -148,7 +148,7 @@ class InProcessCarrier implements Carrier {
   async #die(reason: Cancelled): Promise<void> {
     await this.#boot
     try {
-      await this.#host?.stop()
+      await this.#network?.stop()
       await this.#runtime?.stop(reason)
     } catch (error) {
       areaLog('testing').warn(`while an actor was killed: ${describeError(error)}`)

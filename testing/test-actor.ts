@@ -65,7 +65,7 @@ export class LiveActor implements TestActor {
   }
 
   async die(): Promise<void> {
-    await this.runtime.host.stop()
+    await this.runtime.network.stop()
     await this.runtime.stop('the test called die()')
     await this.#onEnd(this)
   }

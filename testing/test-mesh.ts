@@ -16,7 +16,7 @@ import { type AnyArguments, readSetup, type Setup } from '../nursery/process/set
 import { isGuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import { eventually } from './eventually.ts'
 import { InProcessCarriers } from './in-process-carriers.ts'
-import { memoryTransport, OPTIONAL_MEMORY } from './memory-host.ts'
+import { memoryTransport, OPTIONAL_MEMORY } from './memory-network.ts'
 import { LiveActor, type TestActor } from './test-actor.ts'
 import { copyMembership, TestMachines } from './test-machines.ts'
 import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'

@@ -1,7 +1,7 @@
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { Portal } from '../../index.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
-import { startCallingHost } from '../../node/network/host.ts'
+import { startCallingNetwork } from '../../node/network/network.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { followGrants } from '../../features/grants/follow-grants.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -17,7 +17,7 @@ export async function withOwnConnection<T>(
   use: (portal: Portal) => Promise<T>,
 ): Promise<T> {
   const secret = new MeshSecrets(files.ledger.secrets)
-  await using client = await openClient(operatorName(), (identity) => startCallingHost({ identity, secret }))
+  await using client = await openClient(operatorName(), (identity) => startCallingNetwork({ identity, secret }))
   await followGrants(files.ledger.mesh, files, client)
   return await use(client.rpc.portal(target))
 }

@@ -5,7 +5,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { outwardIps } from '../../node/network/connections/local-interfaces.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import { DIAL_TIMEOUT_MS } from '../../node/network/connections/dialling.ts'
-import { startCallingHost } from '../../node/network/host.ts'
+import { startCallingNetwork } from '../../node/network/network.ts'
 import { decodeIdentity, openIdentity } from '../../node/network/security/identity.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
@@ -112,13 +112,13 @@ async function isInUse({ base, addresses, earlier }: AddressRecord, secret: Mesh
   const key = await readPrivateFile(base + KEY, rendezvousLimits.keyBytes)
   if (key === undefined) throw new Error(`${base + KEY} is missing`)
   const { peerId } = decodeIdentity(key, base + KEY)
-  const host = await startCallingHost({ identity: await openIdentity(), secret })
+  const network = await startCallingNetwork({ identity: await openIdentity(), secret })
   const outcomes = await Promise.allSettled(
     [...addresses, ...earlier.map((address) => `${address}/p2p/${peerId}`)].map(
-      async (address) => await host.dialAddress(address, LoopTimer.signal(DIAL_TIMEOUT_MS)),
+      async (address) => await network.dialAddress(address, LoopTimer.signal(DIAL_TIMEOUT_MS)),
     ),
   )
-  await host.stop()
+  await network.stop()
   return outcomes.some(({ status }) => status === 'fulfilled')
 }
 

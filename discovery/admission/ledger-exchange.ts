@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { describeError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
@@ -39,7 +39,7 @@ export interface LedgerListener {
 
 /** Syncs ledgers between roots. Each side receives the entries that it lacks and is allowed to know. */
 export class LedgerExchange {
-  readonly #host: Host
+  readonly #network: Network
   readonly #ledger: Ledger
   readonly #secrets: MeshSecrets
   readonly #listener: LedgerListener
@@ -47,15 +47,15 @@ export class LedgerExchange {
   #answering = 0
   #warnedOfClock = false
 
-  constructor(host: Host, ledger: Ledger, secrets: MeshSecrets, listener: LedgerListener) {
-    this.#host = host
+  constructor(network: Network, ledger: Ledger, secrets: MeshSecrets, listener: LedgerListener) {
+    this.#network = network
     this.#ledger = ledger
     this.#secrets = secrets
     this.#listener = listener
   }
 
   async listen(): Promise<void> {
-    await this.#host.handle(LEDGER_PROTOCOL, (stream, peer) => {
+    await this.#network.handle(LEDGER_PROTOCOL, (stream, peer) => {
       if (this.#answering >= MAX_EXCHANGES || this.#closing.signal.aborted) {
         stream.abort(new Error(`${MAX_EXCHANGES} ledger exchanges are already in progress`))
         return
@@ -67,10 +67,10 @@ export class LedgerExchange {
 
   /** Syncs with a connected root and returns whether that succeeded. Never rejects. */
   async compareWith(peer: string): Promise<boolean> {
-    if (!this.#host.isConnected(peer)) return false
+    if (!this.#network.isConnected(peer)) return false
     const signal = this.#signal()
     try {
-      const connection = await this.#host.connect(peer, [], signal)
+      const connection = await this.#network.connect(peer, [], signal)
       const stream = await connection.newStream(LEDGER_PROTOCOL, { signal })
       await this.#withFrames(stream, peer, signal, async (frames, from) => {
         await frames.write(encodeSummary(summaryOf(this.#ledger)), { signal })

@@ -1,7 +1,7 @@
 import { ExponentialBackoff, jitter } from '../../node/async/backoff.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { describeError, GreenroomError, showActor } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { MeshSecrets, TimedSecret } from '../../node/network/security/mesh-secrets.ts'
@@ -37,7 +37,7 @@ const TOLD_WITHIN_MS = 5_000
 const KEEP_MS = 250
 
 export interface LedgerKeeperOptions {
-  readonly host: Host
+  readonly network: Network
   readonly identity: Identity
   readonly self: Target
   /** The actor's scope. */
@@ -88,10 +88,10 @@ export class LedgerKeeper {
   #unregister = (): void => {}
 
   private constructor(options: LedgerKeeperOptions) {
-    const { host, files, secrets, discovery } = options
+    const { network, files, secrets, discovery } = options
     this.#options = options
     this.ledger = files.ledger
-    this.#exchange = new LedgerExchange(host, this.ledger, secrets, {
+    this.#exchange = new LedgerExchange(network, this.ledger, secrets, {
       onNews: (news, from) => this.#merge(news, from),
       onWithheld: (rotation) => this.#awaitSecret(rotation),
     })

@@ -1,4 +1,4 @@
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { ipOf, localInterfaces } from '../../node/network/connections/local-interfaces.ts'
 import { isRelayed, isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
@@ -15,7 +15,7 @@ import { sameStrings } from '../core/registry/version.ts'
 export const ADDRESS_CHECK_MS = 500
 
 export interface AddressChangesOptions {
-  readonly host: Pick<Host, 'addresses' | 'ends'>
+  readonly network: Pick<Network, 'addresses' | 'ends'>
   readonly discovery: Pick<Discovery, 'state' | 'onEvent'>
   /** Receives the actor's new addresses. */
   readonly onChange: (addresses: readonly string[]) => void
@@ -44,11 +44,11 @@ export class AddressChanges {
     this.#known = this.#present()
     const timer = setInterval(() => this.check(), ADDRESS_CHECK_MS)
     timer.unref()
-    const { host, discovery } = options
+    const { network, discovery } = options
     this.#stops = [
       () => clearInterval(timer),
-      host.ends.onListening(() => this.check()),
-      host.ends.watchMoves(discovery.state.profile.dialTimeout),
+      network.ends.onListening(() => this.check()),
+      network.ends.watchMoves(discovery.state.profile.dialTimeout),
       discovery.onEvent((event) => this.#onEvent(event)),
     ]
     this.check()
@@ -69,15 +69,15 @@ export class AddressChanges {
     this.#known = new Set([...present, ...doubtful])
     this.#missing = new Set(doubtful)
     if (gone.size > 0) {
-      const count = this.#options.host.ends.abortStranded(gone)
+      const count = this.#options.network.ends.abortStranded(gone)
       this.#log.info(`this machine no longer has ${[...gone].join(', ')}: closed ${count} connections`)
     }
     if (doubtful.length === 0) this.#publish()
   }
 
   #publish(): void {
-    const { host, discovery, onChange } = this.#options
-    const now = followRelays(host.addresses(), (peer) => discovery.state.registry.get(peer)?.addrs)
+    const { network, discovery, onChange } = this.#options
+    const now = followRelays(network.addresses(), (peer) => discovery.state.registry.get(peer)?.addrs)
     if (sameStrings(now, this.#published)) return
     this.#log.info(`the addresses of this actor are ${now.join(', ')} now`)
     this.#published = now
@@ -90,7 +90,7 @@ export class AddressChanges {
     if (sameStrings(record.addrs, previous.addrs)) return
     // A full record may have omitted addresses that still work.
     if (record.addrs.length < recordLimits.addrs)
-      this.#options.host.ends.abortAt(record.peerId, goneBetween(previous.addrs, record.addrs))
+      this.#options.network.ends.abortAt(record.peerId, goneBetween(previous.addrs, record.addrs))
     if (this.#published.some((address) => relayOf(address) === record.peerId)) this.#publish()
   }
 

@@ -1,5 +1,5 @@
 import { describeError } from '../../node/errors/errors.ts'
-import { startCallingHost } from '../../node/network/host.ts'
+import { startCallingNetwork } from '../../node/network/network.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
@@ -16,10 +16,12 @@ export async function identifyRoots(
   signal?: AbortSignal,
 ): Promise<PeerHint[]> {
   if (addresses.length === 0) return []
-  const host = await startCallingHost({ identity: await openIdentity(), secret })
+  const network = await startCallingNetwork({ identity: await openIdentity(), secret })
   const identify = async (address: string): Promise<PeerHint[]> => {
     try {
-      const peerId = await withLoopTimeout(IDENTIFY_TIMEOUT_MS, (limit) => host.dialAddress(address, limit), { signal })
+      const peerId = await withLoopTimeout(IDENTIFY_TIMEOUT_MS, (limit) => network.dialAddress(address, limit), {
+        signal,
+      })
       return [{ peerId, addrs: [`${address}/p2p/${peerId}`], eager: true }]
     } catch (error) {
       signal?.throwIfAborted()
@@ -30,6 +32,6 @@ export async function identifyRoots(
   try {
     return (await Promise.all(addresses.map(identify))).flat()
   } finally {
-    await host.stop()
+    await network.stop()
   }
 }

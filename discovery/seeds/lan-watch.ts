@@ -4,7 +4,7 @@ import { isIPv4 } from 'node:net'
 import type { MulticastDNS, ResponsePacket } from 'multicast-dns'
 import { jitter } from '../../node/async/backoff.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
@@ -24,7 +24,7 @@ const TXT_BYTES = 255
 const NAME_BYTES = 16
 
 export interface LanWatchOptions {
-  readonly host: Pick<Host, 'connect' | 'isConnected' | 'peerId'>
+  readonly network: Pick<Network, 'connect' | 'isConnected' | 'peerId'>
   readonly discovery: Pick<Discovery, 'hint' | 'state' | 'self'>
   readonly secrets: MeshSecrets
   /** For tests; default that of multicast DNS, 5353. */
@@ -106,10 +106,10 @@ export class LanWatch {
 
   async #announceOn(ip: string): Promise<void> {
     if (this.#closing.signal.aborted) return
-    const { discovery, host, secrets } = this.#options
+    const { discovery, network, secrets } = this.#options
     const addrs = discovery.self.addresses.filter(isExternalAddress)
     if (addrs.length === 0) return
-    const sealed = sealAnnouncement({ peerId: host.peerId, addrs }, secrets.newest)
+    const sealed = sealAnnouncement({ peerId: network.peerId, addrs }, secrets.newest)
     const name = `${randomBytes(NAME_BYTES).toString('hex')}.${SERVICE}`
     const data: Buffer[] = []
     for (let at = 0; at < sealed.length; at += TXT_BYTES) data.push(sealed.subarray(at, at + TXT_BYTES))
@@ -141,13 +141,13 @@ export class LanWatch {
   }
 
   async #connect({ peerId, addrs }: LanAnnouncement): Promise<void> {
-    const { discovery, host } = this.#options
+    const { discovery, network } = this.#options
     const { registry, links, profile } = discovery.state
-    if (peerId === host.peerId || links.has(peerId)) return
+    if (peerId === network.peerId || links.has(peerId)) return
     // The core would dial a known root at its recorded addresses, which may be stale.
-    if (registry.get(peerId) !== undefined && !host.isConnected(peerId)) {
+    if (registry.get(peerId) !== undefined && !network.isConnected(peerId)) {
       const signal = AbortSignal.any([LoopTimer.signal(profile.dialTimeout), this.#closing.signal])
-      await host.connect(peerId, addrs, signal).catch((error: unknown) => {
+      await network.connect(peerId, addrs, signal).catch((error: unknown) => {
         this.#log.debug(`a root of the local network was not reached: ${describeError(error)}`)
       })
     }

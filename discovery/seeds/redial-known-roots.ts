@@ -2,7 +2,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { isWrongPeer } from '../../node/network/security/wrong-peer.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
@@ -18,7 +18,7 @@ import type { AddressBook, KeptRoot } from './address-book.ts'
 export const MAX_REDIALS = 16
 
 export interface RedialOptions {
-  readonly host: Pick<Host, 'connect' | 'dialAddress'>
+  readonly network: Pick<Network, 'connect' | 'dialAddress'>
   readonly discovery: Pick<Discovery, 'hint' | 'report' | 'state'>
   readonly book: Pick<AddressBook, 'roots'>
 }
@@ -50,11 +50,11 @@ export function redialKnownRoots(options: RedialOptions): () => void {
 }
 
 /** Only an answer is passed on as a seed, because each failed seed causes several dials and an event. */
-async function redial({ host, discovery }: RedialOptions, root: KeptRoot, closing: AbortSignal): Promise<void> {
+async function redial({ network, discovery }: RedialOptions, root: KeptRoot, closing: AbortSignal): Promise<void> {
   const { peerId, addrs } = root
   const timeout = (): AbortSignal => AbortSignal.any([LoopTimer.signal(discovery.state.profile.dialTimeout), closing])
   try {
-    await host.connect(peerId, addrs, timeout())
+    await network.connect(peerId, addrs, timeout())
     discovery.hint([{ peerId, addrs, eager: true }])
   } catch (error) {
     if (closing.aborted) return
@@ -63,7 +63,7 @@ async function redial({ host, discovery }: RedialOptions, root: KeptRoot, closin
     if (isSecretRefused(error)) discovery.report({ type: 'strange', peerId, addrs })
     if (!isOtherMember(error)) return
     for (const address of endpointsOf(addrs)) {
-      const other = await host.dialAddress(address, timeout()).catch(() => undefined)
+      const other = await network.dialAddress(address, timeout()).catch(() => undefined)
       if (closing.aborted) return
       if (other !== undefined) return discovery.hint([{ peerId: other, addrs: [address], eager: true }])
     }

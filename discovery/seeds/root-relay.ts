@@ -1,4 +1,4 @@
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { isExternalAddress, outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
 import { CurrentRelay } from '../../node/network/nat/current-relay.ts'
 import type { Discovery } from '../shell/discovery.ts'
@@ -10,12 +10,12 @@ import type { Discovery } from '../shell/discovery.ts'
  * @param relay the relay address that the child started with, if any
  */
 export function followRootRelay(
-  host: Host,
+  network: Network,
   discovery: Pick<Discovery, 'state' | 'onEvent'>,
   root: string,
   relay: string | undefined,
 ): () => void {
-  const current = new CurrentRelay(host)
+  const current = new CurrentRelay(network)
   const follow = (addresses: readonly string[]): void =>
     current.use(outerRelay(addresses) ?? (addresses.some(isExternalAddress) ? relayAddress(addresses) : undefined))
   current.use(relay)

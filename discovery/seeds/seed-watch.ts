@@ -2,7 +2,7 @@ import { lookup } from 'node:dns/promises'
 import { multiaddr } from '@multiformats/multiaddr'
 import { jitter } from '../../node/async/backoff.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Discovery } from '../shell/discovery.ts'
@@ -17,7 +17,7 @@ const DIALS = 4
 type Resolve = (name: string, family: 0 | 4 | 6) => Promise<readonly { address: string; family: number }[]>
 
 export interface SeedWatchOptions {
-  readonly host: Pick<Host, 'dialAddress' | 'peerId'>
+  readonly network: Pick<Network, 'dialAddress' | 'peerId'>
   readonly discovery: Pick<Discovery, 'hint' | 'state'>
   /** Multiaddrs without peer ids. */
   readonly seeds: readonly string[]
@@ -66,21 +66,21 @@ export class SeedWatch {
   /** Whether the address belongs to this root or a registered one. */
   #isKnown(address: string): boolean {
     const peer = this.#found.get(address)
-    if (peer === this.#options.host.peerId) return true
+    if (peer === this.#options.network.peerId) return true
     return peer !== undefined && this.#options.discovery.state.registry.get(peer) !== undefined
   }
 
   async #dial(address: string): Promise<void> {
-    const { host, discovery } = this.#options
+    const { network, discovery } = this.#options
     const { dialTimeout } = discovery.state.profile
     const signal = AbortSignal.any([LoopTimer.signal(dialTimeout), this.#closing.signal])
     try {
-      const peerId = await host.dialAddress(address, signal)
+      const peerId = await network.dialAddress(address, signal)
       this.#found.set(address, peerId)
-      if (peerId !== host.peerId) discovery.hint([{ peerId, addrs: [address], eager: true }])
+      if (peerId !== network.peerId) discovery.hint([{ peerId, addrs: [address], eager: true }])
     } catch (error) {
       // libp2p does not connect a node with itself.
-      if (error instanceof Error && /dial self/i.test(error.message)) this.#found.set(address, host.peerId)
+      if (error instanceof Error && /dial self/i.test(error.message)) this.#found.set(address, network.peerId)
       else this.#log.debug(`no root of the mesh answered at ${address}: ${describeError(error)}`)
     }
   }

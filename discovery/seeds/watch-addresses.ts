@@ -1,6 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import type { AddressChanges } from './address-changes.ts'
 import type { Discovery } from '../shell/discovery.ts'
 
@@ -12,7 +12,7 @@ import type { Discovery } from '../shell/discovery.ts'
  * @param isOpen whether it listens for other machines, although this one may have no address yet
  */
 export function watchAddresses(
-  host: Host,
+  network: Network,
   discovery: Discovery,
   told: readonly string[],
   isOpen: boolean,
@@ -23,15 +23,15 @@ export function watchAddresses(
   const begin = async (): Promise<void> => {
     try {
       const loaded = await import('./address-changes.ts')
-      if (!over) changes = new loaded.AddressChanges({ host, discovery, onChange }, told)
+      if (!over) changes = new loaded.AddressChanges({ network, discovery, onChange }, told)
     } catch (error) {
       // Loading needs a free file descriptor.
       areaLog('discovery').warn(`a new address will not be noticed until this actor restarts: ${describeError(error)}`)
     }
   }
   let unlink: (() => void) | undefined
-  if (isOpen || host.ends.leadOutside()) void begin()
-  else unlink = host.ends.onceOutside(() => void begin())
+  if (isOpen || network.ends.leadOutside()) void begin()
+  else unlink = network.ends.onceOutside(() => void begin())
   return () => {
     over = true
     unlink?.()

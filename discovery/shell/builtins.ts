@@ -1,5 +1,4 @@
 import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
-import type { BannedMember } from '../admission/banned-member.ts'
 import type { DiscoverySnapshot, SnapshotOptions } from './snapshot.ts'
 
 /** Returns a `DiscoverySnapshot`. `options` is `{ limit?, after? }`. */
@@ -8,12 +7,4 @@ export const LOOK = defineBuiltin({
   needs: 'membership or see',
   args: [['options?', unchecked<SnapshotOptions>()]],
   result: returns<DiscoverySnapshot>(),
-})
-
-/** Returns `BannedMember[]`. Only roots store bans. */
-export const BANS = defineBuiltin({
-  name: 'bans',
-  needs: 'membership or see',
-  args: [],
-  result: returns<BannedMember[]>(),
 })

@@ -1,7 +1,7 @@
 import type { Ring } from '../../node/async/ring.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { PerActor } from '../../node/scopes/per-actor.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -21,7 +21,7 @@ import type { VoteFile } from './vote-file.ts'
 import type { Registry } from '../core/registry/registry.ts'
 
 export interface DiscoveryOptions {
-  readonly host: Host
+  readonly network: Network
   readonly identity: Identity
   readonly rpc: Rpc
   /** The actor's scope. */

@@ -1,7 +1,7 @@
 import { Ring } from '../../node/async/ring.ts'
 import type { ElectorateProblem, Event } from '../core/state/effect.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { CoreState } from '../core/state/state.ts'
 import type { Profile } from '../records/profile.ts'
@@ -9,7 +9,7 @@ import { MAX_KEPT_REIGNS, type LeadershipSnapshot } from './leadership-history.t
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
 export interface EventHandlersOptions {
-  readonly host: Host
+  readonly network: Network
   readonly profile: Profile
   readonly rendezvous?: Rendezvous | undefined
 }
@@ -44,9 +44,9 @@ export class EventHandlers {
 
   /** Aborts the connection to a peer if it is unresponsive. */
   abortIfUnresponsive(peerId: string): void {
-    const { host, profile } = this.#options
+    const { network, profile } = this.#options
     if (this.#state.liveness.paused.has(peerId)) return
-    if (host.isConnected(peerId)) void host.abortUnresponsive(peerId, profile.dialTimeout)
+    if (network.isConnected(peerId)) void network.abortUnresponsive(peerId, profile.dialTimeout)
   }
 
   #onDown({ record: { peerId, parent }, why }: Event & { readonly type: 'down' }): void {

@@ -1,15 +1,15 @@
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import type { Registry } from '../core/registry/registry.ts'
 
 /** Registers neighbours with gossipsub once they are known to be roots. Only roots gossip. */
 export class GossipNeighbours {
-  readonly #host: Host
+  readonly #network: Network
   readonly #registry: Registry
   /** Neighbours whose records have not arrived yet. */
   readonly #waiting = new Set<string>()
 
-  constructor(host: Host, registry: Registry) {
-    this.#host = host
+  constructor(network: Network, registry: Registry) {
+    this.#network = network
     this.#registry = registry
   }
 
@@ -25,7 +25,7 @@ export class GossipNeighbours {
     const known = this.#registry.stored(peerId)
     if (known === undefined) return
     this.#waiting.delete(peerId)
-    if (known.record.parent === undefined) this.#host.introduce(peerId)
+    if (known.record.parent === undefined) this.#network.introduce(peerId)
   }
 
   forget(peerId: string): void {

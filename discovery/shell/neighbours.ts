@@ -1,6 +1,6 @@
 import type { Stream } from '@libp2p/interface'
 import type { ProtocolError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { LoopTimer, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { negotiate } from '../../rpc/caller/open-stream.ts'
@@ -40,21 +40,21 @@ export interface EarlyStream {
 const MOVE_MS = 5_000
 
 /** Opens a stream to the parent, which sends nothing until this actor does. Waits while the parent is busy. */
-export function openEarly(host: Host, peer: string, addresses: readonly string[]): EarlyStream {
+export function openEarly(network: Network, peer: string, addresses: readonly string[]): EarlyStream {
   // This process does not outlive its parent.
-  host.liveness.assumeAlive(peer)
+  network.liveness.assumeAlive(peer)
   const open = async (): Promise<Stream> =>
-    await negotiate(await host.reach(peer, addresses), EARLY_PROTOCOL, () => true)
+    await negotiate(await network.reach(peer, addresses), EARLY_PROTOCOL, () => true)
   return { peer, stream: open().catch(() => undefined) }
 }
 
 async function openStream(
-  host: Host,
+  network: Network,
   peer: string,
   addresses: readonly string[],
   signal: AbortSignal,
 ): Promise<Stream> {
-  const connection = await host.connect(peer, addresses, signal)
+  const connection = await network.connect(peer, addresses, signal)
   return await connection.newStream(DISCOVERY_PROTOCOL, { signal })
 }
 
@@ -65,7 +65,7 @@ async function openStream(
  * last, because the other may lead to an old address.
  */
 export class Neighbours {
-  readonly #host: Host
+  readonly #network: Network
   readonly #events: NeighbourEvents
   readonly #traffic: DiscoveryTraffic
   readonly #streams = new Map<string, Set<FrameStream>>()
@@ -74,21 +74,21 @@ export class Neighbours {
 
   #early: EarlyStream | undefined
 
-  constructor(host: Host, traffic: DiscoveryTraffic, events: NeighbourEvents, early?: EarlyStream) {
+  constructor(network: Network, traffic: DiscoveryTraffic, events: NeighbourEvents, early?: EarlyStream) {
     this.#early = early
     this.#traffic = traffic
-    this.#host = host
+    this.#network = network
     this.#events = events
   }
 
   /** Accepts inbound streams. */
   async listen(): Promise<void> {
-    await this.#host.handle(DISCOVERY_PROTOCOL, (stream, peer) => this.#add(stream, peer))
-    await this.#host.handle(EARLY_PROTOCOL, (stream, peer) => {
+    await this.#network.handle(DISCOVERY_PROTOCOL, (stream, peer) => this.#add(stream, peer))
+    await this.#network.handle(EARLY_PROTOCOL, (stream, peer) => {
       this.#add(stream, peer, true)
       this.#events.onEarly(peer)
     })
-    this.#host.duplicates.moveBy([DISCOVERY_PROTOCOL, EARLY_PROTOCOL], ({ remotePeer }) =>
+    this.#network.duplicates.moveBy([DISCOVERY_PROTOCOL, EARLY_PROTOCOL], ({ remotePeer }) =>
       this.#move(remotePeer.toString()),
     )
   }
@@ -130,7 +130,8 @@ export class Neighbours {
   }
 
   async #dial(peer: string, addresses: readonly string[], withinMs: number): Promise<void> {
-    const open = async (signal: AbortSignal): Promise<Stream> => await openStream(this.#host, peer, addresses, signal)
+    const open = async (signal: AbortSignal): Promise<Stream> =>
+      await openStream(this.#network, peer, addresses, signal)
     const early = this.#early?.peer === peer ? await this.#early.stream : undefined
     this.#early = undefined
     const isOpen = early?.status === 'open'
@@ -144,7 +145,7 @@ export class Neighbours {
     const former = [...streams].filter((stream) => this.#openedHere.has(stream))
     if (former.length === 0) return
     // On failure, keep the old streams.
-    const opened = await openStream(this.#host, peer, [], LoopTimer.signal(MOVE_MS)).catch(() => undefined)
+    const opened = await openStream(this.#network, peer, [], LoopTimer.signal(MOVE_MS)).catch(() => undefined)
     if (opened === undefined) return
     if (!former.some((stream) => streams.has(stream)))
       return opened.abort(new Error('the peer is no longer a neighbour'))
@@ -161,7 +162,7 @@ export class Neighbours {
     let streams: Set<FrameStream> | undefined
     const wire = libp2pWire(libp2pStream, {
       blame: (error) => this.#events.onViolation(peer, error),
-      isPeerAlive: () => this.#host.liveness.isAlive(peer),
+      isPeerAlive: () => this.#network.liveness.isAlive(peer),
     })
     const stream: FrameStream = new FrameStream(wire, {
       onFrame: (frame, bytes, heapBytes) => {

@@ -95,7 +95,7 @@ class Shell implements Discovery {
     const { profile, quorum } = options
     this.state = createCore({ profile, quorum: quorum === undefined ? undefined : declareQuorum(quorum) })
     this.directory = this.state.registry
-    const onTimer = followLiveness(options.host.liveness, this, () => this.#core.overdueMs())
+    const onTimer = followLiveness(options.network.liveness, this, () => this.#core.overdueMs())
     this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect), onTimer)
     this.#handlers = new EventHandlers(this.state, options)
     this.metadata = options.metadata
@@ -114,15 +114,15 @@ class Shell implements Discovery {
       },
       onViolation: (peerId, error) => options.rpc.reportViolation(peerId, error),
     })
-    const { gossip } = options.host
+    const { gossip } = options.network
     if (gossip !== undefined) {
       this.#gossip = new MeshGossip(gossip, options.mesh, this.#inbox, this.traffic, (peerId) =>
         this.#feed({ type: 'subscribed', peerId }),
       )
-      this.#gossipNeighbours = new GossipNeighbours(options.host, this.state.registry)
+      this.#gossipNeighbours = new GossipNeighbours(options.network, this.state.registry)
     }
     this.#neighbours = new Neighbours(
-      options.host,
+      options.network,
       this.traffic,
       {
         onEarly: (peerId) => options.rpc.preopenLane(peerId),
@@ -152,13 +152,13 @@ class Shell implements Discovery {
   }
 
   async start(): Promise<void> {
-    const { host, parent, rendezvous, identity, answer, mesh, profile, join = [] } = this.#options
-    host.follow(
+    const { network, parent, rendezvous, identity, answer, mesh, profile, join = [] } = this.#options
+    network.follow(
       (peerId) => this.state.registry.get(peerId)?.addrs,
       (peerId, giveUp) => onAbsenceTimeout(this, peerId, profile.dialTimeout, giveUp),
       (peerId, addresses) => this.#localRoots.dialable(peerId, addresses),
     )
-    host.expiredSecrets.follow((peerId) => this.state.registry.get(peerId) !== undefined)
+    network.expiredSecrets.follow((peerId) => this.state.registry.get(peerId) !== undefined)
     this.#gossip?.subscribe()
     await this.#neighbours.listen()
     const peers = await this.#findSeeds(parent, rendezvous)
@@ -174,7 +174,7 @@ class Shell implements Discovery {
     this.#feed({ type: 'peers', peers })
     this.#unwatch = rendezvous?.watch((entries) => {
       this.#localRoots.update(entries)
-      const others = entries.filter((entry) => entry.peerId !== host.peerId)
+      const others = entries.filter((entry) => entry.peerId !== network.peerId)
       this.#feed({ type: 'peers', peers: others.map(({ peerId, addrs }) => ({ peerId, addrs })) })
     })
     // Seeds may have been unreachable at start-up. The core ignores seeds that it already knows.
@@ -204,7 +204,7 @@ class Shell implements Discovery {
   }
 
   hasRoute(peerId: string): boolean {
-    return this.#options.host.hasRoute(peerId)
+    return this.#options.network.hasRoute(peerId)
   }
 
   lookupFailed(peerId: string): void {
@@ -220,7 +220,7 @@ class Shell implements Discovery {
     // Collect descendants before the ban hides their records.
     const below = [...this.state.registry.actors()].filter(({ root }) => banned.has(root)).map(({ peerId }) => peerId)
     this.#feed({ type: 'banned', peerIds })
-    this.#options.host.ban(new Set([...peerIds, ...below].filter((peerId) => peerId !== this.self.id)))
+    this.#options.network.ban(new Set([...peerIds, ...below].filter((peerId) => peerId !== this.self.id)))
   }
 
   report(event: Observation): void {

@@ -92,7 +92,7 @@ export class FaultInjector {
     const runtime = this.#runtime
     if (runtime.options.sharesProcess !== true) return void process.kill(process.pid, 'SIGKILL')
     try {
-      await runtime.host.stop()
+      await runtime.network.stop()
       await runtime.stop(`it was killed: chaos, ${why}`)
     } catch (error) {
       areaLog('nursery').warn(`while an actor was killed: ${describeError(error)}`)

@@ -37,7 +37,7 @@ export class LinkFault {
   }
 
   async start(): Promise<void> {
-    const { host, self, root, discovery } = this.#runtime
+    const { network, self, root, discovery } = this.#runtime
     const { kind, delayMs, until } = this.#rule
     const leftMs = until - machineTime()
     if (leftMs <= 0) return
@@ -55,9 +55,9 @@ export class LinkFault {
       await holdableWait(Math.min(FORWARD_MS, leftMs / 2), forwarded)
     }
     if (this.#isOver) return
-    if (kind === 'partition') this.#undo.push(host.refusePeers((peer) => this.#affects(peer)))
+    if (kind === 'partition') this.#undo.push(network.refusePeers((peer) => this.#affects(peer)))
     const ms = { delay: delayMs, freeze: leftMs, partition: Infinity }[kind]
-    const unwatch = host.eachConnection((connection) => {
+    const unwatch = network.eachConnection((connection) => {
       if (this.#affects(connection.remotePeer.toString())) this.#undo.push(delayInput(connection, ms))
     })
     this.#undo.push(unwatch)

@@ -8,11 +8,11 @@ import { usesGrants } from './grant-folders.ts'
 const POLL_MS = 2_000
 
 /** Shows an observer's grants, also those that arrive later, until the client closes. */
-export async function followGrants(mesh: string, files: MeshFiles, { host, rpc, scope }: Client): Promise<void> {
+export async function followGrants(mesh: string, files: MeshFiles, { network, rpc, scope }: Client): Promise<void> {
   let show: (() => Promise<void>) | undefined
   const poll = async (): Promise<void> => {
     if (!usesGrants(files)) return
-    show ??= await (await import('./observer-grants.ts')).observerGrants(mesh, files, rpc, host.peerId)
+    show ??= await (await import('./observer-grants.ts')).observerGrants(mesh, files, rpc, network.peerId)
     await show()
   }
   await poll()

@@ -1,6 +1,6 @@
 import { Cancelled, type NotGranted } from '../../node/errors/errors.ts'
 import { decide, type Decision, type Permit, type Principal, refusal, shellQuote } from '../../rpc/access/decide.ts'
-import type { Guard } from '../../rpc/access/guard.ts'
+import type { Guard, GuardedCall } from '../../rpc/access/guard.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { isSubset, type Right } from '../../rpc/access/rights.ts'
 import type { Task } from '../../rpc/callee/task.ts'
@@ -15,7 +15,6 @@ import type { Authority, GrantState, RevokedGrant } from './grant-state.ts'
 import { EXPIRED_GRANT_MS } from './grant-store.ts'
 import { hostedOwners } from '../../nursery/process/hosted-owners.ts'
 import { recordRefusal } from './record-access.ts'
-import type { DebugSettings } from '../debug/settings.ts'
 import type { Builtins } from '../../rpc/functions/builtins.ts'
 
 interface KnownPeer {
@@ -44,7 +43,8 @@ export class GrantGuard implements Guard {
   /** An open root guards the topics and relays that it holds rights for, or any member could use those through it. */
   heldRights: readonly Right[] = []
   readonly revoked = new Map<string, RevokedGrant>()
-  readonly #options: RuntimeOptions & DebugSettings
+  /** `allowDebug` is a setting of the debugger. */
+  readonly #options: RuntimeOptions & { readonly allowDebug?: boolean | undefined }
   readonly #state: GrantState
   readonly #authorities: readonly Authority[]
   readonly #peers = new Map<string, KnownPeer>()
@@ -70,7 +70,7 @@ export class GrantGuard implements Guard {
     if (chains.length + (before?.chains.length ?? 0) > 0) this.review()
   }
 
-  admit(task: Pick<Task, 'peer' | 'needs'>, functionId: string, args: readonly unknown[], builtins: Builtins): void {
+  admit(task: GuardedCall, functionId: string, args: readonly unknown[], builtins: Builtins): void {
     const calls = this.#peers.get(task.peer)?.calls
     let call = calls?.get(functionId)
     if (call === undefined || (call.expires !== Infinity && call.expires <= Date.now())) {
@@ -82,7 +82,7 @@ export class GrantGuard implements Guard {
     task.needs = call.needs
   }
 
-  admitRelay(task: Task, functionId: string, builtins: Builtins): void {
+  admitRelay(task: GuardedCall, functionId: string, builtins: Builtins): void {
     this.admit(task, functionId, [], builtins)
     const need: Right = `call ${functionId}`
     // Of an open root's descendants, only hosted ones can require grants.

@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { ActorDied, GreenroomError } from '../../node/errors/errors.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../node/network/connections/inbound-handshakes.ts'
-import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
+import { type CallingNetwork, startCallingNetwork } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { negotiate } from '../../rpc/caller/open-stream.ts'
@@ -40,9 +40,9 @@ export async function openGatewayLink(
   const gateway = { name: 'gateway', id: gatewayIdOf(invitation), addresses: invitation.addresses }
   const greetings = new WeakMap<Connection, Promise<Welcome>>()
   let welcome: Welcome | undefined
-  const startGreetingHost = async (identity: Identity): Promise<CallingHost> => {
-    const plain = await startCallingHost({ identity, secret: invitation.key })
-    const reach: CallingHost['reach'] = async (...to) => {
+  const startGreetingNetwork = async (identity: Identity): Promise<CallingNetwork> => {
+    const plain = await startCallingNetwork({ identity, secret: invitation.key })
+    const reach: CallingNetwork['reach'] = async (...to) => {
       const connection = await plain.reach(...to)
       if (!greetings.has(connection)) greetings.set(connection, present(connection, invitation, name))
       welcome = await greetings.get(connection)
@@ -50,9 +50,12 @@ export async function openGatewayLink(
     }
     return { ...plain, reach }
   }
-  const client = await openClient(name, startGreetingHost, { ...actor, callerClass: callerThrough(gateway) })
-  const { host, rpc } = client
-  const probe = setInterval(() => void host.abortUnresponsive(gateway.id, GATEWAY_PROBE_MS), GATEWAY_PROBE_MS).unref()
+  const client = await openClient(name, startGreetingNetwork, { ...actor, callerClass: callerThrough(gateway) })
+  const { network, rpc } = client
+  const probe = setInterval(
+    () => void network.abortUnresponsive(gateway.id, GATEWAY_PROBE_MS),
+    GATEWAY_PROBE_MS,
+  ).unref()
   return {
     invitation,
     self: client.target(),

@@ -1,5 +1,5 @@
 import type { OwnMetadata } from '../../discovery/shell/own-metadata.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
@@ -37,8 +37,8 @@ const MAX_SILENT_SPAWNS = 256
 /**
  * Joins the group of hosting roots, so that no peer finds this root without it. Requests wait for {@link openHosting}.
  */
-export async function offerHosting(host: Host, metadata: OwnMetadata): Promise<void> {
-  await host.expect(SPAWN_PROTOCOL)
+export async function offerHosting(network: Network, metadata: OwnMetadata): Promise<void> {
+  await network.expect(SPAWN_PROTOCOL)
   metadata.join(HOSTS_GROUP)
 }
 
@@ -50,11 +50,11 @@ export async function openHosting(runtime: ActorRuntime, settings: Required<Host
     hosting.accept(far, runtime.self.id)
     return near
   })
-  await runtime.host.handle(SPAWN_PROTOCOL, (stream, peer) =>
+  await runtime.network.handle(SPAWN_PROTOCOL, (stream, peer) =>
     hosting.accept(
       libp2pWire(stream, {
         blame: (error) => runtime.rpc.reportViolation(peer, error),
-        isPeerAlive: () => runtime.host.liveness.isAlive(peer),
+        isPeerAlive: () => runtime.network.liveness.isAlive(peer),
       }),
       peer,
     ),

@@ -6,8 +6,8 @@ export function mdns(): FeatureHooks {
   let watch: LanWatch | undefined
   return {
     async beforeJoin(runtime) {
-      const { host, discovery, options } = runtime
-      watch = await LanWatch.open({ host, discovery, secrets: options.secrets })
+      const { network, discovery, options } = runtime
+      watch = await LanWatch.open({ network, discovery, secrets: options.secrets })
       runtime.atEnd(() => watch?.close())
     },
     onAddressChange: () => watch?.moved(),

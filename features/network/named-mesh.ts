@@ -8,14 +8,14 @@ import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 export function namedMesh(files: MeshFiles): FeatureHooks {
   return {
     async beforeJoin(runtime) {
-      const { host, self, scope, discovery } = runtime
+      const { network, self, scope, discovery } = runtime
       const { identity, secrets } = runtime.options
       const onChange = (access: Access): void => runtime.shareAccess(access)
-      const keeper = await LedgerKeeper.start({ host, identity, self, scope, secrets, discovery, files, onChange })
+      const keeper = await LedgerKeeper.start({ network, identity, self, scope, secrets, discovery, files, onChange })
       runtime.atEnd(() => keeper.close())
       const book = await AddressBook.open({ path: files.addresses, discovery, rendezvous: files.rendezvous })
       runtime.atEnd(() => book.close())
-      runtime.atEnd(redialKnownRoots({ host, discovery, book }))
+      runtime.atEnd(redialKnownRoots({ network, discovery, book }))
     },
   }
 }

@@ -29,12 +29,12 @@ export async function relay(
   let reservations: RelayReservations | undefined
   return {
     async beforeJoin(runtime) {
-      const { host, options } = runtime
-      reservations = new RelayReservations(host, [...found, ...listened], wanted === 'auto')
+      const { network, options } = runtime
+      reservations = new RelayReservations(network, [...found, ...listened], wanted === 'auto')
       runtime.atEnd(() => reservations?.close())
       await holdableWait(profiles[options.profile].joinWait, reservations.first)
       // Children take their relay from these addresses.
-      await runtime.publishAddresses(host.addresses())
+      await runtime.publishAddresses(network.addresses())
     },
     onAddressChange: () => reservations?.moved(),
   }

@@ -7,8 +7,8 @@ import { holdableWait } from '../../nursery/runtime/teardown.ts'
 export function seedLookup(addresses: readonly string[]): FeatureHooks {
   return {
     async beforeJoin(runtime) {
-      const { host, discovery, options } = runtime
-      const watch = new SeedWatch({ host, discovery, seeds: addresses })
+      const { network, discovery, options } = runtime
+      const watch = new SeedWatch({ network, discovery, seeds: addresses })
       runtime.atEnd(() => watch.close())
       await holdableWait(profiles[options.profile].joinWait, watch.first)
     },

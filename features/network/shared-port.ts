@@ -45,7 +45,7 @@ export async function useSharedPort(rendezvous: Rendezvous, inherits: FromReside
     profile: inherits.profile ? offer?.profile : undefined,
     relayForChildren: relay,
     beforeJoin(runtime) {
-      const current = new CurrentRelay(runtime.host)
+      const current = new CurrentRelay(runtime.network)
       runtime.atEnd(() => current.use(undefined))
       current.use(relay())
       const { profile } = runtime.options

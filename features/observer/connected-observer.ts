@@ -14,7 +14,7 @@ import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../../node/actor/log.t
 import type { LogLine } from '../../node/actor/log-buffer.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { BANS } from '../../discovery/shell/builtins.ts'
+import { BANS } from '../../discovery/admission/builtins.ts'
 import { END_CHILD, KILL } from '../../nursery/runtime/builtins.ts'
 import { SET_LOG_LEVEL, TREE } from '../../nursery/events/builtins.ts'
 import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from '../../rpc/caller/drain-options.ts'

@@ -7,7 +7,7 @@ import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
-import { type CallingHost, startCallingHost } from '../../node/network/host.ts'
+import { type CallingNetwork, startCallingNetwork } from '../../node/network/network.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -101,9 +101,9 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
     .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
   const client = await openClient(name, async (identity) =>
-    withSecretRenewal(await startCallingHost({ identity, secret: secrets }), secrets, files),
+    withSecretRenewal(await startCallingNetwork({ identity, secret: secrets }), secrets, files),
   )
-  const { host, rpc, close } = client
+  const { network, rpc, close } = client
   try {
     await followGrants(mesh, files, client)
     const others = [...entries, ...elsewhere]
@@ -116,7 +116,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
       portal: (target) => rpc.portal(target),
       close,
     })
-    host.liveness.follow(connection)
+    network.liveness.follow(connection)
     return new ConnectedObserver(connection)
   } catch (error) {
     await close()
@@ -144,10 +144,10 @@ function guestObserver(
 }
 
 /** Observers are not notified of a secret rotation, so reread the stored secrets when a dial fails or a member asks. */
-function withSecretRenewal(host: CallingHost, secrets: MeshSecrets, files: MeshFiles): CallingHost {
+function withSecretRenewal(network: CallingNetwork, secrets: MeshSecrets, files: MeshFiles): CallingNetwork {
   // Keep the current secrets if the file cannot be read.
   const renew = async (): Promise<void> => secrets.set(await files.readSecrets().catch(() => secrets.valid()))
-  void host.expiredSecrets.renewBy(renew)
+  void network.expiredSecrets.renewBy(renew)
   const withNewest =
     <A extends unknown[], T>(dial: (...to: A) => Promise<T>) =>
     async (...to: A): Promise<T> => {
@@ -161,9 +161,9 @@ function withSecretRenewal(host: CallingHost, secrets: MeshSecrets, files: MeshF
       }
     }
   return {
-    ...host,
-    connect: withNewest(async (...to: Parameters<CallingHost['connect']>) => await host.connect(...to)),
-    reach: withNewest(async (...to: Parameters<CallingHost['reach']>) => await host.reach(...to)),
+    ...network,
+    connect: withNewest(async (...to: Parameters<CallingNetwork['connect']>) => await network.connect(...to)),
+    reach: withNewest(async (...to: Parameters<CallingNetwork['reach']>) => await network.reach(...to)),
   }
 }
 

@@ -12,7 +12,7 @@ import { readEnvSwitch } from '../input/environment.ts'
 import { lazyRelay, relayTransport } from './nat/lazy-relay.ts'
 import { muxerOf } from './libp2p-internals/connection-fields.ts'
 import { fastEncrypter, fastMuxer } from './libp2p-internals/fast-path/fast-path.ts'
-import type { HostOptions } from './host-options.ts'
+import type { NetworkOptions } from './network-options.ts'
 import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './connections/inbound-handshakes.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 import { dropLateFrames } from './libp2p-internals/late-frames.ts'
@@ -54,7 +54,7 @@ type ServiceMakers = NonNullable<Libp2pOptions['services']>
  * are replaced by the limits above.
  */
 export async function startNode(
-  options: HostOptions & { readonly secret: MeshSecrets },
+  options: NetworkOptions & { readonly secret: MeshSecrets },
   listen: readonly string[],
   blocked: BlockedPeers,
   floods: Floods,
@@ -150,7 +150,7 @@ export interface Services {
 }
 
 /** Loads the optional services that the options enable. */
-export async function servicesOf({ relays, gossips = true }: HostOptions): Promise<ServiceMakers> {
+export async function servicesOf({ relays, gossips = true }: NetworkOptions): Promise<ServiceMakers> {
   return {
     ...(relays === undefined || relays === false
       ? {}

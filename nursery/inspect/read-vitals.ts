@@ -58,12 +58,12 @@ export async function readVitals(actor?: Portal, options: VitalsOptions = {}): P
 
 /** Reads the vitals of an actor of this process. @param roundTripMs timeout for round trips; 0 skips them */
 export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, brief = false): Promise<ActorVitals> {
-  const { actor, options, meter, discovery, host, rpc } = runtime
+  const { actor, options, meter, discovery, network, rpc } = runtime
   const { registry } = discovery.state
   const roundTrips = roundTripMs > 0 ? await roundTripsOf(runtime, roundTripMs) : undefined
   const memory = process.memoryUsage()
   const refOf = (id: string): ActorRef => ({ name: registry.get(id)?.name ?? '', id })
-  const connections = brief ? [] : host.connections()
+  const connections = brief ? [] : network.connections()
   const streams = rpc.openStreams()
   const mostStreams = brief ? MAX_BRIEF_STREAMS : MAX_VITAL_ENTRIES
   const onWall = wallClock()
@@ -124,9 +124,9 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
   }
 }
 
-async function roundTripsOf({ host, rpc, discovery }: ActorRuntime, withinMs: number): Promise<Map<string, number>> {
+async function roundTripsOf({ network, rpc, discovery }: ActorRuntime, withinMs: number): Promise<Map<string, number>> {
   const { registry } = discovery.state
-  const peers = new Set(host.connections().map(({ peer }) => peer))
+  const peers = new Set(network.connections().map(({ peer }) => peer))
   const members = [...peers].flatMap((id) => registry.get(id) ?? [])
   return await rpc.roundTrips(
     members.map(({ name, peerId }) => ({ name, id: peerId })),

@@ -3,7 +3,7 @@ import { backoffMs } from '../../node/async/backoff.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { describeError, type ProtocolError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { BLOCKED_MS, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
@@ -72,13 +72,13 @@ export interface LinkOptions {
 
 /** Opens a spawn protocol stream to a hosting root. */
 export async function openSpawnWire(
-  host: Host,
+  network: Network,
   { id, addresses }: Target,
   signal: AbortSignal,
   blame: (error: ProtocolError) => void,
 ): Promise<Wire> {
-  const connection = await host.reach(id, addresses, signal)
-  const isPeerAlive = (): boolean => host.liveness.isAlive(id)
+  const connection = await network.reach(id, addresses, signal)
+  const isPeerAlive = (): boolean => network.liveness.isAlive(id)
   return libp2pWire(await connection.newStream(SPAWN_PROTOCOL, { signal, runOnLimitedConnection: true }), {
     blame,
     isPeerAlive,

@@ -175,11 +175,13 @@ export class PlacedCarrier implements Carrier, Shutdown {
           if (host.id === runtime.self.id) return wireToOwnHosting(runtime)
           if (this.#host?.id !== host.id)
             for (const feature of featuresOf(runtime)) await feature.placement?.greet?.(runtime, host, signal)
-          return await openSpawnWire(runtime.host, host, signal, (error) => runtime.rpc.reportViolation(host.id, error))
+          return await openSpawnWire(runtime.network, host, signal, (error) =>
+            runtime.rpc.reportViolation(host.id, error),
+          )
         },
-        isBusy: () => runtime.host.liveness.isAlive(host.id) && runtime.host.hasRoute(host.id),
+        isBusy: () => runtime.network.liveness.isAlive(host.id) && runtime.network.hasRoute(host.id),
         hasExited: () => hasExited?.() === true,
-        abortUnresponsive: async (withinMs) => await runtime.host.abortUnresponsive(host.id, withinMs),
+        abortUnresponsive: async (withinMs) => await runtime.network.abortUnresponsive(host.id, withinMs),
       },
       {
         onAccepted: (pid) => {
@@ -209,7 +211,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
           forget()
           // Discovery closes connections to a dead actor, but it may never have received this actor's record.
           if (this.#peer !== undefined)
-            void runtime.host.abortUnresponsive(this.#peer.id, profiles[runtime.options.profile].dialTimeout)
+            void runtime.network.abortUnresponsive(this.#peer.id, profiles[runtime.options.profile].dialTimeout)
           const moves = mayMove()
           if (!moves) this.#events.onLost?.(how)
           // Do not start the actor elsewhere while it may still be running on the lost hosting root.

@@ -4,7 +4,7 @@ import type { ActorEvents } from '../../node/actor/actor-events.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Actor } from '../../node/actor/current-actor.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { PerActor } from '../../node/scopes/per-actor.ts'
 import type { ProcessMeter } from '../../node/actor/process-meter.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -38,7 +38,7 @@ export interface ActorRuntime {
   /** The address of the relay at which children listen, if any. */
   readonly relay: string | undefined
   readonly scope: CancelScope
-  readonly host: Host
+  readonly network: Network
   readonly rpc: Rpc
   readonly discovery: Discovery
   readonly carriers: CarrierStarter

@@ -2,7 +2,7 @@ import type { Connection } from '@libp2p/interface'
 import { areaLog } from '../../node/actor/log.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
 import { type Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import { heldMs, HoldableTimer, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
@@ -65,7 +65,7 @@ export class Drain {
   /** The cancel that stopped this actor after an operator's drain. */
   stopReason: Cancelled | undefined
   readonly #discovery: Discovery
-  readonly #host: Host
+  readonly #network: Network
   readonly #rpc: Rpc
   readonly #children: Children
   readonly #options: Pick<RuntimeOptions, 'drainMs' | 'parent' | 'owner'>
@@ -81,9 +81,9 @@ export class Drain {
   #preparing: Promise<boolean> | undefined
   #running: Promise<boolean> | undefined
 
-  constructor(discovery: Discovery, host: Host, children: Children, options: RuntimeOptions) {
+  constructor(discovery: Discovery, network: Network, children: Children, options: RuntimeOptions) {
     this.#discovery = discovery
-    this.#host = host
+    this.#network = network
     this.#rpc = discovery.rpc
     this.#children = children
     this.#options = options
@@ -222,7 +222,7 @@ export class Drain {
 
   #servedCallers(): ServedCaller[] {
     const callers = this.gateway?.callers() ?? []
-    const unlisten = this.#host.eachConnection((connection) => {
+    const unlisten = this.#network.eachConnection((connection) => {
       const id = connection.remotePeer.toString()
       if (this.#rpc.hasServed(id)) callers.push({ name: this.#nameOf(id), connection })
     })

@@ -5,7 +5,7 @@ import type { ActorEvents } from '../../node/actor/actor-events.ts'
 import type { Actor } from '../../node/actor/current-actor.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { Network } from '../../node/network/network.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Guard } from '../../rpc/access/guard.ts'
 import type { Target } from '../../rpc/caller/target.ts'
@@ -77,7 +77,7 @@ export interface RootFacts {
 }
 
 /** An actor before its libp2p node starts. */
-export interface StartingActor {
+interface StartingActor {
   readonly options: RuntimeOptions
   /** Runs when the start fails or the actor stops. */
   readonly teardown: Teardown
@@ -91,7 +91,7 @@ export interface BootingActor extends StartingActor {
   readonly stats: Stats
 }
 
-export interface ReadyChild<Settings> {
+interface ReadyChild<Settings> {
   readonly target: Target
   readonly process: ActorProcess
   readonly settings: Settings
@@ -115,7 +115,7 @@ export interface FeatureHooks {
   /** Runs when the actor can serve calls, before its modules load. It may return a replacement for `rpc`. */
   afterServe?(rpc: Rpc, actor: BootingActor): Promise<Rpc> | undefined | void
   /** Runs before the actor's first record is published. */
-  beforeAnnounce?(host: Host, metadata: OwnMetadata): Promise<void>
+  beforeAnnounce?(network: Network, metadata: OwnMetadata): Promise<void>
   /** Runs before discovery has its first event. */
   onDiscovery?(discovery: Discovery): void
   /** Runs as soon as the runtime exists, before any other code can use it. */

@@ -19,7 +19,7 @@ export function inheritedSettings(runtime: ActorRuntime, order?: object): object
 }
 
 export function makeBootMessage(runtime: ActorRuntime, request: BootRequest, settings: object): BootMessage {
-  const { self, host, root, relay, options: own, discovery } = runtime
+  const { self, network, root, relay, options: own, discovery } = runtime
   const { name, modules, statespace, metadata, logLevel, graceMs, limits } = request
   return {
     ...settings,
@@ -30,7 +30,7 @@ export function makeBootMessage(runtime: ActorRuntime, request: BootRequest, set
     secrets: own.secrets.valid(),
     banned: runtime.banned,
     treeKey: request.treeKey ?? own.treeKey,
-    parent: { ...self, addresses: host.nearby() },
+    parent: { ...self, addresses: network.nearby() },
     owner: request.owner,
     parentInc: discovery.inc,
     root,

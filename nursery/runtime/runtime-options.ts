@@ -5,15 +5,15 @@ import type { Metadata } from '../../discovery/records/metadata.ts'
 import type { InitialSync } from '../../discovery/shell/initial-sync.ts'
 import type { EarlyStream } from '../../discovery/shell/neighbours.ts'
 import type { VoteFile } from '../../discovery/shell/vote-file.ts'
-import type { HostOptions } from '../../node/network/host-options.ts'
-import type { Host } from '../../node/network/host.ts'
+import type { NetworkOptions } from '../../node/network/network-options.ts'
+import type { Network } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
 import type { TreeSettings } from '../process/tree-settings.ts'
 
-export type NetworkSettings = Omit<HostOptions, 'identity' | 'secret'>
+export type NetworkSettings = Omit<NetworkOptions, 'identity' | 'secret'>
 
 /** The input of `startRuntime`, for roots and children, already validated. It also holds the features' settings. */
 export interface RuntimeOptions extends TreeSettings {
@@ -26,12 +26,12 @@ export interface RuntimeOptions extends TreeSettings {
   readonly banned: readonly string[]
   /** The key for tree authentication. Only a root and its descendants know it. */
   readonly treeKey: Uint8Array
-  /** Unused if `host` is given. */
+  /** Unused if `runningNetwork` is given. */
   readonly network?: NetworkSettings | undefined
   /** The address of the relay at which a child listens. */
   readonly relay?: string | undefined
   /** A libp2p node that is already running, as in a warm process. */
-  readonly host?: Host | undefined
+  readonly runningNetwork?: Network | undefined
   /** The discovery stream that a warm process has already opened to its parent. */
   readonly early?: EarlyStream | undefined
   /** The parent's answer to the first sync, sent in advance. */

@@ -43,7 +43,7 @@ export class Endpoint {
       (publications) => this.router.publish(publications, this.#self),
       this.router.windowOf?.bind(this.router),
     )
-    runtime.host
+    runtime.network
       .handle(TOPIC_PROTOCOL, (stream, peer) =>
         receiveDeliveries(runtime.rpc.wire(stream, peer), (deliveries) =>
           scope.run(() => this.router.onDeliver(peer, deliveries)),

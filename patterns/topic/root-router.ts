@@ -42,7 +42,7 @@ export class RootRouter implements Router {
   readonly #childInterests: InterestFilter
 
   constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
-    const { host, self } = runtime
+    const { network, self } = runtime
     const grants = grantsOfActor(runtime)
     this.#runtime = runtime
     this.#refusals = new Refusals(runtime, scope)
@@ -55,7 +55,7 @@ export class RootRouter implements Router {
     )
     grants.onShow.push(() => this.#directory.callAll())
     const connect = (peerId: string): Peer => new Peer(runtime, scope, peerId)
-    const gossip = new TopicGossip(host.gossip!, self.id, (topic, message) =>
+    const gossip = new TopicGossip(network.gossip!, self.id, (topic, message) =>
       this.#inbound.receiveGossip(topic, message),
     )
     scope.onCancel(() => gossip.close())
@@ -78,7 +78,7 @@ export class RootRouter implements Router {
     this.#directory = new RootDirectory(this.#inbound, connect, (peerId, interests) => {
       if (grants.isRequired) this.#rootInterests.update(peerId, interests)
       else this.#toRoots.update(peerId, interests)
-      if (interests.length > 0) host.introduce(peerId)
+      if (interests.length > 0) network.introduce(peerId)
     })
     this.#toRoots = new Outbound({
       paceMs: TOPIC_ROOT_PACE_MS,
@@ -192,7 +192,7 @@ export class RootRouter implements Router {
     areaLog('actor').warn(`${name} has died or is cut off: its last messages on ${topics} may be lost`)
   }
 
-  #followMembers({ discovery, host, self }: ActorRuntime, scope: CancelScope): void {
+  #followMembers({ discovery, network, self }: ActorRuntime, scope: CancelScope): void {
     const { registry } = discovery.state
     const forget = (peerId: string, mayReturn: boolean): void => {
       this.#directory.forget(peerId)
@@ -202,7 +202,7 @@ export class RootRouter implements Router {
       this.#toRoots.forget(peerId, mayReturn)
       this.#toChildren.forget(peerId, false)
       // A root that has announced its leave may still be sending.
-      if (!host.isConnected(peerId)) this.#inbound.senderGone(peerId)
+      if (!network.isConnected(peerId)) this.#inbound.senderGone(peerId)
     }
     const greet = (peerId: string): void => {
       if (peerId !== self.id) this.#directory.greet(peerId)
@@ -212,7 +212,7 @@ export class RootRouter implements Router {
       if (event.type === 'down') forget(event.record.peerId, event.why !== 'left')
       else if (event.type === 'up' && isRoot(event.record)) greet(event.record.peerId)
     })
-    const stopDisconnects = host.onDisconnect((peerId) => {
+    const stopDisconnects = network.onDisconnect((peerId) => {
       if (registry.get(peerId) === undefined) forget(peerId, true)
     })
     scope.onCancel(stopEvents)

@@ -40,17 +40,17 @@ export class StreamKeeper {
   }
 
   async #keep(): Promise<void> {
-    const { host, rpc } = this.#runtime
+    const { network, rpc } = this.#runtime
     const [scope, id] = [this.#scope, this.#peerId]
     // The peer learns this root's grants from a lane, which a new connection does not have yet.
     await rpc.portal({ name: id, id, addresses: [] }).ping()
-    const connection = await host.reach(id, [], scope.signal)
-    const wire = rpc.wire(await openStream(connection, TOPIC_PROTOCOL, () => host.liveness.isAlive(id), scope), id)
+    const connection = await network.reach(id, [], scope.signal)
+    const wire = rpc.wire(await openStream(connection, TOPIC_PROTOCOL, () => network.liveness.isAlive(id), scope), id)
     const stream = (this.#stream = new DeliveryStream(wire))
     void wire.ended.then(scope.onCancel((reason) => stream.abort(reason)))
     try {
       do await this.#pause()
-      while (this.#isWanted && stream.isOpen && connection === (await host.reach(id, [], scope.signal)))
+      while (this.#isWanted && stream.isOpen && connection === (await network.reach(id, [], scope.signal)))
     } finally {
       stream.retire()
     }

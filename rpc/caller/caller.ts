@@ -4,7 +4,7 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { ActorDied, type ActorRef, ActorTooSlow, Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
-import type { CallingHost } from '../../node/network/host.ts'
+import type { CallingNetwork } from '../../node/network/network.ts'
 import { MAX_STREAMS_PER_PEER } from '../../node/network/libp2p-node.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
@@ -45,7 +45,7 @@ const MAX_PINGED = 64
 
 /** The calling side of this process: one lane to each actor that it calls, dialled at the first call. */
 export class Caller {
-  readonly #host: CallingHost
+  readonly #network: CallingNetwork
   readonly self: ActorRef
   readonly #callee: Callee
   readonly #owners: WireOwners
@@ -65,9 +65,16 @@ export class Caller {
   )
 
   /** @param callee serves this actor's calls to itself */
-  constructor(host: CallingHost, self: ActorRef, callee: Callee, treeAuth: TreeAuth, owners: WireOwners, stats: Stats) {
-    this.#host = host
-    this.#preopened = new PreopenedWires(host, owners)
+  constructor(
+    network: CallingNetwork,
+    self: ActorRef,
+    callee: Callee,
+    treeAuth: TreeAuth,
+    owners: WireOwners,
+    stats: Stats,
+  ) {
+    this.#network = network
+    this.#preopened = new PreopenedWires(network, owners)
     this.self = self
     this.#callee = callee
     this.#owners = owners
@@ -79,12 +86,12 @@ export class Caller {
       exitReports: this.#exitReports,
       openWire: async (target, protocol) => await this.openWire(target, protocol),
       openPart: async (target, scope) => await this.openPart(target, scope),
-      explainLoss: (id) => host.liveness.explainLoss(id),
+      explainLoss: (id) => network.liveness.explainLoss(id),
     })
     const move = (peer: string): void =>
       void outsideScopes(async () => await Promise.all([this.#preopened.move(peer), this.#lanes.move(peer)]))
-    host.ends.onDirect(move)
-    host.duplicates.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
+    network.ends.onDirect(move)
+    network.duplicates.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
   }
 
   get builtins(): Builtins {
@@ -167,7 +174,7 @@ export class Caller {
     const isPaused = (): boolean => debugHooks?.isPaused(target.id) === true
     // An actor that spins never accepts the lane, and has to end all the same.
     const isAway = (): boolean =>
-      isPaused() || target.restartState?.pending() !== undefined || !this.#host.hasRoute(target.id)
+      isPaused() || target.restartState?.pending() !== undefined || !this.#network.hasRoute(target.id)
     const opening = new LoopTimer(CANCEL_OPENING_MS, () => void giveUp(target, CANCEL_OPENING_MS), isAway)
     const lane = await Promise.race([this.#openLaneTo(target, scope), late.promise]).finally(() => opening.stop())
     const { name, id } = target
@@ -238,7 +245,7 @@ export class Caller {
 
   /** Registers a child's exit report, so that failed calls can say how the child died. */
   explainDeath(id: string, death: Promise<ActorDied | undefined>): void {
-    void death.then(this.#host.liveness.assumeAlive(id))
+    void death.then(this.#network.liveness.assumeAlive(id))
     this.#exitReports.expect(id, death, () => this.#cancelledHere.delete(id))
   }
 
@@ -324,8 +331,8 @@ export class Caller {
     for (let attempt = 1; ; attempt++) {
       let connection: Connection | undefined
       try {
-        connection = await this.#host.reach(target.id, target.addresses, scope?.signal)
-        const stream = await openStream(connection, protocol, () => this.#host.liveness.isAlive(target.id), scope)
+        connection = await this.#network.reach(target.id, target.addresses, scope?.signal)
+        const stream = await openStream(connection, protocol, () => this.#network.liveness.isAlive(target.id), scope)
         return libp2pWire(stream, this.#owners.of(target.id, connection))
       } catch (cause) {
         scope?.throwIfCancelled()
@@ -347,7 +354,7 @@ export class Caller {
     const end = this.#exitReports.endOf(target.id)
     if (end !== undefined) return actorEndedError(target, end.death, end.death ?? cause)
     const how = connection?.status === 'open' ? 'it is connected, but refused the stream' : 'it cannot be reached'
-    const hint = this.#host.liveness.explainLoss(target.id)
+    const hint = this.#network.liveness.explainLoss(target.id)
     return new ActorDied(target, `${how}; the call was not sent${hint}`, { cause, mayHaveRun: false, lost: true })
   }
 

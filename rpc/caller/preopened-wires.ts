@@ -1,4 +1,4 @@
-import type { CallingHost } from '../../node/network/host.ts'
+import type { CallingNetwork } from '../../node/network/network.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { LANE_PROTOCOL } from '../wire/protocol.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
@@ -9,13 +9,13 @@ const PREOPEN_TIMEOUT_MS = 5_000
 
 /** Lane streams opened before the first call, to processes that are about to become actors. */
 export class PreopenedWires {
-  readonly #host: CallingHost
+  readonly #network: CallingNetwork
   readonly #owners: WireOwners
   /** Keyed by peer id. Resolves to `undefined` if opening fails. */
   readonly #wires = new Map<string, Promise<Wire | undefined>>()
 
-  constructor(host: CallingHost, owners: WireOwners) {
-    this.#host = host
+  constructor(network: CallingNetwork, owners: WireOwners) {
+    this.#network = network
     this.#owners = owners
   }
 
@@ -52,7 +52,7 @@ export class PreopenedWires {
   async #open(id: string): Promise<Wire | undefined> {
     const signal = LoopTimer.signal(PREOPEN_TIMEOUT_MS)
     try {
-      const connection = await this.#host.reach(id, [], signal)
+      const connection = await this.#network.reach(id, [], signal)
       return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id))
     } catch {
       // The first call opens its own wire and reports any error.

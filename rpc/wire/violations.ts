@@ -1,5 +1,5 @@
 import { describeError, ProtocolError } from '../../node/errors/errors.ts'
-import type { CallingHost } from '../../node/network/host.ts'
+import type { CallingNetwork } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { Stats } from '../stats/stats.ts'
 
@@ -28,12 +28,12 @@ interface PeerStrikes {
  */
 export class Violations {
   onViolation: ((peer: string, error: ProtocolError) => void) | undefined
-  readonly #drop: CallingHost['drop']
+  readonly #drop: CallingNetwork['drop']
   readonly #stats: Stats
   readonly #peers = new Map<string, PeerStrikes>()
   readonly #log = areaLog('rpc')
 
-  constructor(drop: CallingHost['drop'], stats: Stats) {
+  constructor(drop: CallingNetwork['drop'], stats: Stats) {
     this.#drop = drop
     this.#stats = stats
   }

@@ -3,7 +3,7 @@ import type { AccessMessage, BootMessage, PrepareMessage } from '../../nursery/p
 import { type EarlyStream, openEarly } from '../../discovery/shell/neighbours.ts'
 import { isCancellationError, isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
-import { type Host, startHost } from '../../node/network/host.ts'
+import { type Network, startNetwork } from '../../node/network/network.ts'
 import { type Identity, openIdentity } from '../../node/network/security/identity.ts'
 import { areaLog, setLogLevel } from '../../node/actor/log.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
@@ -38,7 +38,9 @@ let runtime: ActorRuntime | undefined
 let self = { name: `process ${process.pid}`, id: '' }
 /** Whether errors that are sent to the parent include stack traces. */
 let stacks = true
-let prepared: { identity: Identity; host: Host; early: EarlyStream; warm: { relay: string | undefined } } | undefined
+let prepared:
+  | { identity: Identity; runningNetwork: Network; early: EarlyStream; warm: { relay: string | undefined } }
+  | undefined
 let requests: ParentRequests | undefined
 let secrets: MeshSecrets | undefined
 /** The latest secrets and bans that arrived during the boot. */
@@ -81,13 +83,13 @@ async function prepare({ secrets: known, relay, parent: { id, addresses }, depth
   guardProcess(depth, {})
   const identity = await openIdentity()
   secrets = new MeshSecrets(known)
-  const host = await startHost({ identity, secret: secrets, relay, listen: 'near', gossips: false })
-  await host.expect(LANE_PROTOCOL)
-  host.liveness.assumeAlive(id)
-  await host.reach(id, addresses)
+  const network = await startNetwork({ identity, secret: secrets, relay, listen: 'near', gossips: false })
+  await network.expect(LANE_PROTOCOL)
+  network.liveness.assumeAlive(id)
+  await network.reach(id, addresses)
   await warmUp()
-  const early = openEarly(host, id, addresses)
-  prepared = { identity, host, early, warm: { relay } }
+  const early = openEarly(network, id, addresses)
+  prepared = { identity, runningNetwork: network, early, warm: { relay } }
   await early.stream
   await parent.send({ type: 'prepared' })
 }
@@ -155,7 +157,7 @@ async function routeSocket(socket: Socket | undefined, route: readonly string[])
   socket.on('error', () => {})
   // Peers can find this actor shortly before its boot ends.
   await booted
-  if (route.length === 0) runtime?.host.accept(socket)
+  if (route.length === 0) runtime?.network.accept(socket)
   else if (runtime?.carriers.passSocket?.(socket, route) !== true) socket.destroy()
 }
 

@@ -1,4 +1,4 @@
-import { startHost } from '../../node/network/host.ts'
+import { startNetwork } from '../../node/network/network.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
 import { WARM_ACTORS } from '../../nursery/process/warm-pool.ts'
@@ -16,7 +16,7 @@ export async function warmUp(): Promise<void> {
     name: 'warm-up',
     identity,
     ...mesh,
-    host: await startHost({ identity, secret: mesh.secrets, listen: [], gossips: false }),
+    runningNetwork: await startNetwork({ identity, secret: mesh.secrets, listen: [], gossips: false }),
     treeKey: new Uint8Array(TREE_KEY_BYTES),
     modules: [],
     statespace: {},

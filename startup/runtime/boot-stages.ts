@@ -11,8 +11,8 @@ import { ExitHandlers } from '../../node/actor/exit-handlers.ts'
 import { areaLog, nameLogs } from '../../node/actor/log.ts'
 import { ProcessMeter } from '../../node/actor/process-meter.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import type { HostOptions } from '../../node/network/host-options.ts'
-import { type Host, startHost } from '../../node/network/host.ts'
+import type { NetworkOptions } from '../../node/network/network-options.ts'
+import { type Network, startNetwork } from '../../node/network/network.ts'
 import { type CancelScope, setProcessScope, shareProcess } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
@@ -39,7 +39,7 @@ export interface Boot {
 /** The parts of an actor that need no other actor. */
 export interface LocalActor extends Pick<
   ActorRuntime,
-  'host' | 'actor' | 'self' | 'root' | 'events' | 'observation' | 'meter' | 'history'
+  'network' | 'actor' | 'self' | 'root' | 'events' | 'observation' | 'meter' | 'history'
 > {
   readonly stats: Stats
   readonly metadata: OwnMetadata
@@ -55,22 +55,28 @@ export interface Calls {
 }
 
 /** Starts the libp2p node, or takes over one that is already running. */
-export async function startNetwork({ options, hooks, teardown }: Boot): Promise<Host> {
+export async function openNetwork({ options, hooks, teardown }: Boot): Promise<Network> {
   const { identity, secrets, relay, parent } = options
-  const settings: HostOptions = { ...options.network, identity, secret: secrets, relay, gossips: parent === undefined }
+  const settings: NetworkOptions = {
+    ...options.network,
+    identity,
+    secret: secrets,
+    relay,
+    gossips: parent === undefined,
+  }
   for (const hook of hooks) Object.assign(settings, hook.network)
-  const host = options.host ?? (await startHost(settings))
-  teardown.add(() => host.stop())
-  return host
+  const network = options.runningNetwork ?? (await startNetwork(settings))
+  teardown.add(() => network.stop())
+  return network
 }
 
 /** Creates the object that `currentActor()` returns, with its logs, events and counters. */
-export function createActor(boot: Boot, host: Host): LocalActor {
+export function createActor(boot: Boot, network: Network): LocalActor {
   const { options, hooks, scope, teardown } = boot
   const { name, identity } = options
   const statespace = { ...options.statespace }
   const exits = new ExitHandlers()
-  let addresses: readonly string[] = host.addresses()
+  let addresses: readonly string[] = network.addresses()
   const self: Target = {
     name,
     id: identity.peerId,
@@ -117,18 +123,18 @@ export function createActor(boot: Boot, host: Host): LocalActor {
 
   const root = options.root ?? self.id
   const setAddresses = (now: readonly string[]): void => void (addresses = now)
-  return { host, actor, self, root, events, observation, history, meter, stats, metadata, exits, setAddresses }
+  return { network, actor, self, root, events, observation, history, meter, stats, metadata, exits, setAddresses }
 }
 
 export async function serveCalls(boot: Boot, local: LocalActor): Promise<Calls> {
   const { options, hooks, scope, teardown } = boot
-  const { host, self, stats, events, observation } = local
+  const { network, self, stats, events, observation } = local
   const { treeKey, stacks } = options
   const namespaces = options.modules.flatMap(({ namespace }) => namespace ?? [])
   const cancels = new CancelRequests({ options, scope, self, events, observation })
   const rpc: Rpc = await startRpc({
     guard: await hooks.find((hook) => hook.openGuard !== undefined)?.openGuard?.(),
-    host,
+    network,
     self,
     scope,
     namespaces,
@@ -146,9 +152,9 @@ export async function serveCalls(boot: Boot, local: LocalActor): Promise<Calls> 
 }
 
 /** Dials a child's parent and owner without waiting. A failed dial is repeated when the connection is needed. */
-export function dialParent({ options: { early, parent, owner } }: Boot, host: Host): EarlyStream | undefined {
-  const stream = early ?? (parent && openEarly(host, parent.id, parent.addresses))
-  if (owner !== undefined) host.connect(owner.id, owner.addresses).catch(() => {})
+export function dialParent({ options: { early, parent, owner } }: Boot, network: Network): EarlyStream | undefined {
+  const stream = early ?? (parent && openEarly(network, parent.id, parent.addresses))
+  if (owner !== undefined) network.connect(owner.id, owner.addresses).catch(() => {})
   return stream
 }
 
@@ -165,14 +171,14 @@ export async function loadModules({ options }: Boot, { self }: LocalActor, calls
 /** Starts discovery. From here on, other actors can find and call this one. */
 export async function announceActor(
   { options, hooks, scope, teardown }: Boot,
-  { host, self, root, metadata }: LocalActor,
+  { network, self, root, metadata }: LocalActor,
   { rpc, cancels }: Calls,
   namespaces: readonly string[],
   early: EarlyStream | undefined,
 ): Promise<Discovery> {
   const { identity, secrets } = options
   const discovery = await startDiscovery({
-    host,
+    network,
     identity,
     rpc,
     scope,
@@ -204,16 +210,16 @@ export async function announceActor(
 
 /** Makes the runtime available to nurseries. A child also starts to follow its root's relay. */
 export function activateRuntime({ options, teardown }: Boot, runtime: ActorRuntime): void {
-  const { host, discovery } = runtime
+  const { network, discovery } = runtime
   if (options.root !== undefined)
-    teardown.add(followRootRelay(host, discovery, options.root, (options.warm ?? options).relay))
+    teardown.add(followRootRelay(network, discovery, options.root, (options.warm ?? options).relay))
   teardown.add(setCurrentRuntime(runtime))
   escalateUnacknowledgedCancels(runtime)
 }
 
 /** Publishes the actor's addresses whenever they change. */
 export function followAddresses({ options, hooks, teardown }: Boot, runtime: ActorRuntime): void {
-  const { host, discovery, self } = runtime
+  const { network, discovery, self } = runtime
   const onChange = (addresses: readonly string[]): void => {
     runtime.publishAddresses(addresses).catch((error: unknown) => {
       areaLog('nursery').warn(`could not publish the new addresses of ${self.name}: ${describeError(error)}`)
@@ -221,5 +227,5 @@ export function followAddresses({ options, hooks, teardown }: Boot, runtime: Act
     for (const hook of hooks) hook.onAddressChange?.()
   }
   const isOpen = Boolean(options.network?.relays)
-  teardown.add(watchAddresses(host, discovery, self.addresses, isOpen, onChange))
+  teardown.add(watchAddresses(network, discovery, self.addresses, isOpen, onChange))
 }

@@ -29,19 +29,19 @@ export function createRuntime(
   { rpc, cancels }: Calls,
   discovery: Discovery,
 ): ActorRuntime {
-  const { host, actor, self, root, events, observation, meter, stats, exits } = local
+  const { network, actor, self, root, events, observation, meter, stats, exits } = local
   const { secrets } = options
   const relayForChildren = (): string | undefined =>
     options.relay ??
     hooks.map((hook) => hook.relayForChildren?.()).find(Boolean) ??
     outerRelay(self.addresses) ??
-    (options.network?.relays ? relayAddress(host.nearby()) : undefined)
+    (options.network?.relays ? relayAddress(network.nearby()) : undefined)
   const carriers =
     options.carriers ??
     new Carriers(
       () => ({
         secrets: secrets.valid(),
-        parent: { ...self, addresses: host.nearby() },
+        parent: { ...self, addresses: network.nearby() },
         relay: relayForChildren(),
         depth: options.depth + 1,
       }),
@@ -59,7 +59,7 @@ export function createRuntime(
     self,
     root,
     scope,
-    host,
+    network,
     rpc,
     discovery,
     carriers,
@@ -69,7 +69,7 @@ export function createRuntime(
     history: local.history,
     patterns: new PatternRegistry(),
     children,
-    drain: new Drain(discovery, host, children, options),
+    drain: new Drain(discovery, network, children, options),
     startedAt: stats.since,
     get relay() {
       return relayForChildren()

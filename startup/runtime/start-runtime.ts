@@ -11,7 +11,7 @@ import {
   followAddresses,
   loadModules,
   serveCalls,
-  startNetwork,
+  openNetwork,
 } from './boot-stages.ts'
 import { createRuntime } from './create-runtime.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
@@ -69,13 +69,13 @@ async function runStages(boot: Boot): Promise<ActorRuntime> {
   const childEntry = options.carriers === undefined ? prepareChildEntry() : undefined
   boot.teardown.add(() => boot.scope.close())
   try {
-    const host = await startNetwork(boot)
-    const local = createActor(boot, host)
+    const network = await openNetwork(boot)
+    const local = createActor(boot, network)
     const calls = await serveCalls(boot, local)
     // The handshake mostly waits for the other process, so it overlaps with loading the modules.
-    const parentStream = dialParent(boot, host)
+    const parentStream = dialParent(boot, network)
     const namespaces = await loadModules(boot, local, calls)
-    for (const hook of hooks) await hook.beforeAnnounce?.(host, local.metadata)
+    for (const hook of hooks) await hook.beforeAnnounce?.(network, local.metadata)
     const discovery = await announceActor(boot, local, calls, namespaces, parentStream)
     const runtime = createRuntime(boot, local, calls, discovery)
     for (const hook of hooks) await hook.beforeJoin?.(runtime)

@@ -1,10 +1,10 @@
 // Streams between this build and the first release, over TCP, where this build offers growing windows.
 import { expect, test } from 'vitest'
 import { expose } from '../../index.ts'
-import type { startHost } from '../../node/network/host.ts'
+import type { startNetwork } from '../../node/network/network.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import type { startRpc } from '../../rpc/rpc.ts'
+import type { Rpc, RpcOptions } from '../../rpc/rpc.ts'
 import { functions, TRANSFERS } from '../rpc/fixtures/transfers.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { meshInProcess, newTree } from '../support/mesh-in-process.ts'
@@ -12,8 +12,8 @@ import { releasedBuild } from '../support/released.ts'
 
 interface Released {
   expose: typeof expose
-  startHost: typeof startHost
-  startRpc: typeof startRpc
+  startHost: typeof startNetwork
+  startRpc(options: Omit<RpcOptions, 'network'> & { host: RpcOptions['network'] }): Promise<Rpc>
   CancelScope: typeof CancelScope
 }
 

@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { joinKeyOf } from '../../discovery/admission/invitation-format.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { joinMesh, NotGranted, type Portal, topic, waitForActor } from '../../index.ts'
-import { startCallingHost } from '../../node/network/host.ts'
+import { startCallingNetwork } from '../../node/network/network.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { requestJoin } from '../../node/network/security/join-endpoint.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -104,9 +104,9 @@ async function floodHttp(url: URL, path: string): Promise<void> {
 
 async function dial(guest: string): Promise<Connection> {
   const invitation = readGuestInvitation(guest)
-  const host = await startCallingHost({ identity: await openIdentity(), secret: invitation.key })
-  onTestFinished(() => host.stop())
-  return await host.connect(gatewayIdOf(invitation), invitation.addresses)
+  const network = await startCallingNetwork({ identity: await openIdentity(), secret: invitation.key })
+  onTestFinished(() => network.stop())
+  return await network.connect(gatewayIdOf(invitation), invitation.addresses)
 }
 
 async function admitted(guest: string): Promise<Connection> {
@@ -318,9 +318,9 @@ describe('the ports of the mesh', () => {
     const shop = await waitForActor('shop')
     const secret = (await secretHere('market'))!
     const send = async (): Promise<void> => {
-      const host = await startCallingHost({ identity: await openIdentity(), secret })
-      onTestFinished(() => host.stop())
-      await write(await (await host.connect(shop.id, root.addresses)).newStream('/greenroom/discovery/1'), frames)
+      const network = await startCallingNetwork({ identity: await openIdentity(), secret })
+      onTestFinished(() => network.stop())
+      await write(await (await network.connect(shop.id, root.addresses)).newStream('/greenroom/discovery/1'), frames)
     }
     await Promise.all(Array.from({ length: 4 }, send))
     expect(await shop.call('shop#price')).toBe(10)
@@ -335,7 +335,7 @@ describe('the ports of the mesh', () => {
       expect(await causeOf(shop.call('shop#size', ...args))).toBeInstanceOf(NotGranted)
     expect(await causeOf(shop.stream('shop#repeat', value).next())).toBeInstanceOf(NotGranted)
     expect(await causeOf(shop.call('greenroom#call', 'shop#size', {}, value))).toMatchObject(TOO_LARGE)
-    const connection = await currentRuntime().host.connect(shop.id, root.addresses)
+    const connection = await currentRuntime().network.connect(shop.id, root.addresses)
     const frames = Buffer.concat(Array.from({ length: 30 }, () => withLength(repeated(EMPTY_MAP, 100_000))))
     for (const name of ['lane', 'stream', 'discovery-early', 'discovery']) {
       const stream = await connection.newStream(`/greenroom/${name}/1`)

@@ -1,19 +1,19 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { cancelScope } from '../../index.ts'
-import { type CallingHost, startHost } from '../../node/network/host.ts'
+import { type CallingNetwork, startNetwork } from '../../node/network/network.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { openClient } from '../../rpc/open-client.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 
 const secret = new Uint8Array(randomBytes(32))
-const listening = (identity: Identity): Promise<CallingHost> =>
-  startHost({ identity, secret, listen: ['/ip4/127.0.0.1/tcp/0'], gossips: false })
+const listening = (identity: Identity): Promise<CallingNetwork> =>
+  startNetwork({ identity, secret, listen: ['/ip4/127.0.0.1/tcp/0'], gossips: false })
 
 test('a client that fails to open stops its node', async () => {
   expectNothingLeft()
   const failure = new Error('no protocol can be registered')
-  const broken = async (identity: Identity): Promise<CallingHost> => ({
+  const broken = async (identity: Identity): Promise<CallingNetwork> => ({
     ...(await listening(identity)),
     handle: () => Promise.reject(failure),
   })
@@ -35,5 +35,5 @@ test('a client outlives the scope that opened it, and closes in a cancelled scop
     await client.close()
   })
   expect(client.scope.cancelled).toBe(true)
-  expect(client.host.connections()).toEqual([])
+  expect(client.network.connections()).toEqual([])
 })

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
-import { type Host, startHost } from '../../node/network/host.ts'
-import type { HostOptions } from '../../node/network/host-options.ts'
+import { type Network, startNetwork } from '../../node/network/network.ts'
+import type { NetworkOptions } from '../../node/network/network-options.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
@@ -15,7 +15,7 @@ export interface InProcessActor {
   readonly name: string
   readonly id: string
   readonly target: Target
-  readonly host: Host
+  readonly network: Network
   readonly rpc: Rpc
   /** The parent scope of incoming calls. */
   readonly scope: CancelScope
@@ -41,7 +41,7 @@ export interface InProcessMesh extends AsyncDisposable {
   readonly secret: Uint8Array
   readonly actors: readonly InProcessActor[]
   /** Starts a host with the mesh secret but no RPC layer, to act as a misbehaving peer. */
-  rawHost(): Promise<Host>
+  rawHost(): Promise<Network>
 }
 
 /**
@@ -56,7 +56,7 @@ export async function meshInProcess(
   modules: readonly ExposedModule[],
   count = 2,
   trees: readonly Tree[] = [newTree()],
-  hosts: readonly Partial<HostOptions>[] = [{}],
+  hosts: readonly Partial<NetworkOptions>[] = [{}],
 ): Promise<InProcessMesh> {
   const secret = new Uint8Array(randomBytes(32))
   const stops: (() => Promise<void>)[] = []
@@ -84,9 +84,9 @@ export async function meshInProcess(
     secret,
     actors,
     rawHost: async () => {
-      const host = await startHost({ identity: await openIdentity(), secret })
-      stops.push(async () => await host.stop())
-      return host
+      const network = await startNetwork({ identity: await openIdentity(), secret })
+      stops.push(async () => await network.stop())
+      return network
     },
     [Symbol.asyncDispose]: stop,
   }
@@ -97,15 +97,15 @@ async function startActor(
   secret: Uint8Array,
   modules: readonly ExposedModule[],
   tree: Tree,
-  options: Partial<HostOptions>,
+  options: Partial<NetworkOptions>,
 ): Promise<InProcessActor> {
   const identity = await openIdentity()
-  const host = await startHost({ ...options, identity, secret })
+  const network = await startNetwork({ ...options, identity, secret })
   const scope = new CancelScope()
-  const self: Target = { name, id: identity.peerId, addresses: host.addresses() }
+  const self: Target = { name, id: identity.peerId, addresses: network.addresses() }
   const cancels: Cancelled[] = []
   const rpc = await startRpc({
-    host,
+    network,
     self,
     scope,
     namespaces: modules.map((module) => module.namespace),
@@ -119,18 +119,18 @@ async function startActor(
     name,
     id: self.id,
     target: self,
-    host,
+    network,
     rpc,
     scope,
     cancels,
     portalTo: (other) => rpc.portal(other.target),
-    die: async () => await host.stop(),
+    die: async () => await network.stop(),
   }
 }
 
-async function stopActor({ scope, rpc, host }: InProcessActor): Promise<void> {
+async function stopActor({ scope, rpc, network }: InProcessActor): Promise<void> {
   scope.cancel('the test is over')
   await rpc.close()
-  await host.stop()
+  await network.stop()
   scope.close()
 }

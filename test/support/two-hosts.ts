@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto'
-import { type Host, startHost } from '../../node/network/host.ts'
+import { type Network, startNetwork } from '../../node/network/network.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 
 /** Starts two bare libp2p hosts with the same mesh secret. Disposal stops them. */
-export async function twoHosts(): Promise<{ here: Host; there: Host } & AsyncDisposable> {
+export async function twoHosts(): Promise<{ here: Network; there: Network } & AsyncDisposable> {
   const secret = new Uint8Array(randomBytes(32))
-  const here = await startHost({ identity: await openIdentity(), secret })
-  const there = await startHost({ identity: await openIdentity(), secret })
+  const here = await startNetwork({ identity: await openIdentity(), secret })
+  const there = await startNetwork({ identity: await openIdentity(), secret })
   return {
     here,
     there,

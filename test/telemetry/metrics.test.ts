@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import { describe, expect, test } from 'vitest'
 import { openIdentity } from '../../node/network/security/identity.ts'
-import { startHost } from '../../node/network/host.ts'
+import { startNetwork } from '../../node/network/network.ts'
 import { CallCounter } from '../../rpc/stats/stats.ts'
 import { observeActor } from '../../telemetry/instruments.ts'
 import { type Libp2pMetrics, libp2pMetrics } from '../../telemetry/libp2p-metrics.ts'
@@ -168,7 +168,7 @@ test('a metrics SDK reads the same numbers when it collects, and no more once it
 test("libp2p's own metrics keep their names, labels and types, and are of one node", async () => {
   const [metrics, other] = [libp2pMetrics(), libp2pMetrics()]
   const start = async ({ component }: Libp2pMetrics) =>
-    await startHost({ identity: await openIdentity(), secret: new Uint8Array(32), metrics: component })
+    await startNetwork({ identity: await openIdentity(), secret: new Uint8Array(32), metrics: component })
   const hosts = [await start(metrics), await start(other)] as const
   try {
     await hosts[0].connect(hosts[1].peerId, hosts[1].addresses())
@@ -188,7 +188,7 @@ test("libp2p's own metrics keep their names, labels and types, and are of one no
     )
     expect(text).not.toMatch(/libp2p_data_transfer_bytes_total|\0/)
   } finally {
-    for (const host of hosts) await host.stop()
+    for (const network of hosts) await network.stop()
   }
 })
 

@@ -127,9 +127,9 @@ export class AgentThread {
 }
 
 /** Lists the actors that may wait for this one: its parent, its connected peers and, for a root, the roots that probe it. */
-function pauseContext({ options, discovery, host, self }: ActorRuntime): PauseContext {
+function pauseContext({ options, discovery, network, self }: ActorRuntime): PauseContext {
   const { registry } = discovery.state
-  const records = host.connections().flatMap(({ peer }) => registry.stored(peer)?.record ?? [])
+  const records = network.connections().flatMap(({ peer }) => registry.stored(peer)?.record ?? [])
   const others =
     options.parent === undefined
       ? [...records, ...registry.roots()].map(targetOf)

@@ -17,7 +17,7 @@ export class Holds {
   constructor(runtime: ActorRuntime, callSites: CallSites) {
     this.#runtime = runtime
     this.#callSites = callSites
-    const unlisten = runtime.host.onDisconnect((peer) => {
+    const unlisten = runtime.network.onDisconnect((peer) => {
       for (const hold of this.#byStop.values()) if (hold.actor === peer) void hold.release()
     })
     runtime.atEnd(() => {

@@ -32,7 +32,7 @@ export function startAgent(runtime: ActorRuntime): Worker {
 /** Starts an agent for a child without the help of the child's thread. Returns the agent's address. */
 export async function startChildAgent(runtime: ActorRuntime, child: ActorProcess, viewer: string): Promise<Target> {
   const { name, id, carrier } = child
-  const parent = { ...runtime.self, addresses: runtime.host.nearby() }
+  const parent = { ...runtime.self, addresses: runtime.network.nearby() }
   const options = workerOptions(runtime, {
     actor: { name, id },
     threadId: carrier.threadId ?? 0,

@@ -43,14 +43,14 @@ class Agent {
     const renewSecrets = async (): Promise<void> => secrets.set((await this.#actor?.call('secrets')) ?? secrets.valid())
     if (config.byParent === undefined) this.#actor = new PortCalls(parentPort!, this.#callsOfActor(renewSecrets))
     this.#stops = new Stops(this.#context, this.#actor)
-    void node.host.expiredSecrets.renewBy(renewSecrets)
+    void node.network.expiredSecrets.renewBy(renewSecrets)
   }
 
   serve(): void {
-    const { host, rpc } = this.#node
+    const { network, rpc } = this.#node
     expose({ url: import.meta.url }, { ...this.#service() }, AGENT_NAMESPACE)
     rpc.allow(AGENT_NAMESPACE)
-    host.onDisconnect((peer) => this.#viewers.remove(peer))
+    network.onDisconnect((peer) => this.#viewers.remove(peer))
     const { byParent } = this.#context.config
     if (byParent === undefined) return
     this.#viewers.admit(byParent.viewer)
@@ -107,7 +107,7 @@ class Agent {
       mayPause: () => this.#mayPause(),
       dialBack: async ({ id, addresses }) => {
         viewers.admit(id, viewers.caller().admitted)
-        await this.#node.host.connect(id, addresses, currentSignal())
+        await this.#node.network.connect(id, addresses, currentSignal())
       },
       watch: stream(() => stops.watch(this.#mayPause())),
       writes: stream(() => terminalWrites(this.#terminalFlags)),
@@ -142,7 +142,9 @@ class Agent {
   #mayPause(): boolean {
     const viewer = this.#viewers.caller().peer
     const { id } = this.#context.config.actor
-    return !this.#node.host.connections().some(({ peer, address }) => peer === viewer && relayIn(address)?.endsWith(id))
+    return !this.#node.network
+      .connections()
+      .some(({ peer, address }) => peer === viewer && relayIn(address)?.endsWith(id))
   }
 
   #assertMayPause(): void {

@@ -1,16 +1,16 @@
 import { areaLog } from '../../actor/log.ts'
 import { describeError } from '../../errors/errors.ts'
-import type { Host } from '../host.ts'
+import type { Network } from '../network.ts'
 import type { RelayReservations } from './relay-reservations.ts'
 
 /** Keeps a reservation at one relay, which may change. */
 export class CurrentRelay {
-  readonly #host: Host
+  readonly #network: Network
   #address: string | undefined
   #reservations: RelayReservations | undefined
 
-  constructor(host: Host) {
-    this.#host = host
+  constructor(network: Network) {
+    this.#network = network
   }
 
   /** @param address ends in the relay's peer id; undefined stops the retries */
@@ -30,6 +30,6 @@ export class CurrentRelay {
   async #reserve(peerId: string, address: string): Promise<void> {
     const { RelayReservations } = await import('./relay-reservations.ts')
     if (address === this.#address)
-      this.#reservations ??= new RelayReservations(this.#host, [{ peerId, addrs: [address] }])
+      this.#reservations ??= new RelayReservations(this.#network, [{ peerId, addrs: [address] }])
   }
 }

@@ -26,7 +26,7 @@ export interface Relay {
 }
 
 /** The part of a libp2p node that reservations need. */
-interface RelayedHost {
+interface RelayedNetwork {
   readonly peerId: string
   readonly ends: ConnectionEnds
   addresses(): string[]
@@ -39,7 +39,7 @@ interface RelayedHost {
 export class RelayReservations {
   /** Resolves when all relays have been asked once; never rejects. */
   readonly first: Promise<void>
-  readonly #host: RelayedHost
+  readonly #network: RelayedNetwork
   readonly #relays: readonly Relay[]
   readonly #unlessReached: boolean
   /** Dial-back results and their expiry times, by relay. */
@@ -54,11 +54,11 @@ export class RelayReservations {
   #warned = false
 
   /** @param unlessReached reserve only at relays that cannot dial this actor */
-  constructor(host: RelayedHost, relays: readonly Relay[], unlessReached = false) {
-    this.#host = host
+  constructor(network: RelayedNetwork, relays: readonly Relay[], unlessReached = false) {
+    this.#network = network
     this.#unlessReached = unlessReached
-    this.#relays = relays.filter(({ peerId }) => peerId !== host.peerId)
-    this.#unlink = host.ends.onListening(() => {
+    this.#relays = relays.filter(({ peerId }) => peerId !== network.peerId)
+    this.#unlink = network.ends.onListening(() => {
       if (!this.#asking && !this.#isDone()) this.#retry()
     })
     this.first = this.#ask()
@@ -110,15 +110,15 @@ export class RelayReservations {
     if (outside === undefined) throw new Error('the relay has no address')
     const address = /\/p2p\/[^/]+$/.test(outside) ? outside : `${outside}/p2p/${peerId}`
     const signal = AbortSignal.any([LoopTimer.signal(ASK_MS), this.#closing.signal])
-    await this.#host.reach(peerId, addrs, signal)
+    await this.#network.reach(peerId, addrs, signal)
     if (this.#unlessReached) {
       const interfaces = this.#interfaces
-      const reached = await this.#host.isReachedBy(address, signal)
+      const reached = await this.#network.isReachedBy(address, signal)
       if (interfaces !== this.#interfaces) throw new Error("this machine's addresses changed during the dial-back")
       this.#found.set(peerId, { reached, until: performance.now() + DIAL_BACK_AGAIN_MS / 2 })
       if (reached) return
     }
-    if (!this.#reservations().has(peerId)) await this.#host.listenAt(address)
+    if (!this.#reservations().has(peerId)) await this.#network.listenAt(address)
   }
 
   /** Whether enough relays hold a reservation for this actor or can dial it. */
@@ -154,6 +154,8 @@ export class RelayReservations {
 
   /** Peer ids of the relays that hold a reservation for this actor. */
   #reservations(): ReadonlySet<string> {
-    return new Set(this.#host.addresses().flatMap((address) => /\/p2p\/([^/]+)\/p2p-circuit/.exec(address)?.[1] ?? []))
+    return new Set(
+      this.#network.addresses().flatMap((address) => /\/p2p\/([^/]+)\/p2p-circuit/.exec(address)?.[1] ?? []),
+    )
   }
 }

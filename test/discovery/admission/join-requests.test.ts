@@ -5,7 +5,7 @@ import { InvitationIssuer } from '../../../discovery/admission/invitations.ts'
 import { joinRequestHandler, renew } from '../../../discovery/admission/join-requests.ts'
 import { type Ledger, newLedger } from '../../../discovery/admission/ledger.ts'
 import { encode } from '../../../rpc/codec/codec.ts'
-import { startHost } from '../../../node/network/host.ts'
+import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 
@@ -18,7 +18,7 @@ test('a request for the newest secret distinguishes refusal, no newer secret, a 
   const refused = async (): Promise<Uint8Array> => encode(['refused', 'it was not known here']).slice()
   const door = { keys: () => [joinKeyOf(former)], answer: refused }
   const listen = ['/ip4/127.0.0.1/tcp/0']
-  const root = await startHost({ identity: await openIdentity(), secret: former, listen, joinEndpoint: door })
+  const root = await startNetwork({ identity: await openIdentity(), secret: former, listen, joinEndpoint: door })
   const identity = await openIdentity()
   const addrs = root.addresses()
   const ask = async (ledger: Ledger): Promise<unknown> =>
@@ -38,7 +38,7 @@ test('a member that has the newest secret is not told to get a new invitation', 
   const secret = newSecret()
   const joinEndpoint = joinRequestHandler(newLedger('studio', secret), new InvitationIssuer('studio', () => secret))
   const listen = ['/ip4/127.0.0.1/tcp/0']
-  const root = await startHost({ identity: await openIdentity(), secret, listen, joinEndpoint })
+  const root = await startNetwork({ identity: await openIdentity(), secret, listen, joinEndpoint })
   const asker = { identity: await openIdentity(), ledger: newLedger('studio', secret) }
   const asked = renew({ ...asker, peer: root.peerId, addrs: root.addresses(), signal: AbortSignal.timeout(20_000) })
   await expect(asked).rejects.toMatchObject({ code: 'NO_LATER_SECRET' })

@@ -2,10 +2,10 @@ import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { LedgerExchange } from '../../../discovery/admission/ledger-exchange.ts'
 import { type Ledger, newLedger } from '../../../discovery/admission/ledger.ts'
-import type { Host } from '../../../node/network/host.ts'
+import type { Network } from '../../../node/network/network.ts'
 import type { Identity } from '../../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
-import { startMemoryHost } from '../../../testing/memory-host.ts'
+import { startMemoryNetwork } from '../../../testing/memory-network.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 
 expectNothingLeft()
@@ -18,15 +18,15 @@ class Root implements AsyncDisposable {
   readonly ledger: Ledger = newLedger('studio', secret)
   readonly withheld: number[] = []
   readonly identity: Identity
-  readonly #host: Host
+  readonly #network: Network
   readonly #secrets: MeshSecrets
   readonly #exchange: LedgerExchange
 
-  private constructor(identity: Identity, host: Host, secrets: MeshSecrets) {
+  private constructor(identity: Identity, network: Network, secrets: MeshSecrets) {
     this.identity = identity
-    this.#host = host
+    this.#network = network
     this.#secrets = secrets
-    this.#exchange = new LedgerExchange(host, this.ledger, secrets, {
+    this.#exchange = new LedgerExchange(network, this.ledger, secrets, {
       onNews: ({ rotation }, from) => {
         if (rotation !== undefined) this.ledger.mergeRotation(rotation, from, now)
         this.#secrets.set(this.ledger.secrets)
@@ -37,8 +37,8 @@ class Root implements AsyncDisposable {
 
   static async start(): Promise<Root> {
     const secrets = new MeshSecrets(secret)
-    const { identity, host } = await startMemoryHost(secrets)
-    const root = new Root(identity, host, secrets)
+    const { identity, network } = await startMemoryNetwork(secrets)
+    const root = new Root(identity, network, secrets)
     await root.#exchange.listen()
     return root
   }
@@ -48,7 +48,7 @@ class Root implements AsyncDisposable {
   }
 
   async meet(other: Root): Promise<void> {
-    await this.#host.connect(other.id, other.#host.addresses(), AbortSignal.timeout(5_000))
+    await this.#network.connect(other.id, other.#network.addresses(), AbortSignal.timeout(5_000))
   }
 
   rotate(present: readonly Root[], at: number): void {
@@ -63,7 +63,7 @@ class Root implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#exchange.close()
-    await this.#host.stop()
+    await this.#network.stop()
   }
 }
 

@@ -29,7 +29,7 @@ function machine(...ips: readonly string[]) {
   }
   const changes = new AddressChanges(
     {
-      host: { addresses, ends } as never,
+      network: { addresses, ends } as never,
       discovery: {
         state: { profile: profiles.lan, registry: { get: (peer: string) => records.get(peer) } },
         onEvent: (listener: typeof hear) => {

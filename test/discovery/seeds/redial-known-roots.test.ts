@@ -3,7 +3,7 @@ import type { PeerHint } from '../../../discovery/core/state/input.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 import { MAX_REDIALS, redialKnownRoots, type RedialOptions } from '../../../discovery/seeds/redial-known-roots.ts'
 import type { Observation } from '../../../discovery/shell/observation.ts'
-import { startHost } from '../../../node/network/host.ts'
+import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -13,7 +13,7 @@ expectNothingLeft()
 const ROUND_MS = 20
 const LOOPBACK = ['/ip4/127.0.0.1/tcp/0']
 
-function follow(host: RedialOptions['host'], roots: PeerHint[], present: PeerHint[] = [], banned: string[] = []) {
+function follow(network: RedialOptions['network'], roots: PeerHint[], present: PeerHint[] = [], banned: string[] = []) {
   const hinted: PeerHint[] = []
   const reported: Observation[] = []
   const registry = { roots: () => present, get: (id: string) => present.find(({ peerId }) => peerId === id) }
@@ -22,32 +22,36 @@ function follow(host: RedialOptions['host'], roots: PeerHint[], present: PeerHin
     report: (event: Observation) => reported.push(event),
     state: { profile: { ...profiles.lan, lostRetry: ROUND_MS }, registry, banned: new Set(banned) },
   }
-  const stop = redialKnownRoots({ host, discovery: discovery as never, book: { roots } })
+  const stop = redialKnownRoots({ network, discovery: discovery as never, book: { roots } })
   return { hinted, reported, [Symbol.dispose]: stop }
 }
 
-async function hostWith(secretByte: number, listen = LOOPBACK, identity = openIdentity()) {
-  const host = await startHost({ identity: await identity, secret: new Uint8Array(32).fill(secretByte), listen })
-  return { host, root: { peerId: host.peerId, addrs: host.addresses() }, [Symbol.asyncDispose]: () => host.stop() }
+async function networkWith(secretByte: number, listen = LOOPBACK, identity = openIdentity()) {
+  const network = await startNetwork({ identity: await identity, secret: new Uint8Array(32).fill(secretByte), listen })
+  return {
+    network,
+    root: { peerId: network.peerId, addrs: network.addresses() },
+    [Symbol.asyncDispose]: () => network.stop(),
+  }
 }
 
 test('a known root that refuses dials becomes a seed once it is back', async () => {
-  await using here = await hostWith(1)
+  await using here = await networkWith(1)
   const identity = openIdentity()
-  const { host, root } = await hostWith(1, LOOPBACK, identity)
-  await host.stop()
-  const connect = vi.fn<typeof host.connect>((...to) => here.host.connect(...to))
-  using redials = follow({ ...here.host, connect }, [root])
+  const { network, root } = await networkWith(1, LOOPBACK, identity)
+  await network.stop()
+  const connect = vi.fn<typeof network.connect>((...to) => here.network.connect(...to))
+  using redials = follow({ ...here.network, connect }, [root])
   await eventually('it has refused often', () => connect.mock.settledResults.length > 5)
   expect(redials.hinted).toEqual([])
-  await using _ = await hostWith(1, [root.addrs[0]!.split('/p2p/')[0]!], identity)
+  await using _ = await networkWith(1, [root.addrs[0]!.split('/p2p/')[0]!], identity)
   expect(await eventually('it is a seed', () => redials.hinted[0])).toMatchObject(root)
 })
 
 test('a known root with another secret is reported, so that the newest secret is fetched', async () => {
-  await using here = await hostWith(1)
-  await using there = await hostWith(2)
-  using redials = follow(here.host, [there.root])
+  await using here = await networkWith(1)
+  await using there = await networkWith(2)
+  using redials = follow(here.network, [there.root])
   expect(await eventually('it is reported', () => redials.reported[0])).toEqual({ type: 'strange', ...there.root })
   expect(redials.hinted).toEqual([])
 })
@@ -59,7 +63,7 @@ test('redials take turns, are few unless the root is alone, and skip roots that 
   const absent = Array.from({ length: 2 * MAX_REDIALS }, (_, n) => at(`absent${n}`, n))
   const portless = { peerId: 'portless', addrs: ['/ip4/127.0.0.1/tcp/40000', '/unix/x'] }
   const dialled = (rounds: number, book: PeerHint[], present: PeerHint[]): string[] => {
-    const connect = vi.fn<RedialOptions['host']['connect']>(() => new Promise(() => {}))
+    const connect = vi.fn<RedialOptions['network']['connect']>(() => new Promise(() => {}))
     using _ = follow({ connect } as never, [at('banned', 99), portless, ...book], present, ['banned'])
     vi.advanceTimersByTime(rounds * ROUND_MS)
     return connect.mock.calls.map(([peerId]) => peerId)

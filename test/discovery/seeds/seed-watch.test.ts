@@ -13,7 +13,7 @@ async function look(
   const hinted: string[] = []
   const asked: string[] = []
   const watch = new SeedWatch({
-    host: {
+    network: {
       peerId: 'self',
       dialAddress: async (address) => {
         asked.push(address)

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { isSecretRefused, outcomeOf } from '../../../discovery/shell/dial-outcome.ts'
-import { type Host, startHost } from '../../../node/network/host.ts'
+import { type Network, startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 
@@ -9,13 +9,13 @@ expectNothingLeft()
 
 const meshSecret = randomBytes(32)
 
-async function host(secret = meshSecret): Promise<Host & AsyncDisposable> {
+async function host(secret = meshSecret): Promise<Network & AsyncDisposable> {
   const listen = ['/ip4/127.0.0.1/tcp/0']
-  const started = await startHost({ identity: await openIdentity(), secret, listen, gossips: false })
+  const started = await startNetwork({ identity: await openIdentity(), secret, listen, gossips: false })
   return Object.assign(started, { [Symbol.asyncDispose]: async () => await started.stop() })
 }
 
-const portsOf = (one: Host): string[] => one.addresses().map((address) => address.replace(/\/p2p\/.*/, ''))
+const portsOf = (one: Network): string[] => one.addresses().map((address) => address.replace(/\/p2p\/.*/, ''))
 
 test.each([
   ['a new identity', meshSecret, 'refused', false, 'new identity'],

@@ -7,7 +7,7 @@ test('a blocked root names the block as the cause of a lost call, even before it
   const other = await mesh.startActor('other')
   const hint = await mesh.act(() => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_800)
-    return currentRuntime().host.liveness.explainLoss(other.id)
+    return currentRuntime().network.liveness.explainLoss(other.id)
   })
   expect(hint).toMatch(/event loop of this root was blocked for \d+ ms/)
 })

@@ -6,7 +6,7 @@ import { DISCOVERY_PROTOCOL, MAX_NEIGHBOUR_STREAMS } from '../../../discovery/sh
 import { type ActorRecord, type SignedRecord, signRecord } from '../../../discovery/records/record.ts'
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { currentActor, discovery, findActor, getArbiter, joinMesh, type JoinedMesh } from '../../../index.ts'
-import { type Host, startHost } from '../../../node/network/host.ts'
+import { type Network, startNetwork } from '../../../node/network/network.ts'
 import { type Identity, openIdentity } from '../../../node/network/security/identity.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { encode } from '../../../rpc/codec/codec.ts'
@@ -20,7 +20,7 @@ useRuntimeDir()
 expectNothingLeft()
 
 let mesh: JoinedMesh
-let stranger: Host
+let stranger: Network
 let forged: SignedRecord
 let foreign: SignedRecord
 let lines: string[]
@@ -32,7 +32,7 @@ beforeEach(async () => {
   // A program that has the secret, and speaks the protocol badly.
   const { rendezvous, ledger } = await openMesh('hostile')
   const identity = await openIdentity()
-  stranger = await startHost({ identity, secret: ledger.newest })
+  stranger = await startNetwork({ identity, secret: ledger.newest })
   forged = signRecord(recordOf(identity, 'hostile'), identity.privateKey)
   foreign = signRecord(recordOf(identity, 'elsewhere'), identity.privateKey)
   await rendezvous.close()
@@ -154,7 +154,7 @@ test('a neighbour that floods is banned', async () => {
 })
 
 test('a peer with another secret fails in the handshake and learns nothing', async () => {
-  const outsider = await startHost({ identity: await openIdentity(), secret: randomBytes(32) })
+  const outsider = await startNetwork({ identity: await openIdentity(), secret: randomBytes(32) })
   try {
     await expect(outsider.connect(mesh.actor.id, mesh.actor.addresses)).rejects.toThrow('handshake')
     await expectVictimWell()

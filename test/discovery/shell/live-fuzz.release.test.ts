@@ -3,7 +3,7 @@ import { DISCOVERY_PROTOCOL } from '../../../discovery/shell/neighbours.ts'
 import { signRecord } from '../../../discovery/records/record.ts'
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { currentActor, discovery, findActor, joinMesh, type JoinedMesh } from '../../../index.ts'
-import { startHost } from '../../../node/network/host.ts'
+import { startNetwork } from '../../../node/network/network.ts'
 import { type Identity, openIdentity } from '../../../node/network/security/identity.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { encode } from '../../../rpc/codec/codec.ts'
@@ -41,7 +41,7 @@ fuzz('a live root survives arbitrary messages from a member, and can still be fo
   const refused = (): number => discovery.snapshot().counters['refusedMessages'] ?? 0
   const before = refused()
   const identity = await openIdentity()
-  const stranger = await startHost({ identity, secret })
+  const stranger = await startNetwork({ identity, secret })
   try {
     const connection = await stranger.connect(mesh.actor.id, mesh.actor.addresses)
     const stream = await connection.newStream(DISCOVERY_PROTOCOL)

@@ -1,6 +1,6 @@
 import { Neighbours } from '../../../discovery/shell/neighbours.ts'
 import { newTraffic } from '../../../discovery/shell/traffic.ts'
-import type { Host } from '../../../node/network/host.ts'
+import type { Network } from '../../../node/network/network.ts'
 
 /**
  * Neighbours of a host, with what happens to them in words.
@@ -8,11 +8,11 @@ import type { Host } from '../../../node/network/host.ts'
  * @param onMessage what it does about each message
  */
 export function neighboursOf(
-  host: Host,
+  network: Network,
   onMessage: (peer: string) => void = () => {},
 ): { neighbours: Neighbours; heard: string[] } {
   const heard: string[] = []
-  const neighbours = new Neighbours(host, newTraffic(), {
+  const neighbours = new Neighbours(network, newTraffic(), {
     onEarly: () => heard.push('early'),
     onStream: () => heard.push('stream'),
     onConnected: () => heard.push('connected'),

@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { cancelScope, invite, joinMesh, observeMesh } from '../../../index.ts'
-import { startCallingHost } from '../../../node/network/host.ts'
+import { startCallingNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { MAX_GUEST_BUILTIN_CALLS } from '../../../features/gateway/upstream.ts'
 import { gatewayIdOf, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
@@ -30,9 +30,9 @@ const newInvitation = async (): Promise<string> => await invite('market', { can:
 /** Connects without showing the invitation. */
 async function connect(text: string): Promise<AsyncDisposable & { readonly connection: Connection }> {
   const invitation = readGuestInvitation(text)
-  const host = await startCallingHost({ identity: await openIdentity(), secret: invitation.key })
-  const connection = await host.connect(gatewayIdOf(invitation), invitation.addresses)
-  return { connection, [Symbol.asyncDispose]: () => host.stop() }
+  const network = await startCallingNetwork({ identity: await openIdentity(), secret: invitation.key })
+  const connection = await network.connect(gatewayIdOf(invitation), invitation.addresses)
+  return { connection, [Symbol.asyncDispose]: () => network.stop() }
 }
 
 test('the limit on connections holds for guests of all invitations that arrive at once', async () => {

@@ -249,7 +249,7 @@ test('a revocation stops busy topics, which use streams, in both directions', ()
       'both directions have a stream',
       async () => {
         await exchange('early')
-        const { streams } = await currentRuntime().host.reach(owner.id, [])
+        const { streams } = await currentRuntime().network.reach(owner.id, [])
         return streams.filter(({ protocol }) => protocol === '/greenroom/topic/1').length === 2
       },
       20_000,

@@ -11,7 +11,7 @@ import {
   waitForActor,
 } from '../../../index.ts'
 import { MAX_ANCESTORS } from '../../../discovery/admission/rotation.ts'
-import { startHost } from '../../../node/network/host.ts'
+import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { rest, whoAmI } from '../../hosts/fixtures/member-program.ts'
 import { startMember } from '../../hosts/support/member.ts'
@@ -49,7 +49,7 @@ describe('rotateSecret', () => {
         for (const file of readdirSync(directoryOf(path)).filter((name) => !/^(roots|keys|invitations)$/.test(name)))
           expect([file, statSync(join(directoryOf(path), file)).mode & 0o777]).toEqual([file, 0o600])
 
-      const outsider = await startHost({ identity: await openIdentity(), secret })
+      const outsider = await startNetwork({ identity: await openIdentity(), secret })
       const { id, addresses } = currentActor()
       await eventually('the former secret opens nothing', async () => {
         const met = await outsider.connect(id, addresses).catch(() => undefined)

@@ -16,7 +16,7 @@ import {
   waitForActor,
 } from '../../../index.ts'
 import { MIN_OVERLAP_MS } from '../../../discovery/admission/rotation.ts'
-import { startHost } from '../../../node/network/host.ts'
+import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { askFor, rest } from '../../hosts/fixtures/member-program.ts'
 import { startMember } from '../../hosts/support/member.ts'
@@ -85,7 +85,7 @@ describe('rotateSecret', () => {
       for (const path of [there, elsewhere])
         await eventually('its machine keeps the new one', () => secretOf(path).equals(secretOf(here)))
       await eventually('the former one opens nothing', async () => {
-        const outsider = await startHost({ identity: await openIdentity(), secret })
+        const outsider = await startNetwork({ identity: await openIdentity(), secret })
         const met = await outsider.connect(currentActor().id, currentActor().addresses).catch(() => undefined)
         await outsider.stop()
         return met === undefined

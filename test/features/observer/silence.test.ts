@@ -39,9 +39,9 @@ async function observeAt(root: TestActor): Promise<MeshObserver> {
 
 /** Makes a root read nothing, as a frozen one. */
 async function deafen(root: TestActor): Promise<Disposable> {
-  const { host } = await root.act(currentRuntime)
+  const { network } = await root.act(currentRuntime)
   const undo: (() => void)[] = []
-  const unwatch = host.eachConnection((connection) => void undo.push(delayInput(connection, Infinity)))
+  const unwatch = network.eachConnection((connection) => void undo.push(delayInput(connection, Infinity)))
   return { [Symbol.dispose]: () => [unwatch, ...undo].forEach((step) => step()) }
 }
 
@@ -84,8 +84,10 @@ test('a follower gets the lines that were written while its connection was broke
   await using observer = await mesh.act(() => observeMesh(STUDIO))
   await using lines = collect(observer.logs({ actors: ['rita'], recent: 1, follow: true }))
   await lines.until('the past line', (all) => all.length > 0)
-  const { host } = await rita.act(currentRuntime)
-  host.eachConnection((one) => void (one.remotePeer.toString() === observer.self.id && one.abort(new Error('reset'))))()
+  const { network } = await rita.act(currentRuntime)
+  network.eachConnection(
+    (one) => void (one.remotePeer.toString() === observer.self.id && one.abort(new Error('reset'))),
+  )()
   await rita.portal.run(say, 'warn', 'meanwhile')
   await lines.until('the missed line', (all) => all.length > 2)
   expect(lines.all).toMatchObject([{ text: 'recent' }, { type: 'silent' }, { text: 'meanwhile' }])

@@ -35,7 +35,7 @@ test('a broadcast does not repeat its calls when the connection to their root br
   await mesh.act(async () => {
     const outcomes = broadcast({ name: 'worker', timeoutMs: 20_000 }, runAndWait, 600_000)
     await eventually('both run', () => runs.length === 2)
-    ;(await currentRuntime().host.connect(root.id, [])).abort(new Error('a reset'))
+    ;(await currentRuntime().network.connect(root.id, [])).abort(new Error('a reset'))
     const lost = { status: 'rejected', reason: { code: 'ACTOR_DIED', mayHaveRun: true } }
     expect(await outcomes).toMatchObject([lost, lost])
     await broadcast('worker', runAndWait, 0)

@@ -188,7 +188,7 @@ describe('among several roots', () => {
     expect((await heir.act(getArbiter)).portal.name).toBe('test')
     const first = await prince.run(take, 'crown')
     const orb = await queen.act(() => claim('orb'))
-    await mesh.act(() => currentRuntime().host.stop())
+    await mesh.act(() => currentRuntime().network.stop())
     let granted = false
     const waiting = heir.act(() => claim('crown')).finally(() => (granted = true))
     for (let ms = 0; ms < claimLease + 2 * lease; ms += 100) {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { currentActor, openNursery } from '../../../index.ts'
-import { startHost } from '../../../node/network/host.ts'
+import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import {
   ACCEPTED,
@@ -38,7 +38,7 @@ describe('a host', () => {
       const placement = number()
       own.stream.send([SPAWN, placement, order])
       await eventually('it is up', () => own.frames.some((frame) => frame[0] === TOLD))
-      const other = await startHost({ identity: await openIdentity(), secret: currentRuntime().options.secrets })
+      const other = await startNetwork({ identity: await openIdentity(), secret: currentRuntime().options.secrets })
       const connection = await other.connect(currentActor().id, currentActor().addresses)
       const heard: unknown[][] = []
       const thief = new FrameStream(libp2pWire(await connection.newStream(SPAWN_PROTOCOL)), {

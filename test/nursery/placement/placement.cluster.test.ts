@@ -183,7 +183,7 @@ describe('a host', () => {
       first.kill('SIGKILL')
       await eventuallyGone(before.pid)
       // A call on a connection whose end has not been read yet may have run, so it would not be sent again.
-      await eventually('its connection has closed', () => !currentRuntime().host.isConnected(before.id))
+      await eventually('its connection has closed', () => !currentRuntime().network.isConnected(before.id))
       const whileItIsDown = portal.run(whereAmI)
       await eventually('it is restarted', () => nursery.report.children[0]?.restartCount === 1)
       expect(performance.now() - killedAt).toBeLessThan(deadline(3_000))

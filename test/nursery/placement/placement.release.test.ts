@@ -97,7 +97,7 @@ describe('a host', () => {
       openNursery(async (nursery) => {
         const portal = await nursery.startActor('walter', { modules, on: 'alpha' })
         ;({ pid } = await portal.run(whereAmI))
-        currentRuntime().host.drop(alpha.id, new Error('the test pulls the plug'), 60_000)
+        currentRuntime().network.drop(alpha.id, new Error('the test pulls the plug'), 60_000)
         await sleep(600_000)
       }),
     )) as ActorDied

@@ -187,9 +187,9 @@ describe('the lease of a placement', () => {
         const portal = await nursery.startActor('walter', { modules, on: 'alpha' })
         const { id } = await portal.run(whereAmI)
         for (let i = 0; i < 3; i++) {
-          currentRuntime().host.drop(alpha.id, new Error('the test pulls the plug'), 200)
+          currentRuntime().network.drop(alpha.id, new Error('the test pulls the plug'), 200)
           // The host is refused for 200 ms of real time.
-          await eventually('it is connected again', () => currentRuntime().host.isConnected(alpha.id))
+          await eventually('it is connected again', () => currentRuntime().network.isConnected(alpha.id))
           await clock.advance(lostAfterMs + 1_000)
           expect((await portal.run(whereAmI)).id).toBe(id)
         }

@@ -96,7 +96,7 @@ test.each(['process', 'warm', 'thread'] as const)(
       const { id } = await nursery.startActor('new', { modules })
       const streams = (): number =>
         currentRuntime()
-          .host.connections()
+          .network.connections()
           .reduce((sum, { peer, streams }) => sum + (peer === id ? streams : 0), 0)
       // that of discovery, and a lane
       await eventually('there are two streams', () => streams() === 2)
@@ -202,9 +202,9 @@ describe('a warm actor', () => {
 
   test('is in the registry of its parent when whenRegistered resolves, and not before its start', async () => {
     await using _mesh = await joinMesh({ startMethod: 'warm', warmActors: 1 })
-    const { host, discovery } = currentRuntime()
+    const { network, discovery } = currentRuntime()
     const peers: string[] = []
-    const unlisten = host.onConnect((peer) => peers.push(peer))
+    const unlisten = network.onConnect((peer) => peers.push(peer))
     await warmedUp(1)
     unlisten()
     await openNursery(async (nursery) => {
@@ -282,13 +282,13 @@ describe('a warm actor', () => {
 
   test('is called as any other when its connections were lost while it waited', async () => {
     await using _mesh = await joinMesh({ startMethod: 'warm', warmActors: 1 })
-    const { host } = currentRuntime()
+    const { network } = currentRuntime()
     const peers: string[] = []
-    const unlisten = host.onConnect((peer) => peers.push(peer))
+    const unlisten = network.onConnect((peer) => peers.push(peer))
     await warmedUp(1)
     unlisten()
     expect(peers).toHaveLength(1)
-    const connection = await host.connect(peers[0]!, [])
+    const connection = await network.connect(peers[0]!, [])
     connection.abort(new Error('the cable was cut'))
     await openNursery(async (nursery) => {
       const portal = await nursery.startActor('cut', { modules })

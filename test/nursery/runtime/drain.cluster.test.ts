@@ -9,7 +9,7 @@ import {
   readVitals,
   waitForActor,
 } from '../../../index.ts'
-import { startHost } from '../../../node/network/host.ts'
+import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -74,10 +74,10 @@ describe('a drain waits until the answers have arrived', () => {
     using link = await slowLinkTo(discovery.state.registry.get(near.id)!.addrs)
     // A member of the mesh would find the faster way.
     const identity = await openIdentity()
-    const host = await startHost({ identity, secret: options.secrets })
+    const network = await startNetwork({ identity, secret: options.secrets })
     const self = { name: 'far', id: identity.peerId, addresses: [] }
     const scope = new CancelScope()
-    const rpc = await startRpc({ host, self, scope, namespaces: [], onCancelActor: () => {}, ...newTree() })
+    const rpc = await startRpc({ network, self, scope, namespaces: [], onCancelActor: () => {}, ...newTree() })
     try {
       const far = rpc.portal({ name: 'archive', id: near.id, addresses: [link.address] })
       const sizes = Promise.all(Array.from({ length: calls }, async () => await ask(far)))
@@ -87,7 +87,7 @@ describe('a drain waits until the answers have arrived', () => {
       expect([await program.waitForExit(), program.stderr]).toEqual([{ code: 143, signal: null }, []])
     } finally {
       await rpc.close()
-      await host.stop()
+      await network.stop()
     }
   })
 

@@ -15,7 +15,7 @@ test('many roots forward gossip to each other, and each gets every message once'
   for (let i = 0; i < 10; i++) {
     const actor = await mesh.startActor(`root-${i}`)
     subscriptions.push(await actor.act(() => topic('wide').subscribe()))
-    const gossip = await actor.act(() => currentRuntime().host.gossip!)
+    const gossip = await actor.act(() => currentRuntime().network.gossip!)
     gossip.addEventListener('gossipsub:message', ({ detail }) => {
       if (detail.msg.topic.endsWith('/wide')) senders.add(String(detail.propagationSource))
     })

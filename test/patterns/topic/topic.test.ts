@@ -102,7 +102,7 @@ test('each subscriber gets its own copy of any value that a call can carry', asy
 
 test('gossipsub carries messages between roots, and those that it loses are sent again', async () => {
   await using messages = await b.act(() => topic('lossy').subscribe())
-  const { topicValidators } = await b.act(() => currentRuntime().host.gossip!)
+  const { topicValidators } = await b.act(() => currentRuntime().network.gossip!)
   const validate = topicValidators.get('greenroom/topic/1/lossy')!
   let gossiped = 0
   topicValidators.set('greenroom/topic/1/lossy', (...args) =>
@@ -121,7 +121,7 @@ test('a busy topic moves to a stream, and loses nothing when that breaks', async
   await using messages = await reader.act(() => topic<[number, string]>('busy').subscribe())
   await a.act(async () => {
     const findStream = async () =>
-      (await currentRuntime().host.reach(reader.id, [])).streams.find(
+      (await currentRuntime().network.reach(reader.id, [])).streams.find(
         ({ protocol }) => protocol === '/greenroom/topic/1',
       )
     let n = 0

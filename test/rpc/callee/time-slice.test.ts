@@ -19,8 +19,8 @@ afterAll(async () => await mesh[Symbol.asyncDispose]())
 beforeEach(() => resetStage())
 
 async function laneOfAnother(): Promise<Answers> {
-  const host = await mesh.rawHost()
-  const connection = await host.connect(b.id, b.target.addresses)
+  const network = await mesh.rawHost()
+  const connection = await network.connect(b.id, b.target.addresses)
   return await Answers.open(connection.newStream(LANE_PROTOCOL))
 }
 

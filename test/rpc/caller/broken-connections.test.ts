@@ -50,7 +50,7 @@ const talkers = expose(import.meta, { talk, numbers }, 'broken-connections')
 const inOrder = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
 
 async function cut(from: InProcessActor, to: InProcessActor): Promise<void> {
-  const connection = await from.host.connect(to.id, to.target.addresses)
+  const connection = await from.network.connect(to.id, to.target.addresses)
   connection.abort(new Error('the cable was cut'))
 }
 

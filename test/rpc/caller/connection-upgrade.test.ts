@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
 import { ActorDied } from '../../../node/errors/errors.ts'
-import { startHost } from '../../../node/network/host.ts'
+import { startNetwork } from '../../../node/network/network.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { relayAddress, relayedBy } from '../../../node/network/connections/multiaddrs.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -25,17 +25,18 @@ interface Relayed extends AsyncDisposable {
 async function relayed(): Promise<Relayed> {
   const mesh: InProcessMesh = await meshInProcess([ledger])
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
-  const relay = await startHost({ identity: await openIdentity(), secret: mesh.secret, relays: true })
+  const relay = await startNetwork({ identity: await openIdentity(), secret: mesh.secret, relays: true })
   const at = relayAddress(relay.addresses())!
-  await b.host.reach(relay.peerId, [at])
-  await b.host.listenAt(at)
-  await a.host.connect(b.id, [relayedBy(at)])
-  const port = b.host.addresses().find((address) => address.includes('/tcp/') && !address.includes('p2p-circuit'))!
+  await b.network.reach(relay.peerId, [at])
+  await b.network.listenAt(at)
+  await a.network.connect(b.id, [relayedBy(at)])
+  const port = b.network.addresses().find((address) => address.includes('/tcp/') && !address.includes('p2p-circuit'))!
   return {
     a,
     b,
     // to libp2p an address without a peer id is that of somebody else
-    straighten: async () => void (await a.host.dialAddress(port.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))),
+    straighten: async () =>
+      void (await a.network.dialAddress(port.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))),
     loseRelay: async () => await relay.stop(),
     [Symbol.asyncDispose]: async () => {
       await mesh[Symbol.asyncDispose]()
@@ -47,7 +48,7 @@ async function relayed(): Promise<Relayed> {
 /** Streams of calls that lead over the relay, and of those that do not. */
 function streamsOf(actor: InProcessActor, other: InProcessActor): { relayed: number; direct: number } {
   const count = { relayed: 0, direct: 0 }
-  for (const { peer, address, streams } of actor.host.connections())
+  for (const { peer, address, streams } of actor.network.connections())
     if (peer === other.id) count[address.includes('p2p-circuit') ? 'relayed' : 'direct'] += streams
   return count
 }
@@ -101,7 +102,7 @@ test('calls over the direct connection survive the loss of the relay', async () 
   await eventually('calls go directly', () => streamsOf(a, b).direct > 0 && streamsOf(a, b).relayed === 0)
   const call = portal.run(note, 1, 300)
   await way.loseRelay()
-  await eventually('the way over the relay is gone', () => a.host.connections().every(({ peer }) => peer === b.id))
+  await eventually('the way over the relay is gone', () => a.network.connections().every(({ peer }) => peer === b.id))
   expect(await within('the calls', Promise.all([call, portal.run(note, 2)]))).toEqual([1, 2])
 })
 
@@ -115,7 +116,7 @@ test.each([0, 1, 2, 5, 10])(
     const calls = Array.from({ length: 100 }, async (_, index) => await portal.run(note, index, index % 3))
     await way.straighten()
     await delay(ms)
-    const connection = await a.host.connect(b.id, [])
+    const connection = await a.network.connect(b.id, [])
     expect(connection.remoteAddr.toString()).not.toContain('p2p-circuit')
     const more = Array.from({ length: 100 }, async (_, index) => await portal.run(note, 100 + index))
     connection.abort(new Error('the cable was cut'))

@@ -183,8 +183,8 @@ describe('when an actor is asked to end', () => {
   test('closing it waits until a peer has read its replies, and ended its side', async () => {
     await using mesh = await meshInProcess([stage])
     const [, b] = mesh.actors as [InProcessActor, InProcessActor]
-    const host = await mesh.rawHost()
-    const connection = await host.connect(b.id, b.target.addresses)
+    const network = await mesh.rawHost()
+    const connection = await network.connect(b.id, b.target.addresses)
     const slow = await Answers.open(connection.newStream(LANE_PROTOCOL))
     slow.say([CALL, 1, 'stage#add', [1, 2], 0, 'value'])
     await eventually('it is answered', () => slow.frames.length === 1)

@@ -8,13 +8,13 @@ expectNothingLeft()
 
 /** Streams between two actors, as the first one sees them. */
 function streamsBetween(a: InProcessActor, b: InProcessActor): number {
-  return a.host.connections().reduce((sum, { peer, streams }) => sum + (peer === b.id ? streams : 0), 0)
+  return a.network.connections().reduce((sum, { peer, streams }) => sum + (peer === b.id ? streams : 0), 0)
 }
 
 test('the first call uses the preopened lane, even while it is still opening', async () => {
   await using mesh = await meshInProcess([ledger], 3)
   const [a, b, c] = mesh.actors as [InProcessActor, InProcessActor, InProcessActor]
-  for (const other of [b, c]) await a.host.connect(other.id, other.target.addresses)
+  for (const other of [b, c]) await a.network.connect(other.id, other.target.addresses)
   a.rpc.preopenLane(b.id)
   a.rpc.preopenLane(b.id)
   expect(await a.portalTo(b).run(note, 1)).toBe(1)
@@ -34,7 +34,7 @@ test('a failed preopen does not affect later calls', async () => {
 test('a preopened lane that the peer closed is reopened', async () => {
   await using mesh = await meshInProcess([ledger])
   const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
-  const connection = await a.host.connect(b.id, b.target.addresses)
+  const connection = await a.network.connect(b.id, b.target.addresses)
   a.rpc.preopenLane(b.id)
   await eventually('it is open', () => streamsBetween(a, b) > 0)
   connection.abort(new Error('the cable was cut'))

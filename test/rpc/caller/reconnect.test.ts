@@ -31,7 +31,7 @@ const two = async (): Promise<[InProcessMesh, InProcessActor, InProcessActor]> =
 
 /** Breaks the connection that an actor uses, as a cut cable does: without a word to either side. */
 async function cut(from: InProcessActor, to: InProcessActor): Promise<void> {
-  const connection = await from.host.connect(to.id, to.target.addresses)
+  const connection = await from.network.connect(to.id, to.target.addresses)
   connection.abort(new Error('the cable was cut'))
 }
 
@@ -105,8 +105,8 @@ describe('with two connections between the same two actors', () => {
   /** What comes of it when both dial at the same moment. */
   async function both(a: InProcessActor, b: InProcessActor): Promise<[Connection, Connection]> {
     const [ab, ba] = await Promise.all([
-      a.host.connect(b.id, b.target.addresses),
-      b.host.connect(a.id, a.target.addresses),
+      a.network.connect(b.id, b.target.addresses),
+      b.network.connect(a.id, a.target.addresses),
     ])
     expect([ab.direction, ba.direction]).toEqual(['outbound', 'outbound'])
     return [ab, ba]
@@ -151,9 +151,9 @@ describe('retry', () => {
     a: InProcessActor,
     onCut: () => void = () => {},
   ): Promise<{ portal: Portal; lanes: () => number }> {
-    const host = await mesh.rawHost()
+    const network = await mesh.rawHost()
     let lanes = 0
-    await host.handle(LANE_PROTOCOL, (stream) => {
+    await network.handle(LANE_PROTOCOL, (stream) => {
       lanes += 1
       const onMessage = (): void => {
         stream.abort(new Error('no'))
@@ -161,7 +161,7 @@ describe('retry', () => {
       }
       stream.addEventListener('message', onMessage, { once: true })
     })
-    const portal = a.rpc.portal({ name: 'cutter', id: host.peerId, addresses: host.addresses() })
+    const portal = a.rpc.portal({ name: 'cutter', id: network.peerId, addresses: network.addresses() })
     return { portal, lanes: () => lanes }
   }
 
@@ -229,11 +229,11 @@ describe('retry', () => {
   test('reports mayHaveRun if any attempt may have run', async () => {
     const [mesh, a] = await two()
     await using _ = mesh
-    const host = await mesh.rawHost()
-    await host.handle(LANE_PROTOCOL, (stream) =>
-      stream.addEventListener('message', () => void host.stop(), { once: true }),
+    const network = await mesh.rawHost()
+    await network.handle(LANE_PROTOCOL, (stream) =>
+      stream.addEventListener('message', () => void network.stop(), { once: true }),
     )
-    const portal = a.rpc.portal({ name: 'gone', id: host.peerId, addresses: host.addresses() })
+    const portal = a.rpc.portal({ name: 'gone', id: network.peerId, addresses: network.addresses() })
     const failure = await within('the call', failureOf(portal.with({ retry: 'idempotent' }).run(note, 1)), 5_000)
     expect(failure).toMatchObject({ code: 'ACTOR_DIED', mayHaveRun: true })
     expect((failure as Error).message).toContain('may have run')
@@ -267,8 +267,8 @@ describe('the error of an undelivered call', () => {
   test('does not report a lost connection when a live actor refuses the stream', async () => {
     const [mesh, a] = await two()
     await using _ = mesh
-    const host = await mesh.rawHost()
-    const portal = a.rpc.portal({ name: 'mute', id: host.peerId, addresses: host.addresses() })
+    const network = await mesh.rawHost()
+    const portal = a.rpc.portal({ name: 'mute', id: network.peerId, addresses: network.addresses() })
     await expect(within('the call', portal.run(note, 1))).rejects.toMatchObject({
       code: 'ACTOR_DIED',
       mayHaveRun: false,
@@ -287,7 +287,7 @@ describe('the error of an undelivered call', () => {
       await using _ = mesh
       const portal = a.portalTo(b)
       expect(await portal.run(note, 1, 0)).toBe(1)
-      const connection = await a.host.connect(b.id, b.target.addresses)
+      const connection = await a.network.connect(b.id, b.target.addresses)
       const open = connection.newStream.bind(connection)
       connection.newStream = async (protocol, options) => {
         if (protocol === STREAM_PROTOCOL) throw new Error('no more streams')

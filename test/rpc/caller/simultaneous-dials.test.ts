@@ -10,7 +10,7 @@ beforeEach(resetLedger)
 
 /** What one end says of its connections to the other one: who has dialled each of them, and how many streams it has. */
 function connectionsOf(actor: InProcessActor): { dialler: string; streams: number }[] {
-  return actor.host.connections().map(({ peer, direction, streams }) => ({
+  return actor.network.connections().map(({ peer, direction, streams }) => ({
     dialler: direction === 'outbound' ? actor.id : peer,
     streams,
   }))
@@ -23,8 +23,8 @@ function inOrder(actors: readonly InProcessActor[]): [InProcessActor, InProcessA
 
 /** Dials a peer that is connected: to libp2p an address without a peer id is that of somebody else. */
 async function dialAnyway(from: InProcessActor, to: InProcessActor): Promise<void> {
-  const port = to.host.addresses().find((address) => address.includes('/tcp/')) ?? ''
-  await from.host.dialAddress(port.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
+  const port = to.network.addresses().find((address) => address.includes('/tcp/')) ?? ''
+  await from.network.dialAddress(port.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
 }
 
 test('two actors that dial each other at one moment end with one connection, and their calls go on in order', async () => {

@@ -2,7 +2,7 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { ActorStats } from '../../../node/actor/actor-stats.ts'
-import type { Host } from '../../../node/network/host.ts'
+import type { Network } from '../../../node/network/network.ts'
 import { cancelScope, moveOnAfter } from '../../../node/scopes/timeouts.ts'
 import { LANE_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -231,7 +231,7 @@ test('bytes are those that lanes and streams carry', async () => {
 })
 
 test('breaches of the protocol are counted', async () => {
-  const hostile: Host = await mesh.rawHost()
+  const hostile: Network = await mesh.rawHost()
   const before = (await statsOf(b)).refused.protocolErrors
   const connection = await hostile.connect(b.id, b.target.addresses)
   const stream = await connection.newStream(LANE_PROTOCOL)

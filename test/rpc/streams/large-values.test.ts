@@ -34,7 +34,7 @@ async function collect<T>(stream: AsyncIterable<T>): Promise<T[]> {
 }
 
 const openStreams = async (): Promise<number> =>
-  (await a.host.connect(b.id, [])).streams.filter(({ protocol }) => protocol === STREAM_PROTOCOL).length
+  (await a.network.connect(b.id, [])).streams.filter(({ protocol }) => protocol === STREAM_PROTOCOL).length
 
 describe.each([
   ['another actor', () => a.portalTo(b)],

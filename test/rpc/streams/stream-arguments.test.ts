@@ -101,7 +101,7 @@ async function* breaks(after: number): AsyncGenerator<number> {
 }
 
 const streamsTo = async (from: InProcessActor, to: InProcessActor): Promise<number> =>
-  (await from.host.connect(to.id, [])).streams.filter(({ protocol }) => protocol === STREAM_PROTOCOL).length
+  (await from.network.connect(to.id, [])).streams.filter(({ protocol }) => protocol === STREAM_PROTOCOL).length
 
 describe.each([
   ['another actor', () => a.portalTo(b)],

@@ -68,7 +68,7 @@ async function untilUnderWay(...actors: InProcessActor[]): Promise<void> {
 }
 
 async function dataStream(from: InProcessActor, to: InProcessActor): Promise<Stream> {
-  return (await from.host.connect(to.id, [])).streams.find(({ protocol }) => protocol === STREAM_PROTOCOL)!
+  return (await from.network.connect(to.id, [])).streams.find(({ protocol }) => protocol === STREAM_PROTOCOL)!
 }
 
 async function stop(actor: InProcessActor, reason: Cancelled): Promise<void> {
@@ -79,7 +79,7 @@ async function stop(actor: InProcessActor, reason: Cancelled): Promise<void> {
 
 type Event = (caller: InProcessActor, callee: InProcessActor) => Promise<unknown>
 const LOSSES: Record<string, Event> = {
-  'a cut connection': async (a, b) => (await a.host.connect(b.id, [])).abort(new Error('ECONNRESET')),
+  'a cut connection': async (a, b) => (await a.network.connect(b.id, [])).abort(new Error('ECONNRESET')),
   'a stream that the caller resets': async (a, b) => (await dataStream(a, b)).abort(new Error('reset')),
   'a stream that the callee resets': async (a, b) => (await dataStream(b, a)).abort(new Error('reset')),
 }

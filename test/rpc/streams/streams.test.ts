@@ -103,7 +103,7 @@ describe('items', () => {
     await eventually('the lane is full', () => events.length === MAX_CALLS_IN_FLIGHT)
     const items = collect(first.portalTo(second).run(count, 3))
     await first.portalTo(second).describe()
-    const connection = await first.host.connect(second.id, [])
+    const connection = await first.network.connect(second.id, [])
     expect(connection.streams.filter(({ protocol }) => protocol === STREAM_PROTOCOL)).toEqual([])
     controller.abort()
     expect(await within('the items', items, 10_000)).toEqual([0, 1, 2])

@@ -24,7 +24,7 @@ import {
 import { type Rpc, startRpc } from '../../../rpc/rpc.ts'
 import { deadline } from '../../support/headroom.ts'
 import { within } from '../../support/within.ts'
-import { FakeHost, type FakeStream } from '../fixtures/fake-host.ts'
+import { FakeHost, type FakeStream } from '../fixtures/fake-network.ts'
 import { framed } from '../fixtures/frames.ts'
 import { fuzz } from '../fixtures/fuzz.ts'
 import {
@@ -136,7 +136,7 @@ describe('a live actor', () => {
     fake = new FakeHost()
     scope = new CancelScope()
     rpc = await startRpc({
-      host: fake.host,
+      network: fake.host,
       self: { name: 'target', id: 'target' },
       scope,
       namespaces: [stage.namespace],

@@ -1,6 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import type { Host } from '../../../node/network/host.ts'
+import type { Network } from '../../../node/network/network.ts'
 import { MAX_LANES_PER_PEER } from '../../../rpc/callee/callee.ts'
 import { MAX_TASKS_PER_PEER } from '../../../rpc/callee/served-lane.ts'
 import { WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
@@ -37,7 +37,7 @@ import { add, contextThatHangs, count, doubler, events, flood, resetStage, stage
 let mesh: InProcessMesh
 let a: InProcessActor
 let b: InProcessActor
-let hostile: Host
+let hostile: Network
 let connection: Connection
 
 beforeAll(async () => {
@@ -53,7 +53,7 @@ beforeEach(async () => {
   resetStage()
   hostile = await mesh.rawHost()
   connection = await hostile.connect(b.id, b.target.addresses)
-  await eventually('b knows the connection', () => b.host.isConnected(hostile.peerId))
+  await eventually('b knows the connection', () => b.network.isConnected(hostile.peerId))
 })
 afterEach(async () => {
   await expectEveryoneServed()
@@ -300,7 +300,7 @@ describe('repeated violations', () => {
     const log: string[] = []
     const undo = redirectLogs((line) => log.push(line))
     ;(await lane()).raw(framed('no frame'))
-    await eventually('it is cut off', () => connection.status !== 'open' && !b.host.isConnected(hostile.peerId))
+    await eventually('it is cut off', () => connection.status !== 'open' && !b.network.isConnected(hostile.peerId))
     undo()
     expect(log).toEqual([expect.stringContaining(`${hostile.peerId.slice(-8)} is banned for`)])
     await hostile.connect(b.id, b.target.addresses).catch(() => {})

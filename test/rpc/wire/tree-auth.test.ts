@@ -191,14 +191,14 @@ describe('between actors', () => {
 
   /** A lane that a program without calls opened to an actor, and what came back on it. */
   async function rawLane(to: InProcessActor): Promise<{ lane: FrameStream; replies: unknown[][]; id: string }> {
-    const host = await mesh!.rawHost()
-    const connection = await host.connect(to.target.id, to.target.addresses)
+    const network = await mesh!.rawHost()
+    const connection = await network.connect(to.target.id, to.target.addresses)
     const replies: unknown[][] = []
     const lane = new FrameStream(libp2pWire(await connection.newStream(LANE_PROTOCOL)), {
       onFrame: (frame) => void replies.push(frame as unknown[]),
       onClose: () => {},
     })
-    return { lane, replies, id: host.peerId }
+    return { lane, replies, id: network.peerId }
   }
 
   // Security: Read another tree's error stacks

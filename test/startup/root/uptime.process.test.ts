@@ -28,7 +28,7 @@ test('a child takes its lost relay reservation again, and frees it when it ends'
     const child = await nursery.startActor('child', { modules })
     await expect.poll(() => child.run(isRelayed), patiently).toBe(true)
     await child.run(watchRelay)
-    const connection = await currentRuntime().host.connect(child.id, [])
+    const connection = await currentRuntime().network.connect(child.id, [])
     connection.abort(new Error('lost'))
     await expect.poll(() => child.run(hasLostRelay), patiently).toBe(true)
     await expect.poll(reservations, patiently).toBe(1)

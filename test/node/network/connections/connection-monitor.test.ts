@@ -30,7 +30,7 @@ async function startRoute(suffix = '', connectionCheckMs = 40): Promise<Route> {
   const listen = [`/ip4/127.0.0.1/tcp/0${suffix}`]
   const mesh = await meshInProcess([ledger], 2, undefined, [{ listen, connectionCheckMs }])
   const [dialler, listener] = mesh.actors as [InProcessActor, InProcessActor]
-  const path = await startLossyPath(portOf(listener.host))
+  const path = await startLossyPath(portOf(listener.network))
   const portal = dialler.rpc.portal({ ...listener.target, addresses: [`/ip4/127.0.0.1/tcp/${path.port}${suffix}`] })
   await portal.run(note, 0)
   const close = async (): Promise<void> => {
@@ -62,13 +62,13 @@ test('waiting calls and streams fail when their connection is dropped, and the c
   await expect(within('the stream', read())).rejects.toMatchObject(LOST)
   await expect(waiting).rejects.toMatchObject(LOST)
   expect(runs.get(-1)).toBe(1)
-  await eventually('the callee has only the new connection', () => listener.host.connections().length === 1)
+  await eventually('the callee has only the new connection', () => listener.network.connections().length === 1)
   expect(await portal.run(note, 2)).toBe(2)
 })
 
 test('an idle connection that was dropped is replaced before a call needs it', async () => {
   await using route = await startRoute()
-  const old = await route.dialler.host.connect(route.listener.id, [])
+  const old = await route.dialler.network.connect(route.listener.id, [])
   route.path.lose()
   await eventually('it is aborted', () => old.status === 'aborted')
   expect(await route.portal.run(note, 1)).toBe(1)
@@ -87,9 +87,9 @@ test('a relayed call fails when the connection behind the relay is dropped, and 
   const options = { listen: ['/ip4/127.0.0.1/tcp/0'], connectionCheckMs: 40 }
   await using mesh = await meshInProcess([ledger], 3, undefined, [{ ...options, relays: 'members' }, options, options])
   const [relay, callee, caller] = mesh.actors as [InProcessActor, InProcessActor, InProcessActor]
-  await using path = await startLossyPath(portOf(relay.host))
-  await callee.host.listenAt(`/ip4/127.0.0.1/tcp/${path.port}/p2p/${relay.id}`)
-  const portal = caller.rpc.portal({ ...callee.target, addresses: [relayedBy(relay.host.addresses()[0]!)] })
+  await using path = await startLossyPath(portOf(relay.network))
+  await callee.network.listenAt(`/ip4/127.0.0.1/tcp/${path.port}/p2p/${relay.id}`)
+  const portal = caller.rpc.portal({ ...callee.target, addresses: [relayedBy(relay.network.addresses()[0]!)] })
   await portal.run(note, 0)
   path.lose()
   await expect(within('the call', portal.run(note, 1))).rejects.toMatchObject(LOST)
@@ -98,7 +98,7 @@ test('a relayed call fails when the connection behind the relay is dropped, and 
 
 test.runIf(process.platform === 'linux')('the kernel keeps both ends alive without the event loop', async () => {
   await using route = await startRoute('', HOUR_MS)
-  const [listening, dialled] = [portOf(route.listener.host), route.path.port].map((port) =>
+  const [listening, dialled] = [portOf(route.listener.network), route.path.port].map((port) =>
     port.toString(16).padStart(4, '0'),
   )
   // Timer 02 is the keep-alive. Its remaining time is in hundredths of a second.
@@ -123,10 +123,10 @@ test('a connection stays open while its pings are queued behind data on a slow l
   // Less than half a window, so the receiver has nothing to reply.
   const bytes = 120_000
   let received = 0
-  await listener.host.handle('/sink', (stream) =>
+  await listener.network.handle('/sink', (stream) =>
     stream.addEventListener('message', ({ data }) => (received += data.byteLength)),
   )
-  const connection = await dialler.host.connect(listener.id, [])
+  const connection = await dialler.network.connect(listener.id, [])
   const streams = await Promise.all([connection.newStream('/sink'), connection.newStream('/sink')])
   path.throttle()
   for (const stream of streams) stream.send(new Uint8Array(bytes))

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Connection } from '@libp2p/interface'
-import type { startHost } from '../../../../node/network/host.ts'
+import type { startNetwork } from '../../../../node/network/network.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { releasedBuild } from '../../../support/released.ts'
@@ -18,7 +18,7 @@ test.each([
   'a worn connection with release %s, %s, is replaced without ending a stream',
   async (release, direction) => {
     const released = (await import(`${await releasedBuild(release)}/${HOSTS[release]}`)) as {
-      startHost: typeof startHost
+      startHost: typeof startNetwork
     }
     const listen = ['/ip4/127.0.0.1/tcp/0']
     await using old = await host({ listen }, released.startHost)

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { Connection } from '@libp2p/interface'
 import { beforeEach, expect, test } from 'vitest'
 import { RENEW_AFTER_BYTES } from '../../../../node/network/connections/connection-renewal.ts'
-import type { HostOptions } from '../../../../node/network/host-options.ts'
+import type { NetworkOptions } from '../../../../node/network/network-options.ts'
 import { MAX_NONCE } from '../../../../node_modules/@libp2p/noise/dist/src/nonce.js'
 import { ledger, note, noteEach, order, resetLedger } from '../../../rpc/fixtures/ledger.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -22,19 +22,19 @@ test('a connection is renewed before the smallest frames can use up those that N
   expect((1.25 * RENEW_AFTER_BYTES) / (length + yamuxHeader + tag)).toBeLessThan(0.7 * MAX_NONCE)
 })
 
-test.each<[string, () => Partial<HostOptions>[]]>([
+test.each<[string, () => Partial<NetworkOptions>[]]>([
   ['TCP', () => [{ ...SOON, listen: TCP }]],
   ['a connection that only its acceptor renews', () => [{ listen: TCP }, { ...SOON, listen: TCP }]],
   ['a unix socket', () => [SOON, { listen: [`/unix/${encodeURIComponent(join(runtime.path, 'b.sock'))}`] }]],
 ])('calls and an open stream go on in order across the renewal of %s', async (_way, hosts) => {
   await using mesh = await meshInProcess([ledger], 2, undefined, hosts())
   const [caller, callee] = mesh.actors as [InProcessActor, InProcessActor]
-  callee.host.follow(
+  callee.network.follow(
     () => caller.target.addresses,
     () => () => {},
   )
   const portal = caller.portalTo(callee)
-  const current = async (): Promise<Connection> => await caller.host.connect(callee.id, callee.target.addresses)
+  const current = async (): Promise<Connection> => await caller.network.connect(callee.id, callee.target.addresses)
   const worn = await current()
   // Calls have negative numbers, to tell them from the stream's items.
   const calls: Promise<number>[] = []

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Host } from '../../../../node/network/host.ts'
+import type { Network } from '../../../../node/network/network.ts'
 import { relayAddress } from '../../../../node/network/connections/multiaddrs.ts'
 import { SETTLE_MS } from '../../../../node/network/connections/duplicate-connections.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -20,7 +20,7 @@ test.each([
     gossip!.addEventListener('message', ({ detail }) => heard.add(`${peerId} ${Buffer.from(detail.data).toString()}`))
     gossip!.subscribe(TOPIC)
   }
-  const reaches = async (from: Host, to: Host, text: string): Promise<void> => {
+  const reaches = async (from: Network, to: Network, text: string): Promise<void> => {
     await from.gossip!.publish(TOPIC, Buffer.from(text))
     await eventually(`${text} is heard`, () => heard.has(`${to.peerId} ${text}`))
   }

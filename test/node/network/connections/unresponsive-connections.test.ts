@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { type Host, startHost } from '../../../../node/network/host.ts'
+import { type Network, startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
@@ -10,9 +10,9 @@ expectNothingLeft()
 
 const secret = new Uint8Array(randomBytes(32))
 
-async function startOne(): Promise<Host & AsyncDisposable> {
-  const host = await startHost({ identity: await openIdentity(), secret, listen: ['/ip4/127.0.0.1/tcp/0'] })
-  return Object.assign(host, { [Symbol.asyncDispose]: async () => await host.stop() })
+async function startOne(): Promise<Network & AsyncDisposable> {
+  const network = await startNetwork({ identity: await openIdentity(), secret, listen: ['/ip4/127.0.0.1/tcp/0'] })
+  return Object.assign(network, { [Symbol.asyncDispose]: async () => await network.stop() })
 }
 
 test('a silent connection is aborted, and a responsive one is kept', async () => {

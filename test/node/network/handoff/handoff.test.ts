@@ -7,7 +7,7 @@ import { outcomeOf } from '../../../../discovery/shell/dial-outcome.ts'
 import { relayAddress, relayedBy } from '../../../../node/network/connections/multiaddrs.ts'
 import { handoffFilter } from '../../../../node/network/handoff/handoff-listener.ts'
 import { encodeHandoffRequest } from '../../../../node/network/handoff/handoff-request.ts'
-import { startHost } from '../../../../node/network/host.ts'
+import { startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { MAX_SECRETS, MeshSecrets } from '../../../../node/network/security/mesh-secrets.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
@@ -26,7 +26,7 @@ async function send(...pieces: Buffer[]): Promise<{ answer: string; wanted: stri
     wanted.push(peer)
     return false
   })
-  const root = await startHost({ identity: await openIdentity(), secret: secrets, gossips: false, inboundFilter })
+  const root = await startNetwork({ identity: await openIdentity(), secret: secrets, gossips: false, inboundFilter })
   const port = Number(relayAddress(root.addresses())!.split('/')[4])
   const socket = connect({ host: '127.0.0.1', port, noDelay: true })
   try {

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { describe, expect, test } from 'vitest'
 import { onBytes } from '../../../../node/network/libp2p-internals/fast-path/on-bytes.ts'
-import { startHost } from '../../../../node/network/host.ts'
+import { startNetwork } from '../../../../node/network/network.ts'
 import { MAX_STREAM_WINDOW } from '../../../../node/network/libp2p-node.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -32,8 +32,8 @@ describe('choosing the fast path', () => {
       try {
         const secret = new Uint8Array(32)
         const listen = ['/ip4/127.0.0.1/tcp/0']
-        const a = await startHost({ identity: await openIdentity(), secret, listen, fastPath: option })
-        const b = await startHost({ identity: await openIdentity(), secret, listen })
+        const a = await startNetwork({ identity: await openIdentity(), secret, listen, fastPath: option })
+        const b = await startNetwork({ identity: await openIdentity(), secret, listen })
         const connection = await a.connect(b.peerId, b.addresses())
         const { muxer } = connection as unknown as { muxer: { maConn: Layers['noise'] } }
         expect(Object.hasOwn(muxer.maConn.stream, 'onData')).toBe(fast)

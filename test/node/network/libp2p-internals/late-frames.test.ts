@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { relayAddress, relayedBy } from '../../../../node/network/connections/multiaddrs.ts'
-import { startHost } from '../../../../node/network/host.ts'
+import { startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 
@@ -11,10 +11,10 @@ test.each(['direct', 'relayed'])(
   'a %s connection that ends while a stream opens fails only that stream',
   async (route) => {
     const secret = randomBytes(32)
-    const root = await startHost({ identity: await openIdentity(), secret, relays: true })
+    const root = await startNetwork({ identity: await openIdentity(), secret, relays: true })
     const relay = relayAddress(root.addresses())!
-    const child = await startHost({ identity: await openIdentity(), secret, relay })
-    const caller = await startHost({ identity: await openIdentity(), secret })
+    const child = await startNetwork({ identity: await openIdentity(), secret, relay })
+    const caller = await startNetwork({ identity: await openIdentity(), secret })
     const uncaught: Error[] = []
     const note = (error: Error): number => uncaught.push(error)
     process.on('uncaughtExceptionMonitor', note)
@@ -30,7 +30,7 @@ test.each(['direct', 'relayed'])(
       expect(uncaught).toEqual([])
     } finally {
       process.off('uncaughtExceptionMonitor', note)
-      for (const host of [caller, child, root]) await host.stop()
+      for (const network of [caller, child, root]) await network.stop()
     }
   },
 )

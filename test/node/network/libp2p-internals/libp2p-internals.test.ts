@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { multiaddr } from '@multiformats/multiaddr'
 import { beforeEach, expect, test } from 'vitest'
-import { startHost } from '../../../../node/network/host.ts'
+import { startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { muxerOf, ownIpOf, ping, tcpSocketOf } from '../../../../node/network/libp2p-internals/connection-fields.ts'
 import { outboundStreamsOf } from '../../../../node/network/libp2p-internals/gossip-streams.ts'
@@ -25,10 +25,10 @@ beforeEach(() => {
 test.each(['', '/ws', '/sni/nanomsg'])('libp2p has every private field that we use on /tcp%s', async (suffix) => {
   const listen = [`/ip4/127.0.0.1/tcp/0${suffix}`]
   const secret = randomBytes(32)
-  const root = await startHost({ identity: await openIdentity(), secret, listen, relays: true })
+  const root = await startNetwork({ identity: await openIdentity(), secret, listen, relays: true })
   const relay = relayAddress(root.addresses())!
-  const child = await startHost({ identity: await openIdentity(), secret, relay })
-  const caller = await startHost({ identity: await openIdentity(), secret })
+  const child = await startNetwork({ identity: await openIdentity(), secret, relay })
+  const caller = await startNetwork({ identity: await openIdentity(), secret })
   try {
     expect(ownIpOf(await caller.connect(child.peerId, [relayedBy(relay)]))).toBeUndefined()
     const direct = await caller.connect(root.peerId, [])
@@ -37,7 +37,7 @@ test.each(['', '/ws', '/sni/nanomsg'])('libp2p has every private field that we u
     await ping(direct)
     expect(Object.keys(muxerOf(direct) ?? {})).toContain('incomingStream')
   } finally {
-    for (const host of [caller, child, root]) await host.stop()
+    for (const network of [caller, child, root]) await network.stop()
   }
   expect(warnings).toEqual([])
 })

@@ -1,5 +1,5 @@
 import { test } from 'vitest'
-import { startHost } from '../../../../node/network/host.ts'
+import { startNetwork } from '../../../../node/network/network.ts'
 import { relayAddress } from '../../../../node/network/connections/multiaddrs.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { releasedBuild } from '../../../support/released.ts'
@@ -10,10 +10,10 @@ expectNothingLeft()
 test.each(['relay', 'holder'])(
   'a reservation works when its %s is the first release',
   async (old) => {
-    const released = (await import(`${await releasedBuild()}/node/host.ts`)) as { startHost: typeof startHost }
-    await using root = await host({ relays: true }, old === 'relay' ? released.startHost : startHost)
+    const released = (await import(`${await releasedBuild()}/node/host.ts`)) as { startHost: typeof startNetwork }
+    await using root = await host({ relays: true }, old === 'relay' ? released.startHost : startNetwork)
     const relay = relayAddress(root.addresses())!
-    await using child = await host({ relay }, old === 'holder' ? released.startHost : startHost)
+    await using child = await host({ relay }, old === 'holder' ? released.startHost : startNetwork)
     await expectRelayed(child, relay)
   },
   300_000,

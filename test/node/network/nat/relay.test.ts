@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
-import { type Host, startHost } from '../../../../node/network/host.ts'
+import { type Network, startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import {
   isRelayed,
@@ -21,8 +21,8 @@ const secret = new Uint8Array(randomBytes(32))
 
 async function host(
   options: { relays?: boolean; relay?: string; listen?: string[]; gossips?: boolean } = {},
-): Promise<Host & AsyncDisposable> {
-  const started = await startHost({ identity: await openIdentity(), secret, ...options })
+): Promise<Network & AsyncDisposable> {
+  const started = await startNetwork({ identity: await openIdentity(), secret, ...options })
   return Object.assign(started, { [Symbol.asyncDispose]: async () => await started.stop() })
 }
 

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { Host } from '../../../../node/network/host.ts'
+import type { Network } from '../../../../node/network/network.ts'
 import { redirectLogs, setLogLevel } from '../../../../node/actor/log.ts'
 import { MeshSecrets, type TimedSecret } from '../../../../node/network/security/mesh-secrets.ts'
 import { KNOWS_PROTOCOL } from '../../../../node/network/security/expired-secret-connections.ts'
-import { startMemoryHost } from '../../../../testing/memory-host.ts'
+import { startMemoryNetwork } from '../../../../testing/memory-network.ts'
 import { deadline } from '../../../support/headroom.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
@@ -17,26 +17,26 @@ const newest = new Uint8Array(randomBytes(32))
 class Peer implements AsyncDisposable {
   readonly secrets: MeshSecrets
   readonly id: string
-  readonly host: Host
+  readonly network: Network
 
-  private constructor(secrets: MeshSecrets, id: string, host: Host) {
+  private constructor(secrets: MeshSecrets, id: string, network: Network) {
     this.secrets = secrets
     this.id = id
-    this.host = host
+    this.network = network
   }
 
   static async start(secrets: Uint8Array | readonly TimedSecret[] = former): Promise<Peer> {
     const known = new MeshSecrets(secrets)
-    const { identity, host } = await startMemoryHost(known)
-    return new Peer(known, identity.peerId, host)
+    const { identity, network } = await startMemoryNetwork(known)
+    return new Peer(known, identity.peerId, network)
   }
 
   async meet(other: Peer): Promise<void> {
-    await this.host.connect(other.id, other.host.addresses(), AbortSignal.timeout(deadline(5_000)))
+    await this.network.connect(other.id, other.network.addresses(), AbortSignal.timeout(deadline(5_000)))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.host.stop()
+    await this.network.stop()
   }
 }
 
@@ -52,7 +52,7 @@ test('a connection closes when its secret expires, unless the peer was a member 
   await using unseen = await Peer.start()
   await using stranger = await Peer.start()
   await using late = await Peer.start()
-  ada.host.expiredSecrets.follow((peer) => peer === member.id || peer === late.id)
+  ada.network.expiredSecrets.follow((peer) => peer === member.id || peer === late.id)
   for (const peer of [member, unseen, stranger]) await peer.meet(ada)
   const until = Date.now() + deadline(1_000)
   ada.secrets.set(changed(until))
@@ -61,11 +61,14 @@ test('a connection closes when its secret expires, unless the peer was a member 
   await late.meet(ada)
   expect(ada.secrets.hasNewest(unseen.id)).toBe(false)
 
-  await eventually('the others are cut off', () => !ada.host.isConnected(stranger.id) && !ada.host.isConnected(late.id))
+  await eventually(
+    'the others are cut off',
+    () => !ada.network.isConnected(stranger.id) && !ada.network.isConnected(late.id),
+  )
   expect(Date.now()).toBeGreaterThanOrEqual(until)
   await eventually('it has shown it', () => ada.secrets.hasNewest(unseen.id))
   // it has answered nothing: it may be busy
-  expect([member, unseen].map(({ id }) => ada.host.isConnected(id))).toEqual([true, true])
+  expect([member, unseen].map(({ id }) => ada.network.isConnected(id))).toEqual([true, true])
   await expect(stranger.meet(ada)).rejects.toThrow(/./)
 })
 
@@ -81,7 +84,7 @@ test('a host started during a rotation disconnects peers that have only the old 
   await using young = await Peer.start(changed(until))
   await using stranger = await Peer.start()
   await stranger.meet(young)
-  await eventually('it is cut off', () => !young.host.isConnected(stranger.id))
+  await eventually('it is cut off', () => !young.network.isConnected(stranger.id))
   expect(Date.now()).toBeGreaterThanOrEqual(until)
   expect(lines.join()).toMatch(/proved no valid secret: UnsupportedProtocolError/)
 })
@@ -97,7 +100,7 @@ test('a connection does not outlive a secret that expired during its handshake',
   // The dial may fail, if the connection is cut before it returns.
   await ada.meet(stranger).catch(() => {})
   expect(handshake).toHaveBeenCalledOnce()
-  await eventually('it is cut off', () => !ada.host.isConnected(stranger.id))
+  await eventually('it is cut off', () => !ada.network.isConnected(stranger.id))
 })
 
 // Security: Replay that proof
@@ -106,17 +109,17 @@ test('a member’s proof cannot be replayed by another peer', async () => {
   await using honest = await Peer.start()
   await using stranger = await Peer.start()
   // who has known it for long, and does not cut it off meanwhile
-  honest.host.expiredSecrets.follow((peer) => peer === stranger.id)
+  honest.network.expiredSecrets.follow((peer) => peer === stranger.id)
   await stranger.meet(ada)
   await stranger.meet(honest)
   const until = Date.now() + deadline(1_000)
   for (const { secrets } of [ada, honest]) secrets.set(changed(until))
   let passedOn = 0
   // the stranger asks the honest one whatever it is asked, and gives that answer
-  await stranger.host.handle(KNOWS_PROTOCOL, (stream) => {
+  await stranger.network.handle(KNOWS_PROTOCOL, (stream) => {
     stream.addEventListener('message', ({ data }) => {
       void (async () => {
-        const connection = await stranger.host.connect(honest.id, [])
+        const connection = await stranger.network.connect(honest.id, [])
         const other = await connection.newStream(KNOWS_PROTOCOL)
         other.addEventListener('message', (answer) => {
           passedOn++
@@ -126,6 +129,6 @@ test('a member’s proof cannot be replayed by another peer', async () => {
       })()
     })
   })
-  await eventually('it is cut off', () => !ada.host.isConnected(stranger.id))
+  await eventually('it is cut off', () => !ada.network.isConnected(stranger.id))
   expect(passedOn).toBeGreaterThan(0)
 })

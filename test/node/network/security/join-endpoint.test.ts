@@ -15,7 +15,7 @@ import {
   VISIT_TIMEOUT_MS,
   requestJoin,
 } from '../../../../node/network/security/join-endpoint.ts'
-import { type Host, startHost } from '../../../../node/network/host.ts'
+import { type Network, startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { deriveFrom } from '../../../../node/network/security/mesh-secrets.ts'
 import { offerKeys } from '../../../../node/network/security/secret-offer.ts'
@@ -32,18 +32,22 @@ const secret = new Uint8Array(randomBytes(32))
 /** A host with a door that answers as told; default with what it was asked, and by whom. */
 async function hostWithDoor(
   answer: JoinEndpoint['answer'] = async (question, peer) => Buffer.from(`${Buffer.from(question).toString()} ${peer}`),
-): Promise<Host & AsyncDisposable> {
-  const host = await startHost({ identity: await openIdentity(), secret, joinEndpoint: { keys: () => [key], answer } })
-  return Object.assign(host, { [Symbol.asyncDispose]: async () => await host.stop() })
+): Promise<Network & AsyncDisposable> {
+  const network = await startNetwork({
+    identity: await openIdentity(),
+    secret,
+    joinEndpoint: { keys: () => [key], answer },
+  })
+  return Object.assign(network, { [Symbol.asyncDispose]: async () => await network.stop() })
 }
 
-const ports = (host: Host): string[] => host.addresses().filter((address) => address.includes('/tcp/'))
+const ports = (network: Network): string[] => network.addresses().filter((address) => address.includes('/tcp/'))
 
 describe('the join endpoint', () => {
   test('answers one request from a holder of its key, and identifies the requester', async () => {
-    await using host = await hostWithDoor()
+    await using network = await hostWithDoor()
     const identity = await openIdentity()
-    const answer = await requestJoin(ports(host), identity, key, Buffer.from('may I'))
+    const answer = await requestJoin(ports(network), identity, key, Buffer.from('may I'))
     expect(Buffer.from(answer).toString()).toBe(`may I ${identity.peerId}`)
   })
 
@@ -51,17 +55,17 @@ describe('the join endpoint', () => {
   test('never adds a requester to the host’s connections', async () => {
     const asked = Promise.withResolvers<void>()
     const answered = Promise.withResolvers<void>()
-    await using host = await hostWithDoor(async () => {
+    await using network = await hostWithDoor(async () => {
       asked.resolve()
       await answered.promise
       return Buffer.from('no')
     })
     const met: string[] = []
-    host.onConnect((peer) => met.push(peer))
+    network.onConnect((peer) => met.push(peer))
     const identity = await openIdentity()
-    const visit = requestJoin(ports(host), identity, key, Buffer.from('may I'))
+    const visit = requestJoin(ports(network), identity, key, Buffer.from('may I'))
     await within('the question', asked.promise)
-    expect(host.isConnected(identity.peerId)).toBe(false)
+    expect(network.isConnected(identity.peerId)).toBe(false)
     answered.resolve()
     await visit
     expect(met).toEqual([])
@@ -70,7 +74,9 @@ describe('the join endpoint', () => {
   // Security: Make calls through the join endpoint
   test('closes the connection at a second request, without answering it', async () => {
     const requests: string[] = []
-    await using host = await hostWithDoor(async (request) => Buffer.of(requests.push(Buffer.from(request).toString())))
+    await using network = await hostWithDoor(async (request) =>
+      Buffer.of(requests.push(Buffer.from(request).toString())),
+    )
     const answers: number[] = []
     const encrypter = (components: Parameters<ReturnType<typeof noise>>[0]): ConnectionEncrypter => ({
       protocol: JOIN_PROTOCOL,
@@ -88,7 +94,7 @@ describe('the join endpoint', () => {
       },
     })
     const node = await createLibp2p({ transports: [tcp()], connectionEncrypters: [encrypter] })
-    await expect(within('the end', node.dial(multiaddr(ports(host)[0])))).rejects.toThrow(/./)
+    await expect(within('the end', node.dial(multiaddr(ports(network)[0])))).rejects.toThrow(/./)
     await node.stop()
     expect([requests, answers]).toEqual([['first'], [1]])
   })
@@ -96,28 +102,28 @@ describe('the join endpoint', () => {
   // Security: Use the join endpoint without an invitation
   test('refuses a wrong key before reading the request', async () => {
     let questions = 0
-    await using host = await hostWithDoor(async () => {
+    await using network = await hostWithDoor(async () => {
       questions++
       return Buffer.from('yes')
     })
     const wrong = new Uint8Array(randomBytes(32))
-    await expect(requestJoin(ports(host), await openIdentity(), wrong, Buffer.from('hi'))).rejects.toThrow(/./)
+    await expect(requestJoin(ports(network), await openIdentity(), wrong, Buffer.from('hi'))).rejects.toThrow(/./)
     expect(questions).toBe(0)
   })
 
   test('is absent by default: requests fail, and members still connect', async () => {
-    await using host = await hostWithDoor()
-    const closed = await startHost({ identity: await openIdentity(), secret })
+    await using network = await hostWithDoor()
+    const closed = await startNetwork({ identity: await openIdentity(), secret })
     await expect(requestJoin(ports(closed), await openIdentity(), key, Buffer.from('hi'))).rejects.toThrow(/./)
-    await closed.connect(host.peerId, host.addresses())
-    expect(closed.isConnected(host.peerId)).toBe(true)
+    await closed.connect(network.peerId, network.addresses())
+    expect(closed.isConnected(network.peerId)).toBe(true)
     await closed.stop()
   })
 
   test('requestJoin tries the addresses in turn, and reports each failure', async () => {
-    await using host = await hostWithDoor()
+    await using network = await hostWithDoor()
     const gone = '/ip4/127.0.0.1/tcp/1'
-    const answer = await requestJoin([gone, ...ports(host)], await openIdentity(), key, Buffer.from('hi'))
+    const answer = await requestJoin([gone, ...ports(network)], await openIdentity(), key, Buffer.from('hi'))
     expect(answer.byteLength).toBeGreaterThan(0)
     const failed = requestJoin([gone, '/ip4/127.0.0.1/tcp/2'], await openIdentity(), key, Buffer.from('hi'))
     await expect(failed).rejects.toMatchObject({ errors: [expect.any(Error), expect.any(Error)] })
@@ -125,12 +131,12 @@ describe('the join endpoint', () => {
 
   test('refuses a request above MAX_QUESTION_BYTES', async () => {
     let questions = 0
-    await using host = await hostWithDoor(async () => {
+    await using network = await hostWithDoor(async () => {
       questions++
       return Buffer.from('yes')
     })
     const identity = await openIdentity()
-    await expect(requestJoin(ports(host), identity, key, randomBytes(MAX_QUESTION_BYTES + 1))).rejects.toThrow(/./)
+    await expect(requestJoin(ports(network), identity, key, randomBytes(MAX_QUESTION_BYTES + 1))).rejects.toThrow(/./)
     expect(questions).toBe(0)
   })
 
@@ -138,18 +144,18 @@ describe('the join endpoint', () => {
   test('serves at most MAX_VISITS requests at a time, admits members meanwhile, and accepts more when they end', async () => {
     const open = Promise.withResolvers<void>()
     let inside = 0
-    await using host = await hostWithDoor(async () => {
+    await using network = await hostWithDoor(async () => {
       inside++
       await open.promise
       return Buffer.from('yes')
     })
     const visit = async (): Promise<Uint8Array> =>
-      await requestJoin(ports(host), await openIdentity(), key, Buffer.from('hi'))
+      await requestJoin(ports(network), await openIdentity(), key, Buffer.from('hi'))
     const visits = Array.from({ length: MAX_VISITS }, visit)
     await eventually('all are at the door', () => inside === MAX_VISITS)
     await expect(visit()).rejects.toThrow(/./)
     await using member = await hostWithDoor()
-    expect((await member.connect(host.peerId, ports(host))).status).toBe('open')
+    expect((await member.connect(network.peerId, ports(network))).status).toBe('open')
     open.resolve()
     await within('the visits', Promise.all(visits))
     await within('one more', visit())
@@ -157,12 +163,12 @@ describe('the join endpoint', () => {
 
   // Security: Stall the join endpoint
   test('closes a silent connection after VISIT_TIMEOUT_MS', async () => {
-    await using host = await hostWithDoor()
+    await using network = await hostWithDoor()
     const timeout = new AbortController()
     const signal = LoopTimer.signal.bind(LoopTimer)
     using timers = vi.spyOn(LoopTimer, 'signal')
     timers.mockImplementation((ms) => (ms === VISIT_TIMEOUT_MS ? timeout.signal : signal(ms)))
-    const [, port] = /\/tcp\/(\d+)/.exec(ports(host)[0]!)!
+    const [, port] = /\/tcp\/(\d+)/.exec(ports(network)[0]!)!
     const socket = connect(Number(port), '127.0.0.1')
     const line = (text: string): Buffer => Buffer.concat([Buffer.of(text.length + 1), Buffer.from(`${text}\n`)])
     socket.write(Buffer.concat([line('/multistream/1.0.0'), line(JOIN_PROTOCOL)]))

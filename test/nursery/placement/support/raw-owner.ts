@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach } from 'vitest'
 import { type JoinedMesh, joinMesh } from '../../../../index.ts'
-import { type Host, startHost } from '../../../../node/network/host.ts'
+import { type Network, startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { PLACEMENT_ID_LENGTH, SPAWN_PROTOCOL } from '../../../../nursery/placement/spawn-protocol.ts'
 import { currentRuntime } from '../../../../nursery/runtime/actor-runtime.ts'
@@ -9,13 +9,13 @@ import { FrameStream } from '../../../../rpc/wire/frame-stream.ts'
 import { libp2pWire } from '../../../../rpc/wire/wire.ts'
 
 let mesh: JoinedMesh
-let raw: Host
+let raw: Network
 
 /** During each test, this process is the host `alpha`, and a bare libp2p node of its mesh sends it frames. */
 export function useRawOwner(): void {
   beforeEach(async () => {
     mesh = await joinMesh({ mesh: 'placement', name: 'alpha', allowSpawn: true, logLevel: 'error' })
-    raw = await startHost({ identity: await openIdentity(), secret: currentRuntime().options.secrets })
+    raw = await startNetwork({ identity: await openIdentity(), secret: currentRuntime().options.secrets })
   })
 
   afterEach(async () => {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Connection, Stream } from '@libp2p/interface'
-import { type Host, startHost } from '../../../../../node/network/host.ts'
+import { type Network, startNetwork } from '../../../../../node/network/network.ts'
 import { openIdentity } from '../../../../../node/network/security/identity.ts'
 import { eventually } from '../../../../support/eventually.ts'
 
@@ -10,26 +10,26 @@ const secret = new Uint8Array(randomBytes(32))
 
 interface Pair extends AsyncDisposable {
   /** The host with the lower peer id. Its connection is preferred. */
-  readonly lower: Host
-  readonly higher: Host
+  readonly lower: Network
+  readonly higher: Network
 }
 
 export async function startPair(relays = false): Promise<Pair> {
-  const start = async (): Promise<Host> =>
-    await startHost({ identity: await openIdentity(), secret, listen: ['/ip4/127.0.0.1/tcp/0'], relays })
+  const start = async (): Promise<Network> =>
+    await startNetwork({ identity: await openIdentity(), secret, listen: ['/ip4/127.0.0.1/tcp/0'], relays })
   const hosts = await Promise.all([start(), start()])
-  const [lower, higher] = hosts.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1)) as [Host, Host]
+  const [lower, higher] = hosts.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1)) as [Network, Network]
   return { lower, higher, [Symbol.asyncDispose]: async () => void (await Promise.all(hosts.map((one) => one.stop()))) }
 }
 
 /** Opens another connection. Without a peer id in the address, libp2p does not reuse an open one. */
-export async function dialAnyway(from: Host, to: Host): Promise<void> {
+export async function dialAnyway(from: Network, to: Network): Promise<void> {
   const [address = ''] = to.addresses()
   await from.dialAddress(address.replace(/\/p2p\/.*$/, ''), AbortSignal.timeout(5_000))
 }
 
-export function portOf(host: Host): number {
-  return Number(/\/tcp\/(\d+)/.exec(host.addresses()[0] ?? '')?.[1])
+export function portOf(network: Network): number {
+  return Number(/\/tcp\/(\d+)/.exec(network.addresses()[0] ?? '')?.[1])
 }
 
 /** For each host, the dialler of each of its connections. */
@@ -38,7 +38,9 @@ export function dialsOf({ lower, higher }: Pair): string[][] {
     const isOwn = direction === 'outbound'
     return isOwn === (self === lower.peerId) ? 'lower' : 'higher'
   }
-  return [lower, higher].map((host) => host.connections().map(({ direction }) => dialler(host.peerId, direction)))
+  return [lower, higher].map((network) =>
+    network.connections().map(({ direction }) => dialler(network.peerId, direction)),
+  )
 }
 
 export async function untilOne(pair: Pair): Promise<void> {
@@ -60,7 +62,7 @@ export async function gossipsBothWays({ lower, higher }: Pick<Pair, 'lower' | 'h
 }
 
 /** Opens a stream that moves to the preferred connection. Returns a getter for the current stream. */
-export async function openLasting(from: Host, to: Host): Promise<() => Promise<Stream>> {
+export async function openLasting(from: Network, to: Network): Promise<() => Promise<Stream>> {
   const protocol = `/lasting/${from.peerId}`
   await to.handle(protocol, (stream) => stream.addEventListener('remoteCloseWrite', () => void stream.close()))
   const open = async (connection: Connection): Promise<Stream> => await connection.newStream(protocol)

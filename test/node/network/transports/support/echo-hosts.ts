@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import type { Connection } from '@libp2p/interface'
 import { expect } from 'vitest'
-import type { HostOptions } from '../../../../../node/network/host-options.ts'
-import { type Host, startHost } from '../../../../../node/network/host.ts'
+import type { NetworkOptions } from '../../../../../node/network/network-options.ts'
+import { type Network, startNetwork } from '../../../../../node/network/network.ts'
 import { readAddresses } from '../../../../../node/network/read-addresses.ts'
 import { openIdentity } from '../../../../../node/network/security/identity.ts'
 
@@ -12,11 +12,14 @@ const ECHO = '/greenroom-test/echo'
 const secret = new Uint8Array(randomBytes(32))
 
 /** A host that echoes streams. Without an address it only dials. */
-export async function echoHost(url?: string, options: Partial<HostOptions> = {}): Promise<Host & AsyncDisposable> {
+export async function echoHost(
+  url?: string,
+  options: Partial<NetworkOptions> = {},
+): Promise<Network & AsyncDisposable> {
   const listen = readAddresses(url ?? [], 'listen', 'listen')
-  const host = await startHost({ identity: await openIdentity(), secret, gossips: false, listen, ...options })
-  await host.handle(ECHO, (stream) => stream.addEventListener('message', ({ data }) => void stream.send(data)))
-  return { ...host, [Symbol.asyncDispose]: async () => await host.stop() }
+  const network = await startNetwork({ identity: await openIdentity(), secret, gossips: false, listen, ...options })
+  await network.handle(ECHO, (stream) => stream.addEventListener('message', ({ data }) => void stream.send(data)))
+  return { ...network, [Symbol.asyncDispose]: async () => await network.stop() }
 }
 
 export async function expectEcho(connection: Connection, size = 100): Promise<void> {
@@ -34,8 +37,8 @@ export async function expectEcho(connection: Connection, size = 100): Promise<vo
 }
 
 /** A plain socket to a host's first address. */
-export async function socketTo(host: Host): Promise<Socket> {
-  const [, kind, place = '', , port] = host.addresses()[0]!.split('/')
+export async function socketTo(network: Network): Promise<Socket> {
+  const [, kind, place = '', , port] = network.addresses()[0]!.split('/')
   const socket = kind === 'unix' ? connect(decodeURIComponent(place)) : connect(Number(port), place)
   await once(socket, 'connect')
   return socket.on('error', () => {}).resume()

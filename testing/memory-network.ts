@@ -1,5 +1,5 @@
 import { memory } from '@libp2p/memory'
-import { type Host, startHost } from '../node/network/host.ts'
+import { type Network, startNetwork } from '../node/network/network.ts'
 import { type Identity, openIdentity } from '../node/network/security/identity.ts'
 import type { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
 import type { OptionalTransport } from '../node/network/transports/direct-transports.ts'
@@ -22,10 +22,10 @@ export const OPTIONAL_MEMORY: OptionalTransport = {
 }
 
 /** Starts a libp2p node on the memory transport. The rest of the stack, including encryption, is the real one. */
-export async function startMemoryHost(secret: MeshSecrets): Promise<{ identity: Identity; host: Host }> {
+export async function startMemoryNetwork(secret: MeshSecrets): Promise<{ identity: Identity; network: Network }> {
   const identity = await openIdentity()
   const listen = [`/memory/${identity.peerId}`]
-  return { identity, host: await startHost({ identity, secret, listen, transport: memoryTransport }) }
+  return { identity, network: await startNetwork({ identity, secret, listen, transport: memoryTransport }) }
 }
 
 /** Reports a missing listener as `ECONNREFUSED`, as sockets do. Failure detection treats a refusal as certain. */

@@ -8,7 +8,7 @@ type HostMetrics = NonNullable<Libp2pOptions['metrics']>
 type Transport = NonNullable<Libp2pOptions['transports']>[number]
 
 /** How an actor's libp2p node is started. */
-export interface HostOptions {
+export interface NetworkOptions {
   readonly identity: Identity
   /** The 32-byte mesh secret that a handshake requires, or a set of secrets that can be rotated. */
   readonly secret: Uint8Array | MeshSecrets

@@ -15,7 +15,7 @@ import type { DialBackClient } from './nat/dial-back.ts'
 import { DirectUpgrade } from './nat/direct-upgrade.ts'
 import { ExpiredSecretConnections } from './security/expired-secret-connections.ts'
 import { forgetGonePeers } from './connections/peer-store-cleanup.ts'
-import type { HostOptions } from './host-options.ts'
+import type { NetworkOptions } from './network-options.ts'
 import {
   type Floods,
   MAX_STREAMS_PER_PEER,
@@ -50,7 +50,7 @@ interface OpenConnection {
 }
 
 /** A libp2p node that calls and is called. */
-export interface CallingHost {
+export interface CallingNetwork {
   readonly peerId: string
   addresses(): string[]
   /** Takes inbound streams of a protocol. A handler must attach its listeners before it awaits anything. */
@@ -91,7 +91,7 @@ export interface CallingHost {
 }
 
 /** One actor's libp2p node, reduced to what the layers above use. */
-export interface Host extends CallingHost {
+export interface Network extends CallingNetwork {
   /** Addresses for processes on this machine. Announced ones may work only from outside. */
   nearby(): readonly string[]
   /** Only roots gossip. */
@@ -114,12 +114,12 @@ export interface Host extends CallingHost {
 }
 
 /** Starts a libp2p node for one actor. */
-export async function startHost(given: HostOptions): Promise<Host> {
+export async function startNetwork(given: NetworkOptions): Promise<Network> {
   const options = withSocketAnnounced(given)
   const blocked = new BlockedPeers()
   const floods = new EventEmitter<{ flood: [peer: string] }>()
   const secret = secretsOf(options)
-  const start = async (listen: readonly string[]): Promise<Host> => {
+  const start = async (listen: readonly string[]): Promise<Network> => {
     const services = await servicesOf(options)
     const node = await outsideScopes(
       async () => await startNode({ ...options, secret }, listen, blocked, floods, services),
@@ -137,21 +137,23 @@ export async function startHost(given: HostOptions): Promise<Host> {
       await serveObservedAddress(node)
       await serveDialBack(node, parts, closing.signal)
     }
-    const host = wrap(node, secret, blocked, floods, dialling, options)
-    if (gossip !== undefined) introductions?.follow(host.duplicates, gossip)
+    const network = wrap(node, secret, blocked, floods, dialling, options)
+    if (gossip !== undefined) introductions?.follow(network.duplicates, gossip)
     const mapper = await startPortMapper(options, parts)
     // Announced addresses replace all others.
     const mapped = (): string[] =>
-      mapper === undefined || options.announce?.length ? [] : mapper.addresses.map((one) => `${one}/p2p/${host.peerId}`)
+      mapper === undefined || options.announce?.length
+        ? []
+        : mapper.addresses.map((one) => `${one}/p2p/${network.peerId}`)
     let dialledBack: DialBackClient | undefined
     return {
-      ...host,
+      ...network,
       addresses: () => announcedAddresses(node, parts.addressManager, [...mapped(), ...(dialledBack?.found ?? [])]),
       nearby: () => nearbyAddresses(node, parts),
       stop: async () => {
         direct.close()
         closing.abort(new Error('the actor is stopping'))
-        await Promise.all([mapper?.close(), host.stop()])
+        await Promise.all([mapper?.close(), network.stop()])
       },
       gossip,
       refusePeers: (isRefused) => blocked.refuse(isRefused),
@@ -192,7 +194,9 @@ export async function startHost(given: HostOptions): Promise<Host> {
 }
 
 /** Starts a dial-only libp2p node, without listeners or gossip, for a process that is not an actor. */
-export async function startCallingHost(options: Pick<HostOptions, 'identity' | 'secret'>): Promise<CallingHost> {
+export async function startCallingNetwork(
+  options: Pick<NetworkOptions, 'identity' | 'secret'>,
+): Promise<CallingNetwork> {
   const blocked = new BlockedPeers()
   const floods = new EventEmitter<{ flood: [peer: string] }>()
   const secret = secretsOf(options)
@@ -202,7 +206,7 @@ export async function startCallingHost(options: Pick<HostOptions, 'identity' | '
 }
 
 async function startPortMapper(
-  { portMapping = false, announce = [] }: HostOptions,
+  { portMapping = false, announce = [] }: NetworkOptions,
   { transportManager }: Services['parts'],
 ): Promise<PortMapper | undefined> {
   if (portMapping === false) return undefined
@@ -211,7 +215,7 @@ async function startPortMapper(
   return outsideScopes(() => new PortMapper({ routers: portMapping, listening, announce }))
 }
 
-function secretsOf({ secret }: Pick<HostOptions, 'secret'>): MeshSecrets {
+function secretsOf({ secret }: Pick<NetworkOptions, 'secret'>): MeshSecrets {
   return secret instanceof MeshSecrets ? secret : new MeshSecrets(secret)
 }
 
@@ -222,7 +226,7 @@ function wrap(
   floods: Floods,
   dialling: Dialling,
   renewal: RenewalOptions,
-): CallingHost {
+): CallingNetwork {
   const listen = (event: 'peer:connect' | 'peer:disconnect') => (listener: (peer: string) => void) => {
     const onEvent = (peer: CustomEvent<{ toString(): string }>): void => listener(peer.detail.toString())
     node.addEventListener(event, onEvent)
@@ -319,7 +323,7 @@ function localAddresses(): string[] {
 }
 
 /** Adds a unix socket for local peers, because announced addresses may work only from outside. */
-function withSocketAnnounced(options: HostOptions): HostOptions {
+function withSocketAnnounced(options: NetworkOptions): NetworkOptions {
   const { announce = [], listen = localAddresses() } = options
   if (announce.length === 0 || listen === 'near' || process.platform !== 'linux') return options
   const socket = listen.find((address) => address.startsWith(UNIX) && !isSp(address)) ?? abstractSocket()

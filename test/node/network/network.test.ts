@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
-import { type Host, startHost } from '../../../node/network/host.ts'
+import { type Network, startNetwork } from '../../../node/network/network.ts'
 import { MAX_CONNECTIONS_PER_PEER } from '../../../node/network/libp2p-node.ts'
 import { openIdentity } from '../../../node/network/security/identity.ts'
 import { moveOnAfter } from '../../../node/scopes/timeouts.ts'
@@ -17,29 +17,29 @@ const PROTOCOL = '/greenroom-test/1'
 
 expectNothingLeft()
 
-type Hosts = [Host, Host, Host, ...Host[]] & AsyncDisposable
+type Hosts = [Network, Network, Network, ...Network[]] & AsyncDisposable
 
 /** Hosts that stop, the youngest first, when the test leaves its block. */
 async function hosts(count: number, secrets: readonly Uint8Array[] = [newSecret()]): Promise<Hosts> {
-  const started: Host[] = []
+  const started: Network[] = []
   for (let i = 0; i < count; i++) started.push(await startOne(secrets[i % secrets.length]!))
-  return Object.assign(started as [Host, Host, Host], {
+  return Object.assign(started as [Network, Network, Network], {
     [Symbol.asyncDispose]: async () => {
-      for (const host of started.toReversed()) await within('the stop of a host', host.stop())
+      for (const network of started.toReversed()) await within('the stop of a host', network.stop())
     },
   })
 }
 
-const secretOf = new WeakMap<Host, Uint8Array>()
+const secretOf = new WeakMap<Network, Uint8Array>()
 
-async function startOne(secret: Uint8Array): Promise<Host> {
-  const host = await startHost({ identity: await openIdentity(), secret })
-  secretOf.set(host, secret)
-  return host
+async function startOne(secret: Uint8Array): Promise<Network> {
+  const network = await startNetwork({ identity: await openIdentity(), secret })
+  secretOf.set(network, secret)
+  return network
 }
 
-function portOf(host: Host): number {
-  return Number(/tcp\/(\d+)/.exec(host.addresses().join(' '))?.[1])
+function portOf(network: Network): number {
+  return Number(/tcp\/(\d+)/.exec(network.addresses().join(' '))?.[1])
 }
 
 function newSecret(): Uint8Array {
@@ -50,20 +50,22 @@ test('gossip knows the peers that were introduced, until they are gone, and not 
   const topic = 'greenroom-test/gossip'
   await using trio = await hosts(3)
   const [a, b, c] = trio
-  for (const host of trio) host.gossip!.subscribe(topic)
+  for (const network of trio) network.gossip!.subscribe(topic)
   await a.connect(c.peerId, c.addresses())
   await a.connect(b.peerId, b.addresses())
   a.introduce(b.peerId)
   b.introduce(a.peerId)
   await eventually('the introduced know each other', () => {
-    const [ofA, ofB] = [a, b].map((host) => host.gossip!.getSubscribers(topic).map(String))
+    const [ofA, ofB] = [a, b].map((network) => network.gossip!.getSubscribers(topic).map(String))
     return ofA!.includes(b.peerId) && ofB!.includes(a.peerId)
   })
   expect(a.gossip!.getSubscribers(topic).map(String)).toEqual([b.peerId])
   expect(c.gossip!.getSubscribers(topic)).toEqual([])
   a.drop(b.peerId, new Error('it is no neighbour any more'), 1)
   await eventually('gossip forgets who is gone', () =>
-    [a, b].every((host) => host.gossip!.getSubscribers(topic).length === 0 && host.gossip!.getPeers().length === 0),
+    [a, b].every(
+      (network) => network.gossip!.getSubscribers(topic).length === 0 && network.gossip!.getPeers().length === 0,
+    ),
   )
 })
 
@@ -106,7 +108,7 @@ describe('admission', () => {
   test('a dial reaches its peer although the first address leads to another member', async () => {
     await using trio = await hosts(3)
     const [a, b, c] = trio
-    const addresses = [c, b].map((host) => `/ip4/127.0.0.1/tcp/${portOf(host)}`)
+    const addresses = [c, b].map((network) => `/ip4/127.0.0.1/tcp/${portOf(network)}`)
     expect((await a.connect(b.peerId, addresses)).remotePeer.toString()).toBe(b.peerId)
     expect(a.isConnected(c.peerId)).toBe(false)
   })
@@ -123,7 +125,7 @@ describe('admission', () => {
   test('a dropped peer is disconnected and blocked in both directions until the block expires', async () => {
     await using trio = await hosts(3)
     const [a, b, c] = trio
-    await Promise.all([b, c].map(async (host) => await host.connect(a.peerId, a.addresses())))
+    await Promise.all([b, c].map(async (network) => await network.connect(a.peerId, a.addresses())))
     await eventually('a knows both', () => a.isConnected(b.peerId) && a.isConnected(c.peerId))
     a.drop(b.peerId, new Error('it misbehaved'), deadline(1_000))
     await eventually('b is cut off', () => !b.isConnected(a.peerId) && !a.isConnected(b.peerId))
@@ -144,7 +146,7 @@ describe('admission', () => {
     const secret = secretOf.get(a)!
     // hosts that share an identity are one peer with many connections
     const twins = await Promise.all(
-      Array.from({ length: MAX_CONNECTIONS_PER_PEER + 3 }, async () => await startHost({ identity, secret })),
+      Array.from({ length: MAX_CONNECTIONS_PER_PEER + 3 }, async () => await startNetwork({ identity, secret })),
     )
     for (const twin of twins) await twin.connect(a.peerId, a.addresses()).catch(() => {})
     const inside = (): number => twins.filter((twin) => twin.isConnected(a.peerId)).length
@@ -170,10 +172,10 @@ describe('admission', () => {
 describe('listening', () => {
   test('defaults to loopback on a free port', async () => {
     await using pair = await hosts(2)
-    const ofTcp = (host: Host): string[] => host.addresses().filter((address) => !address.startsWith('/unix/'))
-    const ports = new Set(pair.flatMap((host) => ofTcp(host).map((address) => address.split('/')[4])))
-    for (const host of pair)
-      for (const address of ofTcp(host)) expect(address).toMatch(/^\/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\//)
+    const ofTcp = (network: Network): string[] => network.addresses().filter((address) => !address.startsWith('/unix/'))
+    const ports = new Set(pair.flatMap((network) => ofTcp(network).map((address) => address.split('/')[4])))
+    for (const network of pair)
+      for (const address of ofTcp(network)) expect(address).toMatch(/^\/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\//)
     expect(ports.size).toBe(2)
   })
 
@@ -182,8 +184,8 @@ describe('listening', () => {
     async () => {
       await using pair = await hosts(2)
       const [a, b] = pair
-      const sockets = pair.map((host) =>
-        host.addresses().filter((address) => address.startsWith('/unix/%00greenroom-')),
+      const sockets = pair.map((network) =>
+        network.addresses().filter((address) => address.startsWith('/unix/%00greenroom-')),
       )
       expect(sockets.map((own) => own.length)).toEqual([1, 1])
       const connection = await a.connect(b.peerId, b.addresses())
@@ -201,7 +203,7 @@ describe('listening', () => {
 
   test.runIf(process.platform === 'linux')('near, it listens on a unix socket alone', async () => {
     await using pair = await hosts(1)
-    const near = await startHost({ identity: await openIdentity(), secret: secretOf.get(pair[0])!, listen: 'near' })
+    const near = await startNetwork({ identity: await openIdentity(), secret: secretOf.get(pair[0])!, listen: 'near' })
     expect(near.addresses()).toEqual([expect.stringMatching(/^\/unix\/%00greenroom-/)])
     await pair[0].connect(near.peerId, near.addresses())
     await eventually('it is connected', () => near.isConnected(pair[0].peerId))
@@ -217,7 +219,7 @@ describe('listening', () => {
       return this
     }
     try {
-      const near = await startHost({ identity: await openIdentity(), secret: newSecret(), listen: 'near' })
+      const near = await startNetwork({ identity: await openIdentity(), secret: newSecret(), listen: 'near' })
       expect(near.addresses()).toEqual([expect.stringMatching(/^\/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\//)])
       await near.stop()
     } finally {
@@ -231,20 +233,20 @@ describe('listening', () => {
   })
 
   test('uses the given addresses', async () => {
-    const host = await startHost({
+    const network = await startNetwork({
       identity: await openIdentity(),
       secret: newSecret(),
       listen: ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.2/tcp/0'],
     })
-    expect(host.addresses().map((address) => address.split('/')[2])).toEqual(['127.0.0.1', '127.0.0.2'])
-    await host.stop()
+    expect(network.addresses().map((address) => address.split('/')[2])).toEqual(['127.0.0.1', '127.0.0.2'])
+    await network.stop()
   })
 
   test('a port in use throws an error that names it and gives advice, and leaks nothing', async () => {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     const { port } = server.address() as AddressInfo
-    const start = startHost({
+    const start = startNetwork({
       identity: await openIdentity(),
       secret: newSecret(),
       listen: [`/ip4/127.0.0.1/tcp/${port}`],
@@ -328,14 +330,14 @@ describe('stopping', () => {
   test('stop leaves no connection from a multi-address dial at any stage', async () => {
     const secret = newSecret()
     const listen = ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.2/tcp/0']
-    const other = await startHost({ identity: await openIdentity(), secret, listen })
+    const other = await startNetwork({ identity: await openIdentity(), secret, listen })
     for (let ms = 0; ms < 16; ms += 3) {
-      const host = await startHost({ identity: await openIdentity(), secret, listen: [] })
-      const dial = host.connect(other.peerId, other.addresses()).catch(() => {})
+      const network = await startNetwork({ identity: await openIdentity(), secret, listen: [] })
+      const dial = network.connect(other.peerId, other.addresses()).catch(() => {})
       await delay(ms)
-      await host.stop()
+      await network.stop()
       await dial
-      await eventually('the other one is alone', () => !other.isConnected(host.peerId))
+      await eventually('the other one is alone', () => !other.isConnected(network.peerId))
     }
     await other.stop()
   })
