@@ -3,7 +3,6 @@ import { decide, type Decision, type Permit, type Principal, refusal, shellQuote
 import type { Guard, GuardedCall } from '../../rpc/access/guard.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { isSubset, type Right } from '../../rpc/access/rights.ts'
-import type { Task } from '../../rpc/callee/task.ts'
 import { exposedAs } from '../../rpc/functions/exposed.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { HOSTS_GROUP } from '../../nursery/placement/host-choice.ts'

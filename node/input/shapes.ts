@@ -6,6 +6,7 @@
 // Import valibot only through this file. Its own schemas visit all entries before they check a list's length, and turn
 // a wrong value into text, which takes seconds for a large bigint. A file that the public types import must not export
 // a shape or a type inferred from one, or each user's compiler would load valibot's types.
+// oxlint-disable no-restricted-imports -- This is the one file that imports valibot.
 import * as v from 'valibot'
 
 export { check, lazy, nullable, nullish, optional, pipe, transform } from 'valibot'

@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process'
-import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import config from '../../oxlint.config.ts'
 
 const project = fileURLToPath(new URL('../../', import.meta.url))
 const runtime = useRuntimeDir()
@@ -24,16 +25,42 @@ const FORBIDDEN = {
   process: 'process.pid',
 }
 
-test('the core of discovery knows no clock, no randomness and nothing asynchronous: lint refuses that', () => {
-  const folder = join(runtime.path, 'discovery', 'core')
-  mkdirSync(folder, { recursive: true })
-  copyFileSync(join(project, '.oxlintrc.json'), join(runtime.path, '.oxlintrc.json'))
-  for (const [name, code] of Object.entries({ ...FORBIDDEN, allowed: '1' }))
-    writeFileSync(join(folder, `${name}.ts`), `export const tried = ${code}\n`)
+/** Lints files with the project's rules, and returns the paths of those that break one. */
+function refused(files: Record<string, string>): string[] {
+  writeFileSync(join(runtime.path, '.oxlintrc.json'), JSON.stringify(config))
+  for (const [path, code] of Object.entries(files)) {
+    mkdirSync(dirname(join(runtime.path, path)), { recursive: true })
+    writeFileSync(join(runtime.path, path), `${code}\n`)
+  }
   const { stdout } = spawnSync(join(project, 'node_modules', '.bin', 'oxlint'), ['--format=unix', '.'], {
     cwd: runtime.path,
     encoding: 'utf8',
   })
-  const refused = new Set([...stdout.matchAll(/core\/(\w+)\.ts/g)].map(([, name]) => name))
-  expect(refused).toEqual(new Set(Object.keys(FORBIDDEN)))
+  return Object.keys(files).filter((path) => stdout.includes(`${path}:`))
+}
+
+test('the core of discovery knows no clock, no randomness and nothing asynchronous: lint refuses that', () => {
+  const files = Object.entries({ ...FORBIDDEN, allowed: '1' }).map(([name, code]) => [
+    `discovery/core/${name}.ts`,
+    `export const tried = ${code}`,
+  ])
+  expect(refused(Object.fromEntries(files))).toEqual(Object.keys(FORBIDDEN).map((name) => `discovery/core/${name}.ts`))
+})
+
+test('lint refuses an import from a higher layer or sub-folder', () => {
+  const upwards = {
+    'nursery/runtime/feature.ts': "export * from '../../features/chaos/feature.ts'",
+    'nursery/process/sibling.ts': "export * from '../runtime/drain.ts'",
+    'nursery/process/type.ts': "export type { Drain } from '../runtime/drain.ts'",
+    'nursery/spawn/lazy.ts': "export const load = () => import('../../features/hosting/hosting.ts')",
+    'features/chaos/unlisted.ts': "export * from '../debug/feature.ts'",
+    'features/chaos/command.ts': "export * from './cli/declare.ts'",
+    'rpc/wire/shape.ts': "export * from 'valibot'",
+  }
+  const downwards = {
+    'nursery/runtime/lower.ts': "export * from '../process/children.ts'",
+    'features/chaos/listed.ts': "export * from '../observer/ask-all.ts'",
+    'features/chaos/cli/declare.ts': "export * from '../../../cli/io.ts'",
+  }
+  expect(refused({ ...upwards, ...downwards })).toEqual(Object.keys(upwards))
 })

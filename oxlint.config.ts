@@ -1,0 +1,108 @@
+import { defineConfig } from 'oxlint'
+import { forbid, forbiddenIn, IMPORT_ORDER, restrictImports } from './scripts/import-order.ts'
+
+const CLOCK = "The core's only clock is its argument `now`."
+const RANDOM = "The core's only randomness is its argument `rng`."
+const SYNCHRONOUS = 'The core is synchronous.'
+
+/** The globals that discovery's pure core may not use, by the reason. */
+const IMPURE = {
+  [CLOCK]: ['Date', 'performance', 'Intl'],
+  [RANDOM]: ['crypto'],
+  [SYNCHRONOUS]: ['Promise', 'queueMicrotask'],
+  'Return a timer effect: the shell owns the timers.': ['setTimeout', 'setInterval', 'setImmediate', 'AbortSignal'],
+  'The core does no I/O, and reads nothing of its surroundings.': ['process', 'console', 'fetch'],
+}
+
+export default defineConfig({
+  plugins: ['eslint', 'typescript', 'unicorn', 'oxc', 'import', 'promise', 'vitest'],
+  env: { builtin: true, node: true },
+  options: { typeAware: true, denyWarnings: true, reportUnusedDisableDirectives: 'error' },
+  categories: { correctness: 'error' },
+  ignorePatterns: ['dist', 'coverage'],
+  rules: {
+    'typescript/no-floating-promises': 'error',
+    'typescript/no-misused-promises': 'error',
+    'typescript/no-explicit-any': 'error',
+    'typescript/consistent-type-imports': 'error',
+    'import/no-cycle': ['error', { ignoreTypes: false }],
+    'no-unused-vars': ['error', { argsIgnorePattern: '^_', varsIgnorePattern: '^_' }],
+    'vitest/expect-expect': 'off',
+    'vitest/require-mock-type-parameters': 'off',
+  },
+  overrides: [
+    ...IMPORT_ORDER,
+    restrictImports('web/**', [
+      { regex: '^node:', message: 'web/ runs in browsers.' },
+      forbid(
+        [
+          'discovery',
+          'telemetry',
+          'nursery',
+          'features',
+          'startup',
+          'testing',
+          'cli',
+          'index',
+          'examples',
+          'bench',
+          'test',
+          'scripts',
+        ],
+        'web/ runs in browsers: it may import from patterns/topic, rpc/ and node/ only.',
+      ),
+    ]),
+    restrictImports('examples/**', [
+      forbid(
+        [
+          'node',
+          'rpc',
+          'discovery',
+          'telemetry',
+          'nursery',
+          'features',
+          'patterns',
+          'startup',
+          'cli',
+          'web',
+          'bench',
+          'test',
+          'scripts',
+        ],
+        'An example uses the public names of index.ts, as its reader would.',
+      ),
+    ]),
+    restrictImports('discovery/core/**', [
+      ...forbiddenIn('discovery', 'core'),
+      forbid(['rpc'], 'The pure core knows no calls.'),
+      {
+        regex: '^[^.]',
+        message: 'The pure core has no clock, no randomness and no I/O. The shell carries out its effects.',
+      },
+    ]),
+    {
+      files: ['discovery/core/**'],
+      rules: {
+        'no-restricted-globals': [
+          'error',
+          {
+            globals: Object.entries(IMPURE).flatMap(([message, names]) => names.map((name) => ({ name, message }))),
+            checkGlobalObject: true,
+          },
+        ],
+        'no-restricted-properties': ['error', { object: 'Math', property: 'random', message: RANDOM }],
+        'oxc/no-async-await': 'error',
+        'typescript/no-restricted-types': [
+          'error',
+          {
+            types: {
+              Promise: { message: SYNCHRONOUS },
+              PromiseLike: { message: SYNCHRONOUS },
+              Date: { message: CLOCK },
+            },
+          },
+        ],
+      },
+    },
+  ],
+})
