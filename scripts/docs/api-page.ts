@@ -24,14 +24,19 @@ interface Entry extends Export {
 export function apiPage(page: string, entries: readonly Source[] = ENTRIES.map(readSource)): string {
   const sections = entries.flatMap(sectionsOf)
   const exported = sections.flatMap(({ exports }) => exports)
+  const described = new Map<string, string>()
   return replaceGenerated(page, [
-    ...sections.flatMap((section) => showSection(section, exported)),
+    ...sections.flatMap((section) => showSection(section, exported, described)),
     '## Deprecated names',
     deprecatedTable(exported),
   ])
 }
 
-function showSection({ title, intro, exports }: Section, all: readonly Export[]): string[] {
+function showSection(
+  { title, intro, exports }: Section,
+  all: readonly Export[],
+  described: Map<string, string>,
+): string[] {
   const current = exports.filter(({ declarations }) => !declarations.some(isDeprecated))
   if (current.length === 0) return []
   const entries = current.filter((one) => findExport(all, one.declarations[0]) === one).map(toEntry)
@@ -42,7 +47,7 @@ function showSection({ title, intro, exports }: Section, all: readonly Export[])
     `## ${title}`,
     intro,
     of('function', 'object').flatMap(showFunctions).join('\n'),
-    ...of('handle').flatMap(showHandle),
+    ...of('handle').flatMap((entry) => showHandle(entry, described)),
     options.length === 0 ? '' : table(OPTION_COLUMNS, options),
     sentence('Types: ', of('type').map(showType)),
     sentence(
@@ -77,11 +82,16 @@ function showFunctions({ name, kind, declarations, members }: Entry): string[] {
     : members.map((one) => item([{ ...one, name: `${name}.${one.name}` }]))
 }
 
-function showHandle({ name, declared, members }: Entry): string[] {
+/** `described` maps each method's item to the first handle that has it. Later handles refer to that one. */
+function showHandle({ name, declared, members }: Entry, described: Map<string, string>): string[] {
   const overloads = [...Map.groupBy(members, (member) => member.name).values()]
-  const described = overloads.filter(([first]) => isMethod(first!) && docstringOf(first!))
-  const plain = overloads.filter((one) => !described.includes(one)).map(([first]) => code(signatureOf(first!)))
-  return [`**${code(name)}**: ${summaryOf(declared)}${sentence(' Has ', plain)}`, described.map(item).join('\n')]
+  const methods = overloads.filter(([first]) => isMethod(first!) && docstringOf(first!))
+  const plain = overloads.filter((one) => !methods.includes(one)).map(([first]) => code(signatureOf(first!)))
+  for (const text of methods.map(item)) if (!described.has(text)) described.set(text, name)
+  const items = [...Map.groupBy(methods, (one) => described.get(item(one))!)].flatMap(([first, shared]) =>
+    first === name ? shared.map(item) : `- ${shared.map(([one]) => code(one!.name)).join(', ')} as in ${code(first)}.`,
+  )
+  return [`**${code(name)}**: ${summaryOf(declared)}${sentence(' Has ', plain)}`, items.join('\n')]
 }
 
 function isMethod({ node }: Declared): boolean {
@@ -105,7 +115,7 @@ function optionRows({ name, declared, members }: Entry, all: readonly Export[]):
   const bases = [...byBase].flatMap(([base, fields]) => (base ? [showInherited(toEntry(base), fields, members)] : []))
   const publicNames = new Set(all.map((one) => one.name))
   const title =
-    bases.length === 0 ? [`**${code(name)}**`] : [`**${code(name)}**`, '', '', sentence('Includes ', bases, ', and ')]
+    bases.length === 0 ? [`**${code(name)}**`] : [`**${code(name)}**`, '', sentence('Includes ', bases, ', and ')]
   return [title, ...own.map((field) => optionRow(field, publicNames))]
 }
 

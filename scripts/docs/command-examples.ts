@@ -21,7 +21,10 @@ const TREES = [
   ['circus', 'clown', 'lion'],
 ]
 
-/** Run in this order, and split at spaces. Those that a guide shows are left out. test/cli compares the JSON shapes with real output. */
+/**
+ * Run in this order, and split at spaces. test/cli compares the JSON shapes with real output.
+ * Commands that a guide shows, or that only confirm an action, are left out.
+ */
 export const EXAMPLES = [
   'members',
   'members --json',
@@ -35,13 +38,8 @@ export const EXAMPLES = [
   'rtt clown --json',
   'health',
   'doctor',
-  'stream lion troupe#count 2',
-  'cancel frank --reason upgrade',
-  'kill chorus',
-  'drain gretchen',
   'level debug lion --for 5m --json',
   'bench berlin --for 200ms --json',
-  'context add home stage',
 ]
 
 const directory = mkdtempSync(join(tmpdir(), 'greenroom-docs-'))

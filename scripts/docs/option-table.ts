@@ -9,7 +9,7 @@ const DEFAULT = /(?:^Default|; default):? (.+)\.$/
 /** The page states this range once. */
 const ANY_DURATION = /, [01] to 2\^31-1(?:,(?= that| in))?/
 
-export const OPTION_COLUMNS = ['Option', 'Type', 'Default', 'Meaning']
+export const OPTION_COLUMNS = ['Option', 'Default', 'Meaning']
 
 export function optionRow(field: Member, publicNames: ReadonlySet<string>): string[] {
   const sentences = sentencesOf(requireDocstring(field).text)
@@ -18,7 +18,15 @@ export function optionRow(field: Member, publicNames: ReadonlySet<string>): stri
   const meaning = sentences[0]!.replace(DEFAULT, '.').replace(ANY_DURATION, '')
   if (fallback === undefined || meaning === '.')
     throw new Error(`${field.source.path}: the docstring of ${field.name} must read "Meaning. Default: value."`)
-  return [code(field.name), code(optionType(field, publicNames)), fallback, withoutExamples(meaning)]
+  const type = optionType(field, publicNames)
+  const name = type === evidentType(field.name, fallback) ? field.name : `${field.name}: ${type}`
+  return [code(name), fallback, withoutExamples(meaning)]
+}
+
+/** The type that an option's name or default already shows. */
+function evidentType(name: string, fallback: string): string | undefined {
+  if (name.endsWith('Ms') || /^\d/.test(fallback)) return 'number'
+  return /^`?(?:true|false)`?$/.test(fallback) ? 'boolean' : undefined
 }
 
 /** A type that users cannot import is spelled out. */

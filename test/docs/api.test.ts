@@ -16,7 +16,7 @@ test('docs/api.md names every value that the package exports, and every option t
   const page = readProjectFile('docs/api.md')
   const roots = page.slice(page.indexOf('## Roots'), page.indexOf('## Nurseries'))
   expect(Object.keys({ ...greenroom, ...testing }).filter((name) => !new RegExp(`\`${name}\\b`).test(page))).toEqual([])
-  expect(Object.keys(MESH_OPTIONS).filter((name) => !roots.includes(`\n|\`${name}\`|`))).toEqual([])
+  expect(Object.keys(MESH_OPTIONS).filter((name) => !new RegExp(`\n\\|\`${name}[:\`]`).test(roots))).toEqual([])
 })
 
 test('a function has its signatures and its first sentence', () => {
@@ -43,6 +43,12 @@ test('a class shows only its public members', () => {
   expect(page).toContain('**`Door`**: A door. Has `name: string`.\n\n- `shut()` Shuts it.\n\n## Deprecated')
 })
 
+test('a method that two classes share is described once', () => {
+  const body = '{\n/** Shuts it. */\nshut(): void {} }'
+  const page = referenceOf(`/** A door. */ export class Door ${body}\n/** A gate. */ export class Gate ${body}`)
+  expect(page).toContain('- `shut()` Shuts it.\n\n**`Gate`**: A gate.\n\n- `shut` as in `Door`.\n')
+})
+
 test('options include inherited and intersected fields, without omitted ones', () => {
   const page = referenceOf(
     `import type { Feature } from './other.ts'
@@ -62,9 +68,9 @@ test('options include inherited and intersected fields, without omitted ones', (
     }`,
   )
   expect(page.split('\n').filter((line) => /^\|`[a-z]/.test(line))).toEqual([
-    '|`lock`|`boolean`|`false`|Locks it.|',
-    "|`width`|`number \\| 'auto'`|80|The width.|",
-    '|`name`|`string`|required|Its name.|',
+    '|`lock`|`false`|Locks it.|',
+    "|`width: number \\| 'auto'`|80|The width.|",
+    '|`name: string`|required|Its name.|',
   ])
 })
 
