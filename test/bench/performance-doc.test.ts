@@ -12,7 +12,7 @@ test('the missed targets in docs/performance.md are targets of the benchmark', (
   const bounds = targets.map(({ atLeast, atMost }) =>
     atLeast === undefined ? `at most ${atMost?.toLocaleString('en')}` : `at least ${atLeast.toLocaleString('en')}`,
   )
-  const missed = readProjectFile('docs/performance.md').match(/(?<=\| )at (?:least|most) [\d,.]+(?= \|$)/gm) ?? []
+  const missed = readProjectFile('docs/performance.md').match(/(?<=\|)at (?:least|most) [\d,.]+(?=\|$)/gm) ?? []
   expect(missed).not.toEqual([])
   expect(missed.filter((bound) => !bounds.includes(bound))).toEqual([])
 })

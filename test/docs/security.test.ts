@@ -6,8 +6,8 @@ import { readProjectFile } from './sources.ts'
 const CLAIM = /^ *\/\/ Security: (.+)$(?=(?:\n *\/\/.*)*\n *(?:test|describe)\b(?!\.(?:skip|todo)\b))/gm
 
 test('every attempt in docs/security.md has a test, and no test claims an undocumented attempt', () => {
-  const tables = readProjectFile('docs/security.md').matchAll(/^\| Attempt .*\n.*\n((?:\|.*\n)+)/gm)
-  const attempts = [...tables].flatMap(([, rows = '']) => rows.match(/(?<=^\| )[^|]+(?= \|)/gm) ?? [])
+  const tables = readProjectFile('docs/security.md').matchAll(/^\|Attempt\|.*\n.*\n((?:\|.*\n)+)/gm)
+  const attempts = [...tables].flatMap(([, rows = '']) => rows.match(/(?<=^\|)[^|]+/gm) ?? [])
   const claimed = globSync('test/**/*.test.ts', { cwd: new URL('../..', import.meta.url) }).flatMap((file) =>
     [...readProjectFile(file).matchAll(CLAIM)].map(([, attempt]) => attempt),
   )

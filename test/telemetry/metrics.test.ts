@@ -194,7 +194,7 @@ test("libp2p's own metrics keep their names, labels and types, and are of one no
 
 test('the page lists every metric, with its unit, and no other', () => {
   const page = readFileSync(new URL('../../docs/telemetry.md', import.meta.url), 'utf8')
-  const rows = [...page.matchAll(/^\| `(greenroom\.[\w.]+)` \| (\S+) \| (?:counter|gauge|histogram) \|/gm)].map(
+  const rows = [...page.matchAll(/^\|`(greenroom\.[\w.]+)`\|(\w+)\|(?:counter|gauge|histogram)\|/gm)].map(
     ([, name, unit]) => `${name} ${unit}`,
   )
   const shown = (unit: string): string => unit.replace(/^\{(\w+)\}$/, '$1')

@@ -27,7 +27,7 @@ test('docs/discovery.md gives the times of each profile', () => {
     .trim()
     .split('\n')
     .map((row) =>
-      [...row.matchAll(/\| ([\d. /]+) (ms|s|min) /g)].map(([, values = '', unit = '']) =>
+      [...row.matchAll(/\|([\d. /]+) (ms|s|min)\b/g)].map(([, values = '', unit = '']) =>
         values.split('/').map((value) => Number(value) * units[unit]!),
       ),
     )
