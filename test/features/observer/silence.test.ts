@@ -14,7 +14,7 @@ import {
 } from '../../../index.ts'
 import { delayInput } from '../../../node/network/libp2p-internals/delay-input.ts'
 import { machineOf } from '../../../node/scopes/cancel-scope.ts'
-import { injectorOf } from '../../../features/chaos/chaos-builtins.ts'
+import { injectorOf } from '../../../features/chaos/feature.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { CANCEL_ACK_MS } from '../../../rpc/caller/pending-call.ts'
 import { cutOff, fakeClock, openTestMesh, runChaos, type TestActor } from '../../../testing/index.ts'
