@@ -20,7 +20,7 @@ import {
 import { compareRotations, FutureRotation } from './rotation.ts'
 
 const LEDGER_PROTOCOL = '/greenroom/ledger/1'
-/** Maximum size of one message. @limit Internal */
+/** Maximum size of one message. @limit Protocol */
 const MAX_LEDGER_BYTES: number = 1024 * 1024
 /** Milliseconds for one exchange of ledgers. @limit Internal */
 const EXCHANGE_TIMEOUT_MS = 5_000

@@ -9,7 +9,7 @@ import { peerIdShape } from '../records/signing.ts'
 
 /** Most recently seen members that a rotation includes. @limit Membership */
 export const MAX_ROSTER = 4_096
-/** Maximum size of an encoded rotation. @limit Internal */
+/** Maximum size of an encoded rotation. @limit Protocol */
 const MAX_ROTATION_BYTES = 512 * 1024
 /** Default `overlapMs`. @limit Option */
 export const OVERLAP_MS = 60_000

@@ -3,7 +3,7 @@ import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import * as v from '../../node/input/shapes.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 
-/** Announcements are padded to this size, so that their length reveals nothing. @limit Internal */
+/** Announcements are padded to this size, so that their length reveals nothing. @limit Protocol */
 export const LAN_ANNOUNCEMENT_BYTES = 1_024
 const NONCE_BYTES = 12
 const TAG_BYTES = 16

@@ -13,7 +13,7 @@ import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { openAnnouncement, sealAnnouncement, type LanAnnouncement } from './lan-announcement.ts'
 
-/** Interval between announcements, with 50% jitter. @limit Internal */
+/** Interval between announcements, with 50% jitter. @limit Protocol */
 const LAN_ANNOUNCE_MS = 10_000
 /** Maximum announcements decrypted per second. The rest are ignored. @limit Internal */
 const MAX_LAN_READS = 64

@@ -7,11 +7,11 @@ import type { ActorRecord, SignedRecord } from '../records/record.ts'
 import { observeClock } from './message-clock.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
-/** Sustained rate limit per peer. Excess messages are dropped. @limit Internal */
+/** Sustained rate limit per peer. Excess messages are dropped. @limit Protocol */
 export const MESSAGES_PER_SECOND = 1_000
-/** Burst limit per peer: enough for the backlog of a process that was stopped for a minute. @limit Internal */
+/** Burst limit per peer: enough for the backlog of a process that was stopped for a minute. @limit Protocol */
 export const MESSAGES_AT_ONCE = 4_000
-/** This many rate-limited messages count as one protocol violation. @limit Internal */
+/** This many rate-limited messages count as one protocol violation. @limit Protocol */
 export const EXCESS_PER_STRIKE = 256
 /**
  * Bytes of decoded messages per peer that may wait for signature checks. Excess messages are dropped.

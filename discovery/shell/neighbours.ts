@@ -13,7 +13,7 @@ export const DISCOVERY_PROTOCOL = '/greenroom/discovery/1'
 /** The same protocol for a stream opened in advance. Its opener becomes a neighbour with its first message. */
 export const EARLY_PROTOCOL = '/greenroom/discovery-early/1'
 
-/** Maximum streams per neighbour: one opened by each side, and a replacement for each. @limit Internal */
+/** Maximum streams per neighbour: one opened by each side, and a replacement for each. @limit Protocol */
 export const MAX_NEIGHBOUR_STREAMS = 4
 
 export interface NeighbourEvents {

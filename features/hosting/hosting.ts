@@ -29,7 +29,7 @@ import { HOST_STOP_GRACE_MS } from '../../nursery/placement/placement-times.ts'
 import { ownHostings } from '../../nursery/placement/placed-carrier.ts'
 import { grantsOfActor } from '../grants/lazy-grants.ts'
 
-/** Timeout for the first frame of a spawn stream. @limit Internal */
+/** Timeout for the first frame of a spawn stream. @limit Protocol */
 const SPAWN_WAIT_MS = 5_000
 /** Maximum streams, across all peers, that have not sent a first frame. Further streams are refused. @limit Internal */
 const MAX_SILENT_SPAWNS = 256

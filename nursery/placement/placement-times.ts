@@ -12,7 +12,7 @@ export interface PlacementTimes {
 /** Possible causes of missed heartbeats, for error messages. */
 export const SILENCE_CAUSES = `the network is down, or a root has blocked its event loop: ${ROOT_BLOCK_ADVICE}`
 
-/** The range that a hosting root accepts for `beatMs` and `lostAfterMs`. @limit Internal, with MAX_LOST_AFTER_MS */
+/** The range that a hosting root accepts for `beatMs` and `lostAfterMs`. @limit Protocol, with MAX_LOST_AFTER_MS */
 export const MIN_BEAT_MS = 50
 export const MAX_LOST_AFTER_MS = 600_000
 

@@ -28,15 +28,15 @@ export const TOLD = 19
 export const PASSED = 20
 export const OUTPUT = 21
 
-/** Length of a placement id, which the owner chooses at random. @limit Internal */
+/** Length of a placement id, which the owner chooses at random. @limit Protocol */
 export const PLACEMENT_ID_LENGTH = 32
 /** Characters per module name. @limit Placement */
 export const MAX_MODULE_NAME = 512
 /** Modules of an actor on another host. Its `statespace` must be under 1 MiB. @limit Placement */
 export const MAX_PLACED_MODULES = 64
-/** Maximum addresses sent for an actor or its owner. @limit Internal */
+/** Maximum addresses sent for an actor or its owner. @limit Protocol */
 export const MAX_PLACED_ADDRESSES = 8
-/** Maximum bytes in one OUTPUT frame. @limit Internal */
+/** Maximum bytes in one OUTPUT frame. @limit Protocol */
 export const MAX_OUTPUT_PIECE = 64 * 1024
 
 /** A module named by package (`some-package/worker.js`) or relative to the hosting root's directory (`./worker.js`). */

@@ -5,7 +5,7 @@ const QUEUEING_MS = 100
 /** The window starts small again if no call has filled it for this many milliseconds. */
 const IDLE_MS = 1_000
 const MIN_WEIGHT = BATCH_WEIGHT / 2
-/** Bytes in one request on a fast link. Its last batch may exceed that. @limit Internal */
+/** Bytes in one request on a fast link. Its last batch may exceed that. @limit Protocol */
 export const MAX_TOPIC_REQUEST_BYTES = 512 * 1024
 
 /** Whether a call used the whole window, had the most messages allowed, or neither. */

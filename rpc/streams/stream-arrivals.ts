@@ -8,10 +8,10 @@ import type { Wire } from '../wire/wire.ts'
 
 /**
  * Milliseconds that a call waits for its stream, and a stream for its call, unless the peer is known to be alive.
- * @limit Internal
+ * @limit Protocol
  */
 export const ARRIVAL_TIMEOUT_MS = 10_000
-/** Streams of one peer that may wait for their call at a time. @limit Internal */
+/** Streams of one peer that may wait for their call at a time. @limit Protocol */
 export const MAX_UNCLAIMED_STREAMS = 256
 
 interface Arrival extends PromiseWithResolvers<Channel> {

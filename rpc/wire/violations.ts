@@ -9,7 +9,7 @@ export const MAX_STRIKES = 8
 export const STRIKES_WINDOW_MS = 10_000
 /** How long one violation too many blocks the peer. @limit Connections */
 export const BAN_MS = 10_000
-/** Refused streams that add up to one strike. An honest but busy peer can hit a limit too. @limit Internal */
+/** Refused streams that add up to one strike. An honest but busy peer can hit a limit too. @limit Protocol */
 export const REFUSED_STREAMS_PER_STRIKE = 128
 /** Peers tracked at a time. The least recent offender is evicted first. */
 export const MAX_WATCHED_PEERS = 1_024

@@ -9,8 +9,7 @@ import { type Declared, readSource, type Source } from './source.ts'
 
 const ENTRIES = ['index.ts', 'testing/index.ts', 'web/index.ts']
 
-/** A type with more fields, or a longer definition, is only named. */
-const MAX_FIELDS = 6
+/** Unions up to this length are spelled out. Other types are only named. */
 const MAX_DEFINITION_LENGTH = 80
 
 type Kind = 'function' | 'object' | 'handle' | 'options' | 'type'
@@ -126,11 +125,10 @@ function showInherited(base: Entry, inherited: readonly Member[], all: readonly 
   return `${code(base.name)}${omitted.length === 0 ? '' : ` except ${names(omitted)}`}`
 }
 
-function showType({ name, declared, members }: Entry): string {
+function showType({ name, declared }: Entry): string {
   const definition = fieldType(declared)
-  if (definition !== '') return code(definition.length > MAX_DEFINITION_LENGTH ? name : `${name} = ${definition}`)
-  const isShort = declared.node.type !== 'ClassDeclaration' && members.length > 0 && members.length <= MAX_FIELDS
-  return code(isShort ? `${name} { ${members.map((member) => member.name).join(', ')} }` : name)
+  const isShortUnion = definition.includes(' | ') && definition.length <= MAX_DEFINITION_LENGTH
+  return code(isShortUnion ? `${name} = ${definition}` : name)
 }
 
 function deprecatedTable(all: readonly Export[]): string {

@@ -23,7 +23,7 @@ const TREES = [
 
 /**
  * Run in this order, and split at spaces. test/cli compares the JSON shapes with real output.
- * Commands that a guide shows, or that only confirm an action, are left out.
+ * Commands that a guide shows, or whose output explains itself, are left out.
  */
 export const EXAMPLES = [
   'members',
@@ -31,13 +31,9 @@ export const EXAMPLES = [
   'actors --where name=tenor --json',
   'top --limit 1 --json',
   'logs lion --json',
-  'events --recent 1',
   'arbiter --json',
-  'describe tenor',
   'ping tenor --json',
   'rtt clown --json',
-  'health',
-  'doctor',
   'level debug lion --for 5m --json',
   'bench berlin --for 200ms --json',
 ]
@@ -59,7 +55,6 @@ export async function runExamples(): Promise<Map<string, readonly string[]>> {
   try {
     await startMesh()
     await run(['call', 'lion', 'troupe#mutter', '"disk almost full"'])
-    await run(['call', 'tenor', 'troupe#hi'])
     const outputs = new Map<string, readonly string[]>()
     for (const line of EXAMPLES) {
       const [name = ''] = line.split(' ')

@@ -1,6 +1,7 @@
 // The tables of docs/limits.md, from the constants whose docstring ends in `@limit <section>`.
 // `@limit <section>, with B C` puts the constants B and C of that file into the same row.
 // `@limit Option` gives no row, because docs/api.md or docs/cli.md shows the number with its option.
+// Nor does `@limit Internal`. `@limit Protocol` gives only the name and the value.
 import { globSync, readFileSync } from 'node:fs'
 import { constantValue } from './constant-value.ts'
 import { docstringOf } from './docstring.ts'
@@ -21,8 +22,8 @@ const FIRST_SECTIONS = [
   'Services',
   'Topics',
 ]
-const INTERNAL = 'Internal'
-const OPTION = 'Option'
+const PROTOCOL = 'Protocol'
+const UNLISTED = ['Option', 'Internal']
 
 const DURATIONS = { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1_000, ms: 1 }
 const SIZES = { GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, B: 1 }
@@ -38,21 +39,21 @@ export function limitsPage(page: string, files: ReadonlyMap<string, string> = re
   const rows = [...files]
     .filter(([path, text]) => text.includes('@limit') || path.endsWith('/limits.ts'))
     .flatMap(([path, text]) => rowsOf(path, text))
-    .filter(({ section }) => section !== OPTION)
+    .filter(({ section }) => !UNLISTED.includes(section))
   checkThrownLimits(files, rows)
   const sections = Map.groupBy(rows, ({ section }) => section)
   const titles = new Set([...FIRST_SECTIONS, ...[...sections.keys()].toSorted()])
   const blocks = [...titles]
-    .filter((title) => title !== INTERNAL && sections.has(title))
+    .filter((title) => title !== PROTOCOL && sections.has(title))
     .flatMap((title) => [`## ${title}`, table(['Limit', 'Value', 'Meaning'], sections.get(title)!.map(cells))])
-  const internal = (sections.get(INTERNAL) ?? []).flatMap(({ constants, meaning }) =>
+  const protocol = (sections.get(PROTOCOL) ?? []).flatMap(({ constants, meaning }) =>
     constants.map((one) => `${code(one.name)} ${showValue(one, meaning)}`),
   )
   return replaceGenerated(page, [
     ...blocks,
-    '## Internal limits',
-    'These tune batching, retries and background work. Their docstrings explain them.',
-    `${internal.toSorted().join(', ')}.`,
+    '## Protocol',
+    'These bound messages between peers. Their docstrings explain them.',
+    `${protocol.toSorted().join(', ')}.`,
   ])
 }
 

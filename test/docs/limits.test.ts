@@ -14,13 +14,15 @@ const SAMPLE_MS = 1_500
 const UNRELATED = 7
 /** The default size. @limit Option */
 const DEFAULT_SIZE = 3
-/** A detail. @limit Internal */
+/** A batch. @limit Internal */
+const MAX_BATCH = 5
+/** A detail. @limit Protocol */
 const MAX_DETAILS = 10_000`)
   expect(page).toContain(
     '## Calls\n\n|Limit|Value|Meaning|\n|-|-|-|\n|`MAX_SAMPLE_BYTES`<br>`SAMPLE_MS`|3 MiB<br>1,500 ms|Per peer. More wait.|\n\n',
   )
   expect(page).toContain('\n`MAX_DETAILS` 10,000.\n')
-  expect(page).not.toMatch(/UNRELATED|DEFAULT_SIZE/)
+  expect(page).not.toMatch(/UNRELATED|DEFAULT_SIZE|MAX_BATCH/)
 })
 
 test.each([

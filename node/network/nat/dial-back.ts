@@ -14,9 +14,9 @@ import { announcedAddresses } from '../connections/announced-addresses.ts'
 
 /** Asks a relay to dial the requester and report the address that worked. */
 const DIAL_BACK_PROTOCOL = '/greenroom/dial-back/1'
-/** Milliseconds before a relay reports failure. It accepts one request per member in this time. @limit Internal */
+/** Milliseconds before a relay reports failure. It accepts one request per member in this time. @limit Protocol */
 export const DIAL_BACK_MS = 3_000
-/** Maximum addresses in a request. Their ports are also tried on the member's observed IP address. @limit Internal */
+/** Maximum addresses in a request. Their ports are also tried on the member's observed IP address. @limit Protocol */
 export const MAX_DIAL_BACK_ADDRESSES = 8
 /** Maximum concurrent dial-backs per relay. Further requests are aborted. @limit Internal */
 export const MAX_DIALLED_BACK = 64

@@ -10,7 +10,7 @@ import { OBSERVED_ADDRESS_PROTOCOL } from '../connections/duplicate-connections.
 
 /** Timeout in milliseconds for an observed-address request, on both sides. @limit Internal */
 export const SEEN_MS = 5_000
-/** Maximum bytes in an address. @limit Internal */
+/** Maximum bytes in an address. @limit Protocol */
 export const MAX_SEEN_BYTES = 128
 
 /** Below Linux's ephemeral port range. */

@@ -10,7 +10,7 @@ import { NOISE_PROTOCOL } from './secret-noise.ts'
 
 /** A challenge and response that proves, on an open connection, which secrets a peer knows. */
 export const KNOWS_PROTOCOL = '/greenroom/knows/1'
-/** Milliseconds that a peer has to prove a valid secret after the one it connected with expires. @limit Internal */
+/** Milliseconds that a peer has to prove a valid secret after the one it connected with expires. @limit Protocol */
 const SHOW_WITHIN_MS = 5_000
 /** Maximum challenges answered concurrently. Further ones are refused. @limit Internal */
 const MAX_SHOWING = 64

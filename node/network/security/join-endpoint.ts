@@ -14,11 +14,11 @@ import { directTransports } from '../transports/direct-transports.ts'
 
 /** The encryption protocol that a joiner negotiates to redeem an invitation. */
 export const JOIN_PROTOCOL = '/greenroom/door/1'
-/** Maximum bytes in a join request. @limit Internal */
+/** Maximum bytes in a join request. @limit Protocol */
 export const MAX_QUESTION_BYTES = 4 * 1024
-/** Maximum bytes in a join response. @limit Internal */
+/** Maximum bytes in a join response. @limit Protocol */
 const MAX_ANSWER_BYTES = 1024 * 1024
-/** Milliseconds for one join request, from the handshake to the response. @limit Internal */
+/** Milliseconds for one join request, from the handshake to the response. @limit Protocol */
 export const VISIT_TIMEOUT_MS = 5_000
 /** Maximum concurrent join requests. Further ones are refused. @limit Internal */
 export const MAX_VISITS = 16

@@ -1,6 +1,6 @@
 import { hkdfSync } from 'node:crypto'
 
-/** Maximum secrets valid at once: the newest, and older ones during a rotation's overlap. @limit Internal */
+/** Maximum secrets valid at once: the newest, and older ones during a rotation's overlap. @limit Protocol */
 export const MAX_SECRETS = 4
 /** Maximum peers whose last proven secret is remembered. The oldest entry is dropped first. @limit Internal */
 const MAX_PROVED_PEERS = 8_192
