@@ -1,7 +1,6 @@
 import { Console } from 'node:console'
 import { CommanderError } from 'commander'
-import { CommandError, describeFailure, exitCodeOf, reportOf } from './command-error.ts'
-import { EXIT } from './exit-code.ts'
+import { CommandError, describeFailure, EXIT, exitCodeOf, reportOf } from './command-error.ts'
 import { type Io, withIo } from './io.ts'
 import { allWritten, watchReader } from './output/output.ts'
 import { greenroomCommand } from './program.ts'

@@ -12,7 +12,7 @@ import { membershipCommands } from './declare/membership.ts'
 import { nngCommands } from './declare/nng.ts'
 import { setupCommands } from './declare/setup.ts'
 import { topicCommands } from './declare/topics.ts'
-import { EXIT_CODES_HELP } from './exit-code.ts'
+import { EXIT_CODES_HELP } from './command-error.ts'
 import { currentIo } from './io.ts'
 
 /** Every subcommand, in the order of `--help`. Completion and docs/cli.md follow from this list. */

@@ -1,6 +1,6 @@
 import type { ArbiterSnapshot, ElectionSnapshot, LeadershipSnapshot } from '../../index.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
-import { EXIT } from '../exit-code.ts'
+import { EXIT } from '../command-error.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showMs, showTime, visible, showRef } from '../output/text.ts'
 

@@ -1,5 +1,5 @@
 import { type BannedMember, banMember, unbanMember } from '../../index.ts'
-import { EXIT } from '../exit-code.ts'
+import { EXIT } from '../command-error.ts'
 import { checkConfirmed } from '../mesh/check-confirmed.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { joinKnown } from '../mesh/join-known.ts'

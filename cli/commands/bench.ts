@@ -1,7 +1,6 @@
 import type { MemberSnapshot } from '../../index.ts'
 import { MAX_BENCH_MS } from '../mesh/bench-service.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { type BenchNumbers, measure } from '../mesh/measure.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'

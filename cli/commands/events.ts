@@ -1,7 +1,6 @@
 import type { MeshEvent } from '../../index.ts'
 import { includesName } from '../../node/input/names.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showEvent } from '../output/show-event.ts'

@@ -1,6 +1,6 @@
 import { sleep } from '../../index.ts'
 import { ANSWER_MS, askAll } from '../../features/observer/ask-all.ts'
-import { EXIT } from '../exit-code.ts'
+import { EXIT } from '../command-error.ts'
 import { findEach } from '../mesh/find-one.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { roundTrip } from '../mesh/measure.ts'

@@ -4,8 +4,7 @@ import { constants } from 'node:os'
 import { resolve } from 'node:path'
 import { hasSignals } from '../../node/system/platform.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import type { ControlOptions } from '../declare/control.ts'
 
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR2'] as const

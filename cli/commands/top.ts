@@ -1,6 +1,5 @@
 import { sleep } from '../../index.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { ActorView } from '../model/mesh-model.ts'
 import { MeshReader } from '../model/mesh-reader.ts'

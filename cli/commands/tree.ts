@@ -1,6 +1,6 @@
 import { type ActorTree, describeTree, showTree } from '../../index.ts'
 import { askAll } from '../../features/observer/ask-all.ts'
-import { EXIT } from '../exit-code.ts'
+import { EXIT } from '../command-error.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { visible, showRef } from '../output/text.ts'

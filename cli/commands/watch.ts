@@ -1,6 +1,5 @@
 import { type WriteStream } from 'node:tty'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { openMeshView } from '../mesh/mesh-view.ts'
 import { currentIo } from '../io.ts'

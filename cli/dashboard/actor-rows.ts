@@ -1,9 +1,8 @@
 // Turns the model's actors into the rows that a page shows. Control characters are escaped here.
 import type { ActorRef, ActorVitals, FunctionDescription } from '../../index.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
-import { healthOf } from '../model/health.ts'
+import { type ActorView, healthOf, type MeshModel } from '../model/mesh-model.ts'
 import type { ShownLine } from '../model/log-follower.ts'
-import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { patternKey } from '../model/rates.ts'
 import { shortId, showMs, visible } from '../output/text.ts'
 import type { ActorDetail, ActorRow, LogRow, Reading, Ref, TreeLink } from './messages.ts'

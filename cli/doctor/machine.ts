@@ -8,6 +8,7 @@ import { isOwn, othersMay, runtimeDirectory, stateDirectory, userDirectory } fro
 import { describeFailure } from '../command-error.ts'
 import { readContexts } from '../mesh/contexts.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
+import { chooseBoot } from '../../nursery/process/child-entry.ts'
 
 /** An open file limit below this is too low for a large mesh. */
 export const LEAST_OPEN_FILES = 1_024
@@ -123,6 +124,17 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
     ...(facts.port === undefined ? [] : [judgePort(facts.port)]),
     ...(mesh === undefined ? [] : [judgeKnown(mesh)]),
   ]
+}
+
+/** Says whether child actors and the command load the boot bundle or the installed modules. */
+export async function judgeBoot(): Promise<Finding> {
+  const { reason } = await chooseBoot()
+  if (reason === undefined) return ok('boot', 'actors load the bundle, which has the installed version of each package')
+  return note(
+    'boot',
+    `actors load the installed modules, because ${reason}`,
+    "this is safe, but actors start more slowly; a greenroom packed after 'npm update' has a current bundle",
+  )
 }
 
 function judgeKnown({ name, joined, founded = false, programs }: KnownMesh): Finding {

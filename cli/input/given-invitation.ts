@@ -1,6 +1,5 @@
 import { isInvitation } from '../../node/input/find-invitation.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { readInputLine } from './read-input.ts'
 import { currentIo } from '../io.ts'
 

@@ -1,5 +1,4 @@
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { readInput } from './read-input.ts'
 import { parseJson } from './parse-json.ts'
 

@@ -1,8 +1,7 @@
 import type { MemberSnapshot } from '../../index.ts'
 import { includesName, sameName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 
 const FIELDS = ['tag', 'group', 'module', 'version', 'name', 'root', 'status'] as const
 type Field = (typeof FIELDS)[number]

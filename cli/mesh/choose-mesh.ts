@@ -1,8 +1,7 @@
 import { readEnv } from '../../node/input/environment.ts'
 import { unquote } from '../../node/input/unquote.ts'
-import { CommandError } from '../command-error.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { meshOf, readContexts } from './contexts.ts'
-import { EXIT } from '../exit-code.ts'
 import { currentIo } from '../io.ts'
 
 export const DEFAULT_MESH = 'default'

@@ -4,8 +4,7 @@ import { replacePrivateFile } from '../../node/files/private-files.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import { configDirectory, isOwn, othersMay } from '../../node/system/platform.ts'
 import * as v from '../../node/input/shapes.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { parseJson } from '../input/parse-json.ts'
 
 /** Saved contexts. @limit Tests and the command */

@@ -1,8 +1,7 @@
 import type { ActorRef } from '../../index.ts'
 import { filterByName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { visible, showRef } from '../output/text.ts'
 
 /** Minimum length of an id suffix. */

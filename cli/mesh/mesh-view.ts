@@ -7,8 +7,7 @@ import {
   type Portal,
 } from '../../index.ts'
 import { guestInvitationOf, readJoinTarget } from '../../features/joining/find-seeds.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { findOne } from './find-one.ts'
 
 /** An observer connection, with the snapshot and member list that it last fetched. */

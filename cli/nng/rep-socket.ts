@@ -1,10 +1,15 @@
 import { hash } from 'node:crypto'
 import type { SpPipe } from '../../node/network/transports/sp/sp-pipe.ts'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { errorReply } from './answer-request.ts'
-import { MAX_NNG_RUNNING, MAX_NNG_RUNNING_BYTES } from './limits.ts'
-import { ReplyCache } from './reply-cache.ts'
+import {
+  MAX_NNG_REMEMBERED,
+  MAX_NNG_REPLY_BYTES,
+  MAX_NNG_RUNNING,
+  MAX_NNG_RUNNING_BYTES,
+  NNG_REMEMBER_MS,
+} from './limits.ts'
+import { Fifo } from '../../node/async/fifo.ts'
 
 const ID_BYTES = 4
 /** The request id and the ids that forwarders put before it. nng allows 15 hops. */
@@ -88,4 +93,46 @@ function bodyOffset(message: Buffer): number | undefined {
   const limit = Math.min(message.length, MAX_IDS * ID_BYTES)
   for (let end = ID_BYTES; end <= limit; end += ID_BYTES) if (message[end - ID_BYTES]! >= 0x80) return end
   return undefined
+}
+
+interface Finished {
+  readonly key: string
+  readonly expires: number
+  /** Undefined once dropped for room. The request is then still known to have run. */
+  reply: Buffer | undefined
+}
+
+/** Remembers finished requests, so that a resent one does not run again. */
+export class ReplyCache {
+  readonly #byKey = new Map<string, Finished>()
+  readonly #all = new Fifo<Finished>()
+  readonly #withReply = new Fifo<Finished>()
+  #bytes = 0
+
+  get(key: string, now = performance.now()): { readonly reply: Buffer | undefined } | undefined {
+    const finished = this.#byKey.get(key)
+    return finished !== undefined && now < finished.expires ? finished : undefined
+  }
+
+  add(key: string, reply: Buffer, now = performance.now()): void {
+    const finished = { key, reply, expires: now + NNG_REMEMBER_MS }
+    this.#byKey.set(key, finished)
+    this.#all.push(finished)
+    this.#withReply.push(finished)
+    this.#bytes += reply.length
+    if (this.#all.size > MAX_NNG_REMEMBERED) this.#forgetOldest()
+    while (this.#bytes > MAX_NNG_REPLY_BYTES) this.#dropOldestReply()
+  }
+
+  #forgetOldest(): void {
+    const oldest = this.#all.shift()!
+    if (this.#byKey.get(oldest.key) === oldest) this.#byKey.delete(oldest.key)
+    if (oldest.reply !== undefined) this.#dropOldestReply()
+  }
+
+  #dropOldestReply(): void {
+    const oldest = this.#withReply.shift()!
+    this.#bytes -= oldest.reply!.length
+    oldest.reply = undefined
+  }
 }

@@ -1,6 +1,5 @@
 import type { Writable } from 'node:stream'
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import { type Column, drawTable } from './table.ts'
 import { currentIo } from '../io.ts'
 

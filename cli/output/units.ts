@@ -34,6 +34,15 @@ export function showRate(perSecond: number | null | undefined): string {
   return perSecond < 9_999_500 ? `${Math.round(perSecond / 1_000)}k` : `${Math.round(perSecond / 1_000_000)}M`
 }
 
+export function showShare(share: number | undefined): string {
+  return share === undefined ? '-' : `${Math.round(share * 100)}%`
+}
+
+/** A count with its noun: `1 actor`, `2 actors`. */
+export function showCount(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
 /** Local time of day with milliseconds; with the date when it is another day. */
 export function showTime(at: number, now = Date.now()): string {
   const pad = (value: number, digits = 2): string => String(value).padStart(digits, '0')

@@ -1,5 +1,4 @@
-import { CommandError } from '../command-error.ts'
-import { EXIT } from '../exit-code.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 
 /** Maximum nesting of a printed value, which prevents a stack overflow. */
 export const MAX_VALUE_DEPTH = 200

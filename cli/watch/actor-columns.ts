@@ -1,10 +1,9 @@
-import { healthOf } from '../model/health.ts'
+import { healthOf } from '../model/mesh-model.ts'
 import { shortId, showBytes, showMs, visible } from '../output/text.ts'
-import { showRate } from '../output/units.ts'
+import { showRate, showShare } from '../output/units.ts'
 import type { ActorRow } from './actor-rows.ts'
 import type { GridColumn } from './grid.ts'
 import { type Span, span } from './line.ts'
-import { showShare } from './numbers.ts'
 
 /** The columns of the mesh and actors tabs. */
 export function actorColumns(now: number): readonly GridColumn<ActorRow>[] {

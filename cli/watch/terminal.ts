@@ -1,8 +1,7 @@
 import { visible } from '../output/text.ts'
 import { holdErrors } from './hold-errors.ts'
 import { KeyReader } from './keys.ts'
-import { cutLine, type Line, widthOfLine } from './line.ts'
-import { paint } from './paint.ts'
+import { cutLine, type Line, paint, widthOfLine } from './line.ts'
 import type { Size } from './screen-data.ts'
 
 /** Minimum milliseconds between frames, including those caused by keys. */

@@ -11,7 +11,7 @@ import {
 } from '../fault.ts'
 import { planFaults, randomSeed } from '../plan-faults.ts'
 import * as option from '../../../node/input/option-types.ts'
-import { EXIT } from '../../../cli/exit-code.ts'
+import { EXIT } from '../../../cli/command-error.ts'
 import { holds } from '../../../cli/input/where.ts'
 import { withMesh } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'

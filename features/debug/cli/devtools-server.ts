@@ -4,8 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { type WebSocket, WebSocketServer } from 'ws'
 import { HttpServer } from '../../../node/network/http-server.ts'
-import { CommandError } from '../../../cli/command-error.ts'
-import { EXIT } from '../../../cli/exit-code.ts'
+import { CommandError, EXIT } from '../../../cli/command-error.ts'
 
 /** HTTP connections to `attach`. @limit Debugging */
 // Further ones are closed.

@@ -10,8 +10,7 @@ import type { Target } from '../../../rpc/caller/target.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { DEBUG, DEBUG_CHILD } from '../builtins.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
-import { CommandError } from '../../../cli/command-error.ts'
-import { EXIT } from '../../../cli/exit-code.ts'
+import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 
 /** Milliseconds of silence after which an actor counts as stuck, and is reached through its parent. @limit Internal */

@@ -1,7 +1,6 @@
 import { Option } from 'commander'
 import { commandGroup, type Declaration, type OptionsOf, TIMEOUT } from '../../../cli/declare/declaration.ts'
-import { readWords } from '../../../cli/input/read-option.ts'
-import { readSince } from '../../../cli/input/read-since.ts'
+import { readSince, readWords } from '../../../cli/input/read-option.ts'
 
 /** The subcommands that read the history. */
 export const historyCommands = commandGroup('Inspect a mesh:', declare, {

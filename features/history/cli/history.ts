@@ -1,5 +1,5 @@
 import { type HistorySourceOptions, readHistory, verifyHistory } from '../../../index.ts'
-import { EXIT } from '../../../cli/exit-code.ts'
+import { EXIT } from '../../../cli/command-error.ts'
 import { withMeshName } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { ENTRY_TYPES, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'

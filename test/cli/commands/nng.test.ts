@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { MAX_NNG_REMEMBERED, MAX_NNG_REPLY_BYTES, NNG_REMEMBER_MS } from '../../../cli/nng/limits.ts'
 import { readLocalEndpoint } from '../../../cli/nng/local-endpoint.ts'
-import { ReplyCache } from '../../../cli/nng/reply-cache.ts'
+import { ReplyCache } from '../../../cli/nng/rep-socket.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greenroomInProcess } from '../support/greenroom.ts'

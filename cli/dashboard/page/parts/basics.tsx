@@ -1,5 +1,6 @@
 // Small parts that every view uses.
-import type { ComponentChildren, VNode } from 'preact'
+import type { ComponentChildren, RefObject, VNode } from 'preact'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { Ref, Tone } from '../../messages.ts'
 import { choose, href, hrefWith, route } from '../route.ts'
 import { actors, arbiter } from '../state.ts'
@@ -113,4 +114,18 @@ export function ChosenActor({ name }: { name: string }): VNode | null {
       <Icon name="close" />
     </a>
   )
+}
+
+/** A reference to put on an element, and that element's width in pixels. */
+export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
+  const ref = useRef<HTMLDivElement>(null)
+  const [width, setWidth] = useState(0)
+  useLayoutEffect(() => {
+    const element = ref.current!
+    const observer = new ResizeObserver(() => setWidth(element.clientWidth))
+    observer.observe(element)
+    setWidth(element.clientWidth)
+    return () => observer.disconnect()
+  }, [])
+  return [ref, width]
 }

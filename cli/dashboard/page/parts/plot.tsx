@@ -3,8 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import UPlot from 'uplot'
 import type { Reading } from '../../messages.ts'
 import { bytes, clock, type Format } from '../format.ts'
-import { Card } from './basics.tsx'
-import { useWidth } from './use-width.ts'
+import { Card, useWidth } from './basics.tsx'
 
 const HEIGHT = 150
 const MIN_SECONDS = 10
