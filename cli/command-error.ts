@@ -40,6 +40,10 @@ export class CommandError extends Error {
   }
 }
 
+export function badOption(message: string): CommandError {
+  return new CommandError('BAD_OPTION', EXIT.usage, message)
+}
+
 /** Library errors are matched by code, so that reporting a usage error does not load the library. */
 const EXIT_CODES: Readonly<Record<string, ExitCode>> = {
   INVALID_ARGUMENT: EXIT.usage,

@@ -1,7 +1,7 @@
-import type { MemberSnapshot } from '../../index.ts'
+import type { ActorRef, MemberSnapshot } from '../../index.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
-import { visible, showRef } from '../output/text.ts'
+import { labelsOf, showRef, visible } from '../output/text.ts'
 import { holds } from '../input/where.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
@@ -14,7 +14,7 @@ export interface ActorReport {
   /** The actor that started it; null for a root. */
   readonly parent: string | null
   /** The top actor of its tree. */
-  readonly root: { readonly name: string; readonly id: string }
+  readonly root: ActorRef
   readonly modules: readonly string[]
   readonly version: string | null
   readonly tags: readonly string[]
@@ -76,7 +76,7 @@ function drawActor({ name, id, status, arbiter, modules, version, tags, groups }
     status === 'up' ? '' : status,
     modules.length === 0 ? '' : `serves ${modules.join(', ')}`,
     version === null ? '' : `version ${version}`,
-    [...tags, ...groups.map((group) => `@${group}`)].join(' '),
+    labelsOf({ tags, groups }).join(' '),
   ].filter((word) => word !== '')
   const line = `${arbiter ? '*' : ' '} ${'  '.repeat(depth)}${showRef({ name, id })}`
   return [line, ...words.map(visible)].join('  ')

@@ -1,10 +1,10 @@
-import type { MemberSnapshot } from '../../index.ts'
+import type { ActorRef, MemberSnapshot } from '../../index.ts'
 import { MAX_BENCH_MS } from '../mesh/bench-service.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { type BenchNumbers, measure } from '../mesh/measure.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
-import { showBytes, showMs, showRef } from '../output/text.ts'
+import { showBytes, showRef, showUs } from '../output/text.ts'
 import type { ControlOptions } from '../declare/control.ts'
 
 /** Default milliseconds for each of the four measurements. */
@@ -14,8 +14,8 @@ const NAMESPACE = 'greenroom-bench'
 /** The output of `bench --json`. */
 export interface BenchReport extends BenchNumbers {
   /** Null for this command itself. */
-  readonly from: { readonly name: string; readonly id: string } | null
-  readonly to: { readonly name: string; readonly id: string }
+  readonly from: ActorRef | null
+  readonly to: ActorRef
   /** The duration of each measurement. */
   readonly forMs: number
 }
@@ -66,17 +66,16 @@ function serves({ modules }: MemberSnapshot): boolean {
 }
 
 export function drawBench({ from, to, calls, callsPerS, itemsPerS, streamBytesPerS }: BenchReport): string[] {
-  const us = (value: number): string => showMs(value / 1_000)
   const who = from === null ? 'this command' : showRef(from)
   return [
     `from ${who} to ${showRef(to)}`,
-    `  one call after the other   ${us(calls.p50Us)} half of them, ${us(calls.p99Us)} all but one in a hundred, ${us(calls.maxUs)} at most`,
+    `  one call after the other   ${showUs(calls.p50Us)} half of them, ${showUs(calls.p99Us)} all but one in a hundred, ${showUs(calls.maxUs)} at most`,
     `  calls, 64 at a time        ${callsPerS} a second`,
     `  stream, small items        ${itemsPerS} a second`,
     `  stream, items of 64 KiB    ${showBytes(streamBytesPerS)} a second`,
   ]
 }
 
-function refOf({ name, id }: MemberSnapshot): { readonly name: string; readonly id: string } {
+function refOf({ name, id }: MemberSnapshot): ActorRef {
   return { name, id }
 }

@@ -181,11 +181,8 @@ async function functionNames(options: ReadonlyMap<string, string>, actor: string
 }
 
 async function connect(options: ReadonlyMap<string, string>): Promise<MeshView> {
-  const [mesh, context] = [options.get('mesh'), options.get('context')]
   const { openMeshView } = await import('../mesh/mesh-view.ts')
-  return await openMeshView(
-    chooseMesh({ ...(mesh === undefined ? {} : { mesh }), ...(context === undefined ? {} : { context }) }),
-  )
+  return await openMeshView(chooseMesh({ mesh: options.get('mesh'), context: options.get('context') }))
 }
 
 /** Returns no completions on failure or timeout. */

@@ -1,7 +1,7 @@
 import { isInvitation } from '../../node/input/find-invitation.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../command-error.ts'
-import { checkContextName, type Contexts, contextsFile, saveContexts, meshOf, readContexts } from '../mesh/contexts.ts'
+import { checkContextName, contextsFile, saveContexts, meshOf, readContexts } from '../mesh/contexts.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
 import { openOutput } from '../output/output.ts'
 import { readInputLine } from '../input/read-input.ts'
@@ -18,7 +18,8 @@ export interface ContextReport {
 
 export async function listContexts(options: SetupOptions['list']): Promise<void> {
   const output = openOutput(options.json === true)
-  const reports = reportsOf(readContexts())
+  const { current, meshes } = readContexts()
+  const reports = [...meshes].map(([name, mesh]) => ({ name, mesh, current: name === current }))
   if (output.json) await output.document(reports)
   else if (reports.length === 0)
     output.note("there are no contexts: add one with 'greenroom context add <name> <mesh or invitation>'")
@@ -80,10 +81,6 @@ async function printResult(report: ContextReport, words: string, options: SetupO
   const output = openOutput(options.json === true)
   if (output.json) await output.document(report)
   else await output.line(words)
-}
-
-function reportsOf({ current, meshes }: Contexts): ContextReport[] {
-  return [...meshes].map(([name, mesh]) => ({ name, mesh, current: name === current }))
 }
 
 const COLUMNS: readonly Column<ContextReport>[] = [

@@ -5,7 +5,7 @@ import type { ActorStats, FunctionStats, StreamVitals } from '../../index.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
-import { shortId, showBytes, showMs, visible, showRef } from '../output/text.ts'
+import { shortId, showBytes, showMs, showRef, showUs, visible } from '../output/text.ts'
 
 /** Default timeout in milliseconds. */
 const DESCRIBE_MS = 2_000
@@ -145,17 +145,17 @@ const COLUMNS: readonly Column<CountedFunction>[] = [
   { title: 'CALLS', cell: ({ stats }) => String(stats?.started ?? 0), right: true },
   { title: 'NOW', cell: ({ stats }) => String(stats?.inFlight ?? 0), right: true },
   { title: 'FAILED', cell: ({ stats }) => String(stats?.failed ?? 0), right: true },
-  { title: 'P50', cell: ({ stats }) => showLatency(stats?.latency.p50Us, stats), right: true },
-  { title: 'P99', cell: ({ stats }) => showLatency(stats?.latency.p99Us, stats), right: true },
+  { title: 'P50', cell: ({ stats }) => showLatency(stats, 'p50Us'), right: true },
+  { title: 'P99', cell: ({ stats }) => showLatency(stats, 'p99Us'), right: true },
 ]
 
-function showLatency(us: number | undefined, stats: FunctionStats | undefined): string {
-  return us === undefined || stats === undefined || stats.latency.count === 0 ? '-' : showMs(us / 1_000)
+function showLatency(stats: FunctionStats | undefined, quantile: 'p50Us' | 'p99Us'): string {
+  return stats?.latency.count === 0 ? '-' : showUs(stats?.latency[quantile])
 }
 
 function showCalls({ started, inFlight, failed, cancelled, latency }: ActorStats['served']): string {
   if (started === 0) return 'none'
-  const half = latency.count === 0 ? '' : `, half of them within ${showMs(latency.p50Us / 1_000)}`
+  const half = latency.count === 0 ? '' : `, half of them within ${showUs(latency.p50Us)}`
   return `${started}: ${inFlight} under way, ${failed} failed, ${cancelled} cancelled${half}`
 }
 

@@ -1,10 +1,10 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { type Answer, askAll } from '../../features/observer/ask-all.ts'
+import { askAll } from '../../features/observer/ask-all.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { roundTrip } from '../mesh/measure.ts'
 import type { Column } from '../output/table.ts'
-import { shortId, showMs, visible } from '../output/text.ts'
+import { labelsOf, shortId, showMs, visible } from '../output/text.ts'
 
 /** A root of the mesh, as `members --json` prints it. */
 export interface MemberReport {
@@ -36,48 +36,41 @@ export async function members(options: MeshCommandOptions): Promise<number> {
 }
 
 /** Pings each root and reports them oldest first. */
-export async function readMembers(meshView: MeshView, timeoutMs?: number): Promise<MemberReport[]> {
+async function readMembers(meshView: MeshView, timeoutMs?: number): Promise<MemberReport[]> {
   const all = meshView.members()
   const roots = all.filter(({ parent }) => parent === null)
   const count = new Map<string, number>()
   for (const { root } of all) count.set(root, (count.get(root) ?? 0) + 1)
   const answers = await askAll(roots, async (root) => await roundTrip(meshView.portal(root)), timeoutMs)
   const arbiter = meshView.arbiter()?.id
-  return roots.map((root, i) => report(root, answers[i]!, root.id === arbiter, count.get(root.id) ?? 1))
-}
-
-function report(
-  root: MemberSnapshot,
-  answer: Answer<MemberSnapshot, number>,
-  arbiter: boolean,
-  actors: number,
-): MemberReport {
-  const { name, id, status, version, tags, groups, incarnation, addresses } = root
-  return {
-    name,
-    id,
-    health: answer.silent === undefined ? status : 'silent',
-    silent: answer.silent ?? null,
-    arbiter,
-    rttMs: answer.value ?? null,
-    version,
-    tags,
-    groups,
-    actors,
-    startedAt: incarnation,
-    addresses,
-  }
+  return answers.map((answer) => {
+    const { name, id, status, version, tags, groups, incarnation, addresses } = answer.actor
+    return {
+      name,
+      id,
+      health: answer.silent === undefined ? status : 'silent',
+      silent: answer.silent ?? null,
+      arbiter: id === arbiter,
+      rttMs: answer.value ?? null,
+      version,
+      tags,
+      groups,
+      actors: count.get(id) ?? 1,
+      startedAt: incarnation,
+      addresses,
+    }
+  })
 }
 
 const COLUMNS: readonly Column<MemberReport>[] = [
   { title: '  NAME', cell: ({ arbiter, name }) => `${arbiter ? '*' : ' '} ${visible(name)}` },
   { title: 'ID', cell: ({ id }) => shortId(id) },
   { title: 'HEALTH', cell: ({ health }) => health },
-  { title: 'RTT', cell: ({ rttMs }) => (rttMs === null ? '-' : showMs(rttMs)), right: true },
+  { title: 'RTT', cell: ({ rttMs }) => showMs(rttMs), right: true },
   { title: 'UP', cell: ({ startedAt }) => showMs(Math.max(0, Date.now() - startedAt)), right: true },
   { title: 'ACTORS', cell: ({ actors }) => String(actors), right: true },
   { title: 'VERSION', cell: ({ version }) => visible(version ?? '') },
-  { title: 'TAGS', cell: ({ tags, groups }) => visible([...tags, ...groups.map((group) => `@${group}`)].join(' ')) },
+  { title: 'TAGS', cell: (root) => visible(labelsOf(root).join(' ')) },
   { title: 'ADDRESS', cell: ({ addresses }) => visible(withoutId(bestOf(addresses))) },
 ]
 

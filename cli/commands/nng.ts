@@ -6,7 +6,7 @@ import type { SpEndpoint } from '../../node/network/transports/transport-address
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { readTopicName } from '../../patterns/topic/topic-name.ts'
 import { parseRights, type Right } from '../../rpc/access/rights.ts'
-import { CommandError, EXIT } from '../command-error.ts'
+import { badOption, CommandError, EXIT } from '../command-error.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { answerRequest, requireRight } from '../nng/answer-request.ts'
 import { MAX_NNG_REQUEST_BYTES, NNG_CALL_MS } from '../nng/limits.ts'
@@ -122,8 +122,4 @@ function readTopics(given: readonly string[] | undefined, can: readonly Right[])
       )
   }
   return topics
-}
-
-function badOption(message: string): CommandError {
-  return new CommandError('BAD_OPTION', EXIT.usage, message)
 }

@@ -1,4 +1,4 @@
-import { sleep } from '../../index.ts'
+import { type ActorRef, sleep } from '../../index.ts'
 import { ANSWER_MS, askAll } from '../../features/observer/ask-all.ts'
 import { EXIT } from '../command-error.ts'
 import { findEach } from '../mesh/find-one.ts'
@@ -77,7 +77,7 @@ export async function rtt(given: readonly string[], options: InspectOptions['rtt
 }
 
 export function summarize(
-  { name, id }: { readonly name: string; readonly id: string },
+  { name, id }: ActorRef,
   sent: number,
   times: readonly number[],
   silent: string | undefined,
@@ -100,18 +100,14 @@ const COLUMNS: readonly Column<RoundTrips>[] = [
   { title: 'NAME', cell: ({ name }) => visible(name) },
   { title: 'ID', cell: ({ id }) => shortId(id) },
   { title: 'ANSWERED', cell: ({ answered, sent }) => `${answered}/${sent}`, right: true },
-  { title: 'MIN', cell: ({ minMs }) => show(minMs), right: true },
-  { title: 'MEDIAN', cell: ({ medianMs }) => show(medianMs), right: true },
-  { title: 'MAX', cell: ({ maxMs }) => show(maxMs), right: true },
+  { title: 'MIN', cell: ({ minMs }) => showMs(minMs), right: true },
+  { title: 'MEDIAN', cell: ({ medianMs }) => showMs(medianMs), right: true },
+  { title: 'MAX', cell: ({ maxMs }) => showMs(maxMs), right: true },
   { title: 'WHY', cell: ({ silent }) => silent ?? '' },
 ]
 
 function showSummary({ answered, sent, minMs, medianMs, maxMs }: RoundTrips): string {
   const times =
-    answered === 0 ? '' : `: ${show(minMs)} at least, ${show(medianMs)} in the middle, ${show(maxMs)} at most`
+    answered === 0 ? '' : `: ${showMs(minMs)} at least, ${showMs(medianMs)} in the middle, ${showMs(maxMs)} at most`
   return `${answered} of ${sent} answered${times}`
-}
-
-function show(ms: number | null): string {
-  return ms === null ? '-' : showMs(ms)
 }

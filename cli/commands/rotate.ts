@@ -2,7 +2,7 @@ import { rotateSecret } from '../../index.ts'
 import { checkConfirmed } from '../mesh/check-confirmed.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { joinKnown } from '../mesh/join-known.ts'
-import { openOutput, type Output } from '../output/output.ts'
+import { openOutput } from '../output/output.ts'
 import { visible } from '../output/text.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 
@@ -24,7 +24,8 @@ export async function rotate(options: MembershipOptions['rotate']): Promise<void
   const output = openOutput(options.json === true)
   await using _joined = await joinKnown(mesh)
   const report = await rotateHere(mesh, options.overlap)
-  await printRotation(output, report)
+  if (output.json) await output.document(report)
+  else for (const line of drawRotation(report)) await output.line(line)
   await checkConfirmed(mesh, { confirmed: report.told, unconfirmed: report.untold }, output)
 }
 
@@ -32,11 +33,6 @@ export async function rotate(options: MembershipOptions['rotate']): Promise<void
 export async function rotateHere(mesh: string, overlapMs: number | undefined): Promise<RotateReport> {
   const { epoch, confirmed, unconfirmed, until } = await rotateSecret(overlapMs === undefined ? {} : { overlapMs })
   return { mesh, epoch, told: confirmed, untold: unconfirmed, until: new Date(until).toISOString() }
-}
-
-async function printRotation(output: Output, report: RotateReport): Promise<void> {
-  if (output.json) await output.document(report)
-  else for (const line of drawRotation(report)) await output.line(line)
 }
 
 export function drawRotation({ mesh, epoch, told, untold, until }: RotateReport): string[] {

@@ -1,13 +1,12 @@
-import { sleep } from '../../index.ts'
+import { type ActorRef, sleep } from '../../index.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
-import type { ActorView } from '../model/mesh-model.ts'
+import { type ActorView, byMetric } from '../model/mesh-model.ts'
 import { MeshReader } from '../model/mesh-reader.ts'
 import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import type { TopOrder } from '../input/choices.ts'
-import { shortId, showBytes, showMs, visible } from '../output/text.ts'
-import { showRate } from '../output/units.ts'
+import { shortId, showBytes, showMs, showRate, showUs, visible } from '../output/text.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default sampling interval in milliseconds. */
@@ -22,7 +21,7 @@ export const MAX_TOP_ASKED = 1_024
 export interface BusyReport {
   readonly name: string
   readonly id: string
-  readonly root: { readonly name: string; readonly id: string }
+  readonly root: ActorRef
   readonly host: string | null
   readonly pid: number | null
   /** Milliseconds between the two readings; null unless the actor answered both. */
@@ -70,11 +69,7 @@ export async function top(options: InspectOptions['top']): Promise<number> {
 }
 
 async function show(reports: readonly BusyReport[], again: boolean, output: Output): Promise<void> {
-  if (output.json) {
-    if (again) await output.item(reports)
-    else await output.document(reports)
-    return
-  }
+  if (output.json) return await (again ? output.item(reports) : output.document(reports))
   if (again && output.width !== undefined) output.clear()
   else if (again) await output.line(new Date().toISOString())
   await output.table(COLUMNS, reports)
@@ -83,21 +78,9 @@ async function show(reports: readonly BusyReport[], again: boolean, output: Outp
 /** Sorts by the chosen metric, descending. Actors without a value come last. */
 export function busiest(actors: readonly ActorView[], order: TopOrder): BusyReport[] {
   const names = new Map(actors.map(({ member }) => [member.id, member.name]))
-  const measure = MEASURES[order]
   return actors
+    .toSorted((a, b) => byMetric(order, a, b))
     .map((actor) => report(actor, names.get(actor.member.root) ?? ''))
-    .toSorted((a, b) => (measure(b) ?? -1) - (measure(a) ?? -1))
-}
-
-const MEASURES: Readonly<Record<TopOrder, (report: BusyReport) => number | null>> = {
-  calls: ({ servedPerS, madePerS }) => (servedPerS === null ? null : servedPerS + (madePerS ?? 0)),
-  failures: ({ failedPerS }) => failedPerS,
-  latency: ({ p99Us }) => p99Us,
-  streams: ({ itemsPerS }) => itemsPerS,
-  bytes: ({ bytesPerS }) => bytesPerS,
-  cpu: ({ cpuShare }) => cpuShare,
-  memory: ({ rssBytes }) => rssBytes,
-  loop: ({ loopP99Ms }) => loopP99Ms,
 }
 
 function report({ member, vitals, rates, silent }: ActorView, rootName: string): BusyReport {
@@ -134,8 +117,8 @@ const COLUMNS: readonly Column<BusyReport>[] = [
   { title: 'MADE/S', cell: ({ madePerS }) => showRate(madePerS), right: true },
   { title: 'FAILED/S', cell: ({ failedPerS }) => showRate(failedPerS), right: true },
   { title: 'NOW', cell: ({ inFlight }) => String(inFlight ?? '-'), right: true },
-  { title: 'P50', cell: ({ p50Us }) => (p50Us === null ? '-' : showMs(p50Us / 1_000)), right: true },
-  { title: 'P99', cell: ({ p99Us }) => (p99Us === null ? '-' : showMs(p99Us / 1_000)), right: true },
+  { title: 'P50', cell: ({ p50Us }) => showUs(p50Us), right: true },
+  { title: 'P99', cell: ({ p99Us }) => showUs(p99Us), right: true },
   {
     title: 'BYTES/S',
     cell: ({ bytesPerS }) => (bytesPerS === null ? '-' : showBytes(Math.round(bytesPerS))),
@@ -143,6 +126,6 @@ const COLUMNS: readonly Column<BusyReport>[] = [
   },
   { title: 'CPU', cell: ({ cpuShare }) => (cpuShare === null ? '-' : `${Math.round(cpuShare * 100)} %`), right: true },
   { title: 'MEMORY', cell: ({ rssBytes }) => (rssBytes === null ? '-' : showBytes(rssBytes)), right: true },
-  { title: 'LOOP LATE', cell: ({ loopP99Ms }) => (loopP99Ms === null ? '-' : showMs(loopP99Ms)), right: true },
+  { title: 'LOOP LATE', cell: ({ loopP99Ms }) => showMs(loopP99Ms), right: true },
   { title: '', cell: ({ silent }) => (silent === null ? '' : `SILENT: ${silent}`) },
 ]

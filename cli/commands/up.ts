@@ -14,7 +14,7 @@ import { inheritIdentity, recordAddress } from '../../discovery/admission/inheri
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
-import { CommandError, EXIT, type ExitCode } from '../command-error.ts'
+import { badOption, CommandError, EXIT, type ExitCode } from '../command-error.ts'
 import { readDashboardAddress } from '../dashboard/read-address.ts'
 import type { Dashboard } from '../dashboard/server.ts'
 import { givenInvitation, withoutInvitations } from '../input/given-invitation.ts'
@@ -47,11 +47,10 @@ const DASHBOARD_ADDRESS = ':7070'
 /** Runs a resident root, in the foreground or as a detached process. */
 export async function up(options: MembershipOptions['up']): Promise<void> {
   if (options.allowSpawn === undefined && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
-    throw new CommandError('BAD_OPTION', EXIT.usage, '--max-actors and --max-actors-per-peer require --allow-spawn')
+    throw badOption('--max-actors and --max-actors-per-peer require --allow-spawn')
   if (options.gateway === undefined && options.gatewayAnnounce !== undefined)
-    throw new CommandError('BAD_OPTION', EXIT.usage, '--gateway-announce requires --gateway')
-  if (options.dashboard === undefined && options.act === true)
-    throw new CommandError('BAD_OPTION', EXIT.usage, '--act requires --dashboard')
+    throw badOption('--gateway-announce requires --gateway')
+  if (options.dashboard === undefined && options.act === true) throw badOption('--act requires --dashboard')
   // Checked before an invitation is used up.
   if (typeof options.dashboard === 'string') readDashboardAddress(options.dashboard)
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)

@@ -1,5 +1,5 @@
 import { type WriteStream } from 'node:tty'
-import { CommandError, EXIT } from '../command-error.ts'
+import { badOption, CommandError, EXIT } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { openMeshView } from '../mesh/mesh-view.ts'
 import { currentIo } from '../io.ts'
@@ -13,8 +13,7 @@ export const MIN_WATCH_INTERVAL_MS = 250
 /** Shows the dashboard, in the terminal or in a browser, until the user quits. Returns the exit code. */
 export async function watch(options: InspectOptions['watch']): Promise<number> {
   const { interval = WATCH_INTERVAL_MS, demo = false, web } = options
-  if (web === undefined && options.act === true)
-    throw new CommandError('BAD_OPTION', EXIT.usage, '--act requires --web')
+  if (web === undefined && options.act === true) throw badOption('--act requires --web')
   if (web === undefined) checkTerminal()
   if (interval < MIN_WATCH_INTERVAL_MS)
     throw new CommandError(

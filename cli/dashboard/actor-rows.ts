@@ -4,7 +4,7 @@ import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { type ActorView, healthOf, type MeshModel } from '../model/mesh-model.ts'
 import type { ShownLine } from '../model/log-follower.ts'
 import { patternKey } from '../model/rates.ts'
-import { shortId, showMs, visible } from '../output/text.ts'
+import { showMs, showName, visible } from '../output/text.ts'
 import type { ActorDetail, ActorRow, LogRow, Reading, Ref, TreeLink } from './messages.ts'
 
 /** The terminal's labels are cut to fit a column. */
@@ -12,8 +12,8 @@ const HEALTH_WORDS: Readonly<Record<string, string>> = { unasked: 'not polled', 
 
 const rows = new WeakMap<ActorView, ActorRow>()
 
-export function refOf({ name, id }: ActorRef): Ref {
-  return { name: visible(name) || shortId(id), id }
+export function refOf(actor: ActorRef): Ref {
+  return { name: showName(actor), id: actor.id }
 }
 
 /** Returns the same object for the same view. */

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { accessSync, constants, existsSync, lstatSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { availableParallelism, freemem, loadavg, networkInterfaces, totalmem } from 'node:os'
@@ -214,10 +215,7 @@ function failureOf(check: () => unknown): string | undefined {
 async function whyTaken(port: number): Promise<string | undefined> {
   const server = createServer()
   try {
-    await new Promise<void>((listening, failed) => {
-      server.once('error', failed)
-      server.listen(port, '0.0.0.0', listening)
-    })
+    await once(server.listen(port, '0.0.0.0'), 'listening')
     return undefined
   } catch (error) {
     return describeFailure(error)

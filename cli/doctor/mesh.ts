@@ -38,52 +38,46 @@ export interface MeshFacts {
 
 export function judgeMesh(facts: MeshFacts): Finding[] {
   return [
-    ...judgeArbiter(facts),
-    ...judgeIsolation(facts),
+    judgeArbiter(facts),
+    judgeIsolation(facts),
     ...facts.roots.flatMap((root) => judgeRoot(root, facts)),
-    ...judgeVersions(facts),
+    judgeVersions(facts),
     ...judgeSuspicions(facts),
-    ...judgeCounters(facts),
-  ]
+    judgeCounters(facts),
+  ].filter((finding) => finding !== undefined)
 }
 
-function judgeArbiter({ snapshot: { arbiter, election } }: MeshFacts): Finding[] {
+function judgeArbiter({ snapshot: { arbiter, election } }: MeshFacts): Finding {
   if (arbiter === null)
-    return [
-      problem(
-        'arbiter',
-        `there is no arbiter: the highest term is ${election.term}`,
-        election.mode === 'quorum'
-          ? 'a majority of the declared electors has to be up and reach each other: start those that are missing'
-          : "an election takes a few seconds: try again, then check 'greenroom events'",
-      ),
-    ]
+    return problem(
+      'arbiter',
+      `there is no arbiter: the highest term is ${election.term}`,
+      election.mode === 'quorum'
+        ? 'a majority of the declared electors has to be up and reach each other: start those that are missing'
+        : "an election takes a few seconds: try again, then check 'greenroom events'",
+    )
   const who = `${showRef(arbiter)} is the arbiter in term ${arbiter.term}`
   if (arbiter.provisional)
-    return [
-      warning(
-        'arbiter',
-        `${who}, provisionally: it sees less than half of the roots that it saw before`,
-        "the mesh may be partitioned, with an arbiter on each side: check the network to the missing hosts, and run 'greenroom ban' on one of them to see whether this machine is banned",
-      ),
-    ]
-  return [ok('arbiter', who)]
+    return warning(
+      'arbiter',
+      `${who}, provisionally: it sees less than half of the roots that it saw before`,
+      "the mesh may be partitioned, with an arbiter on each side: check the network to the missing hosts, and run 'greenroom ban' on one of them to see whether this machine is banned",
+    )
+  return ok('arbiter', who)
 }
 
 /** A machine cut off from the mesh that it joined would pass all other checks. */
-function judgeIsolation({ roots, host, joined, programs }: MeshFacts): Finding[] {
+function judgeIsolation({ roots, host, joined, programs }: MeshFacts): Finding | undefined {
   // Machines that were made from one image often have one name, so the roots are counted too.
-  if (!joined || roots.length > programs || roots.some(({ vitals }) => vitals?.host !== host)) return []
-  return [
-    warning(
-      'company',
-      'this machine has joined a mesh, but sees no other machine in it',
-      "check that another machine is up and reachable; after more than a week offline during which the secret changed, this machine needs a new invitation from 'greenroom invite'",
-    ),
-  ]
+  if (!joined || roots.length > programs || roots.some(({ vitals }) => vitals?.host !== host)) return undefined
+  return warning(
+    'company',
+    'this machine has joined a mesh, but sees no other machine in it',
+    "check that another machine is up and reachable; after more than a week offline during which the secret changed, this machine needs a new invitation from 'greenroom invite'",
+  )
 }
 
-function judgeRoot(root: RootFacts, facts: MeshFacts): Finding[] {
+function judgeRoot(root: RootFacts, facts: MeshFacts): (Finding | undefined)[] {
   const who = showRef(root.member)
   if (root.vitals === undefined)
     return [
@@ -92,110 +86,98 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): Finding[] {
         `${who} does not answer: ${root.silent ?? 'it said nothing'}${root.member.status === 'suspect' ? ', and others suspect it too' : ''}`,
         `it is frozen, overloaded, or cut off: check its process, and whether ${addressOf(root)} can be reached from here`,
       ),
-      ...judgeDials(root),
+      judgeDials(root),
     ]
   const rtt = root.rttMs === undefined ? '' : ` in ${showMs(root.rttMs)}`
   return [
     ok('reachability', `${who} answers${rtt}`),
-    ...judgeSkew(root),
-    ...judgeLoop(root.vitals, who),
-    ...judgeProbes(root.vitals, who),
-    ...judgeConnections(root.vitals, who),
-    ...judgeAddresses(root, facts),
-    ...judgeDials(root),
+    judgeSkew(root),
+    judgeLoop(root.vitals, who),
+    judgeProbes(root.vitals, who),
+    judgeConnections(root.vitals, who),
+    judgeAddresses(root, facts),
+    judgeDials(root),
   ]
 }
 
-function judgeSkew({ skew, member, vitals }: RootFacts): Finding[] {
-  if (skew === undefined || vitals === undefined) return []
+function judgeSkew({ skew, member, vitals }: RootFacts): Finding | undefined {
+  if (skew === undefined || vitals === undefined) return undefined
   const off = Math.abs(skew.ms) - skew.error
-  if (off <= MOST_SKEW_MS) return [ok('clock', `the clock of ${showRef(member)} matches this machine's`)]
+  if (off <= MOST_SKEW_MS) return ok('clock', `the clock of ${showRef(member)} matches this machine's`)
   const what = `the clock of ${visible(vitals.host)}, where ${showRef(member)} runs, is ${showMs(Math.abs(skew.ms))} ${skew.ms > 0 ? 'ahead of' : 'behind'} the one here`
   const remedy =
     'synchronise the clocks (timedatectl, chrony): the age of roots and the expiry of invitations depend on them'
-  return [off > BROKEN_SKEW_MS ? problem('clock', what, remedy) : warning('clock', what, remedy)]
+  return off > BROKEN_SKEW_MS ? problem('clock', what, remedy) : warning('clock', what, remedy)
 }
 
-function judgeLoop({ eventLoop, pid, host }: ActorVitals, who: string): Finding[] {
+function judgeLoop({ eventLoop, pid, host }: ActorVitals, who: string): Finding | undefined {
   const late = eventLoop.delayMs?.p99
-  if (late === undefined) return []
-  if (late <= MOST_LOOP_LATE_MS) return [ok('event loop', `timers of ${who} are ${showMs(late)} late at most`)]
+  if (late === undefined) return undefined
+  if (late <= MOST_LOOP_LATE_MS) return ok('event loop', `timers of ${who} are ${showMs(late)} late at most`)
   const what = `timers of ${who} are ${showMs(late)} late: its event loop is blocked`
   const remedy = `synchronous work blocks process ${pid} on ${visible(host)}: move it into an actor or a thread of its own; 'greenroom tree' shows what runs`
-  return [late > BROKEN_LOOP_LATE_MS ? problem('event loop', what, remedy) : warning('event loop', what, remedy)]
+  return late > BROKEN_LOOP_LATE_MS ? problem('event loop', what, remedy) : warning('event loop', what, remedy)
 }
 
-function judgeProbes({ discovery: { stretch, heard } }: ActorVitals, who: string): Finding[] {
-  if (stretch <= 1 && heard >= 0.5) return []
+function judgeProbes({ discovery: { stretch, heard } }: ActorVitals, who: string): Finding | undefined {
+  if (stretch <= 1 && heard >= 0.5) return undefined
   if (heard >= 0.5)
-    return [
-      warning(
-        'trust',
-        `${who} gets answers now, and waits ${stretch.toFixed(1)} times longer than usual before suspecting other roots, because recent probes failed`,
-        'check again in a minute; if this persists, its machine is overloaded now and then, or its network loses packets',
-      ),
-    ]
-  return [
-    warning(
+    return warning(
       'trust',
-      `${who} gets answers to ${Math.round(heard * 100)} % of its probes and waits ${stretch.toFixed(1)} times longer than usual`,
-      'its machine is overloaded, or its network loses packets: check both',
-    ),
-  ]
+      `${who} gets answers now, and waits ${stretch.toFixed(1)} times longer than usual before suspecting other roots, because recent probes failed`,
+      'check again in a minute; if this persists, its machine is overloaded now and then, or its network loses packets',
+    )
+  return warning(
+    'trust',
+    `${who} gets answers to ${Math.round(heard * 100)} % of its probes and waits ${stretch.toFixed(1)} times longer than usual`,
+    'its machine is overloaded, or its network loses packets: check both',
+  )
 }
 
-function judgeConnections({ connections, leftOut }: ActorVitals, who: string): Finding[] {
+function judgeConnections({ connections, leftOut }: ActorVitals, who: string): Finding | undefined {
   const count = connections.length + leftOut
-  if (count < MANY_CONNECTIONS) return []
-  return [
-    warning(
-      'connections',
-      `${who} has ${count} connections`,
-      "each is an open file: check that its limit ('ulimit -n') is far above that",
-    ),
-  ]
+  if (count < MANY_CONNECTIONS) return undefined
+  return warning(
+    'connections',
+    `${who} has ${count} connections`,
+    "each is an open file: check that its limit ('ulimit -n') is far above that",
+  )
 }
 
 /** Other hosts cannot dial a root that listens only on loopback. */
-function judgeAddresses({ member, vitals }: RootFacts, { roots }: MeshFacts): Finding[] {
+function judgeAddresses({ member, vitals }: RootFacts, { roots }: MeshFacts): Finding | undefined {
   const hosts = new Set(roots.flatMap((root) => (root.vitals === undefined ? [] : [root.vitals.host])))
-  if (hosts.size < 2 || vitals === undefined || member.addresses.some(isOutward)) return []
-  return [
-    warning(
-      'addresses',
-      `${showRef(member)} listens on ${visible(vitals.host)} alone, and the mesh has ${hosts.size} hosts`,
-      "other hosts reach it only while it has connected to them: give run() or joinMesh() a 'listen' address, or run 'greenroom up' on that host",
-    ),
-  ]
+  if (hosts.size < 2 || vitals === undefined || member.addresses.some(isOutward)) return undefined
+  return warning(
+    'addresses',
+    `${showRef(member)} listens on ${visible(vitals.host)} alone, and the mesh has ${hosts.size} hosts`,
+    "other hosts reach it only while it has connected to them: give run() or joinMesh() a 'listen' address, or run 'greenroom up' on that host",
+  )
 }
 
-function judgeDials({ member, dials }: RootFacts): Finding[] {
+function judgeDials({ member, dials }: RootFacts): Finding | undefined {
   const failed = dials.filter((dial) => dial.failed !== undefined)
-  if (failed.length === 0) return []
+  if (failed.length === 0) return undefined
   const shown = failed.map(({ address, failed: why }) => `${visible(address)} (${why ?? ''})`).join(', ')
   const remedy = `open the port in the firewall or the router, or announce only addresses that work: 'greenroom up --announce'`
   if (failed.length === dials.length)
-    return [
-      problem('addresses', `no address that ${showRef(member)} announces is reachable from here: ${shown}`, remedy),
-    ]
-  return [note('addresses', `${showRef(member)} announces addresses that are unreachable from here: ${shown}`, remedy)]
+    return problem('addresses', `no address that ${showRef(member)} announces is reachable from here: ${shown}`, remedy)
+  return note('addresses', `${showRef(member)} announces addresses that are unreachable from here: ${shown}`, remedy)
 }
 
-function judgeVersions({ roots }: MeshFacts): Finding[] {
+function judgeVersions({ roots }: MeshFacts): Finding | undefined {
   const answering = roots.flatMap(({ vitals }) => (vitals === undefined ? [] : [vitals]))
   const versions = Map.groupBy(answering, greenroomVersionOf)
-  if (versions.size === 1) return [ok('versions', `all roots run greenroom ${[...versions.keys()].join()}`)]
-  if (versions.size === 0) return []
+  if (versions.size === 1) return ok('versions', `all roots run greenroom ${[...versions.keys()].join()}`)
+  if (versions.size === 0) return undefined
   const shown = [...versions].map(
     ([version, those]) => `${visible(version)} (${those.map(({ name }) => visible(name)).join(', ')})`,
   )
-  return [
-    warning(
-      'versions',
-      `roots run different versions of greenroom: ${shown.join('; ')}`,
-      'upgrade all roots to one version: older ones may lack features',
-    ),
-  ]
+  return warning(
+    'versions',
+    `roots run different versions of greenroom: ${shown.join('; ')}`,
+    'upgrade all roots to one version: older ones may lack features',
+  )
 }
 
 function judgeSuspicions({ snapshot: { suspicions, counts } }: MeshFacts): Finding[] {
@@ -218,19 +200,17 @@ function judgeSuspicions({ snapshot: { suspicions, counts } }: MeshFacts): Findi
 }
 
 /** Rejected messages indicate an incompatible or faulty member. */
-function judgeCounters({ snapshot: { counters } }: MeshFacts): Finding[] {
+function judgeCounters({ snapshot: { counters } }: MeshFacts): Finding | undefined {
   const bad = Object.entries(counters).filter(
     ([name, count]) => count > 0 && /^(bad|refused|breach|malformed)/i.test(name),
   )
-  if (bad.length === 0) return []
+  if (bad.length === 0) return undefined
   const shown = bad.map(([name, count]) => `${name} ${count}`).join(', ')
-  return [
-    note(
-      'refusals',
-      `messages of other members were refused: ${shown}`,
-      'a member runs another version or misbehaves: its log at level debug says who',
-    ),
-  ]
+  return note(
+    'refusals',
+    `messages of other members were refused: ${shown}`,
+    'a member runs another version or misbehaves: its log at level debug says who',
+  )
 }
 
 export function isOutward(address: string): boolean {

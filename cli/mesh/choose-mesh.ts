@@ -7,8 +7,8 @@ import { currentIo } from '../io.ts'
 export const DEFAULT_MESH = 'default'
 
 export interface MeshChoice {
-  readonly mesh?: string
-  readonly context?: string
+  readonly mesh?: string | undefined
+  readonly context?: string | undefined
 }
 
 /**

@@ -26,9 +26,9 @@ export function findOne<Actor extends ActorRef>(actors: readonly Actor[], given:
   throw noSuchActor(actors, given)
 }
 
-/** Applies {@link findOne} to each argument. Returns all actors if there are no arguments. */
+/** Applies {@link findOne} to each argument, and lists no actor twice. */
 export function findEach<Actor extends ActorRef>(actors: readonly Actor[], given: readonly string[]): Actor[] {
-  return given.length === 0 ? [...actors] : [...new Set(given.map((one) => findOne(actors, one)))]
+  return [...new Set(given.map((one) => findOne(actors, one)))]
 }
 
 function ambiguous(found: readonly ActorRef[], given: string): CommandError {

@@ -69,7 +69,8 @@ export class MeshView implements AsyncDisposable {
 export async function openMeshView(mesh: string): Promise<MeshView> {
   const observer = await connect(mesh)
   try {
-    return new MeshView(observer, ...(await fetchState(observer)))
+    const [snapshot, members] = await Promise.all([observer.snapshot({ limit: 0 }), observer.members()])
+    return new MeshView(observer, snapshot, members)
   } catch (error) {
     await observer.leave()
     throw error
@@ -81,20 +82,12 @@ async function connect(mesh: string): Promise<MeshObserver> {
     return await observeMesh({ mesh })
   } catch (error) {
     if (!(error instanceof Error) || (error as { code?: unknown }).code !== 'MESH_UNREACHABLE') throw error
-    if ((await guestInvitationOf(readJoinTarget(mesh))) !== undefined)
-      throw new CommandError('NOBODY_THERE', EXIT.unreachable, error.message, { mesh })
-    throw new CommandError(
-      'NOBODY_THERE',
-      EXIT.unreachable,
-      `${error.message}\n'greenroom up --mesh ${mesh}' runs a peer here, 'greenroom join <invitation>' joins a mesh of other machines, ` +
-        "'greenroom context list' shows the meshes that you named",
-      { mesh },
-    )
+    const isGuest = (await guestInvitationOf(readJoinTarget(mesh))) !== undefined
+    const advice =
+      `\n'greenroom up --mesh ${mesh}' runs a peer here, 'greenroom join <invitation>' joins a mesh of other machines, ` +
+      "'greenroom context list' shows the meshes that you named"
+    throw new CommandError('NOBODY_THERE', EXIT.unreachable, error.message + (isGuest ? '' : advice), { mesh })
   }
-}
-
-async function fetchState(observer: MeshObserver): Promise<[DiscoverySnapshot, readonly MemberSnapshot[]]> {
-  return await Promise.all([observer.snapshot({ limit: 0 }), observer.members()])
 }
 
 /** A fingerprint of the member list, which is large and rarely changes. */

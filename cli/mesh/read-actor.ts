@@ -1,4 +1,5 @@
 import {
+  type ActorRef,
   type ActorStats,
   type ActorVitals,
   type FunctionDescription,
@@ -21,8 +22,8 @@ export interface ActorDescription {
   readonly name: string
   readonly id: string
   readonly status: string
-  readonly parent: { readonly name: string; readonly id: string } | null
-  readonly root: { readonly name: string; readonly id: string }
+  readonly parent: ActorRef | null
+  readonly root: ActorRef
   readonly version: string | null
   readonly tags: readonly string[]
   readonly groups: readonly string[]
@@ -59,18 +60,9 @@ export async function readActor(meshView: MeshView, given: string, timeoutMs: nu
     const { name: _name, id: _id, root: _root, parent: _parent, stats, ...vitals } = reading
     return { silent: null, rttMs, functions, stats, vitals }
   }
-  const [answer] = await askAll([member], ask, timeoutMs)
-  const report = answer?.value ?? {
-    silent: answer?.silent ?? '',
-    rttMs: null,
-    functions: [],
-    stats: null,
-    vitals: null,
-  }
-  const refOf = (id: string): { name: string; id: string } => ({
-    name: members.find((one) => one.id === id)?.name ?? '',
-    id,
-  })
+  const answer = (await askAll([member], ask, timeoutMs))[0]!
+  const report = answer.value ?? { silent: answer.silent!, rttMs: null, functions: [], stats: null, vitals: null }
+  const refOf = (id: string): ActorRef => ({ name: members.find((one) => one.id === id)?.name ?? '', id })
   const { name, id, status, parent, root, version, tags, groups, addresses, modules, incarnation } = member
   return {
     name,

@@ -1,6 +1,7 @@
 import type { ActorVitals, ArbiterSnapshot, MemberSnapshot, MeshEvent } from '../../index.ts'
 import { type Rates, ratesBetween } from './rates.ts'
 import { type Repeat, REPEAT_MS, repeatKey } from './repeats.ts'
+import type { TopOrder } from '../input/choices.ts'
 
 /** Maximum events kept. The oldest is dropped first. */
 export const MAX_MODEL_EVENTS = 500
@@ -22,15 +23,6 @@ export interface ActorView {
   readonly rates: Rates | undefined
   /** The time of the last poll; 0 for never. */
   readonly askedAt: number
-}
-
-/** A root and its descendants. */
-export interface HostView {
-  readonly root: ActorView
-  /** The tree, root first, each actor below its parent. */
-  readonly actors: readonly { readonly actor: ActorView; readonly depth: number }[]
-  /** Sums over the actors that answered. */
-  readonly rates: { readonly served: number; readonly made: number; readonly failed: number }
 }
 
 /** An actor that has left the mesh. */
@@ -80,27 +72,6 @@ export class MeshModel {
   /** The latest first, at most 100. */
   get gone(): readonly GoneView[] {
     return this.#gone
-  }
-
-  hosts(): HostView[] {
-    const below = Map.groupBy(this.#actors.values(), ({ member: { parent } }) =>
-      parent !== null && this.#actors.has(parent) ? parent : '',
-    )
-    const tree = (actor: ActorView, depth: number): { actor: ActorView; depth: number }[] => [
-      { actor, depth },
-      ...(below.get(actor.member.id) ?? []).flatMap((child) => tree(child, depth + 1)),
-    ]
-    return (below.get('') ?? []).map((root) => {
-      const actors = tree(root, 0)
-      const sum = (read: (rates: Rates) => number): number =>
-        actors.reduce((total, { actor: { rates } }) => total + (rates === undefined ? 0 : read(rates)), 0)
-      const rates = {
-        served: sum(({ served }) => served),
-        made: sum(({ made }) => made),
-        failed: sum(({ failed }) => failed),
-      }
-      return { root, actors, rates }
-    })
   }
 
   /** A snapshot that later updates do not change. */
@@ -244,4 +215,20 @@ export function healthOf({ member, silent, isRefused, vitals }: ActorView): Heal
   if (member.parent === null && (vitals.discovery.stretch > 1 || vitals.discovery.heard < 1))
     return { text: 'unsure', tone: 'warn' }
   return { text: 'up', tone: 'good' }
+}
+
+/** Orders actors by a metric, highest first. Those without a value come last. */
+export function byMetric(order: TopOrder, a: ActorView, b: ActorView): number {
+  return (METRICS[order](b) ?? -1) - (METRICS[order](a) ?? -1)
+}
+
+const METRICS: Readonly<Record<TopOrder, (actor: ActorView) => number | undefined>> = {
+  calls: ({ rates }) => rates && rates.served + rates.made,
+  failures: ({ rates }) => rates?.failed,
+  latency: ({ rates }) => rates?.latency?.p99Us,
+  streams: ({ rates }) => rates && rates.itemsIn + rates.itemsOut,
+  bytes: ({ rates }) => rates && rates.bytesIn + rates.bytesOut,
+  cpu: ({ vitals }) => vitals?.cpu.share,
+  memory: ({ vitals }) => vitals?.memory.rssBytes,
+  loop: ({ vitals }) => vitals?.eventLoop.delayMs?.p99,
 }

@@ -23,7 +23,7 @@ export interface ReadOptions {
   /** The id of the actor in the detail view, whose full vitals are read. */
   readonly detailId?: string | undefined
   /** Ids of the actors on screen; default all. */
-  readonly seen?: readonly string[]
+  readonly seen?: readonly string[] | undefined
   /** Maximum actors to poll; default 64. */
   readonly most?: number
   /** Skip the per-root rate limit, for commands that poll only once or twice. */

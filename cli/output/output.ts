@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import type { Writable } from 'node:stream'
 import { CommandError, EXIT } from '../command-error.ts'
 import { type Column, drawTable } from './table.ts'
@@ -30,7 +31,8 @@ export function openOutput(json: boolean): Output {
   const { stdout, stderr } = currentIo()
   const line = async (text: string): Promise<void> => {
     if (gone.signal.aborted || stdout.write(`${text}\n`)) return
-    await drained(stdout, gone.signal)
+    // A failed write ends the wait. allWritten reports it.
+    await once(stdout, 'drain', { signal: gone.signal }).catch(() => {})
   }
   return {
     json,
@@ -66,14 +68,4 @@ export async function allWritten(): Promise<void> {
   const { reason } = watchReader().signal as { reason?: NodeJS.ErrnoException }
   if (reason === undefined || reason.code === 'EPIPE' || reason.code === 'EIO') return
   throw new CommandError('NOT_WRITTEN', EXIT.failed, `the output cannot be written: ${reason.message}`)
-}
-
-async function drained(stdout: Writable, signal: AbortSignal): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>()
-  stdout.once('drain', resolve)
-  const onAbort = (): void => resolve()
-  signal.addEventListener('abort', onAbort)
-  await promise
-  signal.removeEventListener('abort', onAbort)
-  stdout.removeListener('drain', resolve)
 }

@@ -1,5 +1,5 @@
 import type { Gap, MeshEvent } from '../../index.ts'
-import { showMs, visible, showRef } from './text.ts'
+import { labelsOf, showMs, showRef, visible } from './text.ts'
 
 /** Describes an event, without its time. Control characters are escaped. */
 export function showEvent(event: MeshEvent): string {
@@ -10,7 +10,7 @@ export function showEvent(event: MeshEvent): string {
     case 'up':
       return `${showRef(event.actor)} is up`
     case 'updated':
-      return `${showRef(event.actor)} says something else of itself: ${visible(showMetadata(event.actor))}`
+      return `${showRef(event.actor)} says something else of itself: ${visible([...labelsOf(event.actor), ...event.actor.modules].join(' '))}`
     case 'down':
       return `${showRef(event.actor)} is gone: ${GONE[event.why]}${event.by === undefined ? '' : `, says ${showRef(event.by)}`}`
     case 'joined':
@@ -93,15 +93,3 @@ const ELECTORATE = {
   doubled: 'several have the name',
   incomplete: 'electors are missing:',
 } as const
-
-function showMetadata({
-  tags,
-  groups,
-  modules,
-}: {
-  readonly tags: readonly string[]
-  readonly groups: readonly string[]
-  readonly modules: readonly string[]
-}): string {
-  return [...tags, ...groups.map((group) => `@${group}`), ...modules].join(' ')
-}

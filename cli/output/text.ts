@@ -1,10 +1,10 @@
 import { createRequire } from 'node:module'
 import type StringWidth from 'string-width'
 import { visible } from '../../node/actor/escape-controls.ts'
-import type { ActorRef } from '../../index.ts'
+import type { ActorRef, MemberSnapshot } from '../../index.ts'
 
 export { visible }
-export { showBytes, showMs, showTime } from './units.ts'
+export * from './units.ts'
 
 /** Latin letters, common punctuation, arrows and box drawing, which take one column each. */
 const SIMPLE = String.raw`\x20-\x7E\xA0-\xAC\xAE-\u02FF\u2010-\u2027\u2190-\u21FF\u2500-\u25FC`
@@ -26,6 +26,16 @@ export function shortId(id: string): string {
 /** Formats an actor as `name (abcd1234)`, or as its id suffix if the name is unknown. */
 export function showRef({ name, id }: ActorRef): string {
   return name === '' ? shortId(id) : `${visible(name)} (${shortId(id)})`
+}
+
+/** An actor's name, or its id suffix if the name is unknown. */
+export function showName({ name, id }: ActorRef): string {
+  return visible(name) || shortId(id)
+}
+
+/** An actor's tags, and its groups as `@group`. */
+export function labelsOf({ tags, groups }: Pick<MemberSnapshot, 'tags' | 'groups'>): string[] {
+  return [...tags, ...groups.map((group) => `@${group}`)]
 }
 
 /** The width of escaped text in terminal columns. */

@@ -1,4 +1,8 @@
 // The dashboard's page uses this file too, so it imports nothing.
+
+/** A figure that is unknown is shown as a dash. */
+type Figure = number | null | undefined
+
 const TIME_UNITS = [
   ['d', 86_400_000],
   ['h', 3_600_000],
@@ -7,8 +11,8 @@ const TIME_UNITS = [
 ] as const
 
 /** A duration in its two largest units, such as `3 h 12 min`, or with a digit after the point below a minute. */
-export function showMs(ms: number): string {
-  if (!Number.isFinite(ms)) return '-'
+export function showMs(ms: Figure): string {
+  if (typeof ms !== 'number' || !Number.isFinite(ms)) return '-'
   if (ms < 1) return `${Math.round(ms * 1_000)} µs`
   if (ms < 1_000) return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`
   if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`
@@ -16,6 +20,10 @@ export function showMs(ms: number): string {
   const [name, unit] = TIME_UNITS[at]!
   const [nextName, nextUnit] = TIME_UNITS[at + 1]!
   return `${Math.floor(ms / unit)} ${name} ${Math.floor((ms % unit) / nextUnit)} ${nextName}`
+}
+
+export function showUs(us: Figure): string {
+  return typeof us === 'number' ? showMs(us / 1_000) : '-'
 }
 
 /** A size in the unit that leaves three digits before the point at most. */
@@ -26,16 +34,16 @@ export function showBytes(bytes: number): string {
   return `${at === 0 ? value : value.toFixed(value < 10 ? 1 : 0)} ${units[at]}`
 }
 
-/** A rate in at most five characters, or a dash if it is unknown. */
-export function showRate(perSecond: number | null | undefined): string {
+/** A rate in at most five characters. */
+export function showRate(perSecond: Figure): string {
   if (typeof perSecond !== 'number') return '-'
   if (perSecond > 0 && perSecond < 9.95) return perSecond.toFixed(1)
   if (perSecond < 99_999.5) return String(Math.round(perSecond))
   return perSecond < 9_999_500 ? `${Math.round(perSecond / 1_000)}k` : `${Math.round(perSecond / 1_000_000)}M`
 }
 
-export function showShare(share: number | undefined): string {
-  return share === undefined ? '-' : `${Math.round(share * 100)}%`
+export function showShare(share: Figure): string {
+  return typeof share === 'number' ? `${Math.round(share * 100)}%` : '-'
 }
 
 /** A count with its noun: `1 actor`, `2 actors`. */

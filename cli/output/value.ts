@@ -40,8 +40,7 @@ export function toPlain(value: unknown, convert: (value: unknown) => unknown, de
   if (value === null) return null
   if (Array.isArray(value)) return value.map(inner)
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? null : value.toISOString()
-  if (value instanceof Map) return [...value].map(inner)
-  if (value instanceof Set) return [...value].map(inner)
+  if (value instanceof Map || value instanceof Set) return [...value].map(inner)
   if (ArrayBuffer.isView(value)) return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')
   if (value instanceof ArrayBuffer) return Buffer.from(value).toString('base64')
   if (value instanceof RegExp || value instanceof URL) return String(value)

@@ -1,6 +1,6 @@
-import type { ActorView, HostView, MeshModel } from '../model/mesh-model.ts'
+import { type ActorView, byMetric, type MeshModel } from '../model/mesh-model.ts'
 import type { GridRow } from './grid.ts'
-import type { ViewState, WatchOrder } from './view-state.ts'
+import type { ViewState } from './view-state.ts'
 
 export interface ActorRow {
   readonly actor: ActorView
@@ -13,18 +13,10 @@ type Choice = Pick<ViewState, 'filter' | 'order' | 'reversed' | 'folded'>
 
 /** Each root with its tree. A filter keeps matching actors and their ancestors. */
 export function treeRows(model: MeshModel, choice: Choice): GridRow<ActorRow>[] {
-  const hosts = model.hosts()
+  const { filter, folded } = choice
   const compare = comparing(choice)
-  return hosts
-    .toSorted((a, b) => compare(a.root, b.root))
-    .flatMap((host) => rowsOf(host, choice, compare))
-    .map((row) => ({ key: row.actor.member.id, value: row }))
-}
-
-function rowsOf(host: HostView, { filter, folded }: Choice, compare: Compare): ActorRow[] {
-  const below = Map.groupBy(
-    host.actors.slice(1).map(({ actor }) => actor),
-    ({ member }) => member.parent,
+  const below = Map.groupBy(model.actors, ({ member: { parent } }) =>
+    parent !== null && model.actor(parent) !== undefined ? parent : '',
   )
   const walk = (actor: ActorView, depth: number): { rows: ActorRow[]; count: number } => {
     const children = (below.get(actor.member.id) ?? []).toSorted(compare).map((child) => walk(child, depth + 1))
@@ -33,7 +25,10 @@ function rowsOf(host: HostView, { filter, folded }: Choice, compare: Compare): A
     if (folded.includes(actor.member.id) && filter === '') return { rows: [{ actor, depth, hidden: count - 1 }], count }
     return { rows: rows.length > 0 || matches(actor, filter) ? [{ actor, depth, hidden: 0 }, ...rows] : [], count }
   }
-  return walk(host.root, 0).rows
+  return (below.get('') ?? [])
+    .toSorted(compare)
+    .flatMap((root) => walk(root, 0).rows)
+    .map((row) => ({ key: row.actor.member.id, value: row }))
 }
 
 /** All matching actors as a flat list. */
@@ -53,15 +48,12 @@ export function matches({ member, vitals }: ActorView, filter: string): boolean 
   return member.id.endsWith(filter) || said.some((text) => text.normalize().toLowerCase().includes(wanted))
 }
 
-type Compare = (a: ActorView, b: ActorView) => number
-
 /** Sorts by descending metric, by name, or oldest first. */
-function comparing({ order, reversed }: Pick<Choice, 'order' | 'reversed'>): Compare {
+function comparing({ order, reversed }: Pick<Choice, 'order' | 'reversed'>): (a: ActorView, b: ActorView) => number {
   const sign = reversed ? -1 : 1
   if (order === 'name') return (a, b) => sign * compareTexts(a.member.name, b.member.name) || byAge(a, b)
   if (order === 'age') return (a, b) => sign * byAge(a, b)
-  const measure = MEASURES[order]
-  return (a, b) => sign * ((measure(b) ?? -1) - (measure(a) ?? -1)) || byAge(a, b)
+  return (a, b) => sign * byMetric(order, a, b) || byAge(a, b)
 }
 
 function byAge(a: ActorView, b: ActorView): number {
@@ -70,15 +62,4 @@ function byAge(a: ActorView, b: ActorView): number {
 
 function compareTexts(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
-}
-
-const MEASURES: Readonly<Record<Exclude<WatchOrder, 'age' | 'name'>, (actor: ActorView) => number | undefined>> = {
-  calls: ({ rates }) => rates && rates.served + rates.made,
-  failures: ({ rates }) => rates?.failed,
-  latency: ({ rates }) => rates?.latency?.p99Us,
-  streams: ({ rates }) => rates && rates.itemsIn + rates.itemsOut,
-  bytes: ({ rates }) => rates && rates.bytesIn + rates.bytesOut,
-  cpu: ({ vitals }) => vitals?.cpu.share ?? undefined,
-  memory: ({ vitals }) => vitals?.memory.rssBytes,
-  loop: ({ vitals }) => vitals?.eventLoop.delayMs?.p99,
 }

@@ -1,35 +1,60 @@
-import type { ActorTree, ChildTree, FunctionStats } from '../../index.ts'
+import type { ActorTree, ActorVitals, ChildTree, FunctionStats } from '../../index.ts'
 import { type ActorView, healthOf } from '../model/mesh-model.ts'
-import { shortId, showBytes, showMs, visible } from '../output/text.ts'
-import { showCount, showRate, showShare } from '../output/units.ts'
-import { showUs } from './actor-columns.ts'
+import {
+  labelsOf,
+  shortId,
+  showBytes,
+  showCount,
+  showMs,
+  showName,
+  showRate,
+  showShare,
+  showUs,
+  visible,
+} from '../output/text.ts'
 import { cell, type Line, plain, rule, span } from './line.ts'
 import { PATTERN_COLUMNS, patternRowsOf } from './pattern-list.ts'
 import type { ScreenData } from './screen-data.ts'
 import { streamColumns } from './stream-list.ts'
-import { drawGrid } from './grid.ts'
+import { drawGrid, type GridColumn, type GridRow, numeric } from './grid.ts'
 
 /** The lines of an actor's detail view. */
 export function detailLines(id: string, seen: ScreenData, columns: number): Line[] {
   const actor = seen.model.actor(id)
-  if (actor === undefined) return goneLines(id, seen)
+  if (actor === undefined) {
+    const gone = seen.model.gone.find((one) => one.id === id)
+    return [[span(`  it is gone: ${visible(gone?.why ?? 'reason unknown')}`, 'bad')]]
+  }
+  const { member, vitals } = actor
+  const functions = (vitals?.stats.functions ?? []).map((value) => ({ key: value.id, value }))
+  const streams = (vitals?.streams ?? []).map((stream, i) => ({ key: String(i), value: { at: member, stream } }))
   const told = seen.tree?.id === id ? seen.tree : undefined
   return [
     ...factLines(actor, seen),
-    ...functionLines(actor, columns),
-    ...patternLines(actor, columns),
-    ...streamLines(actor, seen, columns),
+    ...table('functions that were called', FUNCTION_COLUMNS, functions, columns),
+    ...table('pools, services and topics', PATTERN_COLUMNS.slice(1), patternRowsOf(actor), columns),
+    ...table('streams', streamColumns(seen.now).slice(1), streams, columns),
     ...(told?.tree === undefined ? [] : treeLines(told.tree, seen.now, columns)),
     ...(told?.silent === undefined
       ? []
       : [rule('activity', columns), [span(`  no answer: ${visible(told.silent)}`, 'warn')]]),
-    ...connectionLines(actor, columns),
+    ...section('connections', (vitals?.connections ?? []).map(connectionLine), columns),
   ]
 }
 
-function goneLines(id: string, { model }: ScreenData): Line[] {
-  const gone = model.gone.find((one) => one.id === id)
-  return [[span(`  it is gone: ${visible(gone?.why ?? 'reason unknown')}`, 'bad')]]
+/** A section with no lines is left out, and so is a table with no rows. */
+function section(title: string, lines: readonly Line[], columns: number): Line[] {
+  return lines.length === 0 ? [] : [rule(title, columns), ...lines]
+}
+
+function table<T>(
+  title: string,
+  fields: readonly GridColumn<T>[],
+  rows: readonly GridRow<T>[],
+  columns: number,
+): Line[] {
+  if (rows.length === 0) return []
+  return section(title, drawGrid(fields, rows, { columns, rows: rows.length + 1 }, undefined, ''), columns)
 }
 
 function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
@@ -43,7 +68,7 @@ function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
     ['round trip', rttMs === undefined ? '' : showMs(rttMs)],
     ['does not answer', silent === undefined ? '' : visible(silent)],
     ['version', visible(member.version ?? '')],
-    ['tags', visible([...member.tags, ...member.groups.map((group) => `@${group}`)].join(' '))],
+    ['tags', visible(labelsOf(member).join(' '))],
     ['serves', visible(member.modules.join(', '))],
   ]
   if (vitals !== undefined) {
@@ -54,7 +79,7 @@ function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
         'process',
         `${vitals.pid} on ${visible(vitals.host)}, ${visible(vitals.platform)}, Node ${visible(vitals.versions.node)}`,
       ],
-      ['CPU', `${showShare(cpu.share ?? undefined)}, event loop busy ${showShare(eventLoop.utilization)}${late}`],
+      ['CPU', `${showShare(cpu.share)}, event loop busy ${showShare(eventLoop.utilization)}${late}`],
       [
         'memory',
         `${showBytes(memory.rssBytes)}, heap ${showBytes(memory.heapUsedBytes)} of ${showBytes(memory.heapTotalBytes)}`,
@@ -91,70 +116,20 @@ function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
   ]
 }
 
-function functionLines({ vitals }: ActorView, columns: number): Line[] {
-  const functions = vitals?.stats.functions ?? []
-  if (functions.length === 0) return []
-  return [
-    rule('functions that were called', columns),
-    ...drawGrid(
-      [
-        { title: 'FUNCTION', width: 14, wide: true, rank: 0, cell: ({ id }) => visible(id) },
-        { title: 'CALLS', width: 9, rank: 1, right: true, cell: ({ started }) => String(started) },
-        { title: 'NOW', width: 5, rank: 3, right: true, cell: ({ inFlight }) => String(inFlight) },
-        {
-          title: 'FAILED',
-          width: 7,
-          rank: 2,
-          right: true,
-          cell: ({ failed }) => span(String(failed), failed > 0 ? 'bad' : 'plain'),
-        },
-        {
-          title: 'P50',
-          width: 7,
-          rank: 5,
-          right: true,
-          cell: ({ latency }) => showUs(latency.count === 0 ? undefined : latency.p50Us),
-        },
-        {
-          title: 'P99',
-          width: 7,
-          rank: 4,
-          right: true,
-          cell: ({ latency }) => showUs(latency.count === 0 ? undefined : latency.p99Us),
-        },
-      ],
-      functions.map((value: FunctionStats) => ({ key: value.id, value })),
-      { columns, rows: functions.length + 1 },
-      undefined,
-      '',
-    ),
-  ]
-}
-
-function patternLines(actor: ActorView, columns: number): Line[] {
-  const rows = patternRowsOf(actor)
-  if (rows.length === 0) return []
-  return [
-    rule('pools, services and topics', columns),
-    ...drawGrid(PATTERN_COLUMNS.slice(1), rows, { columns, rows: rows.length + 1 }, undefined, ''),
-  ]
-}
-
-function streamLines({ member, vitals }: ActorView, { now }: ScreenData, columns: number): Line[] {
-  const streams = vitals?.streams ?? []
-  if (streams.length === 0) return []
-  const rows = streams.map((stream, i) => ({ key: String(i), value: { at: member, stream } }))
-  return [
-    rule('streams', columns),
-    ...drawGrid(streamColumns(now).slice(1), rows, { columns, rows: rows.length + 1 }, undefined, ''),
-  ]
-}
+const FUNCTION_COLUMNS: readonly GridColumn<FunctionStats>[] = [
+  { title: 'FUNCTION', width: 14, wide: true, rank: 0, cell: ({ id }) => visible(id) },
+  numeric('CALLS', { width: 9, rank: 1 }, ({ started }) => String(started)),
+  numeric('NOW', { width: 5, rank: 3 }, ({ inFlight }) => String(inFlight)),
+  numeric('FAILED', { width: 7, rank: 2 }, ({ failed }) => span(String(failed), failed > 0 ? 'bad' : 'plain')),
+  numeric('P50', { width: 7, rank: 5 }, ({ latency }) => showUs(latency.count === 0 ? undefined : latency.p50Us)),
+  numeric('P99', { width: 7, rank: 4 }, ({ latency }) => showUs(latency.count === 0 ? undefined : latency.p99Us)),
+]
 
 function treeLines(tree: ActorTree, now: number, columns: number): Line[] {
   const age = (since: number): string => showMs(Math.max(0, now - since))
   const waits = tree.waits.map(({ what, since }) => plain(`  ${visible(what)}, for ${age(since)}`))
   const serves = tree.serves.map(({ functionId, caller, since }) =>
-    plain(`  ${visible(functionId)} for ${visible(caller.name) || shortId(caller.id)}, for ${age(since)}`),
+    plain(`  ${visible(functionId)} for ${showName(caller)}, for ${age(since)}`),
   )
   const children = tree.nurseries.flatMap((nursery) => [
     ...nursery.children.map((child) => childLine(child, age)),
@@ -166,9 +141,9 @@ function treeLines(tree: ActorTree, now: number, columns: number): Line[] {
     ]),
   ])
   return [
-    ...(waits.length === 0 ? [] : [rule('it waits for', columns), ...waits]),
-    ...(serves.length === 0 ? [] : [rule('incoming calls', columns), ...serves]),
-    ...(children.length === 0 ? [] : [rule('it supervises', columns), ...children]),
+    ...section('it waits for', waits, columns),
+    ...section('incoming calls', serves, columns),
+    ...section('it supervises', children, columns),
     ...(tree.cancelled === undefined ? [] : [[span(`  it was cancelled: ${visible(tree.cancelled)}`, 'warn')]]),
   ]
 }
@@ -186,14 +161,9 @@ function childLine(child: ChildTree, age: (since: number) => string): Line {
   ]
 }
 
-function connectionLines({ vitals }: ActorView, columns: number): Line[] {
-  const connections = vitals?.connections ?? []
-  if (connections.length === 0) return []
+function connectionLine({ peer, address, direction, relayed, streams }: ActorVitals['connections'][number]): Line {
   return [
-    rule('connections', columns),
-    ...connections.map(({ peer, address, direction, relayed, streams }): Line => [
-      span(`  ${cell(visible(peer.name) || shortId(peer.id), 16)} `),
-      span(`${direction}${relayed ? ', relayed' : ''}, ${showCount(streams, 'stream')}, ${visible(address)}`, 'dim'),
-    ]),
+    span(`  ${cell(showName(peer), 16)} `),
+    span(`${direction}${relayed ? ', relayed' : ''}, ${showCount(streams, 'stream')}, ${visible(address)}`, 'dim'),
   ]
 }

@@ -2,9 +2,9 @@ import type { ActorRef, MeshEvent } from '../../index.ts'
 import type { GoneView, MeshModel } from '../model/mesh-model.ts'
 import { REPEAT_MS, repeatKey } from '../model/repeats.ts'
 import { showEvent } from '../output/show-event.ts'
-import { shortId, showMs, showTime, visible } from '../output/text.ts'
+import { shortId, showMs, showName, showTime, visible } from '../output/text.ts'
 import type { GridColumn, GridRow } from './grid.ts'
-import { type Span, span, type Tone } from './line.ts'
+import { span, type Tone } from './line.ts'
 
 /** Matching events, newest first. */
 export function eventRows(model: MeshModel, filter: string): GridRow<MeshEvent>[] {
@@ -90,7 +90,7 @@ export function goneRows(model: MeshModel, filter: string): GridRow<GoneView>[] 
 export function goneColumns(now: number): readonly GridColumn<GoneView>[] {
   return [
     { title: 'TIME', width: 12, rank: 2, cell: ({ at }) => span(showTime(at, now), 'dim') },
-    { title: 'GONE', width: 12, rank: 0, cell: ({ name, id }): Span => span(visible(name) || shortId(id), 'strong') },
+    { title: 'GONE', width: 12, rank: 0, cell: (gone) => span(showName(gone), 'strong') },
     { title: 'ID', width: 8, rank: 3, cell: ({ id }) => span(shortId(id), 'dim') },
     { title: 'REASON', width: 16, wide: true, rank: 1, cell: ({ why }) => visible(why) },
   ]

@@ -1,6 +1,5 @@
-import { visible, showRef } from '../output/text.ts'
+import { showCount, showRef, visible } from '../output/text.ts'
 import { cutLine, type Line, span } from './line.ts'
-import { showCount } from '../output/units.ts'
 import type { ScreenData } from './screen-data.ts'
 import type { Confirmation, ViewState } from './view-state.ts'
 

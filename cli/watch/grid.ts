@@ -1,5 +1,6 @@
-import { cell, type Line, type Span, span } from './line.ts'
+import { cell, type Line, type Span, span, textOf } from './line.ts'
 import { widthOf } from '../output/text.ts'
+import type { Size } from './screen-data.ts'
 
 /** A column with a fixed width, so that the layout stays still as values change. */
 export interface GridColumn<T> {
@@ -16,6 +17,15 @@ export interface GridColumn<T> {
 export interface GridRow<T> {
   readonly key: string
   readonly value: T
+}
+
+/** A right-aligned column. */
+export function numeric<T>(
+  title: string,
+  layout: { width: number; rank: number },
+  show: GridColumn<T>['cell'],
+): GridColumn<T> {
+  return { title, ...layout, right: true, cell: show }
 }
 
 const GAP = 1
@@ -45,7 +55,7 @@ function fitColumns<T>(columns: readonly GridColumn<T>[], width: number): [GridC
 export function drawGrid<T>(
   columns: readonly GridColumn<T>[],
   rows: readonly GridRow<T>[],
-  size: { readonly columns: number; readonly rows: number },
+  size: Size,
   chosen: string | undefined,
   empty: string,
 ): Line[] {
@@ -69,13 +79,9 @@ export function rowsThatShow<T extends { readonly key: string }>(
   chosen: string | undefined,
 ): readonly T[] {
   const at = rows.findIndex(({ key }) => key === chosen)
-  const from = scrolled(at, height - 1, rows.length)
+  // Centre the selected row where possible.
+  const from = Math.max(0, Math.min(at - Math.floor((height - 1) / 2), rows.length - (height - 1)))
   return rows.slice(from, from + Math.max(0, height - 1))
-}
-
-/** The scroll offset that centres the selected row where possible. */
-function scrolled(at: number, height: number, length: number): number {
-  return Math.max(0, Math.min(at - Math.floor(height / 2), length - height))
 }
 
 function drawRow<T>(
@@ -91,6 +97,6 @@ function drawRow<T>(
   })
   const line: Line = [span(chosen ? '> ' : '  '), ...spans]
   if (!chosen) return line
-  const text = line.map((one) => one.text).join('')
+  const text = textOf(line)
   return [span(text + ' '.repeat(Math.max(0, width - widthOf(text))), 'chosen')]
 }

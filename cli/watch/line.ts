@@ -56,11 +56,6 @@ export function fillLine(line: Line, columns: number): Line {
   return missing > 0 ? [...cut, { text: ' '.repeat(missing) }] : cut
 }
 
-/** Joins two lines, with the left one set to `columns` wide. */
-export function beside(left: Line, columns: number, right: Line): Line {
-  return [...fillLine(left, columns), ...right]
-}
-
 /** Appends a right-aligned part, if there is room for it. */
 export function withEnd(left: Line, end: Line, columns: number): Line {
   const room = columns - widthOfLine(end)

@@ -43,7 +43,6 @@ export class MeshWatcher {
       trouble === undefined ? this.#note : { text: `cannot read the mesh: ${trouble}`, bad: true, until: Infinity }
     return {
       mesh: this.#meshView.mesh,
-      gate: this.#meshView.observer.via,
       model: this.#reader.model,
       now,
       tree: this.#tree,
@@ -92,7 +91,7 @@ export class MeshWatcher {
   async #read(): Promise<void> {
     const detailId = this.#view.detail?.actor.id
     await Promise.all([
-      this.#reader.read({ detailId, ...(this.#shown === undefined ? {} : { seen: this.#shown }) }),
+      this.#reader.read({ detailId, seen: this.#shown }),
       detailId === undefined ? undefined : this.#readTree(detailId),
     ])
   }

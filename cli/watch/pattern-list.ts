@@ -1,10 +1,9 @@
 import type { PatternStats } from '../../index.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { completedBy, patternKey } from '../model/rates.ts'
-import { visible } from '../output/text.ts'
-import { showRate } from '../output/units.ts'
+import { showRate, visible } from '../output/text.ts'
 import { matches } from './actor-rows.ts'
-import type { GridColumn, GridRow } from './grid.ts'
+import { type GridColumn, type GridRow, numeric } from './grid.ts'
 import { type Span, span } from './line.ts'
 
 /** A pool, service or topic in one actor. */
@@ -31,31 +30,15 @@ export const PATTERN_COLUMNS: readonly GridColumn<PatternRow>[] = [
   { title: 'ACTOR', width: 12, rank: 2, cell: ({ actor }) => visible(actor.member.name) },
   { title: 'KIND', width: 7, rank: 1, cell: ({ figures }) => visible(figures.kind) },
   { title: 'NAME', width: 12, wide: true, rank: 0, cell: ({ figures }) => visible(figures.name) },
-  { title: 'SIZE', width: 5, rank: 3, right: true, cell: sizeCell },
-  {
-    title: 'NOW',
-    width: 5,
-    rank: 7,
-    right: true,
-    cell: ({ figures }) => (figures.kind === 'topic' ? '-' : count(figures.running)),
-  },
-  { title: 'QUEUE', width: 6, rank: 6, right: true, cell: ({ figures }) => count(figures.queued) },
-  {
-    title: 'DONE/S',
-    width: 6,
-    rank: 4,
-    right: true,
-    cell: ({ actor, figures }) => showRate(actor.rates?.patterns[patternKey(figures)]),
-  },
-  { title: 'DONE', width: 9, rank: 8, right: true, cell: ({ figures }) => count(completedBy(figures)) },
-  { title: 'FAILED', width: 7, rank: 5, right: true, cell: failedCell },
-  {
-    title: 'RETRIED',
-    width: 7,
-    rank: 9,
-    right: true,
-    cell: ({ figures }) => (figures.kind === 'topic' ? '-' : count(figures.retried)),
-  },
+  numeric('SIZE', { width: 5, rank: 3 }, sizeCell),
+  numeric('NOW', { width: 5, rank: 7 }, ({ figures }) => (figures.kind === 'topic' ? '-' : count(figures.running))),
+  numeric('QUEUE', { width: 6, rank: 6 }, ({ figures }) => count(figures.queued)),
+  numeric('DONE/S', { width: 6, rank: 4 }, ({ actor, figures }) =>
+    showRate(actor.rates?.patterns[patternKey(figures)]),
+  ),
+  numeric('DONE', { width: 9, rank: 8 }, ({ figures }) => count(completedBy(figures))),
+  numeric('FAILED', { width: 7, rank: 5 }, failedCell),
+  numeric('RETRIED', { width: 7, rank: 9 }, ({ figures }) => (figures.kind === 'topic' ? '-' : count(figures.retried))),
 ]
 
 function sizeCell({ figures }: PatternRow): Span | string {

@@ -3,6 +3,8 @@ import { LEVELS } from '../input/choices.ts'
 import { visible } from '../output/text.ts'
 import { type Confirmation, MAX_FILTER, TABS, type ViewState, WATCH_ORDERS } from './view-state.ts'
 
+const BACK_KEYS = new Set(['escape', 'left', 'backspace'])
+
 /** A selectable row. */
 export interface Row {
   readonly key: string
@@ -82,41 +84,18 @@ function type(view: ViewState, typed: string, key: string): ViewState {
 }
 
 function inLog(view: ViewState, log: NonNullable<ViewState['log']>, key: string, page: Page): ViewState {
-  const most = Math.max(0, page.length - page.height)
-  const back = (by: number): ViewState => ({ ...view, log: { ...log, back: clamp(log.back + by, most) } })
-  switch (key) {
-    case 'escape':
-    case 'left':
-    case 'backspace':
-      return { ...view, log: undefined }
-    case 'up':
-    case 'k':
-      return back(1)
-    case 'down':
-    case 'j':
-      return back(-1)
-    case 'pageup':
-      return back(page.height)
-    case 'pagedown':
-      return back(-page.height)
-    case 'home':
-    case 'g':
-      return back(most)
-    case 'end':
-    case 'G':
-    case 'f':
-      return back(-most)
-    case 'v': {
-      const level = LEVELS[(LEVELS.indexOf(log.level) + 1) % (LEVELS.length - 1)] ?? 'trace'
-      return { ...view, log: { ...log, level, back: 0 } }
-    }
-    default:
-      return view
+  if (BACK_KEYS.has(key)) return { ...view, log: undefined }
+  if (key === 'v') {
+    const level = LEVELS[(LEVELS.indexOf(log.level) + 1) % (LEVELS.length - 1)] ?? 'trace'
+    return { ...view, log: { ...log, level, back: 0 } }
   }
+  const most = Math.max(0, page.length - page.height)
+  const step = stepOf(key === 'f' ? 'end' : key, page.height, most)
+  return step === undefined ? view : { ...view, log: { ...log, back: clamp(log.back - step, most) } }
 }
 
 function inDetail(view: ViewState, detail: NonNullable<ViewState['detail']>, key: string, page: Page): ViewState {
-  if (key === 'escape' || key === 'left' || key === 'backspace') return { ...view, detail: undefined }
+  if (BACK_KEYS.has(key)) return { ...view, detail: undefined }
   const most = Math.max(0, page.length - page.height)
   const to = moved(detail.offset, key, page.height, most)
   return to === undefined ? view : { ...view, detail: { ...detail, offset: to } }
@@ -167,6 +146,12 @@ function fold(view: ViewState, row: Row | undefined, close: boolean): ViewState 
 }
 
 function moved(at: number, key: string, height: number, last: number): number | undefined {
+  const step = stepOf(key, height, Infinity)
+  return step === undefined ? undefined : clamp(at + step, last)
+}
+
+/** The rows that a key moves down. @param all the step of Home and End */
+function stepOf(key: string, height: number, all: number): number | undefined {
   const steps: Readonly<Record<string, number>> = {
     up: -1,
     k: -1,
@@ -174,13 +159,12 @@ function moved(at: number, key: string, height: number, last: number): number | 
     j: 1,
     pageup: -height,
     pagedown: height,
-    home: -Infinity,
-    g: -Infinity,
-    end: Infinity,
-    G: Infinity,
+    home: -all,
+    g: -all,
+    end: all,
+    G: all,
   }
-  const step = Object.hasOwn(steps, key) ? steps[key] : undefined
-  return step === undefined ? undefined : clamp(at + step, last)
+  return Object.hasOwn(steps, key) ? steps[key] : undefined
 }
 
 function clamp(value: number, most: number): number {

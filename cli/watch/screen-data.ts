@@ -1,12 +1,10 @@
-import type { ActorRef, ActorTree } from '../../index.ts'
+import type { ActorTree } from '../../index.ts'
 import type { ShownLine } from '../model/log-follower.ts'
 import type { MeshModel } from '../model/mesh-model.ts'
 
 /** The data that the dashboard displays. */
 export interface ScreenData {
   readonly mesh: string
-  /** The root that the observer is connected to. */
-  readonly gate: ActorRef
   readonly model: MeshModel
   /** Milliseconds since 1970. */
   readonly now: number

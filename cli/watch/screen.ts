@@ -1,14 +1,12 @@
-import type { LogLevel } from '../../index.ts'
-import { shortId, showTime, visible, wrap, showRef } from '../output/text.ts'
-import { showCount, showRate } from '../output/units.ts'
-import { actorColumns, showUs } from './actor-columns.ts'
+import { showCount, showName, showRate, showRef, showTime, showUs, visible, wrap } from '../output/text.ts'
+import { actorColumns } from './actor-columns.ts'
 import { flatRows, treeRows } from './actor-rows.ts'
 import { detailLines } from './detail.ts'
 import { actorOf, eventColumns, eventRows, eventText, goneColumns, goneRows, notableRows } from './event-list.ts'
 import { footer } from './footer.ts'
 import { drawGrid, type GridColumn, type GridRow, rowsThatShow } from './grid.ts'
 import { helpLines } from './help.ts'
-import { beside, cutLine, fillLine, type Line, rule, span, widthOfLine, withEnd } from './line.ts'
+import { cutLine, fillLine, type Line, rule, span, widthOfLine, withEnd } from './line.ts'
 import { logLines } from './log-lines.ts'
 import { PATTERN_COLUMNS, patternRows } from './pattern-list.ts'
 import { chosenRow, type Page, type Row } from './press.ts'
@@ -57,7 +55,8 @@ function helpBody({ columns, rows }: Size): Body {
 
 function drawBody(seen: ScreenData, view: ViewState, size: Size): Body {
   if (view.log !== undefined) {
-    const lines = logLines(seen.log, view.log.level, seen.now, size.columns, logLevelOf(view.log.actor.id, seen))
+    const writesFrom = seen.model.actor(view.log.actor.id)?.vitals?.logLevel
+    const lines = logLines(seen.log, view.log.level, seen.now, size.columns, writesFrom)
     const end = Math.max(0, lines.length - view.log.back)
     const shown = lines.slice(Math.max(0, end - size.rows), Math.max(end, size.rows))
     return { lines: shown, rows: [], shown: [], height: size.rows, length: lines.length }
@@ -76,10 +75,6 @@ function drawBody(seen: ScreenData, view: ViewState, size: Size): Body {
   return { ...tree, lines: [...fill(tree.lines, top), ...eventPane(seen, { ...size, rows: eventCount })] }
 }
 
-function logLevelOf(id: string, { model }: ScreenData): LogLevel | undefined {
-  return model.actor(id)?.vitals?.logLevel
-}
-
 /** The tree on the left; streams, departed actors and events on the right. */
 function drawWide(seen: ScreenData, view: ViewState, size: Size): Body {
   const left = { columns: Math.floor(size.columns * 0.58), rows: size.rows }
@@ -91,20 +86,14 @@ function drawWide(seen: ScreenData, view: ViewState, size: Size): Body {
     ...fill(gonePane(seen, { columns: right, rows: third }), { columns: right, rows: third }),
     ...eventPane(seen, { columns: right, rows: size.rows - 2 * third }),
   ]
-  const lines = fill(tree.lines, left).map((line, i) => beside(line, left.columns + 1, panes[i] ?? []))
+  const lines = fill(tree.lines, left).map((line, i) => [...fillLine(line, left.columns + 1), ...(panes[i] ?? [])])
   const streaming = streamRows(seen.model, '').slice(0, third)
   return { ...tree, lines, shown: [...tree.shown, ...streaming.map(({ value }) => value.at.id)] }
 }
 
-function eventPane(seen: ScreenData, { columns, rows }: Size): Line[] {
-  const list = drawGrid(
-    eventColumns(seen.model, seen.now),
-    notableRows(seen.model),
-    { columns, rows },
-    undefined,
-    'nothing yet',
-  )
-  return [rule('events', columns), ...list.slice(1)]
+function eventPane({ model, now }: ScreenData, size: Size): Line[] {
+  const list = drawGrid(eventColumns(model, now), notableRows(model), size, undefined, 'nothing yet')
+  return [rule('events', size.columns), ...list.slice(1)]
 }
 
 function streamPane(seen: ScreenData, { columns, rows }: Size): Line[] {
@@ -185,7 +174,7 @@ function header({ mesh, model, now }: ScreenData, { paused }: ViewState, columns
     arbiter === null
       ? span('no arbiter', 'warn')
       : span(
-          `arbiter ${visible(arbiter.name) || shortId(arbiter.id)}, term ${arbiter.term}${arbiter.provisional ? ', provisional' : ''}`,
+          `arbiter ${showName(arbiter)}, term ${arbiter.term}${arbiter.provisional ? ', provisional' : ''}`,
           arbiter.provisional ? 'warn' : 'accent',
         )
   const counts = `${showCount(roots, 'root')}, ${showCount(model.actors.length, 'actor')}`

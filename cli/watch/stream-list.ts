@@ -1,9 +1,9 @@
 import type { ActorRef, StreamVitals } from '../../index.ts'
 import type { MeshModel } from '../model/mesh-model.ts'
-import { shortId, showBytes, showMs, visible } from '../output/text.ts'
+import { showBytes, showMs, showName, visible } from '../output/text.ts'
 import { matches } from './actor-rows.ts'
-import type { GridColumn, GridRow } from './grid.ts'
-import { span } from './line.ts'
+import { type GridColumn, type GridRow, numeric } from './grid.ts'
+import { span, type Span } from './line.ts'
 
 /** One end of a stream. */
 export interface StreamRow {
@@ -36,23 +36,17 @@ export function streamColumns(now: number): readonly GridColumn<StreamRow>[] {
     { title: 'ACTOR', width: 12, rank: 0, cell: ({ at }) => visible(at.name) },
     { title: 'DOES', width: 6, rank: 4, cell: ({ stream }) => (stream.role === 'callee' ? 'serves' : 'calls') },
     { title: 'FUNCTION', width: 14, wide: true, rank: 1, cell: ({ stream }) => visible(stream.functionId) },
-    { title: 'WITH', width: 10, rank: 5, cell: ({ stream: { peer } }) => visible(peer.name) || shortId(peer.id) },
-    { title: 'SENT', width: 8, rank: 6, right: true, cell: ({ stream }) => String(stream.itemsSent) },
-    { title: 'TAKEN', width: 8, rank: 7, right: true, cell: ({ stream }) => String(stream.itemsReceived) },
-    { title: 'CREDIT', width: 6, rank: 2, right: true, cell: creditCell },
-    { title: 'BYTES', width: 8, rank: 8, right: true, cell: ({ stream }) => showBytes(stream.credit.bytes) },
-    { title: 'QUEUE', width: 5, rank: 3, right: true, cell: ({ stream }) => String(stream.queued) },
-    {
-      title: 'FOR',
-      width: 10,
-      rank: 9,
-      right: true,
-      cell: ({ stream }) => showMs(Math.max(0, now - stream.since)),
-    },
+    { title: 'WITH', width: 10, rank: 5, cell: ({ stream: { peer } }) => showName(peer) },
+    numeric('SENT', { width: 8, rank: 6 }, ({ stream }) => String(stream.itemsSent)),
+    numeric('TAKEN', { width: 8, rank: 7 }, ({ stream }) => String(stream.itemsReceived)),
+    numeric('CREDIT', { width: 6, rank: 2 }, creditCell),
+    numeric('BYTES', { width: 8, rank: 8 }, ({ stream }) => showBytes(stream.credit.bytes)),
+    numeric('QUEUE', { width: 5, rank: 3 }, ({ stream }) => String(stream.queued)),
+    numeric('FOR', { width: 10, rank: 9 }, ({ stream }) => showMs(Math.max(0, now - stream.since))),
   ]
 }
 
 /** Highlights a stream that has no credit, and so waits for its consumer. */
-function creditCell({ stream: { credit } }: StreamRow): ReturnType<typeof span> {
+function creditCell({ stream: { credit } }: StreamRow): Span {
   return span(String(credit.items), credit.items === 0 || credit.bytes === 0 ? 'warn' : 'plain')
 }

@@ -7,7 +7,7 @@ export type Tab = (typeof TABS)[number]
 
 /** Sort orders. `age` puts the oldest first. */
 export const WATCH_ORDERS = ['age', 'name', ...TOP_ORDERS] as const
-export type WatchOrder = (typeof WATCH_ORDERS)[number]
+type WatchOrder = (typeof WATCH_ORDERS)[number]
 
 /** Maximum characters in a filter. */
 export const MAX_FILTER = 64

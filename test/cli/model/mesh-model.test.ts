@@ -66,19 +66,6 @@ describe('rates', () => {
 })
 
 describe('the model of a mesh', () => {
-  test('puts actors below their roots, with the rates of each tree', () => {
-    const model = new MeshModel()
-    model.takeMembers([member('a'), member('b'), member('c', 'a'), member('d', 'c', 'a')], null, 0)
-    for (const id of ['a', 'c']) {
-      model.takeVitals(id, vitals(1_000, 0), 1)
-      model.takeVitals(id, vitals(2_000, 30), 2)
-    }
-    const [first, second] = model.hosts()
-    expect(first?.actors.map(({ actor, depth }) => `${depth} ${actor.member.name}`)).toEqual(['0 a', '1 c', '2 d'])
-    expect(first?.rates).toEqual({ served: 60, made: 0, failed: 0 })
-    expect(second?.actors).toHaveLength(1)
-  })
-
   test('keeps what is known of an actor while it is the same life, and forgets it with another', () => {
     const model = new MeshModel()
     model.takeMembers([member('a')], null, 0)

@@ -93,7 +93,6 @@ function meshOf(): MeshModel {
 
 const seen: ScreenData = {
   mesh: 'studio',
-  gate: { name: 'globe', id: 'id-globe' },
   model: meshOf(),
   now: NOW,
   tree: undefined,
