@@ -1,6 +1,8 @@
 import { Readable } from 'node:stream'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 
 /** Anything that `for await` can read. */
 export type Source<T> = Iterable<T | PromiseLike<T>> | AsyncIterable<T>
@@ -43,6 +45,12 @@ export function openSource<T>(source: Source<T>): SourceReader<T> {
     },
     close: async () => items.return?.(),
   }
+}
+
+/** Whether a source's error only says that it was stopped: by the scope's cancel, or as a destroyed Node stream. */
+export function isClosingError(error: unknown, scope: CancelScope): boolean {
+  const code = (error as { code?: unknown } | null | undefined)?.code
+  return code === 'ERR_STREAM_PREMATURE_CLOSE' || isCancellationError(error, scope.reason)
 }
 
 function isThenable(value: unknown): boolean {

@@ -3,8 +3,7 @@ import { Fifo } from '../../node/async/fifo.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
 import { addObservableInterop } from '../../rpc/streams/observable.ts'
-import { isClosingError } from './closing-error.ts'
-import { openSource, type Source, type SourceReader } from './open-source.ts'
+import { isClosingError, openSource, type Source, type SourceReader } from './open-source.ts'
 
 export type Next<R> = IteratorResult<R, undefined>
 

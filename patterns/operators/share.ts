@@ -14,8 +14,7 @@ import {
   type Subscription,
 } from '../../rpc/streams/fan-out.ts'
 import type { Subscriber } from '../../rpc/streams/subscriber.ts'
-import { isClosingError } from './closing-error.ts'
-import { checkSource, openSource, type Source, type SourceReader } from './open-source.ts'
+import { checkSource, isClosingError, openSource, type Source, type SourceReader } from './open-source.ts'
 
 type Open<T> = () => Source<T> | PromiseLike<Source<T>>
 

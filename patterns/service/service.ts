@@ -3,7 +3,8 @@ import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
-import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { LazyState } from '../../nursery/runtime/feature.ts'
 import { assertNoRetry, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { RunResult } from '../../rpc/caller/call-types.ts'
@@ -31,7 +32,11 @@ export type ServiceStream<T> = DeferredStream<T>
 export type ServiceResult<F extends AnyFunction> =
   RunResult<F> extends RemoteStream<infer T> ? ServiceStream<T> : RunResult<F>
 
-const routersOfActors = new WeakMap<ActorRuntime, Routers>()
+let loading: Promise<typeof Routers> | undefined
+// The first calls share one import, so that they continue in their order.
+const routersOfActors = new LazyState(
+  () => (loading ??= import('./routers.ts').then((loaded) => loaded.Routers).finally(() => (loading = undefined))),
+)
 
 /**
  * Returns a handle that spreads calls over the members of a group. It opens nothing, so it may be made before `run`.
@@ -119,7 +124,7 @@ export class Service {
     const { retry, signals, timeoutMs } = options
     if (retry !== undefined || args.some(isStream)) return undefined
     try {
-      const router = routersOfActors.get(currentRuntime())?.of(this.group)
+      const router = routersOfActors.of(currentRuntime())?.of(this.group)
       const member = router?.chooseNow(functionId, options)
       if (router === undefined || member === undefined) return undefined
       const hasLimits = signals.length > 0 || timeoutMs !== undefined
@@ -162,7 +167,7 @@ export class Service {
         wasSent = true
         return scope.run(invoke, portal, values)
       }
-      const routers = routersOfActors.get(runtime) ?? (await loadRouters(runtime))
+      const routers = routersOfActors.of(runtime) ?? (await routersOfActors.load(runtime))
       return await routers.of(this.group).send({ ...call, options: this.#options, isRepeatable, attempt })
     } catch (error) {
       if (!isRepeatable && !wasSent) await leaveArguments(args)
@@ -183,13 +188,3 @@ export class Service {
 }
 
 type Invoke = (portal: Portal, args: unknown[]) => Promise<unknown>
-
-let loading: Promise<{ readonly Routers: typeof Routers }> | undefined
-
-async function loadRouters(runtime: ActorRuntime): Promise<Routers> {
-  // A failure is not kept, because loading needs a free file descriptor.
-  const loaded = await (loading ??= import('./routers.ts').finally(() => (loading = undefined)))
-  const routers = routersOfActors.get(runtime) ?? new loaded.Routers(runtime)
-  routersOfActors.set(runtime, routers)
-  return routers
-}

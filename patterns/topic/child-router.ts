@@ -1,11 +1,11 @@
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { Announcer } from './announcer.ts'
-import { Inbound } from './inbound.ts'
+import { type Deliver, Inbound } from './inbound.ts'
 import { type Publication, readDeliveries, type Receipt } from './messages.ts'
 import { Peer } from './peer.ts'
 import { Refusals } from './refusals.ts'
-import type { Deliver, Router } from './router.ts'
+import type { Router } from './router.ts'
 import { PUBLISH, TOPIC_INTEREST } from './builtins.ts'
 
 /** Publishes and subscribes through the tree's root. It skips the actors in between, which may be busy. */
@@ -13,7 +13,7 @@ export class ChildRouter implements Router {
   readonly ready: Promise<void>
   readonly unconfirmed = 0
   readonly #root: Peer
-  readonly #inbound: Inbound
+  readonly inbound: Inbound
   readonly #refusals: Refusals
   #flushing: Promise<unknown> = Promise.resolve()
   #nextFlush: Promise<unknown> | undefined
@@ -21,7 +21,7 @@ export class ChildRouter implements Router {
   constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
     this.#root = new Peer(runtime, scope, runtime.root)
     this.#refusals = new Refusals(runtime, scope)
-    this.#inbound = new Inbound(
+    this.inbound = new Inbound(
       deliver,
       async (topic, id) => {
         announcer.change(topic, id)
@@ -30,7 +30,7 @@ export class ChildRouter implements Router {
       },
       (topic, id) => announcer.withdraw(topic, id),
     )
-    const announcer: Announcer = new Announcer(this.#root, this.#inbound, (interests) =>
+    const announcer: Announcer = new Announcer(this.#root, this.inbound, (interests) =>
       this.#root.ask(TOPIC_INTEREST, 'child', interests),
     )
     // The root answers once it is ready. If it fails, so does the next call.
@@ -52,15 +52,6 @@ export class ChildRouter implements Router {
     await this.#nextFlush
   }
 
-  async acquire(topic: string): Promise<void> {
-    this.#inbound.acquire(topic)
-    await this.#inbound.announced(topic)
-  }
-
-  release(topic: string): void {
-    this.#inbound.release(topic)
-  }
-
   async onInterest(): Promise<null> {
     return null
   }
@@ -71,6 +62,6 @@ export class ChildRouter implements Router {
 
   async onDeliver(peer: string, deliveries: unknown): Promise<Receipt[]> {
     const isRoot = peer === this.#root.id
-    return readDeliveries(deliveries).map((delivery) => (isRoot ? this.#inbound.receive(peer, delivery) : null))
+    return readDeliveries(deliveries).map((delivery) => (isRoot ? this.inbound.receive(peer, delivery) : null))
   }
 }

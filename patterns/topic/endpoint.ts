@@ -9,10 +9,9 @@ import { receiveDeliveries, TOPIC_PROTOCOL } from './delivery-stream.ts'
 import { LocalTopics } from './local-topics.ts'
 import { readPublications } from './messages.ts'
 import { Outbox } from './outbox.ts'
-import { ReadTurns } from './read-turns.ts'
 import { RootRouter } from './root-router.ts'
 import type { Router } from './router.ts'
-import { MAX_TOPIC_BUFFER, type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
+import { MAX_TOPIC_BUFFER, type TopicSubscribeOptions } from './subscription.ts'
 import { readTopicName } from './topic-name.ts'
 
 /** Open subscriptions per actor. @limit Topics */
@@ -26,7 +25,6 @@ export class Endpoint {
   readonly #scope: CancelScope
   readonly #topics: LocalTopics
   readonly #outbox: Outbox
-  readonly #readTurns = new ReadTurns()
   #subscriptions = 0
 
   /** @param scope the scope of background work, which is cancelled after the actor's clean-up */
@@ -86,24 +84,16 @@ export class Endpoint {
         'MAX_TOPIC_SUBSCRIPTIONS',
         `cannot subscribe to '${name}': this actor already has ${MAX_TOPIC_SUBSCRIPTIONS} subscriptions; close some first`,
       )
-    const topic = this.#topics.get(name)
-    const subscription: TopicSubscription = new TopicSubscription(
-      topic,
-      options,
-      this.#readTurns,
-      () => {
-        this.#subscriptions -= 1
-        this.#topics.remove(topic, subscription)
-        this.router.release(name)
-      },
-      relay,
-    )
-    subscription.reader.closeWith(scope)
-    subscription.reader.closeWith(this.#scope)
+    const { inbound } = this.router
+    const release = (): void => {
+      this.#subscriptions -= 1
+      inbound.release(name)
+    }
+    const subscription = this.#topics.subscribe(name, options, [scope, this.#scope], release, relay)
     this.#subscriptions += 1
-    this.#topics.add(topic, subscription)
     try {
-      await untilCancelled(scope, this.router.acquire(name))
+      inbound.acquire(name)
+      await untilCancelled(scope, inbound.announced(name))
     } catch (error) {
       await subscription.reader.return()
       throw error

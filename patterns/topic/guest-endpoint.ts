@@ -9,8 +9,7 @@ import type { Subscription } from '../../rpc/streams/fan-out.ts'
 import { LocalTopics } from './local-topics.ts'
 import { Outbox } from './outbox.ts'
 import { batchOf, readSubscription, sinkOf } from './read-subscription.ts'
-import { ReadTurns } from './read-turns.ts'
-import { type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
+import type { TopicSubscribeOptions } from './subscription.ts'
 
 /** A guest's publishing and subscribing. The gateway's root does both on its behalf. */
 export class GuestEndpoint {
@@ -20,7 +19,6 @@ export class GuestEndpoint {
   readonly #gateway: Portal
   readonly #topics: LocalTopics
   readonly #outbox: Outbox
-  readonly #readTurns = new ReadTurns()
 
   /** @param scope the scope of background work, which is cancelled after the actor's clean-up */
   constructor(runtime: ActorRuntime, link: GatewayLink, scope: CancelScope) {
@@ -55,15 +53,9 @@ export class GuestEndpoint {
     const scope = currentScope()
     // This actor's earlier messages must not reach the new subscription.
     await untilCancelled(scope, this.#outbox.sent())
-    const topic = this.#topics.get(name)
     const reading = CancelScope.beside(this.#scope)
-    const subscription: TopicSubscription = new TopicSubscription(topic, options, this.#readTurns, () => {
-      this.#topics.remove(topic, subscription)
-      reading.cancel('the subscription was closed')
-    })
-    this.#topics.add(topic, subscription)
-    subscription.reader.closeWith(scope)
-    subscription.reader.closeWith(this.#scope)
+    const stopReading = (): void => reading.cancel('the subscription was closed')
+    const subscription = this.#topics.subscribe(name, options, [scope, this.#scope], stopReading)
     const subscribed = Promise.withResolvers<void>()
     reading
       .run(readSubscription, this.#gateway, name, sinkOf(subscription, subscribed.resolve))

@@ -1,7 +1,9 @@
 import { type Batch, countOf } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
 import type { Delivery, Gossiped, Interest, Receipt } from './messages.ts'
-import type { Deliver } from './router.ts'
+
+/** Passes on a batch, or the number of messages that were lost at this place: Infinity if it is unknown. */
+export type Deliver = (topic: string, item: Batch | number) => void
 
 /** How far one sender's messages have been received. */
 interface Cursor {
@@ -58,6 +60,7 @@ export class Inbound {
     wanted.subscribers += 1
   }
 
+  /** Resolves when publishers know that this actor wants the topic. */
   async announced(topic: string): Promise<void> {
     const wanted = this.#wanted.get(topic)
     if (wanted === undefined) return

@@ -1,7 +1,9 @@
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { PatternRegistry, TopicStats } from '../../telemetry/pattern-stats.ts'
-import type { Batch } from './batch.ts'
+import type { Batch, Messages } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
-import type { TopicSubscription } from './subscription.ts'
+import { ReadTurns } from './read-turns.ts'
+import { type TopicSubscribeOptions, TopicSubscription } from './subscription.ts'
 
 class LocalTopic {
   readonly name: string
@@ -27,6 +29,7 @@ class LocalTopic {
 export class LocalTopics {
   readonly #patterns: PatternRegistry
   readonly #topics = new Map<string, LocalTopic>()
+  readonly #readTurns = new ReadTurns()
   readonly #idle = new IdleKeys((name) => {
     this.#topics.get(name)?.unregister()
     this.#topics.delete(name)
@@ -47,14 +50,25 @@ export class LocalTopics {
     return topic
   }
 
-  add(topic: LocalTopic, subscription: TopicSubscription): void {
+  /** Adds a subscription, which the cancel of any of the scopes closes. */
+  subscribe(
+    name: string,
+    options: TopicSubscribeOptions,
+    scopes: readonly CancelScope[],
+    onClose: () => void,
+    relay?: (batch: Batch) => Messages,
+  ): TopicSubscription {
+    const topic = this.get(name)
+    const remove = (): void => {
+      topic.subscriptions.delete(subscription)
+      if (topic.subscriptions.size === 0) this.#idle.add(name)
+      onClose()
+    }
+    const subscription = new TopicSubscription(topic, options, this.#readTurns, remove, relay)
     topic.subscriptions.add(subscription)
-    this.#idle.delete(topic.name)
-  }
-
-  remove(topic: LocalTopic, subscription: TopicSubscription): void {
-    topic.subscriptions.delete(subscription)
-    if (topic.subscriptions.size === 0) this.#idle.add(topic.name)
+    this.#idle.delete(name)
+    for (const scope of scopes) subscription.reader.closeWith(scope)
+    return subscription
   }
 
   deliver(name: string, item: Batch | number): void {

@@ -5,14 +5,14 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Right } from '../../rpc/access/rights.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { Batch } from './batch.ts'
-import { Inbound } from './inbound.ts'
+import { type Deliver, Inbound } from './inbound.ts'
 import { InterestFilter } from './interest-filter.ts'
 import { type Interest, type Publication, readDeliveries, readInterests, type Receipt } from './messages.ts'
 import { Outbound } from './outbound.ts'
 import { Peer } from './peer.ts'
 import { Refusals } from './refusals.ts'
 import { RootDirectory } from './root-directory.ts'
-import type { Deliver, Router } from './router.ts'
+import type { Router } from './router.ts'
 import { TopicGossip } from './topic-gossip.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 
@@ -30,7 +30,7 @@ const TOPIC_ROOT_STALL_MS = 3_000
 /** Routes the topics of a whole tree: to and from other roots, and down to the descendants that subscribe. */
 export class RootRouter implements Router {
   readonly ready: Promise<void>
-  readonly #inbound: Inbound
+  readonly inbound: Inbound
   readonly #refusals: Refusals
   readonly #directory: RootDirectory
   readonly #toRoots: Outbound
@@ -56,14 +56,14 @@ export class RootRouter implements Router {
     grants.onShow.push(() => this.#directory.callAll())
     const connect = (peerId: string): Peer => new Peer(runtime, scope, peerId)
     const gossip = new TopicGossip(network.gossip!, self.id, (topic, message) =>
-      this.#inbound.receiveGossip(topic, message),
+      this.inbound.receiveGossip(topic, message),
     )
     scope.onCancel(() => gossip.close())
     this.#deliverInTree = (topic, item, publisher) => {
       deliver(topic, item)
       this.#toChildren.send(topic, item, publisher)
     }
-    this.#inbound = new Inbound(
+    this.inbound = new Inbound(
       this.#deliverInTree,
       async (topic, id) => {
         // Any member can read and forge gossip.
@@ -75,7 +75,7 @@ export class RootRouter implements Router {
         this.#directory.withdraw(topic, id)
       },
     )
-    this.#directory = new RootDirectory(this.#inbound, connect, (peerId, interests) => {
+    this.#directory = new RootDirectory(this.inbound, connect, (peerId, interests) => {
       if (grants.isRequired) this.#rootInterests.update(peerId, interests)
       else this.#toRoots.update(peerId, interests)
       if (interests.length > 0) network.introduce(peerId)
@@ -94,8 +94,8 @@ export class RootRouter implements Router {
       stallMs: TOPIC_CHILD_STALL_MS,
       hasLatePeers: false,
       connect,
-      onSubscribe: (topic) => this.#inbound.acquire(topic),
-      onUnsubscribe: (topic) => this.#inbound.release(topic),
+      onSubscribe: (topic) => this.inbound.acquire(topic),
+      onUnsubscribe: (topic) => this.inbound.release(topic),
     })
     this.#followMembers(runtime, scope)
     this.ready = this.#directory.confirmed()
@@ -131,21 +131,12 @@ export class RootRouter implements Router {
     await this.#toRoots.flush()
   }
 
-  async acquire(topic: string): Promise<void> {
-    this.#inbound.acquire(topic)
-    await this.#inbound.announced(topic)
-  }
-
-  release(topic: string): void {
-    this.#inbound.release(topic)
-  }
-
   async onInterest(peer: string, role: unknown, received: unknown): Promise<readonly Interest[]> {
     const interests = readInterests(received)
     if (role === 'child') {
       if (this.#runtime.rpc.isSameTree(peer)) this.#toChildren.update(peer, interests)
       else this.#childInterests.update(peer, interests)
-      await untilCancelled(currentScope(), Promise.all(interests.map(([topic]) => this.#inbound.announced(topic))))
+      await untilCancelled(currentScope(), Promise.all(interests.map(([topic]) => this.inbound.announced(topic))))
     } else this.#directory.receive(peer, interests)
     if (role !== 'greeting') return []
     // The peer may publish as soon as it has this reply. If it cannot be reached, the announcer keeps trying.
@@ -155,14 +146,14 @@ export class RootRouter implements Router {
         .portal({ name: peer, id: peer, addresses: [] })
         .ping()
         .catch(() => {})
-    return this.#inbound.interests()
+    return this.inbound.interests()
   }
 
   async onDeliver(peer: string, received: unknown): Promise<Receipt[]> {
     const deliveries = readDeliveries(received)
     // Refused messages are confirmed, or the sender would repeat them.
     const positions = deliveries.map((delivery) =>
-      this.#mayPublish(peer, delivery[0]) ? this.#inbound.receive(peer, delivery) : delivery[5],
+      this.#mayPublish(peer, delivery[0]) ? this.inbound.receive(peer, delivery) : delivery[5],
     )
     // A late reply slows a flood to the pace of the children, unless they are slow.
     const congested = this.#toChildren.congested(deliveries.map(([topic]) => topic))
@@ -186,7 +177,7 @@ export class RootRouter implements Router {
 
   /** Only the publisher knew how many messages it had queued, so this loss has no count. */
   #warnOfLoss({ name, peerId }: ActorRecord): void {
-    const [first, ...others] = this.#inbound.topicsFrom(peerId)
+    const [first, ...others] = this.inbound.topicsFrom(peerId)
     if (first === undefined) return
     const topics = `topic '${first}'${others.length > 0 ? ` and ${others.length} more` : ''}`
     areaLog('actor').warn(`${name} has died or is cut off: its last messages on ${topics} may be lost`)
@@ -202,7 +193,7 @@ export class RootRouter implements Router {
       this.#toRoots.forget(peerId, mayReturn)
       this.#toChildren.forget(peerId, false)
       // A root that has announced its leave may still be sending.
-      if (!network.isConnected(peerId)) this.#inbound.senderGone(peerId)
+      if (!network.isConnected(peerId)) this.inbound.senderGone(peerId)
     }
     const greet = (peerId: string): void => {
       if (peerId !== self.id) this.#directory.greet(peerId)

@@ -1,13 +1,12 @@
-import type { Batch } from './batch.ts'
+import type { Inbound } from './inbound.ts'
 import type { Interest, Publication, Receipt } from './messages.ts'
-
-/** Passes on a batch, or the number of messages that were lost at this place: Infinity if it is unknown. */
-export type Deliver = (topic: string, item: Batch | number) => void
 
 /** Connects an actor's topics to the mesh. A child's router talks only to its root. */
 export interface Router {
   /** Resolves when the subscribers in the mesh are known. Never rejects. */
   readonly ready: Promise<void>
+  /** The topics that this actor wants. */
+  readonly inbound: Inbound
   /** The most messages that another root has yet to confirm. */
   readonly unconfirmed: number
   /** Sends batches to all subscribers. Resolves when there is room for more. */
@@ -16,9 +15,6 @@ export interface Router {
   windowOf?(topic: string): number
   /** Waits until the peers have what one actor has published, or all that is queued. */
   flush(publisher?: string): Promise<void>
-  /** Counts a subscriber. Resolves when publishers know that this actor wants the topic. */
-  acquire(topic: string): Promise<void>
-  release(topic: string): void
   /** Serves the built-in `topicInterest`. */
   onInterest(peer: string, role: unknown, interests: unknown): Promise<readonly Interest[] | null>
   /** Serves the built-in `topicRefused`. */
