@@ -350,13 +350,11 @@ class NurseryBlock implements Nursery, LiveNursery {
   #supervise(): Supervisor | undefined {
     const { strategy } = this.#settings
     if (strategy === 'one-cancels-all') return undefined
-    const fail = (error: unknown): void => this.#group.fail(error)
     const settings = { ...this.#settings, strategy }
     const supervisor = new Supervisor({
       actor: this.#runtime.actor.name,
       settings,
-      onGiveUp: fail,
-      onFailure: fail,
+      onFailure: (error) => this.#group.fail(error),
     })
     this.scope.onCancel((reason) => this.#group.track(supervisor.close(reason)))
     return supervisor

@@ -2,8 +2,7 @@ import { InvalidArgument } from '../node/errors/errors.ts'
 import { delayInput } from '../node/network/libp2p-internals/delay-input.ts'
 import { outsideScopes } from '../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
-import { runningActors } from './running-actors.ts'
-import { LiveActor, type TestActor } from './test-actor.ts'
+import { LiveActor, runningActors, type TestActor } from './test-actor.ts'
 
 /** The actors on both sides of the current partition. */
 let partitioned: readonly ActorRuntime[] | undefined

@@ -5,7 +5,7 @@ import { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
 import { currentScope, machineOf, type SimulatedMachine } from '../node/scopes/cancel-scope.ts'
 import { decode } from '../rpc/codec/codec.ts'
 import { encodeFailure } from '../rpc/codec/error-codec.ts'
-import { importModule } from '../startup/child/import-module.ts'
+import { importModules } from '../startup/child/import-module.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
 import { startRuntime } from '../startup/runtime/start-runtime.ts'
 import { ParentRequests } from '../startup/child/parent-requests.ts'
@@ -15,14 +15,13 @@ import type { CarrierStarter } from '../nursery/process/carriers.ts'
 import type { StartMethod } from '../nursery/events/start-method.ts'
 import { eventually } from './eventually.ts'
 import { startMemoryNetwork } from './memory-network.ts'
-import { trackActor } from './running-actors.ts'
+import { trackActor } from './test-actor.ts'
 
 /** Milliseconds to wait for a child's record to reach its parent. */
 const KNOWN_TO_PARENT_MS = 5_000
 
 /** Runs one actor's children in this process, under the usual supervision. */
 export class InProcessCarriers implements CarrierStarter {
-  readonly waiting = 0
   /** The actor whose children these are, once it has started. */
   parent: ActorRuntime | undefined
   /** A hosting root gets its orders outside any scope, and its children must still run on its machine. */
@@ -38,11 +37,6 @@ export class InProcessCarriers implements CarrierStarter {
   tell(message: ParentMessage): void {
     for (const carrier of this.#started) carrier.send(message)
   }
-
-  warmUp(): void {}
-  refill(): void {}
-
-  async close(): Promise<void> {}
 }
 
 /** A real child's record reaches the parent before its `ready` message. This wait keeps that order. */
@@ -57,7 +51,7 @@ class InProcessCarrier implements Carrier {
   readonly noun = 'thread'
   readonly #carriers: InProcessCarriers
   readonly #onGone: () => void
-  #events: CarrierEvents
+  readonly #events: CarrierEvents
   #gone = false
   #ending = false
   #self = { name: 'actor', id: '' }
@@ -84,10 +78,6 @@ class InProcessCarrier implements Carrier {
     else if (isParentRequest(message)) void this.#runtime?.scope.run(async () => await this.#requests?.handle(message))
   }
 
-  listen(events: CarrierEvents): void {
-    this.#events = events
-  }
-
   /** Closes the connections first, because a killed process sends nothing more. */
   kill(signal: 'SIGTERM' | 'SIGKILL'): boolean {
     if (this.#gone) return false
@@ -105,12 +95,7 @@ class InProcessCarrier implements Carrier {
       this.#network = network
       this.#self = { name: message.name, id: identity.peerId }
       this.#events.onMessage({ type: 'identified', id: identity.peerId })
-      const namespaces: string[] = []
-      for (const one of message.modules) {
-        module = one.url
-        namespaces.push(...(await importModule(one)))
-      }
-      module = undefined
+      const namespaces = await importModules(message.modules, (url) => (module = url))
       const carriers = new InProcessCarriers()
       const runtime = await startRuntime({
         ...message,

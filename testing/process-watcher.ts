@@ -65,14 +65,6 @@ export function watchProcesses(): ProcessWatcher {
   }
 }
 
-/** Whether a process is running. A zombie is not. */
-export function isAlive(pid: number): boolean {
-  if (onLinux) return (readStat(pid)?.state ?? 'Z') !== 'Z'
-  const { stdout } = spawnSync('ps', ['-o', 'state=', '-p', String(pid)], { encoding: 'utf8' })
-  const state = stdout.trim()
-  return state !== '' && !state.startsWith('Z')
-}
-
 function descendants(): Entry[] {
   const all = onLinux ? fromProc() : fromPs()
   const found = new Map<number, Entry>()

@@ -1,7 +1,6 @@
 import type { Portal } from '../rpc/caller/portal.ts'
 import type { Rpc } from '../rpc/rpc.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
-import { trackActor } from './running-actors.ts'
 
 /** A root in a test mesh, with its own libp2p node, scopes and registry. */
 export interface TestActor {
@@ -69,4 +68,13 @@ export class LiveActor implements TestActor {
     await this.runtime.stop('the test called die()')
     await this.#onEnd(this)
   }
+}
+
+/** The roots and children of all test meshes in this process. */
+export const runningActors: Set<ActorRuntime> = new Set()
+
+/** Lists an actor until it is cancelled. */
+export function trackActor(runtime: ActorRuntime): void {
+  runningActors.add(runtime)
+  runtime.scope.onCancel(() => runningActors.delete(runtime))
 }

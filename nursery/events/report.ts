@@ -76,16 +76,10 @@ export interface NurseryReport {
 type Outcome = ChildReport['outcome']
 type Emit = (fact: ActorEventData) => void
 
-/** An ended child's report, with its error or cancellation reason. */
-export interface EndedReport {
-  readonly report: ChildReport
-  readonly why: string | undefined
-}
-
 /** Records one child's history for the nursery's report, and emits its lifecycle events. */
 export class ChildRecorder {
-  readonly #kind: ChildReport['kind']
-  readonly #name: string
+  readonly kind: ChildReport['kind']
+  readonly name: string
   readonly #startedAt = Date.now()
   readonly #steps = new Ring<ShutdownStep>({ maxItems: MAX_REPORTED_STEPS })
   readonly #restarts = new Ring<RestartRecord>({ maxItems: MAX_REPORTED_STEPS })
@@ -104,17 +98,13 @@ export class ChildRecorder {
 
   constructor(kind: ChildReport['kind'], name: string, emit: Emit = () => {}, onEnd?: () => void) {
     this.#onEnd = onEnd
-    this.#kind = kind
-    this.#name = name
+    this.kind = kind
+    this.name = name
     this.#emit = emit
   }
 
-  get name(): string {
-    return this.#name
-  }
-
   get #child(): ActorRef {
-    return { name: this.#name, id: this.#id }
+    return { name: this.name, id: this.#id }
   }
 
   get ended(): boolean {
@@ -156,11 +146,11 @@ export class ChildRecorder {
     this.#pid = this.#process?.pid
     this.#host = this.#process?.host
     this.#outcome = 'running'
-    if (this.#kind === 'task') return
+    if (this.kind === 'task') return
     this.#emit({
       type: 'spawned',
       child: this.#child,
-      kind: this.#kind,
+      kind: this.kind,
       pid: this.#pid,
       startMethod: this.#startMethod,
       restarts: this.#restartCount,
@@ -199,8 +189,8 @@ export class ChildRecorder {
     this.#error = error === undefined ? undefined : truncate(error)
     this.#onEnd?.()
     // Tasks are too numerous to emit an event for each.
-    if (this.#kind === 'task' && outcome !== 'failed') return
-    this.#emit({ type: 'ended', child: this.#child, kind: this.#kind, outcome, why: this.why })
+    if (this.kind === 'task' && outcome !== 'failed') return
+    this.#emit({ type: 'ended', child: this.#child, kind: this.kind, outcome, why: this.why })
   }
 
   /** Ends a child whose stop was planned. */
@@ -211,8 +201,8 @@ export class ChildRecorder {
 
   read(): ChildReport {
     return {
-      name: this.#name,
-      kind: this.#kind,
+      name: this.name,
+      kind: this.kind,
       id: this.#id,
       pid: this.#pid,
       host: this.#host,
@@ -263,9 +253,9 @@ export class NurseryRecorder {
   }
 
   /** Returns the ended children still on record, latest first. */
-  ended(most: number): EndedReport[] {
+  ended(most: number): ChildRecorder[] {
     const last = [...this.#children].filter(({ ended }) => ended).sort((a, b) => b.endedAt - a.endedAt)
-    return last.slice(0, most).map((child) => ({ report: child.read(), why: child.why }))
+    return last.slice(0, most)
   }
 
   close(): void {

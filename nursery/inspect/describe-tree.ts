@@ -21,7 +21,7 @@ import {
   treeTimeoutType,
   type PendingWait,
 } from '../events/actor-tree.ts'
-import { type ChildRecorder, type EndedReport, whyCancelled } from '../events/report.ts'
+import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { guardedOnOpenHost } from '../process/hosted-owners.ts'
 import { wallClock } from './wall-clock.ts'
 
@@ -174,8 +174,8 @@ async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promi
   }
 }
 
-function describeEnded({ report, why }: EndedReport): EndedChild {
-  const { name, id, kind, startedAt, endedAt = startedAt, outcome, restartCount } = report
+function describeEnded(recorder: ChildRecorder): EndedChild {
+  const { name, id, kind, startedAt, endedAt = startedAt, outcome, restartCount } = recorder.read()
   return {
     name: truncate(name),
     id,
@@ -183,7 +183,7 @@ function describeEnded({ report, why }: EndedReport): EndedChild {
     since: startedAt,
     endedAt,
     outcome: outcome === 'done' || outcome === 'cancelled' ? outcome : 'failed',
-    why: why === undefined ? undefined : truncate(why),
+    why: recorder.why === undefined ? undefined : truncate(recorder.why),
     restarts: restartCount,
   }
 }

@@ -1,6 +1,5 @@
 import { inspect } from 'node:util'
-import { isRoot } from '../../discovery/records/record.ts'
-import type { ActorRecord } from '../../discovery/records/record.ts'
+import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
 import type { Registry } from '../../discovery/core/registry/registry.ts'
 import { FIND_OPTIONS, type FindOptions, selectionOf, type Where } from '../../discovery/lookup/selection.ts'
 import { InvalidArgument, showActor } from '../../node/errors/errors.ts'

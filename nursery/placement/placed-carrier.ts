@@ -56,14 +56,13 @@ export class PlacedCarrier implements Carrier, Shutdown {
   readonly shutdown = this
   readonly #options: PlacedCarrierOptions
   readonly #events: CarrierEvents
-  readonly #output: { readonly write: (fd: 1 | 2, bytes: Uint8Array) => void; readonly end: () => void }
+  readonly #output: ReturnType<typeof outputOf>
   #link: HostLink | undefined
   #host: ActorRef | undefined
   #pid: number | undefined
   #peer: { readonly id: string; readonly treeKey: Uint8Array } | undefined
   #order: SpawnOrder | undefined
   #reason: { readonly by: string; readonly why: string } | undefined
-  #started = false
   #isHurried = false
   #gone = false
   #late: MeshTimer | undefined
@@ -95,7 +94,6 @@ export class PlacedCarrier implements Carrier, Shutdown {
   send(message: ParentMessage): void {
     if (message.type === 'boot') {
       this.#order = this.#orderFrom(message)
-      this.#started = true
       void this.#place(this.#order)
     } else if (isParentRequest(message))
       // Other messages, such as changes of secrets and bans, come from the actor's hosting root.
@@ -104,13 +102,9 @@ export class PlacedCarrier implements Carrier, Shutdown {
 
   /** Asks the hosting root to stop the actor. The hosting root kills it at once if it is still booting. */
   kill(why: string): boolean {
-    if (this.#started) this.#end(this.#options.runtime.self.name, why)
+    if (this.#order !== undefined) this.#end(this.#options.runtime.self.name, why)
     else queueMicrotask(() => this.#exit('it was not started', null))
     return false
-  }
-
-  listen(): void {
-    throw new Error('an actor on another host cannot change its owner')
   }
 
   end({ by, why }: Cancelled, _isUp: boolean, cause?: string): void {

@@ -87,26 +87,26 @@ const log = areaLog('nursery')
 
 /** The owner's handle on one child process or thread, from its start to its confirmed exit. */
 export class ActorProcess implements Describable, Observable {
+  readonly #ready = Promise.withResolvers<Target>()
+  readonly #crashed = Promise.withResolvers<ActorDied>()
+  readonly #exited = Promise.withResolvers<ActorExit>()
   readonly name: string
   readonly startMethod: StartMethod
   /** The remote owner of a hosted actor. */
   readonly owner: Target | undefined
   /** Resolves when the child is ready for calls. @throws BootFailed if it fails to start */
-  readonly ready: Promise<Target>
+  readonly ready: Promise<Target> = this.#ready.promise
   /** Resolves as soon as the child has an uncaught error or is lost, before it exits. Otherwise stays pending. */
-  readonly crashed: Promise<ActorDied>
+  readonly crashed: Promise<ActorDied> = this.#crashed.promise
   /** Resolves when the process is gone; never rejects. */
-  readonly exited: Promise<ActorExit>
+  readonly exited: Promise<ActorExit> = this.#exited.promise
   /** The longest time from cancel to SIGKILL. */
   readonly stopMs: number
   /** The child's `drainMs` option. */
   readonly drainMs: number | undefined
   /** Set if the owner keeps a history. */
   readonly history: ProcessHistory | undefined
-  readonly #carrier: Carrier
-  readonly #ready = Promise.withResolvers<Target>()
-  readonly #crashed = Promise.withResolvers<ActorDied>()
-  readonly #exited = Promise.withResolvers<ActorExit>()
+  readonly carrier: Carrier
   readonly #shutdown: Shutdown
   readonly #events: ProcessEvents
   /** Known before the child is ready. */
@@ -126,8 +126,8 @@ export class ActorProcess implements Describable, Observable {
   readonly #requests = new Map<number, PromiseWithResolvers<unknown>>()
   #lastRequest = 0
   readonly #settings = {
-    observe: new LatestWins((message) => this.#carrier.send(message)),
-    logLevel: new LatestWins((message) => this.#carrier.send(message)),
+    observe: new LatestWins((message) => this.carrier.send(message)),
+    logLevel: new LatestWins((message) => this.carrier.send(message)),
   }
 
   /** @param start starts the process or thread, which then waits for the boot message */
@@ -150,44 +150,37 @@ export class ActorProcess implements Describable, Observable {
       if (step !== 'cancel') this.history?.forced(step, why)
       events.onStep(step, why)
     }
-    this.ready = this.#ready.promise
-    this.crashed = this.#crashed.promise
-    this.exited = this.#exited.promise
     this.ready.catch(() => {})
-    this.#carrier = start({
+    this.carrier = start({
       onMessage: (message) => this.#onMessage(message),
-      onError: (cause) => this.#failBoot(whyNotStarted(this.#carrier.noun, cause), { cause }),
+      onError: (cause) => this.#failBoot(whyNotStarted(this.carrier.noun, cause), { cause }),
       onExit: (how, code) => this.#onExit(how, code),
       onStep,
       onPlanned: (why) => this.#plan(why),
       onLost: (how, cause) => this.#lose(how, cause),
     })
-    this.#shutdown = this.#carrier.shutdown ?? new ShutdownEscalation(this.name, this.#carrier, graceMs, onStep)
+    this.#shutdown = this.carrier.shutdown ?? new ShutdownEscalation(this.name, this.carrier, graceMs, onStep)
     this.#bootTimer = new LoopTimer(bootTimeoutMs, () => {
       this.#failBoot(`it was not ready within ${bootTimeoutMs} ms`)
       this.#shutdown.kill(`it was not ready within ${bootTimeoutMs} ms`)
     })
     try {
-      this.#carrier.send(boot)
+      this.carrier.send(boot)
     } catch (cause) {
       // An InvalidArgument already names the bad value.
       const advice = adviceOn(cause)
       const what = cause instanceof InvalidArgument || advice !== '' ? '' : 'its statespace cannot be sent: '
       this.#failBoot(`${what}${describeError(cause)}${advice}`, { cause })
-      this.#carrier.kill('SIGKILL')
+      this.carrier.kill('SIGKILL')
     }
   }
 
-  get carrier(): Carrier {
-    return this.#carrier
-  }
-
   get pid(): number | undefined {
-    return this.#carrier.pid
+    return this.carrier.pid
   }
 
   get host(): ActorRef | undefined {
-    return this.#carrier.host
+    return this.carrier.host
   }
 
   /**
@@ -273,8 +266,8 @@ export class ActorProcess implements Describable, Observable {
     this.#requests.set(request, answer)
     const late = `it has not answered within ${Math.round(timeoutMs)} ms`
     const timer = new LoopTimer(timeoutMs, () => answer.reject(new GreenroomError('ACTOR_TOO_SLOW', late)))
-    if (this.#carrier.gone) answer.reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
-    else this.#carrier.send(question(request))
+    if (this.carrier.gone) answer.reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
+    else this.carrier.send(question(request))
     try {
       return await answer.promise
     } finally {
@@ -287,7 +280,7 @@ export class ActorProcess implements Describable, Observable {
       case 'identified':
         this.#peerId = message.id
         // This message can be read after the exit event.
-        if (this.#carrier.gone) this.#events.onGone(message.id)
+        if (this.carrier.gone) this.#events.onGone(message.id)
         return
       case 'ready':
         this.#bootTimer.stop()
@@ -330,7 +323,7 @@ export class ActorProcess implements Describable, Observable {
         return
       case 'observed':
         this.#events.onObserved(message.items)
-        this.#carrier.send({ type: 'taken' })
+        this.carrier.send({ type: 'taken' })
         return
       case 'cancelled':
         log.debug(`${this.name} ends: cancelled by ${message.by}: ${message.why}`)
@@ -347,13 +340,13 @@ export class ActorProcess implements Describable, Observable {
 
   /** The child got SIGTERM. If this process gets it too, the tree stops in its usual order; otherwise the child stops alone. */
   #onSignalled(drainMs: number): void {
-    if (this.#carrier.gone) return
+    if (this.carrier.gone) return
     if (this.#obeysSignal) return this.#shutdown.kill('it received a second SIGTERM')
     this.#signalTimer ??= new LoopTimer(SAME_SIGNAL_MS, () => {
       if (hasStopSignal() || this.#events.isOwnerStopping?.() === true) return
       this.#obeysSignal = true
       this.#drainsForSignal = drainMs > 0
-      this.#carrier.send({ type: 'obeySignal' })
+      this.carrier.send({ type: 'obeySignal' })
       this.#signalTimer = new LoopTimer(drainMs, () => this.#shutdown.startGracePeriod())
     })
   }

@@ -18,20 +18,35 @@ export interface BootModule {
   readonly namespace: string | undefined
 }
 
+/** The fields of a boot message that become the child's runtime options as they are. A root has them too. */
+export interface ActorSettings extends TreeSettings {
+  readonly name: string
+  /** The mesh name. Every record's signature covers it. */
+  readonly mesh: string
+  /** Peer ids that are banned at the start. */
+  readonly banned: readonly string[]
+  /** The key for tree authentication. Only a root and its descendants know it. */
+  readonly treeKey: Uint8Array
+  /** Levels below the root. */
+  readonly depth: number
+  /** Milliseconds that calls in flight get in a drain. */
+  readonly drainMs?: number | undefined
+  /** The initial tags, groups and version. */
+  readonly metadata: Metadata
+  /** Whether the owner will run a set-up function. Calls wait for that. */
+  readonly hasSetup?: boolean | undefined
+  /** Whether another actor placed this one, or one of its ancestors, on this host. */
+  readonly isHosted?: boolean | undefined
+}
+
 /**
  * Everything a child needs to boot. Features add their settings as further fields. It holds secrets, so it goes over
  * IPC, never in arguments or the environment.
  */
-export interface BootMessage extends TreeSettings {
+export interface BootMessage extends ActorSettings {
   readonly type: 'boot'
-  readonly name: string
-  readonly mesh: string
   /** Newest first. */
   readonly secrets: readonly TimedSecret[]
-  /** Banned peer ids. */
-  readonly banned: readonly string[]
-  /** A key known only to the root and its descendants. */
-  readonly treeKey: Uint8Array
   readonly parent: Target
   /** For a placed actor: the actor whose nursery owns it, and which will call it soon. */
   readonly owner: Target | undefined
@@ -41,22 +56,12 @@ export interface BootMessage extends TreeSettings {
   readonly root: string
   /** The root's address, if it relays connections to its descendants. */
   readonly relay: string | undefined
-  /** Levels below the root, at least 1. */
-  readonly depth: number
   /** Time from the start of shutdown to the parent's SIGTERM. */
   readonly graceMs: number
-  /** Milliseconds that calls in flight get in a drain. */
-  readonly drainMs?: number | undefined
   readonly modules: readonly BootModule[]
   /** Encoded like the arguments of a call. Node's own serialisation would lose URLs, Buffers and the codes of errors. */
   readonly statespace: Uint8Array
-  /** Its tags, groups and version. */
-  readonly metadata: Metadata
-  /** Whether the owner will run a set-up function. Calls wait for that. */
-  readonly hasSetup?: boolean | undefined
   readonly logLevel: LogLevel
-  /** Whether another actor placed this one, or one of its ancestors, on this host. */
-  readonly isHosted?: boolean | undefined
   readonly limits: ActorLimits
   /** Trace context of the spawn. */
   readonly trace: string | undefined

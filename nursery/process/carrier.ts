@@ -40,8 +40,6 @@ export interface Carrier {
   kill(signal: 'SIGTERM' | 'SIGKILL'): boolean
   /** Makes a local process kill itself after `ms`, even if this one is frozen. Each call replaces the last; undefined cancels. */
   killAfter?(ms: number | undefined): void
-  /** Hands the events over to another owner. */
-  listen(events: CarrierEvents): void
   /** Set if a hosting root runs the shutdown escalation instead of the owner. */
   readonly shutdown?: Shutdown
 }
@@ -61,4 +59,13 @@ export interface Shutdown {
   shortenGracePeriod(graceMs: number): void
   /** Cancels any pending step. */
   stop(): void
+}
+
+/** The carrier of a process or thread that could not be created. It reports the cause and its exit, never synchronously. */
+export function failedCarrier(noun: Carrier['noun'], cause: Error | Promise<Error>, events: CarrierEvents): Carrier {
+  void Promise.resolve(cause).then((error) => {
+    events.onError(error)
+    events.onExit('it was not started', null)
+  })
+  return { pid: undefined, noun, gone: true, send: () => {}, kill: () => false }
 }

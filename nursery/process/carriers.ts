@@ -2,26 +2,23 @@ import type { Socket } from 'node:net'
 import type { ParentMessage, PrepareMessage } from './boot-message.ts'
 import type { Carrier, CarrierEvents } from './carrier.ts'
 import type { StartMethod } from '../events/start-method.ts'
-import { failedCarrier } from './failed-carrier.ts'
 import { isInspected } from './node-options.ts'
 import { type CarrierOptions, startProcess } from './process-carrier.ts'
-import { checkSpareFiles } from './spare-files.ts'
 import { startThread } from './thread-carrier.ts'
 import { WarmPool } from './warm-pool.ts'
 
 /** The interface of {@link Carriers}, which the in-process test mesh replaces. */
-export type CarrierStarter = Pick<Carriers, 'start' | 'tell' | 'warmUp' | 'refill' | 'waiting' | 'close'> &
-  Partial<Pick<Carriers, 'passSocket'>>
+export type CarrierStarter = Pick<Carriers, 'start' | 'tell'> & Partial<Pick<Carriers, 'passSocket' | 'pool'>>
 
 /** Starts processes, warm processes and threads for an actor's children. */
 export class Carriers {
-  readonly #pool: WarmPool
+  readonly pool: WarmPool
   readonly #started = new Set<Carrier>()
   readonly #byPeer = new Map<string, Carrier>()
 
   /** @param prepare returns the first message for a warm process */
   constructor(prepare: () => Omit<PrepareMessage, 'type'>, warmActors: number) {
-    this.#pool = new WarmPool(warmActors, () => ({ type: 'prepare', ...prepare() }))
+    this.pool = new WarmPool(warmActors, () => ({ type: 'prepare', ...prepare() }))
   }
 
   /** `warm` falls back to a new process if none is idle. */
@@ -49,7 +46,7 @@ export class Carriers {
   /** Sends a message to all children and warm processes. */
   tell(message: ParentMessage): void {
     for (const carrier of this.#started) carrier.send(message)
-    this.#pool.tell(message)
+    this.pool.tell(message)
   }
 
   /** Sends a socket down a route of peer ids that starts at a child. Returns false if that child cannot take it. */
@@ -58,34 +55,8 @@ export class Carriers {
   }
 
   #begin(method: StartMethod, options: CarrierOptions, events: CarrierEvents): Carrier {
-    if (method === 'thread') {
-      try {
-        checkSpareFiles()
-        return startThread(options, events)
-      } catch (error) {
-        return failedCarrier('thread', error as Error, events)
-      }
-    }
-    const warm = method === 'warm' && !isInspected(options.name) ? this.#pool.take(events) : undefined
+    if (method === 'thread') return startThread(options, events)
+    const warm = method === 'warm' && !isInspected(options.name) ? this.pool.take(events) : undefined
     return warm ?? startProcess(options, events)
-  }
-
-  /** Fills the warm pool now. */
-  warmUp(): void {
-    this.#pool.fill()
-  }
-
-  /** Fills the warm pool after a short delay. */
-  refill(): void {
-    this.#pool.refill()
-  }
-
-  /** Number of idle warm processes. */
-  get waiting(): number {
-    return this.#pool.waiting
-  }
-
-  async close(): Promise<void> {
-    await this.#pool.close()
   }
 }

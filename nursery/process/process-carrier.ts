@@ -4,9 +4,8 @@ import { setPriority } from 'node:os'
 import type { Readable } from 'node:stream'
 import { type ActorStdio, OUTPUT_REST_MS, passOutput } from './actor-output.ts'
 import type { ChildMessage, ParentMessage } from './boot-message.ts'
-import type { Carrier, CarrierEvents } from './carrier.ts'
+import { type Carrier, type CarrierEvents, failedCarrier } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
-import { failedCarrier } from './failed-carrier.ts'
 import { guardSocketsForChild, killOrder } from './orphan-guard.ts'
 import { type ActorLimits, overLimit } from './limits.ts'
 import { nodeOptions, relativeStartupFiles, startupAdvice } from './node-options.ts'
@@ -67,10 +66,9 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
 function carrierOf(
   child: ChildProcess,
   limits: ActorLimits,
-  first: CarrierEvents,
+  events: CarrierEvents,
   passed: Promise<void> | undefined,
 ): Carrier {
-  let events = first
   let hasStarted = false
   child.once('message', () => (hasStarted = true))
   child.on('message', (message) => events.onMessage(message as ChildMessage))
@@ -103,9 +101,6 @@ function carrierOf(
       return child.kill(signal)
     },
     killAfter: (ms) => void debugPipe.write(killOrder(ms)),
-    listen: (next) => {
-      events = next
-    },
   }
 }
 

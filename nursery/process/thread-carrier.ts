@@ -1,19 +1,15 @@
-import { closeSync, openSync } from 'node:fs'
-import { devNull } from 'node:os'
 import { pathToFileURL } from 'node:url'
 import { type ResourceLimits, Worker } from 'node:worker_threads'
 import { passOutput } from './actor-output.ts'
 import type { ChildMessage } from './boot-message.ts'
-import type { Carrier, CarrierEvents } from './carrier.ts'
+import { type Carrier, type CarrierEvents, failedCarrier } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
 import { watchHeap } from './heap-watch.ts'
 import { type ActorLimits, LIMIT_SIGNALS, overLimit } from './limits.ts'
 import { hasInputType, startupAdvice } from './node-options.ts'
 import type { CarrierOptions } from './process-carrier.ts'
+import { checkSpareFiles } from './spare-files.ts'
 import { isError } from '../../node/errors/is-error.ts'
-
-/** File descriptors that a thread needs to start: for its event loop, its listener and both ends of a connection. */
-const THREAD_DESCRIPTORS = 10
 
 /** The `workerData` that marks an actor's thread. */
 export interface ThreadData {
@@ -24,32 +20,12 @@ export interface ThreadData {
 export function startThread(options: CarrierOptions, events: CarrierEvents): Carrier {
   let worker: Worker
   try {
-    checkDescriptors()
+    checkSpareFiles()
     worker = newWorker(options)
   } catch (error) {
-    queueMicrotask(() => {
-      events.onError(explain(error))
-      events.onExit('it was not started', null)
-    })
-    return { pid: undefined, noun: 'thread', gone: true, send: () => {}, kill: () => false, listen: () => {} }
+    return failedCarrier('thread', explain(error), events)
   }
   return carrierOf(worker, options, events)
-}
-
-/** A thread that lacks only its last descriptors would keep failing to dial its parent until the boot timeout. */
-function checkDescriptors(): void {
-  const opened: number[] = []
-  try {
-    while (opened.length < THREAD_DESCRIPTORS) opened.push(openSync(devNull, 'r'))
-  } catch (cause) {
-    const { code } = cause as NodeJS.ErrnoException
-    if (code === 'EMFILE' || code === 'ENFILE')
-      throw Object.assign(new Error(`${code}: fewer than ${THREAD_DESCRIPTORS} file descriptors are free`, { cause }), {
-        code,
-      })
-  } finally {
-    for (const descriptor of opened) closeSync(descriptor)
-  }
 }
 
 function newWorker({ name, stdio, limits }: CarrierOptions): Worker {
@@ -66,8 +42,7 @@ function newWorker({ name, stdio, limits }: CarrierOptions): Worker {
   })
 }
 
-function carrierOf(worker: Worker, { name, stdio, limits }: CarrierOptions, first: CarrierEvents): Carrier {
-  let events = first
+function carrierOf(worker: Worker, { name, stdio, limits }: CarrierOptions, events: CarrierEvents): Carrier {
   let gone = false
   let passed = Promise.resolve()
   if (typeof stdio === 'function') stdio(worker.stdout, worker.stderr)
@@ -100,9 +75,6 @@ function carrierOf(worker: Worker, { name, stdio, limits }: CarrierOptions, firs
       if (gone) return false
       void worker.terminate()
       return true
-    },
-    listen: (next) => {
-      events = next
     },
   }
 }

@@ -21,6 +21,14 @@ export const warmActorsType: OptionType<number> = option.integer(1, MAX_WARM_ACT
 
 const log = areaLog('nursery')
 
+/** An idle warm process. */
+interface Waiting {
+  readonly carrier: Carrier
+  /** The callbacks that the carrier uses. Its actor's owner overwrites them. */
+  readonly events: CarrierEvents
+  readonly since: ProcessEnvironment
+}
+
 /**
  * Pre-booted processes that are connected to this actor and wait for a boot message.
  *
@@ -29,7 +37,7 @@ const log = areaLog('nursery')
 export class WarmPool {
   readonly #size: number
   readonly #message: () => PrepareMessage
-  readonly #waiting: { readonly carrier: Carrier; readonly since: ProcessEnvironment }[] = []
+  readonly #waiting: Waiting[] = []
   readonly #all = new Map<Carrier, Promise<void>>()
   #booting = 0
   #refill: NodeJS.Timeout | ClockTimer | undefined
@@ -41,6 +49,7 @@ export class WarmPool {
     this.#message = message
   }
 
+  /** Number of idle processes. */
   get waiting(): number {
     return this.#waiting.length
   }
@@ -51,7 +60,7 @@ export class WarmPool {
     if (next === undefined) return undefined
     const { carrier, since } = next
     this.#all.delete(carrier)
-    carrier.listen(events)
+    Object.assign(next.events, events)
     const changes = changesSince(since)
     if (changes !== undefined) carrier.send(changes)
     return carrier
@@ -103,18 +112,16 @@ export class WarmPool {
       gone.resolve()
     }
     const since = processEnvironment()
-    const carrier: Carrier = startProcess(
-      { name: '', stdio: 'inherit', limits: {} },
-      {
-        onMessage: (message) => {
-          if (message.type !== 'prepared' || this.#closed) return
-          booted()
-          this.#waiting.push({ carrier, since })
-        },
-        onError: (error) => log.debug('a warm process could not be started', error),
-        onExit: forget,
+    const events: CarrierEvents = {
+      onMessage: (message) => {
+        if (message.type !== 'prepared' || this.#closed) return
+        booted()
+        this.#waiting.push({ carrier, events, since })
       },
-    )
+      onError: (error) => log.debug('a warm process could not be started', error),
+      onExit: forget,
+    }
+    const carrier = startProcess({ name: '', stdio: 'inherit', limits: {} }, events)
     this.#all.set(carrier, gone.promise)
     carrier.send(this.#message())
   }

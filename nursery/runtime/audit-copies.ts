@@ -1,3 +1,5 @@
+import { targetOf } from '../../discovery/records/actor-info.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { ActorEvent } from '../../node/actor/actor-events.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
@@ -18,15 +20,9 @@ const WITNESS_MS = 200
 export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: ActorEvent): Promise<void> {
   // The oldest roots are likely to stay the longest.
   const others = discovery.state.registry.oldestRoots().filter(({ peerId }) => peerId !== discovery.self.id)
-  const send = async (): Promise<unknown> =>
-    await Promise.allSettled(
-      others
-        .slice(0, MAX_WITNESSES)
-        .map(
-          async ({ name, peerId: id, addrs: addresses }) =>
-            await ask(rpc.portal({ name, id, addresses }), WITNESS, encodeAct({ event: act }).event),
-        ),
-    )
+  const tell = async (root: ActorRecord): Promise<unknown> =>
+    await ask(rpc.portal(targetOf(root)), WITNESS, encodeAct({ event: act }).event)
+  const send = async (): Promise<unknown> => await Promise.allSettled(others.slice(0, MAX_WITNESSES).map(tell))
   // The actor's own scope is about to be cancelled.
   await waitAtMost(WITNESS_MS, CancelScope.beside(currentScope()).run(send))
 }

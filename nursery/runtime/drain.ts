@@ -25,7 +25,6 @@ import type { RuntimeOptions } from './runtime-options.ts'
 const DRAIN_MS = 30_000
 /** Time to send queued messages when `main` returns or `leave()` is called, without a drain. @limit Topics */
 const TOPIC_EXIT_MS = 10_000
-/** A drain polls, so that calls do no work for it. */
 
 /** A peer that has called exposed functions here, and may not have received their answers yet. */
 export interface ServedCaller {
@@ -215,6 +214,7 @@ export class Drain {
     return [...this.#rpc.userCalls(), ...(this.gateway?.forwardedCalls() ?? [])]
   }
 
+  /** A drain polls, so that calls do no work for it. */
   async #untilAnswered(calls: readonly Task[]): Promise<void> {
     const awaited = new Set(calls)
     await pollUntil(() => !this.#calls().some((call) => awaited.has(call)))

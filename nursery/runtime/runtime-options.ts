@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import type { PeerHint } from '../../discovery/core/state/input.ts'
-import type { Metadata } from '../../discovery/records/metadata.ts'
 import type { InitialSync } from '../../discovery/shell/initial-sync.ts'
 import type { EarlyStream } from '../../discovery/shell/neighbours.ts'
 import type { VoteFile } from '../../discovery/shell/vote-file.ts'
@@ -11,21 +10,14 @@ import type { Identity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { CarrierStarter } from '../process/carriers.ts'
-import type { TreeSettings } from '../process/tree-settings.ts'
+import type { ActorSettings } from '../process/boot-message.ts'
 
 export type NetworkSettings = Omit<NetworkOptions, 'identity' | 'secret'>
 
 /** The input of `startRuntime`, for roots and children, already validated. It also holds the features' settings. */
-export interface RuntimeOptions extends TreeSettings {
-  readonly name: string
+export interface RuntimeOptions extends ActorSettings {
   readonly identity: Identity
-  /** The mesh name. Every record's signature covers it. */
-  readonly mesh: string
   readonly secrets: MeshSecrets
-  /** Peer ids that are banned at the start. */
-  readonly banned: readonly string[]
-  /** The key for tree authentication. Only a root and its descendants know it. */
-  readonly treeKey: Uint8Array
   /** Unused if `runningNetwork` is given. */
   readonly network?: NetworkSettings | undefined
   /** The address of the relay at which a child listens. */
@@ -44,12 +36,6 @@ export interface RuntimeOptions extends TreeSettings {
    */
   readonly load?: ((self: Target) => Promise<readonly string[]>) | undefined
   readonly statespace: Record<string, unknown>
-  /** The initial tags, groups and version. */
-  readonly metadata: Metadata
-  /** Whether calls wait until the actor has been set up. */
-  readonly hasSetup?: boolean | undefined
-  /** Whether another actor placed this one, or one of its ancestors, on this host. */
-  readonly isHosted?: boolean | undefined
   /** Whether several actors run in this process, distinguished by their scopes. */
   readonly sharesProcess?: boolean | undefined
   /** Starts the carriers of children; default processes and threads. */
@@ -65,11 +51,8 @@ export interface RuntimeOptions extends TreeSettings {
   /** The actor whose nursery owns this child, if that is not its parent. */
   readonly owner?: Target | undefined
   readonly parentInc?: number | undefined
-  readonly depth: number
   /** Milliseconds that a stopping child has before its parent sends SIGTERM. Undefined for a root. */
   readonly graceMs?: number | undefined
-  /** Milliseconds that calls in flight get in a drain. */
-  readonly drainMs?: number | undefined
   /** Set for the root of a named mesh. */
   readonly files?: MeshFiles | undefined
   /** Set in a root that can be one of the declared electors. */

@@ -4,6 +4,7 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { setTracing, type TraceSpan, tracing } from '../../node/scopes/tracing.ts'
 import { outcomeOf } from '../../rpc/tracing/call-span.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
+import type { RuntimeOptions } from './runtime-options.ts'
 
 /** Copies of the OpenTelemetry API store their providers under a global symbol: this, followed by the major version. */
 const API = 'opentelemetry.js.api.'
@@ -76,14 +77,6 @@ export async function endWithBoot(span: TraceSpan, ready: Promise<Target>): Prom
   }
 }
 
-interface JoinSpanFields {
-  readonly name: string
-  readonly identity: { readonly peerId: string }
-  readonly mesh: string
-  readonly root?: string | undefined
-  readonly depth: number
-}
-
 /**
  * Records the span of this actor's boot afterwards, because the SDK may be loaded during the boot.
  *
@@ -91,7 +84,7 @@ interface JoinSpanFields {
  * @param from the parent trace
  */
 export function recordJoin(
-  { name, identity, mesh, root, depth }: JoinSpanFields,
+  { name, identity, mesh, root, depth }: RuntimeOptions,
   at: number,
   from: string | undefined,
   error?: unknown,

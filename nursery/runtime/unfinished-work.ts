@@ -13,7 +13,7 @@ export const MAIN_FUNCTION = 'the function given to run()'
 
 /** The body, tasks and actors of a nursery that have not ended. */
 export function unfinishedIn({ recorder, runningBody }: LiveNursery): string[] {
-  const children = recorder.alive().map((page) => `${page.read().kind} '${page.name}'`)
+  const children = recorder.alive().map(({ kind, name }) => `${kind} '${name}'`)
   if (runningBody === undefined) return children
   return [`the body of a nursery${runningBody === '' ? '' : ` (${runningBody})`}`, ...children]
 }

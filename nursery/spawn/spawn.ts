@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import type { Metadata } from '../../discovery/records/metadata.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { beginWait, endWait } from '../../node/scopes/waits.ts'
+import { beginWait, endWait, withNamedWait } from '../../node/scopes/waits.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
@@ -21,6 +21,15 @@ import { featuresOf } from '../runtime/feature.ts'
 
 /** The features' settings with which each child was started. */
 const childSettings = new WeakMap<ActorProcess, object>()
+
+/** One start of a child. */
+interface Spawn {
+  readonly spec: ActorSpec
+  readonly recorder: ChildRecorder
+  /** The settings that it inherits from features. */
+  readonly settings: object
+  readonly trace: string | undefined
+}
 
 let placing: { readonly PlacedCarrier: typeof PlacedCarrier } | undefined
 
@@ -46,10 +55,8 @@ export function spawnActor(
 ): ActorProcess {
   const span = spawnSpan(spec, runtime.self, recorder.restartCount)
   const settings = inheritedSettings(runtime)
-  const process =
-    spec.on === undefined
-      ? spawnLocal(runtime, spec, recorder, settings, span?.trace)
-      : spawnRemote(runtime, spec, recorder, settings, span?.trace, avoid)
+  const spawn = { spec, recorder, settings, trace: span?.trace }
+  const process = spec.on === undefined ? spawnLocal(runtime, spawn) : spawnRemote(runtime, spawn, avoid)
   childSettings.set(process, settings)
   recorder.spawned(process)
   void process.ready.then(
@@ -60,13 +67,7 @@ export function spawnActor(
   return process
 }
 
-function spawnLocal(
-  runtime: ActorRuntime,
-  spec: ActorSpec,
-  recorder: ChildRecorder,
-  settings: object,
-  trace: string | undefined,
-): ActorProcess {
+function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace }: Spawn): ActorProcess {
   const { self, options: own, carriers } = runtime
   const { name, startMethod, stdio, limits } = spec
   if (own.depth + 1 > MAX_DEPTH)
@@ -95,7 +96,7 @@ function spawnLocal(
     { ...eventsOf(runtime, recorder), onGone: (id) => runtime.discovery.childEnded(id) },
   )
   if (startMethod === 'warm') {
-    const refill = (): void => carriers.refill()
+    const refill = (): void => carriers.pool?.refill()
     // Refill only after this start, because booting replacements would slow it.
     process.ready.then(refill, refill)
   }
@@ -103,14 +104,7 @@ function spawnLocal(
 }
 
 /** The remote actor gets a new tree key, so that its hosting root cannot read this tree's error stacks. */
-function spawnRemote(
-  runtime: ActorRuntime,
-  spec: ActorSpec,
-  recorder: ChildRecorder,
-  settings: object,
-  trace: string | undefined,
-  avoid: string | undefined,
-): ActorProcess {
+function spawnRemote(runtime: ActorRuntime, { spec, recorder, settings, trace }: Spawn, avoid?: string): ActorProcess {
   const { PlacedCarrier: Carrier } = placing!
   const treeKey = new Uint8Array(randomBytes(TREE_KEY_BYTES))
   return new ActorProcess(
@@ -172,14 +166,12 @@ export async function untilReady(
   recorder: ChildRecorder,
   setup: Setup | undefined,
 ): Promise<Target> {
-  const wait = beginWait(`starting ${process.name}`)
-  const target = await process.ready
-    .catch(async (error: unknown) => {
+  const target = await withNamedWait(`starting ${process.name}`, () =>
+    process.ready.catch(async (error: unknown) => {
       await process.exited
-      noteInterrupted(error, wait.what)
       throw error
-    })
-    .finally(() => endWait(wait))
+    }),
+  )
   // A warm actor reports ready before its parent has its record.
   if (process.startMethod === 'warm') await Promise.race([runtime.discovery.whenRegistered(target.id), process.exited])
   runtime.rpc.explainDeath(

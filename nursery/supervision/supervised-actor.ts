@@ -35,6 +35,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   /** True between one incarnation's exit and the start of the next. */
   #isDown = false
   readonly #givenUp = Promise.withResolvers<void>()
+  readonly givenUp = this.#givenUp.promise
   isGivenUp = false
   isDraining = false
   /** Peer id of the hosting root whose loss ended the last incarnation, or on which its set-up failed. */
@@ -79,10 +80,6 @@ export class SupervisedActor implements Supervised, Target, RestartState {
     const process = this.#process
     if (this.#next !== undefined || this.id !== id || process === undefined) return true
     return (await waitAtMost(this.#noticeMs(process), process.exited)) !== undefined
-  }
-
-  get givenUp(): Promise<void> {
-    return this.#givenUp.promise
   }
 
   /** Cancels a pending restart, unless the actor is permanent. Returns whether the actor was down. */

@@ -13,6 +13,8 @@ export class SupervisedTask<T> implements Supervised {
   readonly #task: () => T | Promise<T>
   readonly #outer: CancelScope
   readonly #result = Promise.withResolvers<T>()
+  /** Settles with the outcome of the final run. */
+  readonly result = this.#result.promise
   /** Outcome of the latest run. */
   #last: { readonly value: T } | { readonly error: unknown } | undefined
   #scope = new CancelScope()
@@ -31,12 +33,7 @@ export class SupervisedTask<T> implements Supervised {
     this.#task = task
     this.restart = restart
     this.recorder = recorder
-    this.#result.promise.catch(() => {})
-  }
-
-  /** Settles with the outcome of the final run. */
-  get result(): Promise<T> {
-    return this.#result.promise
+    this.result.catch(() => {})
   }
 
   async start(onExit: (exit: ChildExit) => void): Promise<void> {

@@ -71,9 +71,7 @@ export interface SupervisorOptions {
   /** Name of the supervising actor, for cancellation reasons. */
   readonly actor: string
   readonly settings: RestartLimits & { readonly strategy: RestartStrategy }
-  /** Called once when no more restarts are allowed. */
-  readonly onGiveUp: (error: TooManyRestarts) => void
-  /** Called with each error that a child throws while the nursery shuts down. */
+  /** Called once when no more restarts are allowed, and with each error that a child throws while the nursery shuts down. */
   readonly onFailure: (error: unknown) => void
 }
 
@@ -297,7 +295,7 @@ export class Supervisor {
       withinMs,
       exit.kind === 'abnormal' ? { cause: exit.error } : {},
     )
-    this.#options.onGiveUp(because(error, causeOfExit(slot.child, exit)))
+    this.#options.onFailure(because(error, causeOfExit(slot.child, exit)))
   }
 
   #finish(slot: Slot, exit: ChildExit): void {

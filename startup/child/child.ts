@@ -15,11 +15,10 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
 import { ParentRequests } from './parent-requests.ts'
 import { useChildEntry } from '../../nursery/process/child-entry.ts'
-import { importModule } from './import-module.ts'
+import { importModules } from './import-module.ts'
 import { startOrphanGuard } from '../../nursery/process/orphan-guard.ts'
 import type { ActorLimits } from '../../nursery/process/limits.ts'
 import { useLimits } from '../../nursery/process/node-options.ts'
-import { hasOwnSigtermHandler } from './own-sigterm-handler.ts'
 import { openParentChannel } from './parent-channel.ts'
 import { ignoreTerminalErrors } from '../root/process-signals.ts'
 import { warmUp } from './warm-up.ts'
@@ -125,13 +124,7 @@ async function boot(message: BootMessage): Promise<void> {
       ...(parent.isThread ? { isThread: true, startMethod: 'thread' } : {}),
       load: async (target) => {
         self = target
-        const namespaces: string[] = []
-        for (const one of message.modules) {
-          module = one.url
-          namespaces.push(...(await importModule(one)))
-        }
-        module = undefined
-        return namespaces
+        return await importModules(message.modules, (url) => (module = url))
       },
     })
     requests = new ParentRequests(runtime, (reply) => void parent.send(reply))
@@ -191,6 +184,18 @@ function deferSigterm(): void {
   if (hasOwnSigtermHandler()) return
   noteStopSignal()
   void parent.send({ type: 'signalled', drainMs: runtime?.drain.isWanted === true ? runtime.drain.limitMs : 0 })
+}
+
+/**
+ * Whether the actor's own code listens for SIGTERM, beside greenroom's one listener. The listeners of the common
+ * signal-exit package do not count: they do nothing while any other listener exists.
+ */
+function hasOwnSigtermHandler(): boolean {
+  const emitters = [
+    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
+    Reflect.get(process, '__signal_exit_emitter__'),
+  ] as ({ readonly count: number } | undefined)[]
+  return process.listenerCount('SIGTERM') > emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 1)
 }
 
 /** Dies of SIGTERM now, unless the actor's own code handles that signal. */

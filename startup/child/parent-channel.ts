@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { ChildMessage, ParentMessage } from '../../nursery/process/boot-message.ts'
 import type { ThreadData } from '../../nursery/process/thread-carrier.ts'
-import { untilWritten } from '../../nursery/process/written-output.ts'
+import { exitWhenWritten } from '../root/exit-when-written.ts'
 
 /** The child's end of the IPC channel, in a process or a thread. */
 export interface ParentChannel {
@@ -41,8 +41,7 @@ function ofProcess(events: ParentEvents): ParentChannel {
     exit: async (code) => {
       const unread = [process.stdout, process.stderr].filter(({ writableLength }) => writableLength > 0)
       if (unread.length > 0) await tell({ type: 'writing' })
-      await Promise.all(unread.map(untilWritten))
-      return process.exit(code)
+      return await exitWhenWritten(code, unread)
     },
   }
 }
@@ -54,10 +53,7 @@ function ofThread(events: ParentEvents): ParentChannel {
   return {
     isThread: true,
     send: async (message) => await Promise.resolve(port.postMessage(message)),
-    exit: async (code) => {
-      // A thread's output goes through the main thread, and `exit` does not wait for that.
-      await Promise.all([process.stdout, process.stderr].map(untilWritten))
-      return process.exit(code)
-    },
+    // A thread's output goes through the main thread, so it always has to be waited for.
+    exit: exitWhenWritten,
   }
 }

@@ -1,7 +1,9 @@
+import { inspect } from 'node:util'
 import { ARBITER_OPTIONS, type ArbiterOptions } from '../../discovery/arbiter/arbiter-options.ts'
 import { METADATA_OPTIONS, type MetadataOptions } from '../../discovery/records/metadata.ts'
 import { type ProfileName, profiles } from '../../discovery/records/profile.ts'
 import { checkLogLevel, type LogLevel } from '../../node/actor/log.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
@@ -10,9 +12,13 @@ import { type StackPolicy, stackPolicyType } from '../../rpc/wire/tree-auth.ts'
 import { type StartMethod, startMethodType } from '../../nursery/events/start-method.ts'
 import { JOIN_OPTIONS } from '../../features/joining/find-seeds.ts'
 import { addressesType, portMappingType } from '../../discovery/seeds/address-options.ts'
-import { checkPreload } from '../../nursery/process/preload.ts'
 import { warmActorsType } from '../../nursery/process/warm-pool.ts'
 import { type FeatureOptions, FEATURES } from '../features.ts'
+
+/** `preload` modules. @limit Option */
+const MAX_PRELOADED = 16
+/** Characters per URL. @limit Telemetry */
+const MAX_PRELOAD_URL = 4_096
 
 /** Options for starting a root with `run` or `joinMesh`. */
 export interface MeshOptions extends MetadataOptions, FeatureOptions {
@@ -118,4 +124,18 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
   stacks: stackPolicyType,
   preload: option.checkedBy(checkPreload),
   ...(Object.assign({}, ...FEATURES.map(({ options }) => options)) as OptionTypes<FeatureOptions>),
+}
+
+/** @throws InvalidArgument unless `urls` is a short list of absolute URLs */
+function checkPreload(urls: readonly string[]): readonly string[] {
+  if (!Array.isArray(urls) || urls.length > MAX_PRELOADED)
+    throw new InvalidArgument(
+      `preload must be a list of at most ${MAX_PRELOADED} URLs, got ${inspect(urls, { depth: 0 })}`,
+    )
+  for (const [i, url] of urls.entries())
+    if (typeof url !== 'string' || url.length > MAX_PRELOAD_URL || !URL.canParse(url))
+      throw new InvalidArgument(
+        `preload[${i}] must be an absolute URL, such as import.meta.resolve('./otel.ts'), got ${inspect(url).slice(0, 200)}`,
+      )
+  return [...urls]
 }

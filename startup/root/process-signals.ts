@@ -10,7 +10,7 @@ import { showTree } from '../../nursery/inspect/show-tree.ts'
 import { drainUnderWatchdog, startStopDeadline } from '../../nursery/runtime/stop-deadline.ts'
 import { noteStopSignal, SAME_SIGNAL_MS } from '../../nursery/process/stop-signal.ts'
 import { listWork, MAIN_FUNCTION, unfinishedWork } from '../../nursery/runtime/unfinished-work.ts'
-import { untilWritten } from '../../nursery/process/written-output.ts'
+import { exitWhenWritten } from './exit-when-written.ts'
 
 /** The shell's convention: 128 plus the signal number. */
 const EXIT_CODES = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
@@ -118,11 +118,6 @@ export class ProcessSignals {
       this.#showing = false
     }
   }
-}
-
-async function exitWhenWritten(code: number): Promise<never> {
-  await Promise.all([process.stdout, process.stderr].map(untilWritten))
-  process.exit(code)
 }
 
 /** Ignores write errors on a closed terminal, so that they do not interrupt clean-up. */

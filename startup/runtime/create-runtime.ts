@@ -47,7 +47,7 @@ export function createRuntime(
       }),
       options.warmActors,
     )
-  teardown.add(() => carriers.close())
+  teardown.add(() => carriers.pool?.close())
 
   let { banned } = options
   let stopping: Promise<void> | undefined

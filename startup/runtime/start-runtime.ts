@@ -84,7 +84,7 @@ async function runStages(boot: Boot): Promise<ActorRuntime> {
     for (const hook of hooks) await hook.afterSync?.(runtime)
     followAddresses(boot, runtime)
     // Most children start no actors, so they fill their pool only at their first spawn.
-    if (options.startMethod === 'warm' && options.depth === 0) runtime.carriers.warmUp()
+    if (options.startMethod === 'warm' && options.depth === 0) runtime.carriers.pool?.fill()
     return runtime
   } catch (error) {
     boot.scope.cancel('the actor did not start')

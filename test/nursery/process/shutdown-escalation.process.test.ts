@@ -35,7 +35,6 @@ test('the time between SIGTERM and SIGKILL counts from when SIGTERM was sent, ho
           if (signal === 'SIGKILL') setImmediate(() => heard.onExit('its process was killed by SIGKILL', null))
           return true
         },
-        listen: () => {},
       }
     },
     { type: 'boot', name: 'unending' } as BootMessage,
