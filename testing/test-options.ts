@@ -2,12 +2,11 @@ import { InvalidArgument } from '../node/errors/errors.ts'
 import { isInvitation } from '../node/input/find-invitation.ts'
 import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../node/input/read-options.ts'
-import { gatewayType } from '../features/gateway/gateway-options.ts'
+import { type GatewaySettings, gatewayType } from '../features/gateway/feature.ts'
 import { MESH_OPTIONS, type MeshOptions } from '../startup/root/mesh-options.ts'
 import { loadRootConfig, type RootConfig } from '../startup/root/root-config.ts'
 import { type AnyArguments, SETUP_OPTIONS, type SetupOptions } from '../nursery/process/setup-options.ts'
 import { copyValue } from '../rpc/codec/codec.ts'
-import type { GatewaySettings } from '../features/gateway/feature.ts'
 
 const NO_NETWORK = 'its roots connect in memory. Leave it out, or test the network with run() or joinMesh()'
 const NO_DEBUGGER = "its actors share the test's thread. Use Node's --inspect"

@@ -1,7 +1,10 @@
 import { readEnvSwitch } from '../../node/input/environment.ts'
 import * as option from '../../node/input/option-types.ts'
-import type { Feature } from '../../nursery/runtime/feature.ts'
-import { debugBuiltins, debuggers } from './load-debugger.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { type Feature, LazyState } from '../../nursery/runtime/feature.ts'
+import { serveWith } from '../../rpc/functions/define-builtin.ts'
+import type { ActorDebugger } from './actor/actor-debugger.ts'
+import { DEBUG, DEBUG_CHILD, DEBUG_ENROL, DEBUG_HOLD } from './builtins.ts'
 import type { DebugSettings } from './settings.ts'
 
 export interface DebugFeatureOptions {
@@ -18,6 +21,10 @@ export interface DebugFeatureOptions {
   readonly allowDebug?: boolean
 }
 
+const debuggers = new LazyState<ActorDebugger>(async () => (await import('./actor/actor-debugger.ts')).ActorDebugger)
+
+const debuggerOf = (runtime: ActorRuntime): Promise<ActorDebugger> => debuggers.load(runtime)
+
 /** Stops actors at errors and breakpoints, and lets debuggers attach to them. */
 export const debug: Feature<DebugFeatureOptions, DebugSettings, Pick<DebugSettings, 'debug'>> = {
   options: { debug: option.flag, allowDebug: option.flag },
@@ -33,7 +40,12 @@ export const debug: Feature<DebugFeatureOptions, DebugSettings, Pick<DebugSettin
     send: (child) => ({ debug: child.debug }),
     read: (order) => (order.debug === true ? { debug: true } : {}),
   },
-  builtins: debugBuiltins,
+  builtins: [
+    serveWith(debuggerOf, DEBUG, (loaded, ...call) => loaded.admit(...call)),
+    serveWith(debuggerOf, DEBUG_CHILD, (loaded, ...call) => loaded.admitToChild(...call)),
+    serveWith(debuggerOf, DEBUG_ENROL, (loaded, ...call) => loaded.enrolFor(...call)),
+    serveWith(debuggerOf, DEBUG_HOLD, (loaded, _peer, round, order) => loaded.holds.receive(round, order)),
+  ],
   start: (settings) => ({
     async afterJoin(runtime) {
       if (settings.opensTerminal === true) await (await debuggers.load(runtime)).openTerminal()

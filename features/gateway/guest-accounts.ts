@@ -1,7 +1,7 @@
 import type { Connection } from '@libp2p/interface'
 import { type ActorRef, GreenroomError } from '../../node/errors/errors.ts'
 import type { GrantInfo } from '../grants/grant-info.ts'
-import type { GuestList } from '../grants/guest-lists.ts'
+import type { GuestList } from '../grants/feature.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { type GatewayFiles, hashOfToken, infoOfInvitation, type StoredInvitation } from './gateway-files.ts'
 import { GuestAccount } from './guest-account.ts'

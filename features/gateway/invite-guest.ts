@@ -13,7 +13,7 @@ import { encodeGuestInvitation, GUEST_KEY_BYTES } from '../../rpc/guest/guest-in
 import { recordGrant } from '../grants/record-access.ts'
 import { addressesType } from '../../discovery/seeds/address-options.ts'
 import { GatewayFiles, hashOfToken, infoOfInvitation, type StoredInvitation } from './gateway-files.ts'
-import type { GuestLimits } from './gateway-options.ts'
+import type { GuestLimits } from './feature.ts'
 
 /**
  * An invitation's defaults. It may have two streams for each call and connection, plus 256.

@@ -9,11 +9,11 @@ import { skipProtocolWrites } from '../../node/network/libp2p-internals/skip-pro
 import { type Floods, type Services, startNode, stopNode } from '../../node/network/libp2p-node.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { guestLists } from '../grants/guest-lists.ts'
+import { guestLists } from '../grants/feature.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
 import { GatewayFiles } from './gateway-files.ts'
-import type { GatewayConfig } from './gateway-options.ts'
+import type { GatewayConfig } from './feature.ts'
 import { Gateway } from './gateway.ts'
 import { GuestAccounts } from './guest-accounts.ts'
 

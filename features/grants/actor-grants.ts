@@ -14,10 +14,9 @@ import { fitShown, MAX_SHOWN_GRANTS, selfGrant } from './format/shown-grants.ts'
 import type { Signer } from './format/signed.ts'
 import { GrantGuard } from './grant-guard.ts'
 import { GrantKeeper } from './grant-keeper.ts'
-import { type GrantPolicy, type GrantSettings, type GrantState, NO_GRANTS } from './grant-state.ts'
+import { type GrantPolicy, type GrantSettings, type GrantState, NO_GRANTS, readRevoked } from './grant-state.ts'
 import { GrantStore } from './grant-store.ts'
 import { hostedOwners } from '../../nursery/process/hosted-owners.ts'
-import { readRevoked } from './read-policy.ts'
 
 /**
  * Milliseconds between checks for expired grants, new files, and children that have missed an update.

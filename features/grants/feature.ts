@@ -1,15 +1,19 @@
-import { NotExposed } from '../../node/errors/errors.ts'
+import { type ActorRef, InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Target } from '../../rpc/caller/target.ts'
-import { PING } from '../../rpc/builtins.ts'
-import { GRANT_REVOCATIONS } from './builtins.ts'
-import * as option from '../../node/input/option-types.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
-import { grantBuiltins } from './grant-builtins.ts'
-import { type GrantPolicy, type GrantSettings, hostedState } from './grant-state.ts'
+import { requesterOf } from '../../nursery/runtime/requester.ts'
+import { PING } from '../../rpc/builtins.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { serve, serveWith, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
+import { GRANT_LIST, GRANT_OFFER, GRANT_REVOCATIONS, GRANT_REVOKE_GUEST, GRANT_UPDATE } from './builtins.ts'
+import { usesGrants } from './grant-folders.ts'
+import type { GrantInfo } from './grant-info.ts'
+import type { GrantKeeper } from './grant-keeper.ts'
+import { type GrantPolicy, type GrantSettings, hostedState, readPolicy } from './grant-state.ts'
 import { grantsOfActor, LazyGrants } from './lazy-grants.ts'
-import { readPolicy } from './read-policy.ts'
+import { recordGrant } from './record-access.ts'
 
 export interface GrantFeatureOptions {
   /**
@@ -19,6 +23,50 @@ export interface GrantFeatureOptions {
    */
   readonly grants?: 'open' | 'required'
 }
+
+/** Lets `can` and `revoke` cover a gateway's guests. */
+export interface GuestList {
+  /** One entry for each known guest of each invitation that has not expired. */
+  list(): Promise<GrantInfo[]>
+  /** Stores the revocation of an invitation's id or a guest's peer id, and cancels its calls. Returns what it ended. */
+  revoke(id: string, by: ActorRef, why: string): Promise<GrantInfo[]>
+}
+
+export const guestLists = new WeakMap<ActorRuntime, GuestList>()
+
+const grantBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
+  serve(GRANT_OFFER, async (runtime, _peer, kind, bytes, to) => {
+    // Every root is offered each grant. A machine without a machine key cannot be its holder.
+    if (kind === 'grant' && to !== runtime.self.id && !usesGrants(runtime.options.files)) return false
+    return await (await grantsOfActor(runtime).load(runtime)).offer(kind, bytes)
+  }),
+  serveWith(
+    keeperInUse,
+    GRANT_REVOCATIONS,
+    (keeper, _peer, issuer, known) => keeper?.revocationsFor(issuer, known) ?? [],
+  ),
+  serve(GRANT_UPDATE, async (runtime, peer, revoked, held) => {
+    const { parent, owner, name } = runtime.options
+    if (peer !== parent?.id && peer !== owner?.id)
+      throw new InvalidArgument(`only the parent or owner of ${name} may call grantUpdate`)
+    await (await grantsOfActor(runtime).load(runtime)).receiveUpdate(revoked, held)
+  }),
+  serve(GRANT_LIST, async (runtime) => {
+    const { name } = runtime.options
+    // An open root would tell every member what its machine's other programs have granted.
+    const store = grantsOfActor(runtime).isRequired ? (await keeperInUse(runtime))?.store : undefined
+    const issued = [...(store?.grants.values() ?? [])].filter(
+      ({ issuer, at }) => issuer === store!.machine.peerId && (at ?? name) === name,
+    )
+    return [...issued.map((chain) => store!.infoOf(chain)), ...((await guestLists.get(runtime)?.list()) ?? [])]
+  }),
+  serve(GRANT_REVOKE_GUEST, async (runtime, peer, id, why, as) => {
+    const by = requesterOf(runtime.discovery, peer, as)
+    const revoked = (await guestLists.get(runtime)?.revoke(id, by, why)) ?? []
+    for (const info of revoked) recordGrant(runtime.history, 'revoked', info, by, why)
+    return revoked
+  }),
+]
 
 /** Limits who may call and control a tree. An owner that requires grants sends its policy with each placed actor. */
 export const grants: Feature<GrantFeatureOptions, GrantSettings, { readonly grants?: GrantPolicy | undefined }> = {
@@ -58,4 +106,10 @@ async function exchangeGrants(runtime: ActorRuntime, host: Target, signal: Abort
     if (!((cause as Error).cause instanceof NotExposed)) throw cause
     throw new Error('its build cannot require grants: upgrade greenroom there', { cause })
   }
+}
+
+async function keeperInUse(runtime: ActorRuntime): Promise<GrantKeeper | undefined> {
+  const keeper = usesGrants(runtime.options.files) ? (await grantsOfActor(runtime).load(runtime)).keeper : undefined
+  await keeper?.store.refresh()
+  return keeper
 }

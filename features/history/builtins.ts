@@ -1,3 +1,4 @@
+import { GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { EntryFilter } from './store/entry-filter.ts'
@@ -56,3 +57,9 @@ export const HISTORY_COPY = defineBuiltin({
   ],
   result: returns<CopyReply | null>(),
 })
+
+/** Whether a call failed because the root has history off, or runs a release without it. */
+export function keepsNoHistory(error: unknown): boolean {
+  const refusal = error instanceof RemoteActorError ? error.cause : error
+  return refusal instanceof GreenroomError && (refusal.code === 'NO_HISTORY' || refusal.code === 'NOT_EXPOSED')
+}

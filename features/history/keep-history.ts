@@ -9,15 +9,17 @@ import type { HistoryWriter } from '../../node/history/history-writer.ts'
 import { SPOOL_FILE } from '../../node/history/spool.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { FeatureHooks } from '../../nursery/runtime/feature.ts'
-import { historyServers } from './history-builtins.ts'
 import { HistoryKeeper } from './history-keeper.ts'
-import { serveHistory } from './serve-history.ts'
+import { type HistoryServer, serveHistory } from './serve-history.ts'
 import { historyDirectory, historyIn, makeDirectory } from './store/history-files.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import { recordHistoryIn } from './record-events.ts'
 
 /** Makes a root and its descendants record their history. The root seals, copies and serves its host's log. */
-export async function keepHistory({ mesh, files }: RuntimeOptions): Promise<FeatureHooks> {
+export async function keepHistory(
+  { mesh, files }: RuntimeOptions,
+  servers: WeakMap<ActorRuntime, HistoryServer>,
+): Promise<FeatureHooks> {
   const directory = await openDirectory(files && mesh, files)
   return {
     ...recordHistoryIn(directory),
@@ -25,7 +27,7 @@ export async function keepHistory({ mesh, files }: RuntimeOptions): Promise<Feat
       const writer = runtime.history!
       const keeper = new HistoryKeeper(runtime, writer)
       const ownLog = async (): Promise<string> => (await keeper.key()).peerId
-      historyServers.set(runtime, serveHistory(directory, ownLog))
+      servers.set(runtime, serveHistory(directory, ownLog))
       writer.flush = () => keeper.flush()
       runtime.atEnd(() => keeper.close())
       runtime.atEnd(recordEnd(runtime, writer))

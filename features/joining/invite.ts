@@ -15,7 +15,7 @@ import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { isExternalAddress, relayIn } from '../../node/network/connections/multiaddrs.ts'
 import { isInMemory } from '../../node/network/transports/transport-addresses.ts'
 import { parseRights } from '../../rpc/access/rights.ts'
-import { GUEST_LIMITS, type GuestLimits } from '../gateway/gateway-options.ts'
+import { GUEST_LIMITS, type GuestLimits } from '../gateway/feature.ts'
 import { storedGuestInvitation } from '../../discovery/rendezvous/membership.ts'
 
 /** Options for `invite`. */
