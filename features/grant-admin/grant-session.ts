@@ -13,7 +13,7 @@ import { type ArgumentsOf, ask, type ValueBuiltin } from '../../rpc/functions/de
 import { historyIn } from '../history/store/history-files.ts'
 import { guestInvitationOf, readJoinTarget } from '../joining/find-seeds.ts'
 import { type Answer, askAll, reasonOf, unanswered } from '../observer/ask-all.ts'
-import { rootsTriedIn } from '../observer/roots-tried.ts'
+import { rootsTriedIn } from '../observer/first-to-answer.ts'
 import { observeMesh, runtimeHere } from '../observer/observe-mesh.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Signer } from '../grants/format/signed.ts'

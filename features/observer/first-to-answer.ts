@@ -1,6 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { type ActorRef, GreenroomError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { cancelScope } from '../../node/scopes/timeouts.ts'
+import { refOf } from '../../nursery/events/observed.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { OBSERVER_ACK_MS } from './ask-all.ts'
 
@@ -31,4 +33,17 @@ export async function firstToAnswer(
     currentScope().throwIfCancelled()
   }
   return { root, failures }
+}
+
+const triedRoots = new WeakMap<GreenroomError, readonly ActorRef[]>()
+
+/** Records which roots did not answer, in the error of an observer that finds no gate. */
+export function withRootsTried(error: GreenroomError, tried: readonly ActorRef[]): GreenroomError {
+  triedRoots.set(error, tried.map(refOf))
+  return error
+}
+
+/** The roots that did not answer, if the error came from {@link withRootsTried}. */
+export function rootsTriedIn(error: unknown): readonly ActorRef[] | undefined {
+  return error instanceof GreenroomError ? triedRoots.get(error) : undefined
 }

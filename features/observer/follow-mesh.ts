@@ -20,8 +20,7 @@ import { DISCOVERY_REQUEST, GateFollower } from './gate-follower.ts'
 import { type DiscoveryHistory, mergeEvents } from './merge-events.ts'
 import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'
-import { SeenItems } from './seen-items.ts'
-import { TreeFollower, type TreeFollowerOptions } from './tree-follower.ts'
+import { SeenItems, TreeFollower, type TreeFollowerOptions } from './tree-follower.ts'
 
 /** Default wait for past items. @limit Option */
 export const RECALLED_MS = 1_500

@@ -11,8 +11,7 @@ import { OBSERVE } from '../../nursery/events/builtins.ts'
 import { type Observed, type ObserveRequest, readObserved } from '../../nursery/events/observed.ts'
 import { askWithin, isSilence } from './ask-all.ts'
 import type { GateView } from './event-cursor.ts'
-import { firstToAnswer } from './first-to-answer.ts'
-import { withRootsTried } from './roots-tried.ts'
+import { firstToAnswer, withRootsTried } from './first-to-answer.ts'
 
 /** How long to wait for the gate before switching to another root. @limit Internal */
 export const GATE_TIMEOUT_MS = 5_000

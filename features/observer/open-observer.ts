@@ -18,13 +18,11 @@ import { followGrants } from '../grants/follow-grants.ts'
 import { findSeeds, guestInvitationOf, readJoinTarget } from '../joining/find-seeds.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 import { ObserverConnection } from './observer-connection.ts'
-import { firstToAnswer, MAX_GATES_TRIED } from './first-to-answer.ts'
-import { withRootsTried } from './roots-tried.ts'
+import { firstToAnswer, MAX_GATES_TRIED, withRootsTried } from './first-to-answer.ts'
 import { ConnectedObserver } from './connected-observer.ts'
 import type { GatewayLink } from '../guest/gateway-link.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { gatewayLinkOf } from '../guest/feature.ts'
-
 import type { ObserveOptions } from './observe-mesh.ts'
 
 /** Implements `observeMesh`. @param runtime the actor whose connections the observer uses, if any */

@@ -1,15 +1,17 @@
 import { ActorDied, describeError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { sleep } from '../../node/scopes/timeouts.ts'
+import { MAX_RECALLED_ITEMS, type Observed, type ObserveRequest, refOf, timeOf } from '../../nursery/events/observed.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { MAX_RECALLED_ITEMS, type Observed, type ObserveRequest, refOf, timeOf } from '../../nursery/events/observed.ts'
 import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'
-import type { SeenItems } from './seen-items.ts'
 
 /** A follower's delay before it reconnects to a root. @limit Observing */
 export const OBSERVE_AGAIN_MS = 1_000
+/** Positions in logs and lifecycle events that a follower remembers. @limit Observing */
+// The longest idle one is forgotten first.
+const MAX_SEEN_SOURCES = 32_768
 
 /** What the followers of all trees of a mesh share. */
 export interface TreeFollowerOptions {
@@ -133,4 +135,30 @@ export class TreeFollower {
     if (!('missed' in item)) this.#options.onItem(this.root, item)
     else this.#options.onGap({ at: Date.now(), type: 'lagged', missed: item.missed, actor: refOf(this.root) })
   }
+}
+
+/** The last event and the last log line that a follower has had of each actor. */
+export class SeenItems {
+  readonly #last = new Map<string, { readonly seq: number; readonly at: number }>()
+
+  has(item: Observed): boolean {
+    const position = positionOf(item)
+    const last = position && this.#last.get(position.source)
+    // A root that restarts with its identity counts from 1 again, so the time is compared too.
+    return position !== undefined && last !== undefined && position.seq <= last.seq && position.at <= last.at
+  }
+
+  add(item: Observed): void {
+    const position = positionOf(item)
+    if (position === undefined || this.has(item)) return
+    this.#last.delete(position.source)
+    this.#last.set(position.source, position)
+    if (this.#last.size > MAX_SEEN_SOURCES) this.#last.delete(this.#last.keys().next().value!)
+  }
+}
+
+function positionOf(item: Observed): { source: string; seq: number; at: number } | undefined {
+  if (!('event' in item || 'line' in item)) return undefined
+  const [kind, { actor, seq, at }] = 'event' in item ? ['event', item.event] : ['line', item.line]
+  return { source: `${kind} ${actor.id}`, seq, at }
 }

@@ -4,21 +4,30 @@ import { GreenroomError } from '../../../node/errors/errors.ts'
 import { relayIn } from '../../../node/network/connections/multiaddrs.ts'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { currentSignal } from '../../../node/scopes/cancel-scope.ts'
+import { sleep } from '../../../node/scopes/timeouts.ts'
 import { type AnyFunction, expose } from '../../../rpc/functions/exposed.ts'
 import type { Client } from '../../../rpc/open-client.ts'
 import { startDebugNode } from '../debug-node.ts'
 import { PortCalls } from '../port-calls.ts'
-import { type ActorCalls, AGENT_NAMESPACE, type AgentCalls, type AgentConfig, type AgentService } from '../protocol.ts'
+import {
+  type ActorCalls,
+  AGENT_NAMESPACE,
+  type AgentCalls,
+  type AgentConfig,
+  type AgentService,
+  TERMINAL_FLAGS,
+} from '../protocol.ts'
 import type { ProgramTerminal } from '../viewer/program-terminal.ts'
 import { captureHeap, captureProfile, captureStack } from './captures.ts'
 import { InspectorSession } from './inspector-session.ts'
 import { type AgentContext, PauseHold } from './pause-hold.ts'
 import { Stops } from './stops.ts'
-import { terminalWrites } from './terminal-writes.ts'
 import { Viewers } from './viewers.ts'
 
 /** Milliseconds for the last viewer's streams to clean up, and for its last reply to leave. */
 const LINGER_MS = 100
+/** The shortest time between two redraws of the prompt for one actor, in milliseconds. */
+const REDRAW_MS = 50
 
 /** The entry of the agent's thread. */
 export async function runAgent(config: AgentConfig): Promise<void> {
@@ -163,5 +172,20 @@ class Agent {
     InspectorSession.closeAll()
     // In a worker, this ends only the thread.
     process.exit()
+  }
+}
+
+/** Tells the actor that the prompt is open, for as long as it is read. Yields after the actor has printed. */
+async function* terminalWrites(flags: Int32Array | undefined): AsyncGenerator<true> {
+  if (flags === undefined) return
+  // A count, because the next prompt may open before this stream has ended.
+  Atomics.add(flags, TERMINAL_FLAGS.prompts, 1)
+  try {
+    for (;;) {
+      await sleep(REDRAW_MS)
+      if (Atomics.exchange(flags, TERMINAL_FLAGS.hasPrinted, 0) === 1) yield true
+    }
+  } finally {
+    Atomics.sub(flags, TERMINAL_FLAGS.prompts, 1)
   }
 }

@@ -1,10 +1,11 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { Cancelled, GreenroomError, LimitExceeded } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { LoopTimer } from '../../../node/scopes/loop-timer.ts'
 import { Task } from '../../../rpc/callee/task.ts'
 import { DEBUG_GRANT_CHECK_MS, DEBUG_LEASE_MS, MAX_VIEWERS } from '../limits.ts'
 import type { ViewerGrants } from '../protocol.ts'
-import { hasLiveGrant } from './live-grant.ts'
 
 interface Viewer {
   /** The peer that the actor admitted. */
@@ -79,4 +80,10 @@ export class Viewers {
         this.remove(peer, "the grant of the right 'debug' has expired or was revoked: ask for a new one")
     }
   }
+}
+
+/** Whether a viewer still has a grant. It reads the machine's revocations, because a paused actor hears of none. */
+function hasLiveGrant({ chains, folders }: ViewerGrants): boolean {
+  const isRevoked = (id: string): boolean => folders.some((folder) => existsSync(join(folder, `${id}.revoked`)))
+  return chains.some(({ ids, expires }) => Date.now() < expires && !ids.some(isRevoked))
 }

@@ -1,23 +1,28 @@
 import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
+import { peerIdShape } from '../../../discovery/records/signing.ts'
+import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
 import type { MemberSnapshot } from '../../../discovery/shell/snapshot.ts'
-import { describeError, GreenroomError, showActor } from '../../../node/errors/errors.ts'
+import { describeError, GreenroomError, ProtocolError, showActor } from '../../../node/errors/errors.ts'
 import { readEnv } from '../../../node/input/environment.ts'
+import * as v from '../../../node/input/shapes.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { failAfterLoopTime } from '../../../node/scopes/fail-after-loop-time.ts'
 import { failAfter } from '../../../node/scopes/timeouts.ts'
+import { listWork } from '../../../nursery/runtime/unfinished-work.ts'
 import { isNotGranted } from '../../../rpc/access/decide.ts'
+import type { Portal } from '../../../rpc/caller/portal.ts'
+import { type ArgumentsOf, ask, type ResultOf, type ValueBuiltin } from '../../../rpc/functions/define-builtin.ts'
+import { guestInvitationOf, readJoinTarget } from '../../joining/find-seeds.ts'
 import { askAll } from '../../observer/ask-all.ts'
 import type { MeshObserver } from '../../observer/mesh-observer.ts'
 import { observeMesh, runtimeHere } from '../../observer/observe-mesh.ts'
-import { listWork } from '../../../nursery/runtime/unfinished-work.ts'
-import { keepsNoHistory } from '../builtins.ts'
+import { HISTORY_BYTES, HISTORY_LIST, HISTORY_READ, keepsNoHistory } from '../builtins.ts'
 import type { HistoryGap, HistorySourceOptions } from '../history-types.ts'
 import type { EntryFilter } from '../store/entry-filter.ts'
 import { historyDirectory, historyIn } from '../store/history-files.ts'
 import type { HistorySource, Listing } from '../store/history-source.ts'
 import { LocalSource } from '../store/local-source.ts'
-import { remoteSource } from './remote-source.ts'
-import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
-import { guestInvitationOf, readJoinTarget } from '../../joining/find-seeds.ts'
+import { isEntry } from '../store/parse-entry.ts'
 
 /** Default wait for each answer. @limit Option */
 const HISTORY_TIMEOUT_MS = 10_000
@@ -118,4 +123,38 @@ export function unreadable(host: string, error: unknown): HistoryGap {
 
 function unreachable(host: string, why: string, error: unknown): HistoryGap {
   return { missing: 'unreachable', host, why, ...(isNotGranted(error) && { refused: true }) }
+}
+
+const page = v.object({
+  entries: v.list(v.matching('an entry', isEntry)),
+  gaps: v.list(v.object({ missing: v.string, host: v.string, why: v.string })),
+})
+const segment = v.object({
+  log: peerIdShape,
+  name: v.string,
+  host: v.string,
+  from: v.string,
+  to: v.string,
+  size: v.integer(),
+  first: v.integer(),
+  next: v.integer(),
+})
+const listing = v.object({ ...page.fields, host: v.string, own: v.nullish(v.string), segments: v.list(segment) })
+
+/** Reads another host's store through one of its roots, and checks the shape of each answer. */
+function remoteSource(portal: Portal, timeoutMs: number): HistorySource {
+  async function checked<B extends ValueBuiltin>(
+    shape: v.Shape<unknown>,
+    builtin: B,
+    ...args: ArgumentsOf<B>
+  ): Promise<ResultOf<B>> {
+    const answer = await failAfterLoopTime(timeoutMs, () => ask(portal, builtin, ...args))
+    if (!v.fits(shape, answer)) throw new ProtocolError(`the answer to ${builtin.name} has the wrong shape`)
+    return answer
+  }
+  return {
+    list: (filter) => checked(listing, HISTORY_LIST, filter),
+    read: ({ log, name, size }, filter, start) => checked(page, HISTORY_READ, { log, name, size }, filter, start),
+    bytes: ({ log, name, size }) => checked(v.bytes(0, Infinity), HISTORY_BYTES, { log, name, size }),
+  }
 }

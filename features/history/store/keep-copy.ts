@@ -3,8 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { headOf, openBatch, splitBatches } from './batch.ts'
 import { logsIn } from './history-files.ts'
-import { withLogLock } from './log-lock.ts'
-import { SegmentLog, sizeOf } from './segment-log.ts'
+import { SegmentLog, sizeOf, withLogLock } from './segment-log.ts'
 
 /** A host's copies of other logs, per mesh. @limit History */
 const MAX_COPY_BYTES = 128 * 1024 * 1024

@@ -7,9 +7,8 @@ import { appendToSpool, LOST_FILE, SEALING_FILE, SPOOL_FILE } from '../../../nod
 import type { Identity } from '../../../node/network/security/identity.ts'
 import { headOf, openBatch, sealBatch } from './batch.ts'
 import { unlessMissing } from './history-files.ts'
-import { withLogLock } from './log-lock.ts'
+import { SegmentLog, withLogLock } from './segment-log.ts'
 import { readSpool } from './read-spool.ts'
-import { SegmentLog } from './segment-log.ts'
 import { syncSpool } from './sync-spool.ts'
 
 /** A host's own log, per mesh. The oldest segments are deleted. @limit History */

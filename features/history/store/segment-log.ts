@@ -1,13 +1,22 @@
+import { hash } from 'node:crypto'
 import { open, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { namesIn, replacePrivateFile, syncDirectory } from '../../../node/files/private-files.ts'
+import { clearTemporaryFiles, namesIn, replacePrivateFile, syncDirectory } from '../../../node/files/private-files.ts'
+import { lockForProcess } from '../../../node/files/process-lock.ts'
+import { pidScope } from '../../../node/system/platform.ts'
 import { type ChainEnd, EMPTY_CHAIN, headOf, openBatch, splitBatches, untornLength } from './batch.ts'
-import { unlessMissing, withLineFeeds } from './history-files.ts'
+import { makeDirectory, unlessMissing, withLineFeeds } from './history-files.ts'
 
 /** Logs are trimmed when a segment begins, so each may exceed its share by one. @limit History */
 // A segment of this size takes no more batches. It is the unit of reading and of deleting.
 export const SEGMENT_BYTES = 512 * 1024
 const SEGMENT_NAME = /^\d{10}\.jsonl$/
+
+/** Milliseconds after which the lock of another boot or container is stale. Its pid means nothing here. */
+const FOREIGN_LOCK_MS = 60_000
+
+/** Folders that this process is locking or has locked. */
+const busy = new Set<string>()
 
 export interface SegmentFile {
   readonly name: string
@@ -117,4 +126,35 @@ export class SegmentLog {
 
 export function sizeOf(files: readonly SegmentFile[]): number {
   return files.reduce((sum, { size }) => sum + size, 0)
+}
+
+/** Runs `body` as the only writer of a log's folder. Returns undefined at once if there is another. */
+export async function withLogLock<T>(folder: string, body: () => Promise<T>): Promise<T | undefined> {
+  if (busy.has(folder)) return undefined
+  busy.add(folder)
+  try {
+    await makeDirectory(folder)
+    const name = `lock-${hash('sha256', pidScope()).slice(0, 16)}`
+    const lock = await lockForProcess(join(folder, name))
+    if (typeof lock === 'number') return undefined
+    try {
+      return (await hasForeignLock(folder, name)) || !(await lock.isHeld()) ? undefined : await body()
+    } finally {
+      await lock.release()
+    }
+  } finally {
+    busy.delete(folder)
+  }
+}
+
+async function hasForeignLock(folder: string, own: string): Promise<boolean> {
+  const names = await namesIn(folder)
+  for (const name of names.filter((one) => one.startsWith('lock-') && one !== own)) {
+    const file = await unlessMissing(stat(join(folder, name)))
+    if (file === undefined) continue
+    if (Math.abs(Date.now() - file.mtimeMs) < FOREIGN_LOCK_MS) return true
+    await rm(join(folder, name), { force: true })
+  }
+  await clearTemporaryFiles(folder, names)
+  return false
 }
