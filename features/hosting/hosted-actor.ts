@@ -1,3 +1,4 @@
+import type { Readable } from 'node:stream'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { Cancelled, describeError, NotExposed } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -209,7 +210,7 @@ export class HostedActor {
 
   #start(events: CarrierEvents): Carrier {
     const { runtime, order } = this.#options
-    const stdio = (stdout: ConstructorParameters<typeof HostedOutput>[0], stderr: typeof stdout): void => {
+    const stdio = (stdout: Readable, stderr: Readable): void => {
       this.#output = new HostedOutput(stdout, stderr)
     }
     this.#carrier = runtime.carriers.start(

@@ -111,10 +111,7 @@ function noOpenRoot(mesh: string): GreenroomError {
  * Returns the roots' addresses that other machines can dial. A joiner cannot connect through a relay, so it gets the
  * relay's own join endpoint instead. Invitations with limited uses omit relays, because only this machine counts uses.
  */
-function externalAddresses(
-  entries: readonly { readonly peerId: string; readonly addrs: readonly string[] }[],
-  isCounted: boolean,
-): string[] {
+function externalAddresses(entries: readonly PeerHint[], isCounted: boolean): string[] {
   const all = entries.flatMap(({ peerId, addrs }) =>
     addrs
       .filter((addr) => isExternalAddress(addr) || isInMemory(addr))

@@ -1,14 +1,15 @@
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
+import { LOOK } from '../../discovery/shell/builtins.ts'
 import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../../discovery/shell/snapshot.ts'
 import { type ActorRef, Cancelled, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { OBSERVE } from '../../nursery/events/builtins.ts'
+import { type Observed, type ObserveRequest, readObserved } from '../../nursery/events/observed.ts'
+import { PING } from '../../rpc/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
-import { PING } from '../../rpc/builtins.ts'
-import { LOOK } from '../../discovery/shell/builtins.ts'
-import { OBSERVE } from '../../nursery/events/builtins.ts'
-import { type Observed, type ObserveRequest, readObserved } from '../../nursery/events/observed.ts'
+import type { Rpc } from '../../rpc/rpc.ts'
 import { askWithin, isSilence } from './ask-all.ts'
 import type { GateView } from './event-cursor.ts'
 import { firstToAnswer, withRootsTried } from './first-to-answer.ts'
@@ -18,7 +19,7 @@ export const GATE_TIMEOUT_MS = 5_000
 /** Maximum fallback roots to remember. @limit Internal */
 const MAX_OTHER_GATES = 16
 
-export interface ObserverConnectionOptions {
+interface ObserverConnectionOptions {
   readonly mesh: string
   readonly self: ActorRef
   /** The actor that is asked for the state of the mesh. */
@@ -27,9 +28,9 @@ export interface ObserverConnectionOptions {
   readonly others?: readonly Target[]
   /** A guest's gate is its gateway, and it has no other. */
   readonly isGuest?: boolean
-  portal(target: Target): Portal
-  /** Closes any connections that the observer owns. */
-  close(): Promise<void>
+  readonly rpc: Rpc
+  /** Closes the connections, if the observer owns them. */
+  readonly close?: (() => Promise<void>) | undefined
 }
 
 /** An observer's access to a mesh through its gate: this process's actor, or a root, with failover to other roots. */
@@ -57,9 +58,8 @@ export class ObserverConnection {
     return this.#gate
   }
 
-  portal(target: Target): Portal {
-    const { name, id, addresses } = target
-    return this.#options.portal({ name, id, addresses })
+  portal({ name, id, addresses }: Target): Portal {
+    return this.#options.rpc.portal({ name, id, addresses })
   }
 
   /** @throws GreenroomError `MESH_UNREACHABLE` if no known root answers */
@@ -153,7 +153,7 @@ export class ObserverConnection {
 
   async close(): Promise<void> {
     this.scope.cancel('the observer has left')
-    await this.#options.close()
+    await this.#options.close?.()
     this.scope.close()
   }
 

@@ -21,7 +21,6 @@ import { ObserverConnection } from './observer-connection.ts'
 import { firstToAnswer, MAX_GATES_TRIED, withRootsTried } from './first-to-answer.ts'
 import { ConnectedObserver } from './connected-observer.ts'
 import type { GatewayLink } from '../guest/gateway-link.ts'
-import type { Portal } from '../../rpc/caller/portal.ts'
 import { gatewayLinkOf } from '../guest/feature.ts'
 import type { ObserveOptions } from './observe-mesh.ts'
 
@@ -29,8 +28,11 @@ import type { ObserveOptions } from './observe-mesh.ts'
 export async function openObserver(options: ObserveOptions, runtime: ActorRuntime | undefined): Promise<MeshObserver> {
   const { name = operatorName() } = options
   const gateway = runtime && gatewayLinkOf(runtime)
-  if (gateway !== undefined) return guestObserver(gateway, async () => {})
-  if (runtime !== undefined) return new ConnectedObserver(new ObserverConnection(connectionOptionsOf(runtime)))
+  if (gateway !== undefined) return guestObserver(gateway)
+  if (runtime !== undefined) {
+    const { self, rpc } = runtime
+    return new ConnectedObserver(new ObserverConnection({ mesh: runtime.options.mesh, self, gate: self, rpc }))
+  }
   const caller = currentScope()
   await caller.checkpoint()
   // The connections outlive the caller's scope, so only the attempt is cancelled with it.
@@ -48,20 +50,6 @@ export async function openObserver(options: ObserveOptions, runtime: ActorRuntim
       unlink()
     }
   })
-}
-
-function connectionOptionsOf({
-  options,
-  self,
-  rpc,
-}: ActorRuntime): ConstructorParameters<typeof ObserverConnection>[0] {
-  return {
-    mesh: options.mesh,
-    self,
-    gate: self,
-    portal: (target) => rpc.portal(target),
-    close: async () => {},
-  }
 }
 
 async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: string): Promise<MeshObserver> {
@@ -106,14 +94,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     await followGrants(mesh, files, client)
     const others = [...entries, ...elsewhere]
     const gate = await findGate(rpc, others, mesh)
-    const connection = new ObserverConnection({
-      mesh,
-      self: client.target(),
-      gate,
-      others,
-      portal: (target) => rpc.portal(target),
-      close,
-    })
+    const connection = new ObserverConnection({ mesh, self: client.target(), gate, others, rpc, close })
     network.liveness.follow(connection)
     return new ConnectedObserver(connection)
   } catch (error) {
@@ -135,10 +116,9 @@ async function observeAsGuest(invitation: string, name: string): Promise<MeshObs
 
 function guestObserver(
   { invitation: { mesh }, self, gateway, rpc }: GatewayLink,
-  close: () => Promise<void>,
+  close?: () => Promise<void>,
 ): MeshObserver {
-  const portal = (target: Target): Portal => rpc.portal(target)
-  return new ConnectedObserver(new ObserverConnection({ mesh, self, gate: gateway, isGuest: true, portal, close }))
+  return new ConnectedObserver(new ObserverConnection({ mesh, self, gate: gateway, isGuest: true, rpc, close }))
 }
 
 /** Observers are not notified of a secret rotation, so reread the stored secrets when a dial fails or a member asks. */

@@ -17,6 +17,8 @@ const open = new Set<InspectorSession>()
 /** A connection to V8's inspector. */
 export abstract class Inspector {
   onEvent: (event: InspectorEvent) => void = () => {}
+  readonly #pending = new Map<number, (reply: InspectorReply) => void>()
+  #lastId = 0
 
   /** Sends a command. Replies and events arrive in the inspector's order. */
   abstract send(method: string, params: object | undefined, onReply?: (reply: InspectorReply) => void): void
@@ -26,16 +28,32 @@ export abstract class Inspector {
     if (error !== undefined) throw new Error(error.message)
     return result as Result
   }
+
+  /** Numbers a command that travels as text. Its reply must go to {@link receive}. */
+  protected encode(method: string, params: object | undefined, onReply: (reply: InspectorReply) => void): string {
+    this.#pending.set(++this.#lastId, onReply)
+    return JSON.stringify({ id: this.#lastId, method, params })
+  }
+
+  protected receive(text: string): void {
+    const { id, ...message } = JSON.parse(text) as { id?: number } & InspectorEvent & InspectorReply
+    if (id === undefined) return this.onEvent(message)
+    this.#pending.get(id)?.(message)
+    this.#pending.delete(id)
+  }
+
+  protected failPending(): void {
+    for (const onReply of this.#pending.values()) onReply(CLOSED)
+    this.#pending.clear()
+  }
 }
 
 /** An inspector session with the actor's thread. A worker thread is reached through the main thread. */
 export class InspectorSession extends Inspector {
   readonly #session = new Session()
-  readonly #pending = new Map<number, (reply: InspectorReply) => void>()
   /** Resolves to the id of the worker's session. Undefined for the main thread. */
   readonly #worker: Promise<string> | undefined
   #workerId: string | undefined
-  #lastId = 0
 
   static closeAll(): void {
     for (const session of open) session.close()
@@ -56,8 +74,7 @@ export class InspectorSession extends Inspector {
         onReply(error === null ? { result } : replyOf(error)),
       )
     if (this.#workerId === undefined) return void this.#worker.then(() => this.send(method, params, onReply))
-    this.#pending.set(++this.#lastId, onReply)
-    const message = JSON.stringify({ id: this.#lastId, method, params })
+    const message = this.encode(method, params, onReply)
     this.#session.post('NodeWorker.sendMessageToWorker', { sessionId: this.#workerId, message })
   }
 
@@ -67,8 +84,7 @@ export class InspectorSession extends Inspector {
     // Node keeps a worker's session, and its pause, beyond a disconnect.
     if (this.#workerId !== undefined) this.#session.post('NodeWorker.detach', { sessionId: this.#workerId })
     this.#session.disconnect()
-    for (const onReply of this.#pending.values()) onReply(CLOSED)
-    this.#pending.clear()
+    this.failPending()
   }
 
   #findWorker(threadId: number): Promise<string> {
@@ -80,11 +96,7 @@ export class InspectorSession extends Inspector {
     }
     this.#session.on('NodeWorker.attachedToWorker', onAttached)
     this.#session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {
-      if (params.sessionId !== this.#workerId) return
-      const { id, ...message } = JSON.parse(params.message) as { id?: number } & InspectorEvent & InspectorReply
-      if (id === undefined) return this.onEvent(message)
-      this.#pending.get(id)?.(message)
-      this.#pending.delete(id)
+      if (params.sessionId === this.#workerId) this.receive(params.message)
     })
     this.#session.post('NodeWorker.enable', { waitForDebuggerOnStart: false })
     return found.promise

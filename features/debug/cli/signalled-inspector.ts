@@ -6,7 +6,7 @@ import { json } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { WebSocket } from 'ws'
 import { describeError } from '../../../node/errors/errors.ts'
-import { CLOSED, Inspector, type InspectorEvent, type InspectorReply } from '../agent/inspector-session.ts'
+import { CLOSED, Inspector, type InspectorReply } from '../agent/inspector-session.ts'
 import { INTERRUPT_MS } from '../limits.ts'
 
 const POLL_MS = 10
@@ -91,25 +91,17 @@ async function connect(port: number): Promise<WebSocket> {
 
 class SocketInspector extends Inspector {
   readonly #socket: WebSocket
-  readonly #pending = new Map<number, (reply: InspectorReply) => void>()
-  #lastId = 0
 
   constructor(socket: WebSocket) {
     super()
     this.#socket = socket
-    socket.on('message', (data: Buffer) => {
-      const { id, ...message } = JSON.parse(data.toString()) as { id?: number } & InspectorEvent & InspectorReply
-      if (id === undefined) return this.onEvent(message)
-      this.#pending.get(id)?.(message)
-      this.#pending.delete(id)
-    })
+    socket.on('message', (data: Buffer) => this.receive(data.toString()))
     socket.on('error', () => {})
-    socket.on('close', () => this.#pending.forEach((onReply) => onReply(CLOSED)))
+    socket.on('close', () => this.failPending())
   }
 
   send(method: string, params: object | undefined, onReply: (reply: InspectorReply) => void = () => {}): void {
     if (this.#socket.readyState !== WebSocket.OPEN) return onReply(CLOSED)
-    this.#pending.set(++this.#lastId, onReply)
-    this.#socket.send(JSON.stringify({ id: this.#lastId, method, params }))
+    this.#socket.send(this.encode(method, params, onReply))
   }
 }

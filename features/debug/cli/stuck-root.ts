@@ -14,12 +14,11 @@ import { startDebugNode } from '../debug-node.ts'
 import type { StuckReport } from '../protocol.ts'
 import { historyIn } from '../../history/store/history-files.ts'
 import { prepareChildEntry } from '../../../nursery/process/child-entry.ts'
-import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import { findOne } from '../../../cli/mesh/find-one.ts'
 import { showRef } from '../../../cli/output/text.ts'
 import { withSignalledInspector } from './signalled-inspector.ts'
-import { STUCK_AFTER_MS } from './with-agent.ts'
+import { answersPing } from './with-agent.ts'
 
 /**
  * Reads the stack of a root of this user and machine that does not answer. Returns undefined for any other actor. The
@@ -39,15 +38,9 @@ export async function readStuckRoot(mesh: string, given: string): Promise<(Actor
   if (root === undefined) return undefined
   const { name, id, pid, startedAt } = root
   await using node = await startDebugNode(operatorName(), { secret: new MeshSecrets(ledger.secrets), listen: [] })
-  const answer = await waitAtMost(
-    STUCK_AFTER_MS,
-    node.rpc
-      .portal(root)
-      .ping()
-      .catch(() => undefined),
-  )
+  const answers = await answersPing(node.rpc.portal(root))
   currentScope().throwIfCancelled()
-  if (answer !== undefined || !isRunning(pid, startedAt)) return undefined
+  if (answers || !isRunning(pid, startedAt)) return undefined
   await prepareChildEntry()
   const report = await withSignalledInspector(pid, async (inspector) => {
     recordAttach(mesh, node.target(), root)

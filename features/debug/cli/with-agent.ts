@@ -1,5 +1,5 @@
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
-import { failAfter, type MemberSnapshot, moveOnAfter } from '../../../index.ts'
+import { failAfter, type MemberSnapshot, moveOnAfter, type Portal } from '../../../index.ts'
 import { MeshSecrets } from '../../../node/network/security/mesh-secrets.ts'
 import { startDebugNode } from '../debug-node.ts'
 import { AGENT_START_MS } from '../limits.ts'
@@ -14,7 +14,7 @@ import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 
 /** Milliseconds of silence after which an actor counts as stuck, and is reached through its parent. @limit Internal */
-export const STUCK_AFTER_MS = 3_000
+const STUCK_AFTER_MS = 3_000
 /** Milliseconds that a remote root's agent has to dial this machine. @limit Internal */
 const DIAL_VIEWER_MS = 5_000
 
@@ -41,18 +41,16 @@ export async function withAgent<T>(
   return await body(direct)
 }
 
+export async function answersPing(portal: Portal): Promise<boolean> {
+  const roundTrip = portal.ping().catch(() => undefined)
+  return (await waitAtMost(STUCK_AFTER_MS, roundTrip)) !== undefined
+}
+
 async function requestAgent(meshView: MeshView, member: MemberSnapshot, purpose: Purpose): Promise<Target> {
   const { self } = meshView.observer
   const request: DebugRequest = { purpose, as: self.name, proof: await proveSameUser(meshView.mesh, self.id) }
   const parent = meshView.members().find(({ id }) => id === member.parent)
-  const answers = async (actor: MemberSnapshot): Promise<boolean> =>
-    (await waitAtMost(
-      STUCK_AFTER_MS,
-      meshView
-        .portal(actor)
-        .ping()
-        .catch(() => undefined),
-    )) !== undefined
+  const answers = (actor: MemberSnapshot): Promise<boolean> => answersPing(meshView.portal(actor))
   const askActor = async (): Promise<Target> => await ask(meshView.portal(member), DEBUG, request)
   // A hosting root with open grants cannot check the grants that its actor requires. An actor that answers can.
   const askIfRefused = async (remote: unknown): Promise<Target> => {

@@ -5,19 +5,12 @@ import type { Explanation, HistorySourceOptions } from '../history-types.ts'
 import { isNamed } from '../store/entry-filter.ts'
 import { CauseChain, isEnding, livesIn } from './cause-chain.ts'
 import { EntryLookup } from './entry-lookup.ts'
-import { MeshStores, type Survey } from './mesh-stores.ts'
+import { MeshStores } from './mesh-stores.ts'
 
 /** Implements `explainActor`. */
 export async function explain(given: string, options: HistorySourceOptions): Promise<Explanation> {
-  const stores = new MeshStores(options)
-  try {
-    return await explainIn(await stores.survey({}), given)
-  } finally {
-    await stores.close()
-  }
-}
-
-async function explainIn(survey: Survey, given: string): Promise<Explanation> {
+  await using stores = new MeshStores(options)
+  const survey = await stores.survey({})
   const lookup = new EntryLookup(survey)
   const chain = new CauseChain(lookup)
   const entries = await lookup.about(given)

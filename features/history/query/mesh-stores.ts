@@ -40,8 +40,8 @@ export interface Survey {
   readonly members: readonly MemberSnapshot[]
 }
 
-/** Finds the stores of a mesh: this machine's files, and those of every root that answers. Close it after use. */
-export class MeshStores {
+/** Finds the stores of a mesh: this machine's files, and those of every root that answers. */
+export class MeshStores implements AsyncDisposable {
   /** Undefined for the current actor's mesh. */
   readonly #mesh: string | undefined
   readonly #timeoutMs: number
@@ -89,7 +89,7 @@ export class MeshStores {
     return { stores: [...byHost.values()].map(([first]) => first!), gaps, members }
   }
 
-  async close(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     const observer = this.#observer
     this.#observer = undefined
     await observer?.leave()
@@ -105,7 +105,7 @@ export class MeshStores {
       })
     } catch (error) {
       currentScope().throwIfCancelled()
-      await this.close()
+      await this[Symbol.asyncDispose]()
       const why = error instanceof GreenroomError ? error.message : describeError(error)
       gaps.push(unreachable('', `only this machine's files were read: ${why}`, error))
       return []

@@ -14,23 +14,19 @@ const MAX_REMEMBERED = 100_000
 export async function* readPages(options: HistoryOptions): AsyncGenerator<Page, void> {
   const { since, actors, types, follow = false } = options
   const filter = { from: since === undefined ? undefined : stampOf(Math.floor(Number(since))), actors, types }
-  const stores = new MeshStores(options)
+  await using stores = new MeshStores(options)
   const cursors = new Map<string, number>()
   const isNewGap = firstSeen()
   // A follower sees most entries twice: in the spool, and sealed.
   const isNewEntry = firstSeen()
-  try {
-    for (let isFirst = true; ; isFirst = false) {
-      for await (const { entries, gaps } of mergeStores(await stores.survey(filter), filter, cursors))
-        yield {
-          entries: follow ? entries.filter(({ id }) => isNewEntry(id)) : entries,
-          gaps: gaps.filter(({ missing, host, why }) => (isFirst || missing !== 'expired') && isNewGap(host + why)),
-        }
-      if (!follow) return
-      await sleep(HISTORY_POLL_MS)
-    }
-  } finally {
-    await stores.close()
+  for (let isFirst = true; ; isFirst = false) {
+    for await (const { entries, gaps } of mergeStores(await stores.survey(filter), filter, cursors))
+      yield {
+        entries: follow ? entries.filter(({ id }) => isNewEntry(id)) : entries,
+        gaps: gaps.filter(({ missing, host, why }) => (isFirst || missing !== 'expired') && isNewGap(host + why)),
+      }
+    if (!follow) return
+    await sleep(HISTORY_POLL_MS)
   }
 }
 

@@ -10,23 +10,19 @@ const NO_ENTRIES = { to: '' }
 
 /** Implements `verifyHistory`. It fetches the stored bytes, so it relies on no host's own verdict. */
 export async function verifyStores(options: HistorySourceOptions): Promise<HistoryVerification> {
-  const mesh = new MeshStores(options)
-  try {
-    const { stores, gaps } = await mesh.survey(NO_ENTRIES)
-    const found = [...gaps, ...stores.flatMap(({ listing }) => listing.gaps)]
-    const logs = []
-    for (const replicas of replicasIn(stores)) {
-      const check = new LogCheck(found)
-      for (const replica of replicas) await check.add(replica)
-      const [{ log: id, host }] = replicas
-      await check.compareEnd(id, stores)
-      logs.push({ id, host, entries: check.entries, copies: replicas.filter(({ isCopy }) => isCopy).length })
-    }
-    const problems = found.filter(({ missing }) => missing === 'damaged' || missing === 'rewritten')
-    return { ok: problems.length === 0, logs, problems, gaps: found.filter((gap) => !problems.includes(gap)) }
-  } finally {
-    await mesh.close()
+  await using mesh = new MeshStores(options)
+  const { stores, gaps } = await mesh.survey(NO_ENTRIES)
+  const found = [...gaps, ...stores.flatMap(({ listing }) => listing.gaps)]
+  const logs = []
+  for (const replicas of replicasIn(stores)) {
+    const check = new LogCheck(found)
+    for (const replica of replicas) await check.add(replica)
+    const [{ log: id, host }] = replicas
+    await check.compareEnd(id, stores)
+    logs.push({ id, host, entries: check.entries, copies: replicas.filter(({ isCopy }) => isCopy).length })
   }
+  const problems = found.filter(({ missing }) => missing === 'damaged' || missing === 'rewritten')
+  return { ok: problems.length === 0, logs, problems, gaps: found.filter((gap) => !problems.includes(gap)) }
 }
 
 /** Checks the replicas of one log, each by itself and against those before it. */
