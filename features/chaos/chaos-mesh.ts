@@ -1,12 +1,12 @@
+import { LOOK } from '../../discovery/shell/builtins.ts'
 import type { MemberSnapshot } from '../../discovery/shell/snapshot.ts'
 import { GreenroomError, NotGranted, RemoteActorError, showActor } from '../../node/errors/errors.ts'
+import { listWork } from '../../nursery/runtime/unfinished-work.ts'
 import { type ArgumentsOf, ask, type ResultOf, type ValueBuiltin } from '../../rpc/functions/define-builtin.ts'
-import { LOOK } from '../../discovery/shell/builtins.ts'
-import { CHAOS_FAULT, CHAOS_LINKS, CHAOS_STATUS } from './builtins.ts'
 import { allValues, type Answer, askAll, unanswered } from '../observer/ask-all.ts'
 import { ACT_TIMEOUT_MS } from '../observer/connected-observer.ts'
 import type { MeshObserver } from '../observer/mesh-observer.ts'
-import { listWork } from '../../nursery/runtime/unfinished-work.ts'
+import { CHAOS_FAULT, CHAOS_LINKS, CHAOS_STATUS } from './builtins.ts'
 import type { Fault, FaultKind } from './fault.ts'
 
 type Members = readonly MemberSnapshot[]

@@ -1,5 +1,5 @@
-import { type ActorRef, describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { type ActorRef, describeError, GreenroomError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { MAX_CONNECTIONS } from '../../node/network/libp2p-node.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'

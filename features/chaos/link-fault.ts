@@ -2,10 +2,10 @@ import { onDiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { delayInput } from '../../node/network/libp2p-internals/delay-input.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
-import { CHAOS_LINKS } from './builtins.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { holdableWait } from '../../nursery/runtime/teardown.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { CHAOS_LINKS } from './builtins.ts'
 import type { LinkRule } from './fault.ts'
 
 /** Milliseconds that a root waits for busy descendants before it applies a rule itself. */

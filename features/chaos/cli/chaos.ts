@@ -1,3 +1,10 @@
+import { EXIT } from '../../../cli/command-error.ts'
+import { holds } from '../../../cli/input/where.ts'
+import { withMesh } from '../../../cli/mesh/with-mesh.ts'
+import type { Output } from '../../../cli/output/output.ts'
+import type { Column } from '../../../cli/output/table.ts'
+import { showMs, showRef, visible } from '../../../cli/output/text.ts'
+import * as option from '../../../node/input/option-types.ts'
 import { ChaosMesh } from '../chaos-mesh.ts'
 import { ChaosRun, RECOVER_MS } from '../chaos-run.ts'
 import {
@@ -10,13 +17,6 @@ import {
   showFault,
 } from '../fault.ts'
 import { planFaults, randomSeed } from '../plan-faults.ts'
-import * as option from '../../../node/input/option-types.ts'
-import { EXIT } from '../../../cli/command-error.ts'
-import { holds } from '../../../cli/input/where.ts'
-import { withMesh } from '../../../cli/mesh/with-mesh.ts'
-import type { Output } from '../../../cli/output/output.ts'
-import type { Column } from '../../../cli/output/table.ts'
-import { showMs, showRef, visible } from '../../../cli/output/text.ts'
 import type { ChaosOptions } from './declare.ts'
 
 const PLAN: readonly Column<Fault & { readonly number: number }>[] = [
