@@ -1,6 +1,29 @@
+import { statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { inspect } from 'node:util'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
+import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
-import { type HostingOptions, hostingSettings } from './hosting-options.ts'
+
+/** Default `maxActors` and `maxActorsPerPeer`. @limit Option, with MAX_PLACED_ACTORS_PER_PEER */
+const MAX_PLACED_ACTORS = 64
+const MAX_PLACED_ACTORS_PER_PEER = 32
+/** Highest value of both. @limit Option */
+export const PLACED_ACTORS_BOUND = 4_096
+
+/** Options for `allowSpawn`, which lets other members start actors under this root. */
+export interface HostingOptions {
+  /**
+   * The directory that module names are resolved from. Members can load files below it, its enclosing package and the
+   * packages installed for it. Default: the working directory.
+   */
+  readonly directory?: string
+  /** Maximum hosted actors at a time, 1 to 4,096. Default 64. */
+  readonly maxActors?: number
+  /** Maximum hosted actors per owner, 1 to 4,096. Default 32, or `maxActors` if that is lower. */
+  readonly maxActorsPerPeer?: number
+}
 
 export interface HostingFeatureOptions {
   /**
@@ -9,6 +32,12 @@ export interface HostingFeatureOptions {
    * limits.
    */
   readonly allowSpawn?: boolean | HostingOptions
+}
+
+const HOSTING_OPTIONS: OptionTypes<HostingOptions> = {
+  directory: option.string(),
+  maxActors: option.integer(1, PLACED_ACTORS_BOUND),
+  maxActorsPerPeer: option.integer(1, PLACED_ACTORS_BOUND),
 }
 
 /** Starts actors for other members of the mesh. They end with the root's cancel scope. */
@@ -23,4 +52,17 @@ export const hosting: Feature<HostingFeatureOptions, { readonly hosting?: Requir
     const { offerHosting, openHosting } = await import('./hosting.ts')
     return { beforeAnnounce: offerHosting, afterJoin: async (runtime) => await openHosting(runtime, settings) }
   },
+}
+
+/** Validates `allowSpawn` and fills in defaults. @throws InvalidArgument naming the invalid option */
+export function hostingSettings(options: boolean | HostingOptions | undefined): Required<HostingOptions> | undefined {
+  if (options === undefined || options === false) return undefined
+  if (options !== true && (typeof options !== 'object' || options === null))
+    throw new InvalidArgument(`allowSpawn must be true, false or an object of options, got ${inspect(options)}`)
+  const given = options === true ? {} : readOptions('allowSpawn', options, HOSTING_OPTIONS, 'allowSpawn.')
+  const { directory = '.', maxActors = MAX_PLACED_ACTORS } = given
+  const { maxActorsPerPeer = Math.min(maxActors, MAX_PLACED_ACTORS_PER_PEER) } = given
+  if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true)
+    throw new InvalidArgument(`allowSpawn.directory is not a directory: ${inspect(directory)}`)
+  return { directory: resolve(directory), maxActors, maxActorsPerPeer }
 }

@@ -1,6 +1,6 @@
 import type { OwnMetadata } from '../../discovery/shell/own-metadata.ts'
 import type { Network } from '../../node/network/network.ts'
-import { type CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
@@ -12,18 +12,19 @@ import { whyNotStarted } from '../../nursery/process/actor-process.ts'
 import { HOST_LEAVING } from '../../nursery/process/planned-stop.ts'
 import { HostedActor } from './hosted-actor.ts'
 import { HOSTS_GROUP } from '../../nursery/placement/host-choice.ts'
-import type { HostingOptions } from './hosting-options.ts'
+import type { HostingOptions } from './feature.ts'
 import { resolveModule } from './resolve-module.ts'
 import { checkOrder } from './spawn-order.ts'
 import {
   END,
   type OwnerFrame,
   parseOwnerFrame,
-  REFUSED,
   type RefusalCode,
+  REFUSED,
   RESUME,
   SPAWN,
   SPAWN_PROTOCOL,
+  type SpawnOrder,
 } from '../../nursery/placement/spawn-protocol.ts'
 import { HOST_STOP_GRACE_MS } from '../../nursery/placement/placement-times.ts'
 import { ownHostings } from '../../nursery/placement/placed-carrier.ts'
@@ -177,7 +178,7 @@ class Hosting {
     placement: string,
     owner: string,
     stream: FrameStream,
-    order: ReturnType<typeof checkOrder>,
+    order: SpawnOrder,
     urls: readonly string[],
   ): HostedActor {
     const { live, empty } = this.#open()
@@ -209,8 +210,8 @@ class Hosting {
   /** Tracks the hosted actors as a nursery, so that the root waits for them. */
   #open(): Block {
     if (this.#block !== undefined) return this.#block
-    const scope: CancelScope = this.#runtime.scope
-    const live: LiveNursery = { scope, recorder: new NurseryRecorder(this.#runtime.actor.name) }
+    const { scope, actor } = this.#runtime
+    const live: LiveNursery = { scope, recorder: new NurseryRecorder(actor.name) }
     const empty = Promise.withResolvers<void>()
     void this.#runtime.track(live, async () => await empty.promise)
     return (this.#block = { live, empty })
