@@ -74,18 +74,15 @@ export const METRICS: readonly Metric[] = [
     [counted(discovery, 'acks'), { outcome: 'answered' }],
     [counted(discovery, 'missed'), { outcome: 'missed' }],
   ]),
-  counter('greenroom.suspicions', '{suspicion}', 'Roots that this one has suspected', ({ discovery }) => [
-    [counted(discovery, 'suspicions')],
-  ]),
-  counter('greenroom.suspicions.refuted', '{suspicion}', 'Suspicions that were refuted', ({ discovery }) => [
-    [counted(discovery, 'falseSuspicions')],
-  ]),
-  counter('greenroom.verdicts', '{verdict}', 'Roots that this one has declared dead', ({ discovery }) => [
-    [counted(discovery, 'verdicts')],
-  ]),
-  counter('greenroom.elections', '{election}', 'Elections that this actor has stood in', ({ discovery }) => [
-    [counted(discovery, 'elections')],
-  ]),
+  counter('greenroom.suspicions', '{suspicion}', 'Roots that this one has suspected', discoveryCounter('suspicions')),
+  counter(
+    'greenroom.suspicions.refuted',
+    '{suspicion}',
+    'Suspicions that were refuted',
+    discoveryCounter('falseSuspicions'),
+  ),
+  counter('greenroom.verdicts', '{verdict}', 'Roots that this one has declared dead', discoveryCounter('verdicts')),
+  counter('greenroom.elections', '{election}', 'Elections that this actor has stood in', discoveryCounter('elections')),
   gauge('greenroom.election.term', '{term}', 'The highest term that is known', ({ discovery }) => [[discovery.term]]),
   gauge('greenroom.arbiter', '1', 'Whether this actor is the arbiter', ({ discovery }) => [
     [discovery.isArbiter ? 1 : 0],
@@ -242,6 +239,10 @@ function trafficOf(counters: Readonly<Record<string, number>>, what: '' | 'Bytes
       return [counters[name] ?? 0, { via, direction }] as const
     }),
   )
+}
+
+function discoveryCounter(name: string): Metric['read'] {
+  return ({ discovery }) => [[counted(discovery, name)]]
 }
 
 function counted({ counters }: ActorReading['discovery'], name: string): number {

@@ -1,4 +1,5 @@
 import { ExponentialBackoff, jitter } from '../../node/async/backoff.ts'
+import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { describeError, GreenroomError, showActor } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
@@ -10,6 +11,7 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { compareAge } from '../core/registry/version.ts'
 import { askLostRoots } from '../lookup/ask-lost-roots.ts'
 import { lostOf } from '../lookup/read-snapshot.ts'
+import { targetOf } from '../records/actor-info.ts'
 import type { Ban, SignedBan } from '../records/ban.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { newInvitationAdvice, renew } from './join-requests.ts'
@@ -261,9 +263,7 @@ export class LedgerKeeper {
     const { confirmed, unconfirmed } = await this.#syncNeighbours()
     const { registry, dials, lost, liveness } = discovery.state
     const records = confirmed.flatMap((peer) => registry.get(peer) ?? []).sort(compareAge)
-    const portals = records.map(({ name, peerId, addrs }) =>
-      discovery.rpc.portal({ name, id: peerId, addresses: addrs }),
-    )
+    const portals = records.map((record) => discovery.rpc.portal(targetOf(record)))
     const dead = [...lostOf(discovery.state, discovery.now()), ...(await askLostRoots(portals))]
     // A frozen root of this machine still runs when the mesh has declared it dead.
     const local = (await files.rendezvous.entries()).map(({ peerId, name }) => ({ id: peerId, name }))
@@ -294,12 +294,9 @@ export class LedgerKeeper {
   async #syncNeighbours(): Promise<{ readonly confirmed: string[]; readonly unconfirmed: string[] }> {
     const confirmed: string[] = []
     const unconfirmed: string[] = []
-    const peers = this.#neighbours()
-    const tell = async (): Promise<void> => {
-      for (let peer = peers.pop(); peer !== undefined; peer = peers.pop())
-        ((await this.#exchange.compareWith(peer)) ? confirmed : unconfirmed).push(peer)
-    }
-    await Promise.all(Array.from({ length: MAX_TELLING }, tell))
+    await mapConcurrently(this.#neighbours().toReversed(), MAX_TELLING, async (peer) =>
+      ((await this.#exchange.compareWith(peer)) ? confirmed : unconfirmed).push(peer),
+    )
     return { confirmed, unconfirmed }
   }
 

@@ -89,7 +89,7 @@ export class Ledger {
       secret: this.#secret,
       former: this.#former,
       rotation: this.#rotation,
-      bans: [...this.#bans.values()],
+      bans: this.banEntries,
       known: this.#known,
     }
   }
@@ -197,10 +197,7 @@ export class Ledger {
       overlapMs,
       by,
       secret: new Uint8Array(randomBytes(32)),
-      ancestors: [secretIdOf(this.#secret), ...this.#former.map(({ secret }) => secretIdOf(secret))].slice(
-        0,
-        MAX_ANCESTORS,
-      ),
+      ancestors: this.#secretIds().slice(0, MAX_ANCESTORS),
       roster,
     }
     const signed = signRotation(rotation, this.mesh, this.#secret, identity)
@@ -221,8 +218,7 @@ export class Ledger {
    */
   mergeRotation(signed: SignedRotation, from: LedgerPeer, now: number, chosen = false): 'taken' | 'known' | 'refused' {
     const { rotation } = signed
-    const head = this.#rotation?.rotation
-    if (head !== undefined && compareRotations(rotation, head) <= 0) return 'known'
+    if (!this.isBehind(rotation)) return 'known'
     if (this.banOf(rotation.by.id) !== undefined || this.banOf(from.id) !== undefined) return 'refused'
     if (!chosen && !from.hasNewest && !this.#roster.has(from.id)) return 'refused'
     if (!replaces(signed, this.#secret)) {
@@ -230,7 +226,7 @@ export class Ledger {
       const missed = from.hasNewest && rotation.ancestors.includes(secretIdOf(this.#secret))
       const mayReplace = former
         ? this.#roster.has(rotation.by.id)
-        : missed || (chosen && this.#descends(rotation.ancestors))
+        : missed || (chosen && this.#secretIds().some((id) => rotation.ancestors.includes(id)))
       if (!mayReplace) return 'refused'
     }
     this.#adopt(signed, now)
@@ -243,16 +239,15 @@ export class Ledger {
   }
 
   /** Whether a rotation is newer than this ledger's. */
-  isBehind(rotation: Pick<Rotation, 'epoch' | 'at' | 'by'> | undefined): boolean {
+  isBehind(rotation: Pick<Rotation, 'epoch' | 'at' | 'by'>): boolean {
     const head = this.#rotation?.rotation
-    return rotation !== undefined && (head === undefined || compareRotations(rotation, head) > 0)
+    return head === undefined || compareRotations(rotation, head) > 0
   }
 
   /** Whether a secret is the current one or an earlier one. */
   hasHad(secret: Uint8Array): boolean {
     const id = secretIdOf(secret)
-    const had = [this.#secret, ...this.#former.map((former) => former.secret)].map(secretIdOf)
-    return had.includes(id) || this.#rotation?.rotation.ancestors.includes(id) === true
+    return this.#secretIds().includes(id) || this.#rotation?.rotation.ancestors.includes(id) === true
   }
 
   /** Adopts the secret of a local ledger that descends from this one. Returns whether it changed. */
@@ -275,10 +270,9 @@ export class Ledger {
     return since < Math.min(changedAt, heardAt)
   }
 
-  #descends(ancestors: readonly string[]): boolean {
-    return [this.#secret, ...this.#former.map(({ secret }) => secret)].some((secret) =>
-      ancestors.includes(secretIdOf(secret)),
-    )
+  /** The ids of the current and the former secrets, newest first. */
+  #secretIds(): string[] {
+    return this.secrets.map(({ secret }) => secretIdOf(secret))
   }
 
   #adopt(signed: SignedRotation, now: number): void {

@@ -4,6 +4,7 @@ import * as claims from './leases/claims.ts'
 import { planDials } from './swim/dials.ts'
 import type { Effect } from './state/effect.ts'
 import * as election from './election/election.ts'
+import { mergeLeaderClaim, reviewRival } from './election/follow-leader.ts'
 import type { VerifiedRecord } from './registry/fact.ts'
 import { noteHeard, noteLag } from './swim/health.ts'
 import type { Input, TimerName } from './state/input.ts'
@@ -164,8 +165,7 @@ function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: 
   if (from === ownRecord(turn.state).peerId) return
   noteHeard(turn, from)
   if (message.type === 'facts') {
-    if (via === 'stream') election.adopt(turn, message.claim, from)
-    else election.adopt(turn, message.claim)
+    mergeLeaderClaim(turn, message.claim, via === 'stream' ? from : undefined)
     const isNew = turn.state.registry.stored(from) === undefined
     mergeFacts(turn, from, via, message.facts)
     if (isNew) sync.onChildKnown(turn, from)
@@ -289,7 +289,7 @@ function leave(turn: Turn): void {
 
 /** Updates derived state once, at the end of a step. */
 function settle(turn: Turn): void {
-  election.reviewRival(turn)
+  reviewRival(turn)
   // Winning or abandoning an election requires another review.
   for (let round = 0; turn.review && round < 4; round++) {
     turn.review = false

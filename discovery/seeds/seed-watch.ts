@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns/promises'
 import { multiaddr } from '@multiformats/multiaddr'
 import { jitter } from '../../node/async/backoff.ts'
+import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -54,10 +55,7 @@ export class SeedWatch {
     const found = new Set((await Promise.all(places.map((place) => this.#resolve(place)))).flat())
     for (const address of this.#found.keys()) if (!found.has(address)) this.#found.delete(address)
     const wanted = [...found].filter((address) => !this.#isKnown(address))
-    const work = async (): Promise<void> => {
-      for (let address = wanted.pop(); address !== undefined; address = wanted.pop()) await this.#dial(address)
-    }
-    await Promise.all(Array.from({ length: DIALS }, work))
+    await mapConcurrently(wanted.toReversed(), DIALS, (address) => this.#dial(address))
     if (this.#closing.signal.aborted) return
     this.#timer = setTimeout(() => void this.#round(), jitter(discovery.state.profile.lostRetry))
     this.#timer.unref()

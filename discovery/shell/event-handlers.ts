@@ -1,18 +1,15 @@
 import { Ring } from '../../node/async/ring.ts'
 import type { ElectorateProblem, Event } from '../core/state/effect.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { CoreState } from '../core/state/state.ts'
-import type { Profile } from '../records/profile.ts'
-import { MAX_KEPT_REIGNS, type LeadershipSnapshot } from './leadership-history.ts'
-import type { Rendezvous } from '../rendezvous/rendezvous.ts'
+import type { DiscoveryOptions } from './discovery.ts'
+import type { LeadershipSnapshot } from './leadership-history.ts'
 
-export interface EventHandlersOptions {
-  readonly network: Network
-  readonly profile: Profile
-  readonly rendezvous?: Rendezvous | undefined
-}
+/** Number of recent arbiter changes that an actor keeps. */
+const MAX_KEPT_REIGNS = 32
+
+type EventHandlersOptions = Pick<DiscoveryOptions, 'network' | 'profile' | 'rendezvous'>
 
 /** Reacts to the core's events: logs them and cleans up connections and rendezvous entries. */
 export class EventHandlers {

@@ -1,6 +1,7 @@
 import { describeError, ProtocolError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { HeapBudget } from '../../rpc/codec/heap-budget.ts'
+import { evictOldest } from '../core/registry/limits.ts'
 import type { Message } from '../core/state/messages.ts'
 import { readMessage } from '../core/state/parse-message.ts'
 import type { ActorRecord, SignedRecord } from '../records/record.ts'
@@ -199,8 +200,7 @@ export class Inbox {
     // Reinsert to keep the map in LRU order.
     this.#senders.delete(peer)
     this.#senders.set(peer, sender)
-    const [first] = this.#senders.keys()
-    if (this.#senders.size > MAX_WATCHED_PEERS) this.#senders.delete(first!)
+    evictOldest(this.#senders, MAX_WATCHED_PEERS)
     return sender
   }
 }

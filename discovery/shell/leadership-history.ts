@@ -1,8 +1,5 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 
-/** Number of recent arbiter changes that an actor keeps. */
-export const MAX_KEPT_REIGNS = 32
-
 /** A change of arbiter as seen by one actor; plain data. */
 export interface LeadershipSnapshot {
   /** When this actor saw the change, in milliseconds since the epoch. */

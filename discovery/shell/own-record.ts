@@ -1,27 +1,16 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import type { Identity } from '../../node/network/security/identity.ts'
-import type { Target } from '../../rpc/caller/target.ts'
 import type { VerifiedRecord } from '../core/registry/fact.ts'
 import type { Version } from '../core/registry/version.ts'
 import type { Metadata } from '../records/metadata.ts'
-import type { OwnMetadata } from './own-metadata.ts'
-import type { Profile } from '../records/profile.ts'
+import type { DiscoveryOptions } from './discovery.ts'
 import { proofOf } from '../records/secret-proof.ts'
 import { checkRoom, recordLimits, signRecord, type ActorRecord, type ActorStatus } from '../records/record.ts'
 import { sameStrings } from '../core/registry/version.ts'
 
-export interface OwnRecordOptions {
-  readonly identity: Identity
-  readonly self: Target
-  readonly root: string
-  readonly mesh: string
-  readonly parent?: Target | undefined
-  readonly modules: readonly string[]
-  readonly metadata: OwnMetadata
-  readonly profile: Profile
-  /** The newest mesh secret, for the proof in a root's record. */
-  readonly secret?: (() => Uint8Array) | undefined
-}
+type OwnRecordOptions = Pick<
+  DiscoveryOptions,
+  'identity' | 'self' | 'root' | 'mesh' | 'parent' | 'modules' | 'metadata' | 'profile' | 'secret'
+>
 
 /** Builds and signs this actor's record. */
 export class OwnRecord {

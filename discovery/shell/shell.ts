@@ -11,7 +11,7 @@ import { askProfile } from './ask-profile.ts'
 import { EventHandlers } from './event-handlers.ts'
 import { CoreLoop, type OutwardEffect } from './core-loop.ts'
 import type { Event } from '../core/state/effect.ts'
-import type { DialOutcome, Input, PeerHint } from '../core/state/input.ts'
+import type { DialOutcome, PeerHint } from '../core/state/input.ts'
 import { encodeMessage } from '../core/state/messages.ts'
 import { declareQuorum, type PersistedVotes } from '../core/state/quorum.ts'
 import { createCore, type CoreState } from '../core/state/state.ts'
@@ -99,7 +99,7 @@ class Shell implements Discovery {
     this.#core = new CoreLoop(this.state, (effect) => this.#perform(effect), onTimer)
     this.#handlers = new EventHandlers(this.state, options)
     this.metadata = options.metadata
-    this.#record = new OwnRecord(options, () => this.#feed({ type: 'changed' }))
+    this.#record = new OwnRecord(options, () => this.#core.feed({ type: 'changed' }))
     this.#inbox = new Inbox({
       // Skip signature checks on records from the parent: it has verified them, and a child must trust it anyway.
       open: (signed, from) =>
@@ -109,7 +109,7 @@ class Shell implements Discovery {
           from === options.parent?.id ? () => signed : (peerId) => this.state.registry.stored(peerId)?.signed,
         ),
       onMessage: (from, via, message) => {
-        this.#feed({ type: 'message', from, via, message })
+        this.#core.feed({ type: 'message', from, via, message })
         this.#gossipNeighbours?.check(from)
       },
       onViolation: (peerId, error) => options.rpc.reportViolation(peerId, error),
@@ -117,7 +117,7 @@ class Shell implements Discovery {
     const { gossip } = options.network
     if (gossip !== undefined) {
       this.#gossip = new MeshGossip(gossip, options.mesh, this.#inbox, this.traffic, (peerId) =>
-        this.#feed({ type: 'subscribed', peerId }),
+        this.#core.feed({ type: 'subscribed', peerId }),
       )
       this.#gossipNeighbours = new GossipNeighbours(options.network, this.state.registry)
     }
@@ -128,14 +128,14 @@ class Shell implements Discovery {
         onEarly: (peerId) => options.rpc.preopenLane(peerId),
         onStream: (peerId) => this.#gossipNeighbours?.expect(peerId),
         onConnected: (peerId) => {
-          this.#feed({ type: 'connected', peerId })
+          this.#core.feed({ type: 'connected', peerId })
           this.#gossipNeighbours?.expect(peerId)
           if (this.now() < this.#republishUntil) this.#republish()
           this.report({ type: 'linkUp', peerId })
         },
         onDisconnected: (peerId) => {
           this.#gossipNeighbours?.forget(peerId)
-          this.#feed({ type: 'disconnected', peerId })
+          this.#core.feed({ type: 'disconnected', peerId })
           this.report({ type: 'linkDown', peerId })
         },
         onMessage: (peerId, message, bytes) => void this.#inbox.receive(peerId, 'stream', message, bytes),
@@ -171,15 +171,15 @@ class Shell implements Discovery {
       resumed: identity.resumed,
       answer: answer && readInitialSync(answer, mesh, profile.batch),
     })
-    this.#feed({ type: 'peers', peers })
+    this.#core.feed({ type: 'peers', peers })
     this.#unwatch = rendezvous?.watch((entries) => {
       this.#localRoots.update(entries)
       const others = entries.filter((entry) => entry.peerId !== network.peerId)
-      this.#feed({ type: 'peers', peers: others.map(({ peerId, addrs }) => ({ peerId, addrs })) })
+      this.#core.feed({ type: 'peers', peers: others.map(({ peerId, addrs }) => ({ peerId, addrs })) })
     })
     // Seeds may have been unreachable at start-up. The core ignores seeds that it already knows.
     if (join.length > 0)
-      this.#rejoin = startMeshInterval(profile.lostRetry, () => this.#feed({ type: 'peers', peers: join }))
+      this.#rejoin = startMeshInterval(profile.lostRetry, () => this.#core.feed({ type: 'peers', peers: join }))
   }
 
   get refusals(): Refusals {
@@ -208,18 +208,18 @@ class Shell implements Discovery {
   }
 
   lookupFailed(peerId: string): void {
-    this.#feed({ type: 'lookupFailed', peerId })
+    this.#core.feed({ type: 'lookupFailed', peerId })
   }
 
   setPaused(peerIds: readonly string[]): void {
-    this.#feed({ type: 'paused', peerIds })
+    this.#core.feed({ type: 'paused', peerIds })
   }
 
   ban(peerIds: readonly string[]): void {
     const banned = new Set(peerIds)
     // Collect descendants before the ban hides their records.
     const below = [...this.state.registry.actors()].filter(({ root }) => banned.has(root)).map(({ peerId }) => peerId)
-    this.#feed({ type: 'banned', peerIds })
+    this.#core.feed({ type: 'banned', peerIds })
     this.#options.network.ban(new Set([...peerIds, ...below].filter((peerId) => peerId !== this.self.id)))
   }
 
@@ -228,7 +228,7 @@ class Shell implements Discovery {
   }
 
   hint(peers: readonly PeerHint[]): void {
-    this.#feed({ type: 'peers', peers })
+    this.#core.feed({ type: 'peers', peers })
   }
 
   async moved(addresses: readonly string[]): Promise<void> {
@@ -239,7 +239,7 @@ class Shell implements Discovery {
   }
 
   secretChanged(): void {
-    this.#feed({ type: 'changed' })
+    this.#core.feed({ type: 'changed' })
   }
 
   initialSync(): InitialSync | undefined {
@@ -261,29 +261,29 @@ class Shell implements Discovery {
   }
 
   childEnded(peerId: string): void {
-    this.#feed({ type: 'childExited', peerId })
+    this.#core.feed({ type: 'childExited', peerId })
   }
 
   rootEnded(peerId: string, inc: number): void {
-    this.#feed({ type: 'rootExited', peerId, inc })
+    this.#core.feed({ type: 'rootExited', peerId, inc })
   }
 
   claim(id: number, name: string): void {
-    this.#feed({ type: 'claim', id, name })
+    this.#core.feed({ type: 'claim', id, name })
   }
 
   unclaim(id: number): void {
-    this.#feed({ type: 'unclaim', ids: [id] })
+    this.#core.feed({ type: 'unclaim', ids: [id] })
   }
 
   leave(): void {
-    this.#feed({ type: 'leave' })
+    this.#core.feed({ type: 'leave' })
   }
 
   async close(): Promise<void> {
     if (this.#closed) return
     // Claims are released only now, so that the actor's clean-up still held them.
-    if (this.#core.started) this.#feed({ type: 'unclaim' })
+    if (this.#core.started) this.#core.feed({ type: 'unclaim' })
     this.#closed = true
     this.life.cancel(this.scope.reason ?? `${this.self.name} has ended`)
     this.#unwatch?.()
@@ -315,12 +315,8 @@ class Shell implements Discovery {
   #republish(): void {
     this.#republishTimer ??= startMeshTimer(this.#options.profile.batch, () => {
       this.#republishTimer = undefined
-      this.#feed({ type: 'changed' })
+      this.#core.feed({ type: 'changed' })
     })
-  }
-
-  #feed(input: Input): void {
-    this.#core.feed(input)
   }
 
   #perform(effect: OutwardEffect): void {
@@ -339,7 +335,7 @@ class Shell implements Discovery {
         void this.#dial(effect.peerId, effect.addrs, effect.within)
         return
       case 'sign':
-        this.#feed({ type: 'own', own: this.#record.sign(effect, effect.status) })
+        this.#core.feed({ type: 'own', own: this.#record.sign(effect, effect.status) })
         return
       case 'persist':
         void this.#persist(effect.id, effect.votes)
@@ -361,7 +357,7 @@ class Shell implements Discovery {
 
   async #askProfile(root: ActorRecord): Promise<void> {
     const profile = await askProfile(this, root)
-    if (profile !== undefined) this.#feed({ type: 'profile', peerId: root.peerId, inc: root.inc, profile })
+    if (profile !== undefined) this.#core.feed({ type: 'profile', peerId: root.peerId, inc: root.inc, profile })
   }
 
   async #persist(id: number, kept: PersistedVotes): Promise<void> {
@@ -369,10 +365,10 @@ class Shell implements Discovery {
     try {
       if (votes === undefined) throw new Error('it has no vote file')
       await votes.write(kept)
-      this.#feed({ type: 'persisted', id })
+      this.#core.feed({ type: 'persisted', id })
     } catch (error) {
       this.#log.error(`elector '${this.self.name}' does not vote: ${describeError(error)}`)
-      this.#feed({ type: 'persistFailed', id })
+      this.#core.feed({ type: 'persistFailed', id })
     }
   }
 
@@ -385,6 +381,6 @@ class Shell implements Discovery {
       this.#log.debug(`dial of ${peerId.slice(-8)} ${outcome}: ${describeError(error)}`)
       if (isSecretRefused(error)) this.report({ type: 'strange', peerId, addrs })
     }
-    this.#feed({ type: 'dialled', peerId, outcome })
+    this.#core.feed({ type: 'dialled', peerId, outcome })
   }
 }

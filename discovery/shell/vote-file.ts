@@ -27,17 +27,6 @@ export interface VoteFileOptions {
   readonly stateDir?: string | undefined
 }
 
-/** An elector's durable votes, locked for this process. */
-export interface VoteFile {
-  readonly path: string
-  /** The content at opening; undefined for a new file. */
-  readonly votes: PersistedVotes | undefined
-  /** Resolves once the votes are flushed to disk. Writes are serialised. */
-  write(votes: PersistedVotes): Promise<void>
-  /** Waits for a write under way and unlocks it. */
-  close(): Promise<void>
-}
-
 /**
  * Opens and locks `<state directory>/greenroom-<uid>/<mesh>/votes/<hash of the name>.json`, with mode 0600 in
  * directories of mode 0700.
@@ -62,7 +51,7 @@ export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: 
       await clearTemporaryFiles(directory, await readdir(directory))
       const path = join(directory, `${hash}.json`)
       const bytes = await readPrivateFile(path, MAX_VOTE_FILE_BYTES)
-      return new LockedVoteFile(path, name, bytes === undefined ? undefined : decode(bytes, name, path), lock)
+      return new VoteFile(path, name, bytes === undefined ? undefined : decode(bytes, name, path), lock)
     } catch (error) {
       await lock.release()
       throw error
@@ -78,8 +67,10 @@ export async function openVoteFile({ mesh, name, stateDir = stateDirectory() }: 
   }
 }
 
-class LockedVoteFile implements VoteFile {
+/** An elector's durable votes, locked for this process. */
+export class VoteFile {
   readonly path: string
+  /** The content at opening; undefined for a new file. */
   readonly votes: PersistedVotes | undefined
   readonly #name: string
   readonly #lock: ProcessLock
@@ -92,12 +83,14 @@ class LockedVoteFile implements VoteFile {
     this.#lock = lock
   }
 
+  /** Resolves once the votes are flushed to disk. Writes are serialised. */
   async write(votes: PersistedVotes): Promise<void> {
     const turn = this.#writing.then(async () => await this.#replace(encode(votes, this.#name)))
     this.#writing = turn.catch(() => {})
     await turn
   }
 
+  /** Waits for a write under way and unlocks the file. */
   async close(): Promise<void> {
     await this.#writing
     await this.#lock.release()

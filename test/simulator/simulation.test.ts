@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { arbiterOf } from '../../discovery/core/election/election.ts'
+import { arbiterOf } from '../../discovery/core/election/follow-leader.ts'
 import type { SimulatedActor } from './actor.ts'
 import { describeCampaigns, expectNoLawBroken } from './campaigns.ts'
 import { partition } from './faults/network-faults.ts'

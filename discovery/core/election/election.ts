@@ -29,8 +29,6 @@ import { raiseTerm } from './terms.ts'
 import { compareTokens } from '../state/token.ts'
 import { sameStrings } from '../registry/version.ts'
 
-export { mergeLeaderClaim as adopt, arbiterOf, reviewRival } from './follow-leader.ts'
-
 /*
  * Raft's leader election (Ongaro 2014) without the log: terms, one vote per term, PreVote and a lease. The leader is
  * the arbiter. In elastic mode the voters are the oldest live roots that a candidate sees when it starts, so each side
@@ -119,13 +117,13 @@ export function onBallot(turn: Turn, from: string, message: Ballot): void {
 }
 
 /** Acknowledges a heartbeat, promising not to vote for another candidate for one lease. */
-export function onHeartbeat(turn: Turn, from: string, { token, beat, ...side }: Heartbeat): void {
+export function onHeartbeat(turn: Turn, from: string, { token, beat, electorate, standing }: Heartbeat): void {
   const { state, now } = turn
   const { election } = state
   if (token.peerId !== from || ownRecord(state).parent !== undefined) return
-  mergeLeaderClaim(turn, { token, held: true, ...claimed(side) }, from)
+  mergeLeaderClaim(turn, { token, held: true, electorate, standing }, from)
   const { claim } = election
-  if (claim === undefined || compareTokens(claim.token, token) !== 0 || claim.electorate !== side.electorate) return
+  if (claim === undefined || compareTokens(claim.token, token) !== 0 || claim.electorate !== electorate) return
   if (!claim.held) {
     // This term is known to be over, so notify the sender.
     send(turn, from, { type: 'facts', facts: [], claim })
@@ -162,7 +160,7 @@ export function onHandover(turn: Turn, from: string, { token, electorate }: Hand
   const { state } = turn
   const { election } = state
   if (token.peerId !== from) return
-  mergeLeaderClaim(turn, { token, held: false, ...(electorate === undefined ? {} : { electorate }) }, from)
+  mergeLeaderClaim(turn, { token, held: false, electorate }, from)
   const { claim, leadership, candidacy } = election
   if (claim === undefined || claim.held || compareTokens(claim.token, token) !== 0 || leadership !== undefined) return
   const committee = committeeOf(state)
@@ -243,14 +241,4 @@ function reviewElector(turn: Turn, elector: Elector, quorum: Quorum): boolean {
   if (state.election.leadership !== undefined) stepDown(turn)
   reviewRoll(turn, elector, quorum)
   return false
-}
-
-function claimed({
-  electorate,
-  standing,
-}: Omit<Heartbeat, 'token' | 'beat'>): Pick<Heartbeat, 'electorate' | 'standing'> {
-  return {
-    ...(electorate === undefined ? {} : { electorate }),
-    ...(standing === undefined ? {} : { standing }),
-  }
 }

@@ -4,7 +4,7 @@ import { shortestProfileWith } from '../state/peer-profiles.ts'
 import { holderOf, ownSeat, seatOf } from '../state/electorate.ts'
 import type { Heartbeat } from '../state/election-messages.ts'
 import type { Candidacy, Leadership } from '../state/election-state.ts'
-import { setTimer, ownRecord, send } from '../state/state.ts'
+import { setTimer, setTimerBy, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { majority } from '../state/token.ts'
 import type { Token } from '../state/token.ts'
@@ -128,7 +128,7 @@ function measureLease(turn: Turn, leadership: Leadership): void {
   const decisive = ends[majority(leadership.committee.length) - 1] ?? -Infinity
   const leaseUntil = Math.min(decisive, endOf((leadership.unsettledSince ?? Infinity) + lease, state.profile))
   leadership.leaseUntil = leaseUntil
-  if (now < leaseUntil && leaseUntil < (state.timers.get('lease') ?? Infinity)) setTimer(turn, 'lease', leaseUntil)
+  if (now < leaseUntil) setTimerBy(turn, 'lease', leaseUntil)
 }
 
 function profileWith(state: CoreState, seat: string): Profile {

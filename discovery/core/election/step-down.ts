@@ -1,6 +1,6 @@
 import { sendTo } from './candidacy.ts'
 import { committeeOf, electorateOfClaims, holderOf, ownSeat } from '../state/electorate.ts'
-import type { Leadership } from '../state/election-state.ts'
+import type { Election, Leadership } from '../state/election-state.ts'
 import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
 import { clearTimer, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
@@ -35,10 +35,7 @@ export function endLeadership(turn: Turn): void {
 }
 
 /** The member that acknowledged the latest heartbeat is the most likely to be alive and up to date. */
-function successorOf(
-  { state }: Turn,
-  { committee, acked, token }: Leadership,
-): { peerId: string; token: typeof token } | undefined {
+function successorOf({ state }: Turn, { committee, acked, token }: Leadership): Election['successor'] {
   let best: { peerId: string; at: number } | undefined
   for (const seat of committee) {
     const peerId = holderOf(state, seat)

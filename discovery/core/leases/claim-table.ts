@@ -6,7 +6,7 @@ import type { Claimant, Entry, ClaimTable, Party } from '../state/claim-state.ts
 import { compareFences, compareTokens } from '../state/token.ts'
 import type { Fence, Token } from '../state/token.ts'
 import type { Answer, ClaimHandover, Claims, ClaimHolder, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
-import { setTimer, clearTimer, send } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 
 /*
@@ -95,11 +95,11 @@ export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[]
   for (const want of message.wants) {
     const claimant = party.claims.get(want.id) ?? add(turn, table, party, want)
     if (want.fence !== undefined && claimant.fence === undefined && claimant.over === undefined) {
-      restoreClaimHolder(turn, table, claimant, want.fence, toNotify)
+      restoreClaimHolder(table, claimant, want.fence, toNotify)
     }
     grantNext(turn, table, claimant.name, toNotify)
   }
-  armExpiry(turn, party)
+  setTimerBy(turn, 'office', party.expiresAt)
   return [...toNotify].map((one) => answer(table, one, leadership.shortest.name))
 }
 
@@ -167,8 +167,8 @@ function inherit(turn: Turn, table: ClaimTable, { actor, life, id, name, fence }
   if (party === undefined) return
   const claimant = add(turn, table, party, { id, name, waited: 0 })
   if (claimant.over !== undefined) return
-  restoreClaimHolder(turn, table, claimant, fence, new Set())
-  armExpiry(turn, party)
+  restoreClaimHolder(table, claimant, fence, new Set())
+  setTimerBy(turn, 'office', party.expiresAt)
 }
 
 function close(turn: Turn): void {
@@ -220,13 +220,7 @@ function add(
 }
 
 /** Restores a grant from another arbiter. In a conflict the higher fence wins. */
-function restoreClaimHolder(
-  turn: Turn,
-  table: ClaimTable,
-  claimant: Claimant,
-  fence: Fence,
-  toNotify: Set<Party>,
-): void {
+function restoreClaimHolder(table: ClaimTable, claimant: Claimant, fence: Fence, toNotify: Set<Party>): void {
   const entry = table.names.get(keyOf(claimant.name))
   if (entry === undefined) return
   const { holder } = entry
@@ -317,10 +311,6 @@ function expiryOf(
   const known = name === undefined ? (profileOf(state, actor) ?? profileOf(state, via)) : profileNamed(state, name)
   const profile = known ?? LONGEST_PROFILE
   return now + profile.claimLease + profile.lease / 3
-}
-
-function armExpiry(turn: Turn, { expiresAt }: Party): void {
-  if (expiresAt < (turn.state.timers.get('office') ?? Infinity)) setTimer(turn, 'office', expiresAt)
 }
 
 function armNext(turn: Turn, table: ClaimTable): void {

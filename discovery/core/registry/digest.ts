@@ -1,3 +1,5 @@
+import type { Version } from './version.ts'
+
 /** The two signed 32-bit hashes that one actor's version adds to a digest. */
 export type VersionHash = readonly [number, number]
 
@@ -10,11 +12,7 @@ export function hashOf(peerId: string): number {
  * Hashes a record's version. Two 32-bit sums make accidental collisions negligible. The signature is included so that
  * registries converge even if an actor signs two records with one version.
  */
-export function hashVersion(
-  peerId: string,
-  version: { readonly inc: number; readonly rev: number; readonly seq: number },
-  signature: Uint8Array,
-): VersionHash {
+export function hashVersion(peerId: string, version: Version, signature: Uint8Array): VersionHash {
   let first = 0x811c9dc5
   let second = 0x9e3779b9
   for (let index = 0; index < peerId.length; index++) {

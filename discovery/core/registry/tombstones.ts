@@ -4,12 +4,7 @@ import type { EndNotice } from './fact.ts'
 import { RoundRobin } from './round-robin.ts'
 
 /** Marks an ended generation of an actor. */
-export interface Tombstone extends Slot {
-  readonly peerId: string
-  readonly inc: number
-  readonly rev: number
-  readonly state: 'dead' | 'left'
-  readonly by: string
+export interface Tombstone extends Slot, Omit<EndNotice, 'age'> {
   /** When the end became known, on this machine's clock; may be negative. */
   readonly at: number
 }

@@ -1,7 +1,5 @@
 /** The version of a record; see `ActorRecord`. */
-export interface Version {
-  readonly inc: number
-  readonly rev: number
+export interface Version extends Generation {
   readonly seq: number
 }
 

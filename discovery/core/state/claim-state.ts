@@ -1,5 +1,5 @@
 import type { Profile } from '../../records/profile.ts'
-import type { ClaimHandover, Claims } from './claim-messages.ts'
+import type { ClaimHandover, ClaimLimit, Claims } from './claim-messages.ts'
 import type { Fence, Token } from './token.ts'
 
 /** A name that this actor wants or holds. */
@@ -13,31 +13,31 @@ export interface OwnClaim {
 }
 
 /** The state of an actor's own claims and of the claims that it forwards. */
-export interface ClaimState {
+export class ClaimState {
   /** Incarnation at boot. */
-  life: number
+  life = 0
   /** The sequence number of the last renewal. */
-  round: number
-  readonly own: Map<number, OwnClaim>
+  round = 0
+  readonly own = new Map<number, OwnClaim>()
   /** Send time by round. */
-  readonly sentAt: Map<number, number>
+  readonly sentAt = new Map<number, number>()
   /** When the latest acknowledged round was sent: a lease counts from here. */
-  ackedAt: number
+  ackedAt = -Infinity
   /** The arbiter that acknowledged it. */
   ackedBy: Token | undefined
   /** The shorter of this actor's profile and the one in that reply. It sets the lease and the renewal interval. */
   agreed: Profile | undefined
   /** Return routes by actor and incarnation. */
-  readonly routes: Map<string, Route>
+  readonly routes = new Map<string, Route>()
   /** Each actor's latest renewal that is waiting for a link to the arbiter. */
-  readonly undelivered: Map<string, Claims>
+  readonly undelivered = new Map<string, Claims>()
   /** When a renewal was last sent or queued for a remote arbiter. */
-  passedAt: number
+  passedAt = -Infinity
   table: ClaimTable | undefined
   /** The grants that a leaving arbiter handed over. */
   inherited: ClaimHandover | undefined
   /** Seeds did not answer, so there may be an arbiter that this actor does not know of. */
-  cautious: boolean
+  cautious = false
 }
 
 /** The return route to an actor whose renewal was forwarded. */
@@ -56,7 +56,7 @@ export interface Claimant {
   readonly since: number
   fence: Fence | undefined
   /** Why the claim was lost or refused. */
-  over: 'lost' | 'claims' | 'claimLine' | undefined
+  over: 'lost' | ClaimLimit | undefined
 }
 
 /** An actor with claims as the arbiter knows it. */
@@ -93,24 +93,6 @@ export interface ClaimTable {
   readonly names: Map<string, Entry>
   /** How many claims there are. */
   size: number
-}
-
-export function newClaimState(): ClaimState {
-  return {
-    life: 0,
-    round: 0,
-    own: new Map(),
-    sentAt: new Map(),
-    ackedAt: -Infinity,
-    ackedBy: undefined,
-    agreed: undefined,
-    routes: new Map(),
-    undelivered: new Map(),
-    passedAt: -Infinity,
-    table: undefined,
-    inherited: undefined,
-    cautious: false,
-  }
 }
 
 /** A map key for one incarnation of an actor. */

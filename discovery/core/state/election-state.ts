@@ -63,43 +63,47 @@ export interface PendingWrite {
 }
 
 /** A root's state in a declared electorate. */
-export interface Elector {
+export class Elector {
   /** The names of the electors, which may exclude this root. */
   roll: readonly string[] | undefined
-  settled: boolean
+  settled = false
   /** The highest term in which an earlier incarnation may have voted. */
-  floor: number
+  floor = 0
   /** No votes before this time, because an earlier process's promises are unknown. */
-  awakeAt: number
+  awakeAt = -Infinity
   /** Roll call answers by name, until the roll is settled. */
-  readonly heard: Map<string, Heard>
+  readonly heard = new Map<string, Heard>()
   /** Peers that were asked since the last round. */
-  readonly asked: Set<string>
+  readonly asked = new Set<string>()
   /** The votes on disk. */
   persisted: PersistedVotes | undefined
   pendingWrite: PendingWrite | undefined
-  writes: number
+  writes = 0
   /** The last reported problem, to avoid repeating it. */
-  lastReported: string
+  lastReported = ''
+
+  constructor({ electors }: Quorum) {
+    this.roll = electors
+  }
 }
 
 /** Tracks the number of visible roots, to detect a partition. */
-interface View {
+class View {
   /** Roots in the last stable view, minus those that left voluntarily. */
-  stable: number
+  stable = 0
   /** When a root was last declared dead. */
-  lostAt: number
+  lostAt = -Infinity
   /** The minimum root count in the current and previous time windows. */
-  least: number
-  leastBefore: number
-  windowAt: number
+  least = 0
+  leastBefore = 0
+  windowAt = -Infinity
 }
 
-export interface Election {
+export class Election {
   /** The highest term seen. */
-  term: number
+  term = 0
   /** The highest term accepted from peers before `until`. */
-  readonly ceiling: { term: number; until: number; pressed: boolean }
+  readonly ceiling = { term: 0, until: -Infinity, pressed: false }
   /** The latest vote (Raft's votedFor). */
   voted: { readonly term: number; readonly candidate: string; readonly inc: number } | undefined
   /** The highest leader claim accepted. */
@@ -107,49 +111,16 @@ export interface Election {
   /** A promise not to vote for another candidate before `until`. */
   promise: { readonly to: string; readonly term: number; readonly until: number } | undefined
   /** No candidacy before this time, because the arbiter was recently heard from. */
-  quietUntil: number
+  quietUntil = -Infinity
   /** No votes or acknowledgements before this time. */
-  awakeAt: number
+  awakeAt = -Infinity
   candidacy: Candidacy | undefined
   leadership: Leadership | undefined
   /** A higher claim from the smaller side of a healed partition. It is not followed before `until`. */
   rival: { readonly claim: LeaderClaim; readonly until: number } | undefined
   /** The root that a leaving arbiter hands over to. */
   successor: { readonly peerId: string; readonly token: Token } | undefined
-  readonly view: View
+  readonly view = new View()
   /** Roots already reported for having another electorate. */
-  readonly foreignPeers: Set<string>
-}
-
-export function newElection(): Election {
-  return {
-    term: 0,
-    ceiling: { term: 0, until: -Infinity, pressed: false },
-    voted: undefined,
-    claim: undefined,
-    promise: undefined,
-    quietUntil: -Infinity,
-    awakeAt: -Infinity,
-    candidacy: undefined,
-    leadership: undefined,
-    rival: undefined,
-    successor: undefined,
-    view: { stable: 0, lostAt: -Infinity, least: 0, leastBefore: 0, windowAt: -Infinity },
-    foreignPeers: new Set(),
-  }
-}
-
-export function newElector({ electors }: Quorum): Elector {
-  return {
-    roll: electors,
-    settled: false,
-    floor: 0,
-    awakeAt: -Infinity,
-    heard: new Map(),
-    asked: new Set(),
-    persisted: undefined,
-    pendingWrite: undefined,
-    writes: 0,
-    lastReported: '',
-  }
+  readonly foreignPeers = new Set<string>()
 }

@@ -47,79 +47,51 @@ interface IndirectProbe {
 }
 
 /** Lifeguard's local health. */
-interface LocalHealth {
+class LocalHealth {
   /** 0 when healthy. Timeouts are multiplied by `1 + score`. */
-  score: number
+  score = 0
   /** The fraction of recent probes that their targets answered directly, however late. */
-  answerRate: number
+  answerRate = 1
   /** Few probes are answered, so accusations against this actor may be right. */
-  cutOff: boolean
+  cutOff = false
   /** When it was last cut off, and how often recently. */
-  cutOffAt: number
-  episodes: number
+  cutOffAt = -Infinity
+  episodes = 0
   /** When any message last arrived from another root. */
-  heardAt: number
+  heardAt = -Infinity
   /** Since when enough probes have been answered. */
   healthySince: number | undefined
   /** An accusation to refute once this actor is no longer cut off. */
   accused: (Generation & { readonly by: string }) | undefined
   /** Pauses of this process are accounted for up to this time. */
-  lagSeenAt: number
+  lagSeenAt = -Infinity
 }
 
 /** The failure detector's state. */
-export interface Liveness {
-  readonly rings: Rings
+export class Liveness {
+  readonly rings = new Rings()
   /** By the suspect's peer id. */
-  readonly suspicions: Map<string, Suspicion>
+  readonly suspicions = new Map<string, Suspicion>()
   /** Roots with a late death notice, to be verified by a dial. */
-  readonly toVerify: Set<string>
+  readonly toVerify = new Set<string>()
   /** By root: the incarnation that this root has declared dead for refusing dials. */
-  readonly refusedBy: Map<string, number>
+  readonly refusedBy = new Map<string, number>()
   /** Actors that a debugger has paused. They are neither probed nor suspected for their silence. */
-  paused: ReadonlySet<string>
+  paused: ReadonlySet<string> = new Set()
   /** By root: the last gossiped accusation that came from the other side of a partition. */
-  readonly notified: Map<string, { readonly rev: number; readonly at: number }>
+  readonly notified = new Map<string, { readonly rev: number; readonly at: number }>()
   /** By sequence number. */
-  readonly probes: Map<number, PendingProbe>
+  readonly probes = new Map<number, PendingProbe>()
   /** By this actor's sequence number. */
-  readonly indirectProbes: Map<number, IndirectProbe>
-  readonly health: LocalHealth
+  readonly indirectProbes = new Map<number, IndirectProbe>()
+  readonly health = new LocalHealth()
   /** The last sequence number. */
-  seq: number
+  seq = 0
   /** Round-robin index of the next probe target. */
-  round: number
-  nextProbeAt: number
+  round = 0
+  nextProbeAt = Infinity
   /** When the rings' reach was last increased. */
-  widenedAt: number
-}
-
-export function createLiveness(): Liveness {
-  return {
-    rings: new Rings(),
-    suspicions: new Map(),
-    toVerify: new Set(),
-    refusedBy: new Map(),
-    paused: new Set(),
-    notified: new Map(),
-    probes: new Map(),
-    indirectProbes: new Map(),
-    health: {
-      score: 0,
-      answerRate: 1,
-      cutOff: false,
-      cutOffAt: -Infinity,
-      episodes: 0,
-      heardAt: -Infinity,
-      healthySince: undefined,
-      accused: undefined,
-      lagSeenAt: -Infinity,
-    },
-    seq: 0,
-    round: 0,
-    nextProbeAt: Infinity,
-    widenedAt: -Infinity,
-  }
+  widenedAt = -Infinity
 }
 
 /** The addresses of a root that was declared dead. */

@@ -1,6 +1,6 @@
 import { sizeOf, subjectOf } from '../registry/fact.ts'
 import type { Fact } from '../registry/fact.ts'
-import { setTimer, clearTimer, ownRecord, send } from './state.ts'
+import { setTimerBy, clearTimer, ownRecord, send } from './state.ts'
 import type { CoreState, Turn } from './state.ts'
 import { evictOldest } from '../registry/limits.ts'
 
@@ -106,6 +106,5 @@ function schedule(turn: Turn, audience: Audience, batches: number): void {
   const { state, now } = turn
   const timer = audience === 'mesh' ? 'batch' : 'handDown'
   const gathered = ownRecord(state).parent === undefined ? (audience === 'mesh' ? batches : forwardDelay) : 0
-  const at = now + state.profile.batch * gathered
-  if ((state.timers.get(timer) ?? Infinity) > at) setTimer(turn, timer, at)
+  setTimerBy(turn, timer, now + state.profile.batch * gathered)
 }

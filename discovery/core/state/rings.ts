@@ -26,7 +26,6 @@ export class Rings {
   #others = 0
   #stale = true
   #reach = 1
-  #changes = 0
   #after: Position[] = []
   #before: Position[] = []
   #successors: readonly string[] = []
@@ -35,11 +34,6 @@ export class Rings {
   /** Other roots that are alive. */
   get others(): number {
     return this.#others
-  }
-
-  /** Increases whenever the neighbours change. */
-  get changes(): number {
-    return this.#changes
   }
 
   /** Successors monitored per ring; normally one. */
@@ -52,21 +46,21 @@ export class Rings {
     const next = Math.min(reach, MAX_REACH)
     if (next === this.#reach) return
     this.#reach = next
-    this.#invalidate()
+    this.#stale = true
   }
 
   add(peerId: string, self: string): void {
     if (peerId === self) return
     this.#setSelf(self)
     this.#others++
-    if (this.#stale || this.#reach > 1 || this.#others <= RINGS + 1) this.#invalidate()
+    if (this.#stale || this.#reach > 1 || this.#others <= RINGS + 1) this.#stale = true
     else if (this.#place(peerId)) this.#collect()
   }
 
   remove(peerId: string, self: string): void {
     if (peerId === self) return
     this.#others--
-    if (this.#neighbours.has(peerId) || this.#others <= RINGS) this.#invalidate()
+    if (this.#neighbours.has(peerId) || this.#others <= RINGS) this.#stale = true
   }
 
   /** The roots that this root monitors. `roots` lists all live roots and is called only for a rescan. */
@@ -85,11 +79,6 @@ export class Rings {
     if (this.#self === self) return
     this.#self = self
     this.#own = positionsOf(self)
-  }
-
-  #invalidate(): void {
-    this.#stale = true
-    this.#changes++
   }
 
   #refresh(roots: () => Iterable<ActorRecord>): void {
@@ -149,7 +138,6 @@ export class Rings {
   #collect(further: readonly string[] = []): void {
     this.#successors = [...new Set([...this.#after.map(({ peerId }) => peerId), ...further])]
     this.#neighbours = new Set([...this.#successors, ...this.#before.map(({ peerId }) => peerId)])
-    this.#changes++
   }
 }
 

@@ -1,16 +1,12 @@
 import type { Profile, ProfileName } from '../../records/profile.ts'
 import type { ActorRecord, ActorStatus } from '../../records/record.ts'
-import { newClaimState } from './claim-state.ts'
-import type { ClaimState } from './claim-state.ts'
+import { ClaimState } from './claim-state.ts'
 import { newCounters } from './counters.ts'
-import type { Counters } from './counters.ts'
 import type { Effect, Event } from './effect.ts'
-import { newElection, newElector } from './election-state.ts'
-import type { Election, Elector } from './election-state.ts'
+import { Election, Elector } from './election-state.ts'
 import type { Digest, Fact, VerifiedRecord } from '../registry/fact.ts'
 import type { TimerName } from './input.ts'
-import { createLiveness } from './liveness.ts'
-import type { Liveness, Lost, Sample } from './liveness.ts'
+import { Liveness, type Lost, type Sample } from './liveness.ts'
 import { coreLimits } from '../registry/limits.ts'
 import type { CoreLimits } from '../registry/limits.ts'
 import type { Members } from '../registry/members.ts'
@@ -31,23 +27,27 @@ export interface CoreOptions {
 }
 
 /** A neighbour whose discovery stream is up. */
-export interface NeighbourLink {
+export class NeighbourLink {
   /** The seed addresses at which it was found, for redialling until its record is known. */
   readonly seed: readonly string[] | undefined
   /** The mismatch at the last digest comparison. */
   differs: DigestMismatch | undefined
   /** Nothing is pulled from it before that time. */
-  pullAt: number
+  pullAt = -Infinity
   /** Pulls in a row that changed nothing. */
-  futile: number
+  futile = 0
   /** Rate limit of pages to this neighbour: the time at which its leaky bucket is empty. */
-  drainedAt: number
+  drainedAt = -Infinity
   /** Since when the link has been unneeded. */
   idleSince: number | undefined
   /** Consecutive probes that were answered only indirectly. */
-  unansweredProbes: number
+  unansweredProbes = 0
   /** Set when the neighbour sees more actors than this isolated root; `settled` once sampling is done. */
   ahead: 'unsettled' | 'settled' | undefined
+
+  constructor(seed: readonly string[] | undefined) {
+    this.seed = seed
+  }
 }
 
 /** A digest mismatch. `since` is when this pair was first seen, `first` when the mismatch began. */
@@ -111,17 +111,17 @@ interface OlderRoot {
 }
 
 /** Facts queued for the next batch. */
-interface Outbox {
+class Outbox {
   /** For the whole mesh, by subject. */
-  readonly mesh: Map<string, Fact>
+  readonly mesh = new Map<string, Fact>()
   /** For this actor's children, by subject. */
-  readonly children: Map<string, Fact>
-  claimToMesh: boolean
-  claimToChildren: boolean
+  readonly children = new Map<string, Fact>()
+  claimToMesh = false
+  claimToChildren = false
 }
 
 /** The whole state of one actor's discovery. Made by `createCore`, changed by `step` alone. */
-export interface CoreState {
+export class CoreState {
   readonly profile: Profile
   readonly limits: CoreLimits
   readonly quorum: Quorum | undefined
@@ -131,51 +131,59 @@ export interface CoreState {
   own: VerifiedRecord | undefined
   /** The pending `sign` effect. */
   signing: (Version & { readonly status: ActorStatus }) | undefined
-  reclaims: number
-  leaving: boolean
-  joined: boolean
+  reclaims = 0
+  leaving = false
+  joined = false
   /** When a root stops waiting for its first sync. Infinity for a child. */
-  joinBy: number
-  parentAddrs: readonly string[]
+  joinBy = Infinity
+  parentAddrs: readonly string[] = []
   /** How often the parent's stream has come up. */
-  parentLinks: number
-  readonly links: Map<string, NeighbourLink>
+  parentLinks = 0
+  readonly links = new Map<string, NeighbourLink>()
   /** By neighbour. */
-  readonly pulls: Map<string, Pull>
+  readonly pulls = new Map<string, Pull>()
   /** Where the next pull resumes after a busy neighbour cut one short. */
-  pullFrom: number
+  pullFrom = 0
   /** Rate limit of pages to all neighbours: the time at which the leaky bucket is empty. */
-  drainedAt: number
-  readonly dials: Map<string, Dial>
+  drainedAt = 0
+  readonly dials = new Map<string, Dial>()
   /** Seed addresses that differ from a root's record. */
-  readonly hints: Map<string, readonly string[]>
-  readonly lost: Map<string, Lost>
+  readonly hints = new Map<string, readonly string[]>()
+  readonly lost = new Map<string, Lost>()
   /** Lost roots on other machines whose ports refuse. They are dialled less often. */
-  readonly refusing: Map<string, Lost>
+  readonly refusing = new Map<string, Lost>()
   /** When lost roots are next dialled. */
-  lostAt: number
+  lostAt = Infinity
   /** Set while this root checks whether a lost mesh is reachable again. */
   sample: Sample | undefined
   /** When unneeded links are next dropped. */
-  trimAt: number
-  readonly liveness: Liveness
+  trimAt = -Infinity
+  readonly liveness = new Liveness()
   /** Records of these peers and their descendants are ignored. */
-  banned: ReadonlySet<string>
+  banned: ReadonlySet<string> = new Set()
   /** Children known to have exited, regardless of records that arrive later. */
-  readonly exited: Set<string>
+  readonly exited = new Set<string>()
   /** By root: the incarnation whose process is known to have exited. */
-  readonly exitedRoots: Map<string, number>
-  readonly outbox: Outbox
+  readonly exitedRoots = new Map<string, number>()
+  readonly outbox = new Outbox()
   /** Roots whose records name no profile. */
-  readonly olderRoots: Map<string, OlderRoot>
-  readonly election: Election
-  readonly claims: ClaimState
-  readonly timers: Map<TimerName, number>
+  readonly olderRoots = new Map<string, OlderRoot>()
+  readonly election = new Election()
+  readonly claims = new ClaimState()
+  readonly timers = new Map<TimerName, number>()
   /** The arbiter that was last emitted. */
-  arbiter: Token | null
+  arbiter: Token | null = null
   /** The `provisional` flag that was last emitted. */
-  provisional: boolean
-  readonly counters: Counters
+  provisional = false
+  readonly counters = newCounters()
+
+  constructor({ profile, limits, quorum, members }: CoreOptions) {
+    this.profile = profile
+    this.limits = { ...coreLimits, ...limits }
+    this.quorum = quorum
+    this.elector = quorum === undefined ? undefined : new Elector(quorum)
+    this.registry = new Registry(profile, this.limits, members)
+  }
 }
 
 /** The context of one `step`. */
@@ -189,64 +197,13 @@ export interface Turn {
 }
 
 /** Makes a core that waits for its `start`. */
-export function createCore({ profile, limits: lower, quorum, members }: CoreOptions): CoreState {
-  const limits = { ...coreLimits, ...lower }
-  return {
-    profile,
-    limits,
-    quorum,
-    elector: quorum === undefined ? undefined : newElector(quorum),
-    registry: new Registry(profile, limits, members),
-    own: undefined,
-    signing: undefined,
-    reclaims: 0,
-    leaving: false,
-    joined: false,
-    joinBy: Infinity,
-    parentAddrs: [],
-    parentLinks: 0,
-    links: new Map(),
-    pulls: new Map(),
-    pullFrom: 0,
-    drainedAt: 0,
-    dials: new Map(),
-    hints: new Map(),
-    lost: new Map(),
-    refusing: new Map(),
-    lostAt: Infinity,
-    sample: undefined,
-    trimAt: -Infinity,
-    liveness: createLiveness(),
-    banned: new Set(),
-    exited: new Set(),
-    exitedRoots: new Map(),
-    outbox: { mesh: new Map(), children: new Map(), claimToMesh: false, claimToChildren: false },
-    olderRoots: new Map(),
-    election: newElection(),
-    claims: newClaimState(),
-    timers: new Map(),
-    arbiter: null,
-    provisional: false,
-    counters: newCounters(),
-  }
+export function createCore(options: CoreOptions): CoreState {
+  return new CoreState(options)
 }
 
 export function ownRecord(state: CoreState): ActorRecord {
   if (state.own === undefined) throw new TypeError("the core's first input must be 'start'")
   return state.own.record
-}
-
-export function newLink(seed: NeighbourLink['seed']): NeighbourLink {
-  return {
-    seed,
-    differs: undefined,
-    pullAt: -Infinity,
-    futile: 0,
-    drainedAt: -Infinity,
-    idleSince: undefined,
-    unansweredProbes: 0,
-    ahead: undefined,
-  }
 }
 
 /** Sends a message to a neighbour, or drops it if there is no link. */
@@ -268,6 +225,11 @@ export function setTimer({ state, effects }: Turn, name: TimerName, at: number):
   if (state.timers.get(name) === at) return
   state.timers.set(name, at)
   effects.push({ type: 'setTimer', name, at })
+}
+
+/** Sets a timer, unless it is due by that time already. */
+export function setTimerBy(turn: Turn, name: TimerName, at: number): void {
+  if (at < (turn.state.timers.get(name) ?? Infinity)) setTimer(turn, name, at)
 }
 
 /** Clears a timer that is set. */

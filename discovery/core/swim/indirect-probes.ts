@@ -1,6 +1,6 @@
 import type { Ack, Probe, ProbeRequest } from '../state/messages.ts'
 import { endOf } from '../registry/tombstones.ts'
-import { setTimer, ownRecord, send } from '../state/state.ts'
+import { setTimerBy, ownRecord, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 
 /*
@@ -51,7 +51,7 @@ export function onProbeRequest(turn: Turn, from: string, { seq, target }: ProbeR
     relay.sent = true
     send(turn, target, { type: 'probe', seq: own, digest: state.registry.digest })
   } else turn.review = true
-  if ((state.timers.get('probe') ?? Infinity) > until) setTimer(turn, 'probe', until)
+  setTimerBy(turn, 'probe', until)
 }
 
 /** Sends the indirect probes that were waiting for this link. */

@@ -8,7 +8,7 @@ import { notifySuspect } from './probes.ts'
 import { startPull } from './pull.ts'
 import { onLinked } from './indirect-probes.ts'
 import { RINGS } from '../state/rings.ts'
-import { clearTimer, newLink, ownRecord } from '../state/state.ts'
+import { clearTimer, NeighbourLink, ownRecord } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import { syncWithParent, startSync } from './sync.ts'
 import { sameStrings } from '../registry/version.ts'
@@ -53,7 +53,7 @@ export function onConnected(turn: Turn, peerId: string): void {
   if (peerId === own.peerId || (state.links.size >= state.limits.links && !state.links.has(peerId))) return
   const dial = state.dials.get(peerId)
   const seed = dial !== undefined && dial.inc === undefined ? dial.addrs : state.links.get(peerId)?.seed
-  state.links.set(peerId, newLink(seed))
+  state.links.set(peerId, new NeighbourLink(seed))
   state.dials.delete(peerId)
   turn.review = true
   if (peerId === own.parent) state.parentLinks++

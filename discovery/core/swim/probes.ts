@@ -3,7 +3,7 @@ import type { PendingProbe } from '../state/liveness.ts'
 import type { Ack, Nack } from '../state/messages.ts'
 import { refuteLate } from './refutation.ts'
 import { expireIndirectProbes, forwardAck } from './indirect-probes.ts'
-import { setTimer, clearTimer, dropLink, ownRecord, send } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, dropLink, ownRecord, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import { accuse, declareAllDeadIfIsolated } from './suspicion.ts'
 
@@ -36,7 +36,7 @@ export function reviewProbes(turn: Turn): void {
   }
   if (liveness.nextProbeAt < Infinity) return
   liveness.nextProbeAt = now + (rng() * state.profile.probe.interval) / targets.length
-  if ((state.timers.get('probe') ?? Infinity) > liveness.nextProbeAt) setTimer(turn, 'probe', liveness.nextProbeAt)
+  setTimerBy(turn, 'probe', liveness.nextProbeAt)
 }
 
 /** Handles probe timeouts and probes the next target. */
@@ -89,11 +89,11 @@ export function onNack(turn: Turn, from: string, { seq }: Nack): void {
 /** A cut-off actor that gets an ack probes at the normal rate, to confirm its recovery quickly. */
 function probeSoon(turn: Turn): void {
   const { state, now } = turn
-  const { liveness, profile, timers } = state
+  const { liveness, profile } = state
   const at = now + profile.probe.interval / Math.max(1, targetsOf(turn).length)
   if (liveness.nextProbeAt <= at) return
   liveness.nextProbeAt = at
-  if ((timers.get('probe') ?? Infinity) > at) setTimer(turn, 'probe', at)
+  setTimerBy(turn, 'probe', at)
 }
 
 function probeNext(turn: Turn): void {
@@ -179,12 +179,7 @@ function settle({ state, now }: Turn, probe: PendingProbe): void {
 /** Random neighbouring roots that are not suspected. */
 function helpersFor({ state, rng }: Turn, target: string): string[] {
   const { registry, links, liveness, limits } = state
-  const able: string[] = []
-  for (const peerId of links.keys()) {
-    const record = registry.get(peerId)
-    if (record === undefined || record.parent !== undefined) continue
-    if (peerId !== target && !liveness.suspicions.has(peerId)) able.push(peerId)
-  }
+  const able = [...links.keys()].filter((id) => id !== target && registry.hasRoot(id) && !liveness.suspicions.has(id))
   const chosen: string[] = []
   while (able.length > 0 && chosen.length < limits.helpers) {
     chosen.push(...able.splice(Math.floor(rng() * able.length), 1))

@@ -2,7 +2,7 @@ import { backoffMs, jitter } from '../../../node/async/backoff.ts'
 import { levelFor, SPAN } from '../registry/buckets.ts'
 import type { Difference } from '../registry/buckets.ts'
 import { shouldDeferSync } from './isolation.ts'
-import { adopt } from '../election/election.ts'
+import { mergeLeaderClaim } from '../election/follow-leader.ts'
 import { sameDigest, sizeOf, subjectOf } from '../registry/fact.ts'
 import type { Fact } from '../registry/fact.ts'
 import type { Buckets, State } from '../state/messages.ts'
@@ -84,7 +84,7 @@ export function startPull(turn: Turn, from: string, digest?: Pull['digest']): bo
 export function onBuckets(turn: Turn, from: string, message: Buckets): void {
   const { state, now } = turn
   const link = state.links.get(from)
-  adopt(turn, message.claim, from)
+  mergeLeaderClaim(turn, message.claim, from)
   if (link === undefined) return
   const pull = state.pulls.get(from)
   if (pull !== undefined && !isOver(turn, from, pull)) {
@@ -94,7 +94,7 @@ export function onBuckets(turn: Turn, from: string, message: Buckets): void {
   }
   const { level, position, sums } = message
   if (sameDigest(message.digest, state.registry.digest)) {
-    sendState(turn, from, [], { until: SPAN, differs: none, answer: false })
+    sendSame(turn, from)
     return
   }
   if (isBusy(turn, link) || shouldDeferSync(turn, link, message.digest)) {

@@ -5,7 +5,7 @@ import { isIsolated, MAX_SUSPICION_MULTIPLIER, healthMultiplier } from './health
 import type { Suspicion } from '../state/liveness.ts'
 import { enqueue } from '../state/outbox.ts'
 import { profileOf } from '../state/peer-profiles.ts'
-import { setTimer, dropLink, emit, ownRecord, send } from '../state/state.ts'
+import { setTimer, setTimerBy, dropLink, emit, ownRecord, send } from '../state/state.ts'
 import type { CoreState, Turn } from '../state/state.ts'
 import { declareDead } from './verdict.ts'
 import { compareGenerations } from '../registry/version.ts'
@@ -166,7 +166,7 @@ function schedule(turn: Turn, suspicion: Suspicion): void {
   const { state, now } = turn
   // A confirmation can move the deadline into the past. Clamp it, or the late timer would look like a process pause.
   suspicion.deadline = Math.max(now, suspicion.since + suspicionTimeout(state, suspicion))
-  if ((state.timers.get('suspicion') ?? Infinity) > suspicion.deadline) setTimer(turn, 'suspicion', suspicion.deadline)
+  setTimerBy(turn, 'suspicion', suspicion.deadline)
 }
 
 function suspicionTimeout(state: CoreState, { peerId, accusers, verdict, multiplier, jitter }: Suspicion): number {

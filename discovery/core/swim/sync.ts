@@ -1,10 +1,10 @@
 import { mergeFacts } from './merge.ts'
-import { adopt } from '../election/election.ts'
+import { mergeLeaderClaim } from '../election/follow-leader.ts'
 import { sameDigest } from '../registry/fact.ts'
 import type { State, Sync } from '../state/messages.ts'
 import { childLinks } from '../state/outbox.ts'
 import { onPage, sendSame, startPull } from './pull.ts'
-import { setTimer, clearTimer, emit, isOwnChild, ownRecord, send } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, emit, isOwnChild, ownRecord, send } from '../state/state.ts'
 import type { Turn } from '../state/state.ts'
 import { applyChanges } from './verdict.ts'
 
@@ -49,7 +49,7 @@ function sendOwnRecord(turn: Turn, to: string): void {
 export function applyInitialState(turn: Turn, { claim, facts }: State): void {
   const { parent } = ownRecord(turn.state)
   if (parent === undefined) return
-  adopt(turn, claim, parent)
+  mergeLeaderClaim(turn, claim, parent)
   mergeFacts(turn, parent, 'sync', facts)
   join(turn, false)
 }
@@ -104,7 +104,7 @@ export function join(turn: Turn, alone: boolean): void {
 
 /** Answers a neighbour's digest. */
 export function onSync(turn: Turn, from: string, { digest, claim }: Sync): void {
-  adopt(turn, claim, from)
+  mergeLeaderClaim(turn, claim, from)
   if (sameDigest(digest, turn.state.registry.digest)) sendSame(turn, from)
   else if (!startPull(turn, from, digest)) {
     if (from === ownRecord(turn.state).parent) syncSoon(turn, from)
@@ -120,15 +120,14 @@ export function onChildKnown(turn: Turn, child: string): void {
 
 /** Retries a throttled pull. The parent is a child's only source and sends its digest only once. */
 function syncSoon(turn: Turn, parent: string): void {
-  const { links, timers } = turn.state
-  const { pullAt = -Infinity } = links.get(parent) ?? {}
-  if (pullAt > turn.now && pullAt < (timers.get('sync') ?? Infinity)) setTimer(turn, 'sync', pullAt)
+  const { pullAt = -Infinity } = turn.state.links.get(parent) ?? {}
+  if (pullAt > turn.now) setTimerBy(turn, 'sync', pullAt)
 }
 
 /** Merges a page of a neighbour's registry. */
 export function onState(turn: Turn, from: string, message: State): void {
   const { state } = turn
-  adopt(turn, message.claim, from)
+  mergeLeaderClaim(turn, message.claim, from)
   const before = state.registry.digest
   mergeFacts(turn, from, 'sync', message.facts)
   const news = !sameDigest(before, state.registry.digest)

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { arbiterOf } from '../../../discovery/core/election/election.ts'
+import { arbiterOf } from '../../../discovery/core/election/follow-leader.ts'
 import { holds } from '../../../discovery/core/leases/claims.ts'
 import { compareTokens } from '../../../discovery/core/state/token.ts'
 import { type ProfileName, profiles } from '../../../discovery/records/profile.ts'

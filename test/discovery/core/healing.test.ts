@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { arbiterOf } from '../../../discovery/core/election/election.ts'
+import { arbiterOf } from '../../../discovery/core/election/follow-leader.ts'
 import { saysProvisional } from '../../../discovery/core/election/partition-weight.ts'
 import type { ProfileName } from '../../../discovery/records/profile.ts'
 import type { SimulatedActor } from '../../simulator/actor.ts'

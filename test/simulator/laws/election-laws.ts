@@ -1,4 +1,4 @@
-import { arbiterOf } from '../../../discovery/core/election/election.ts'
+import { arbiterOf } from '../../../discovery/core/election/follow-leader.ts'
 import { compareLeaderClaims } from '../../../discovery/core/state/token.ts'
 import type { LeaderClaim, Token } from '../../../discovery/core/state/token.ts'
 import type { SimulatedActor } from '../actor.ts'

@@ -1,4 +1,4 @@
-import { arbiterOf } from '../../../discovery/core/election/election.ts'
+import { arbiterOf } from '../../../discovery/core/election/follow-leader.ts'
 import type { SimulatedActor } from '../actor.ts'
 import { cut } from '../network.ts'
 import type { Simulation } from '../simulation.ts'

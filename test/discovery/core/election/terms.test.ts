@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { arbiterOf, isArbiter } from '../../../../discovery/core/election/election.ts'
+import { isArbiter } from '../../../../discovery/core/election/election.ts'
+import { arbiterOf } from '../../../../discovery/core/election/follow-leader.ts'
 import { coreLimits } from '../../../../discovery/core/registry/limits.ts'
 import { profiles } from '../../../../discovery/records/profile.ts'
 import { CoreHarness, page, record, sent } from '../../support/core-harness.ts'

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { arbiterOf, isArbiter } from '../../../../discovery/core/election/election.ts'
+import { isArbiter } from '../../../../discovery/core/election/election.ts'
+import { arbiterOf } from '../../../../discovery/core/election/follow-leader.ts'
 import type { Effect } from '../../../../discovery/core/state/effect.ts'
 import { declareQuorum } from '../../../../discovery/core/state/quorum.ts'
 import type { PersistedVotes } from '../../../../discovery/core/state/quorum.ts'
