@@ -120,7 +120,7 @@ export { invite, type InviteOptions } from './features/joining/invite.ts'
 export { leaveMesh } from './startup/root/leave-mesh.ts'
 export { residentRootOf, runResidentRoot, type ResidentRoot } from './startup/root/resident-root.ts'
 export { bannedMembers, banMember, unbanMember, type BanOptions } from './discovery/admission/ban-member.ts'
-export type { BannedMember } from './discovery/admission/banned-member.ts'
+export type { BannedMember } from './discovery/records/ban.ts'
 export type { Confirmations } from './discovery/admission/confirmations.ts'
 export { knownMeshes, type KnownMesh } from './discovery/admission/known-meshes.ts'
 export { rotateSecret, type RotateResult, type RotateOptions } from './discovery/admission/rotate-secret.ts'
@@ -166,13 +166,13 @@ export type {
   DiscoverySnapshot,
   ElectionSnapshot,
   EndedSnapshot,
+  LeadershipSnapshot,
   MemberSnapshot,
   SelfSnapshot,
   SnapshotOptions,
   SuspicionSnapshot,
 } from './discovery/shell/snapshot.ts'
 export type { DiscoveryEvent } from './discovery/lookup/events.ts'
-export type { LeadershipSnapshot } from './discovery/shell/leadership-history.ts'
 export type { OperatorAction, Operator, ActorEvent, ActorEventData } from './node/actor/actor-events.ts'
 export type {
   ActorTree,

@@ -1,5 +1,5 @@
 import { defineBuiltin, returns } from '../../rpc/functions/define-builtin.ts'
-import type { BannedMember } from './banned-member.ts'
+import type { BannedMember } from '../records/ban.ts'
 
 /** Returns `BannedMember[]`. Only roots store bans. */
 export const BANS = defineBuiltin({

@@ -1,5 +1,4 @@
-import type { JoinEndpoint } from '../../node/network/security/join-endpoint.ts'
-import { requestJoin } from '../../node/network/security/join-endpoint.ts'
+import { requestJoin, type JoinEndpoint } from '../../node/network/security/join-endpoint.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { areaLog } from '../../node/actor/log.ts'

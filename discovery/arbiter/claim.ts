@@ -20,9 +20,8 @@ import type { ClaimLoss } from '../core/state/effect.ts'
 import type { Fence } from '../core/state/token.ts'
 import { coreLimits } from '../core/registry/limits.ts'
 import type { ClaimLimit } from '../core/state/claim-messages.ts'
-import { memberDiscovery, type Discovery } from '../shell/discovery.ts'
+import { memberDiscovery, type Discovery, type Observation } from '../shell/discovery.ts'
 import { fencingToken, type FencingToken } from './fencing-token.ts'
-import type { Observation } from '../shell/observation.ts'
 
 /** Claims held or awaited. @limit Discovery */
 export const MAX_CLAIMS_PER_ACTOR = coreLimits.claimsPerActor

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { type ActorRef, DeadlineExceeded, InvalidArgument } from '../../node/errors/errors.ts'
+import { type ActorRef, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, renamedTo, type OptionTypes } from '../../node/input/read-options.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
@@ -12,6 +12,7 @@ import {
   type Outcome,
   type RelayedCall,
   settled,
+  MAX_RELAY_TARGETS,
 } from '../../rpc/callee/broadcast-relay.ts'
 import { traced } from '../../rpc/tracing/call-span.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
@@ -20,10 +21,11 @@ import { isNotGranted } from '../../rpc/access/decide.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import { targetOf } from '../records/actor-info.ts'
-import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
+import { currentDiscovery, type Discovery, type Directory } from '../shell/discovery.ts'
 import { checkGroup } from '../records/metadata.ts'
-import { type Part, partsOf, recipientsOf } from './recipients.ts'
-import { FIND_OPTIONS, inGroup, type Selection, selectionOf, type Where } from './selection.ts'
+import { FIND_OPTIONS, inGroup, type Selection, select, selectionOf, type Where } from './selection.ts'
+import type { Registry } from '../core/registry/registry.ts'
+import type { ActorRecord } from '../records/record.ts'
 
 /**
  * The recipients of a broadcast. Give at least one of `name`, `group` and `where`; an actor must match all given.
@@ -175,4 +177,42 @@ function readTo(to: string | BroadcastTo): { readonly selection: Selection; read
     throw new InvalidArgument('a broadcast needs a name, a group or a condition to select its recipients')
   const selection = selectionOf(name, where === undefined ? undefined : { where })
   return { selection: group === undefined ? selection : inGroup(selection, group), timeoutMs }
+}
+
+/** Recipients of one broadcast. @limit Calls */
+export const MAX_BROADCAST_ACTORS = 10_000
+
+/** The recipients of one message. */
+export interface Part {
+  /** The root that relays the call; absent for a direct call to a single actor. */
+  readonly root?: ActorRecord
+  readonly actors: readonly ActorRecord[]
+}
+
+/** The recipients of a broadcast, oldest first. @throws LimitExceeded when there are too many */
+export function recipientsOf(registry: Directory, selection: Selection): readonly ActorRecord[] {
+  const records = select(registry, selection)
+  if (records.length <= MAX_BROADCAST_ACTORS) return records
+  throw new LimitExceeded(
+    'MAX_BROADCAST_ACTORS',
+    `${records.length} actors are selected: narrow the selection with 'where'`,
+  )
+}
+
+/**
+ * Groups recipients into one message per tree, sent to its root. Actors in the caller's own tree, and a tree's only
+ * recipient, are called directly because relaying would save nothing.
+ */
+export function partsOf(registry: Registry, ownRoot: string, records: readonly ActorRecord[]): Part[] {
+  const parts: Part[] = []
+  for (const [rootId, actors] of Map.groupBy(records, ({ root }) => root)) {
+    const root = registry.get(rootId)
+    if (root === undefined || rootId === ownRoot || actors.length === 1) {
+      for (const actor of actors) parts.push({ actors: [actor] })
+      continue
+    }
+    for (let from = 0; from < actors.length; from += MAX_RELAY_TARGETS)
+      parts.push({ root, actors: actors.slice(from, from + MAX_RELAY_TARGETS) })
+  }
+  return parts
 }

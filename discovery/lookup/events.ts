@@ -3,8 +3,7 @@ import { type ActorInfo, infoOf } from '../records/actor-info.ts'
 import { changesOf } from './changes.ts'
 import type { Gone } from '../core/registry/change.ts'
 import type { CoreState } from '../core/state/state.ts'
-import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
-import type { Observation } from '../shell/observation.ts'
+import { currentDiscovery, type Discovery, type Observation } from '../shell/discovery.ts'
 
 /** A change in the mesh as seen by this actor; plain data. An `ActorRef` has an empty name if its record is unknown. */
 export type DiscoveryEvent = {

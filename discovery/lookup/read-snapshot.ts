@@ -6,7 +6,6 @@ import { healthMultiplier } from '../core/swim/health.ts'
 import type { CoreState } from '../core/state/state.ts'
 import { compareAge, compareStrings, type Seniority } from '../core/registry/version.ts'
 import type { ActorRecord } from '../records/record.ts'
-import type { LeadershipSnapshot } from '../shell/leadership-history.ts'
 import {
   type ArbiterSnapshot,
   type ClaimSnapshot,
@@ -19,6 +18,7 @@ import {
   type SelfSnapshot,
   SNAPSHOT_ENDED,
   type SuspicionSnapshot,
+  type LeadershipSnapshot,
 } from '../shell/snapshot.ts'
 
 export interface SnapshotRequest {

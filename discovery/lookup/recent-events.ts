@@ -1,7 +1,6 @@
 import { Ring } from '../../node/async/ring.ts'
-import type { Discovery } from '../shell/discovery.ts'
+import type { Discovery, Observation } from '../shell/discovery.ts'
 import { type DiscoveryEvent, onDiscoveryEvent } from './events.ts'
-import type { Observation } from '../shell/observation.ts'
 
 /** Discovery events kept per root. @limit Observing */
 export const MAX_KEPT_NEWS = 128

@@ -11,14 +11,15 @@ import type { PeerHint } from '../core/state/input.ts'
 import type { CoreState } from '../core/state/state.ts'
 import type { Refusals } from './inbox.ts'
 import type { EarlyStream } from './neighbours.ts'
-import type { Observation } from './observation.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import type { Profile } from '../records/profile.ts'
-import type { LeadershipSnapshot } from './leadership-history.ts'
+import type { LeadershipSnapshot } from './snapshot.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 import type { VoteFile } from './vote-file.ts'
 import type { Registry } from '../core/registry/registry.ts'
+import type { Ban } from '../records/ban.ts'
+import type { Event } from '../core/state/effect.ts'
 
 export interface DiscoveryOptions {
   readonly network: Network
@@ -146,3 +147,18 @@ export function memberDiscovery(): Discovery {
 export function makeCurrent(discovery: Discovery): () => void {
   return discoveries.set(discovery, discovery.scope)
 }
+
+/** Events that originate outside the core. */
+type ShellEvent =
+  /** The first discovery stream to a neighbour opened, or the last one closed. */
+  | { readonly type: 'linkUp' | 'linkDown'; readonly peerId: string }
+  /** A peer violated the discovery or RPC protocol. */
+  | { readonly type: 'breach'; readonly peerId: string; readonly why: string }
+  /** A dialled root shares no secret with this actor, or is in another mesh. */
+  | { readonly type: 'strange'; readonly peerId: string; readonly addrs: readonly string[] }
+  | { readonly type: 'banned' | 'unbanned'; readonly ban: Ban }
+  /** The secret of the mesh has changed. */
+  | { readonly type: 'rotated'; readonly epoch: number; readonly by: { readonly id: string; readonly name: string } }
+
+/** Any internal event of the discovery layer. */
+export type Observation = Event | ShellEvent

@@ -4,7 +4,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { CoreState } from '../core/state/state.ts'
 import type { DiscoveryOptions } from './discovery.ts'
-import type { LeadershipSnapshot } from './leadership-history.ts'
+import type { LeadershipSnapshot } from './snapshot.ts'
 
 /** Number of recent arbiter changes that an actor keeps. */
 const MAX_KEPT_REIGNS = 32

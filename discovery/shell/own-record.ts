@@ -1,11 +1,10 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { VerifiedRecord } from '../core/registry/fact.ts'
-import type { Version } from '../core/registry/version.ts'
+import { sameStrings, type Version } from '../core/registry/version.ts'
 import type { Metadata } from '../records/metadata.ts'
 import type { DiscoveryOptions } from './discovery.ts'
 import { proofOf } from '../records/secret-proof.ts'
 import { checkRoom, recordLimits, signRecord, type ActorRecord, type ActorStatus } from '../records/record.ts'
-import { sameStrings } from '../core/registry/version.ts'
 
 type OwnRecordOptions = Pick<
   DiscoveryOptions,

@@ -2,7 +2,6 @@ import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 import type { ProfileName } from '../records/profile.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
-import type { LeadershipSnapshot } from './leadership-history.ts'
 
 /** Default number of members in a page. */
 export const SNAPSHOT_MEMBERS = 1_000
@@ -175,4 +174,15 @@ export interface ClaimSnapshot {
   readonly held: { readonly term: number; readonly serial: number } | null
   /** The other actor that holds the name, if known. */
   readonly holder: ActorRef | null
+}
+
+/** A change of arbiter as seen by one actor; plain data. */
+export interface LeadershipSnapshot {
+  /** When this actor saw the change, in milliseconds since the epoch. */
+  readonly since: number
+  readonly term: number
+  /** Null while there was no arbiter. */
+  readonly arbiter: ActorRef | null
+  /** Whether the arbiter saw fewer than half of the roots that it saw before. */
+  readonly provisional: boolean
 }

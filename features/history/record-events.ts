@@ -1,6 +1,5 @@
 import { type DiscoveryEvent, onDiscoveryEvent } from '../../discovery/lookup/events.ts'
-import type { Discovery } from '../../discovery/shell/discovery.ts'
-import type { Observation } from '../../discovery/shell/observation.ts'
+import type { Discovery, Observation } from '../../discovery/shell/discovery.ts'
 import type { ActorEvents } from '../../node/actor/actor-events.ts'
 import type { HistoryFact } from '../../node/history/history-entry.ts'
 import { HistoryWriter, historyWriters } from '../../node/history/history-writer.ts'

@@ -1,4 +1,4 @@
-import type { BannedMember } from '../../discovery/admission/banned-member.ts'
+import type { BannedMember } from '../../discovery/records/ban.ts'
 import { selectMembers } from '../../discovery/lookup/members.ts'
 import { FIND_OPTIONS, type FindOptions } from '../../discovery/lookup/selection.ts'
 import {

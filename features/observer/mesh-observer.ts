@@ -1,4 +1,4 @@
-import type { BannedMember } from '../../discovery/admission/banned-member.ts'
+import type { BannedMember } from '../../discovery/records/ban.ts'
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import type { FindOptions } from '../../discovery/lookup/selection.ts'
 import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../../discovery/shell/snapshot.ts'

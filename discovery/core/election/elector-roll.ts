@@ -3,10 +3,8 @@ import type { ElectorateProblem } from '../state/effect.ts'
 import type { Roll, RollCall, RollEntry } from '../state/election-messages.ts'
 import type { Elector } from '../state/election-state.ts'
 import { persist } from '../state/persist.ts'
-import { MAX_ELECTORS } from '../state/quorum.ts'
-import type { PersistedVotes, Quorum } from '../state/quorum.ts'
-import { setTimer, clearTimer, emit, ownRecord, send } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import { MAX_ELECTORS, type PersistedVotes, type Quorum } from '../state/quorum.ts'
+import { setTimer, clearTimer, emit, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
 import { compareStrings, sameStrings } from '../registry/version.ts'
 
 /*

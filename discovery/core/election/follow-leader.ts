@@ -4,11 +4,9 @@ import { endLeadership, release } from './step-down.ts'
 import { enqueueLeaderClaim } from '../state/outbox.ts'
 import { promiseLength } from '../state/peer-profiles.ts'
 import { outweighs } from './partition-weight.ts'
-import { ownRecord, send } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import { ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
 import { raiseTerm } from './terms.ts'
-import { compareLeaderClaims, compareTokens } from '../state/token.ts'
-import type { LeaderClaim, Token } from '../state/token.ts'
+import { compareLeaderClaims, compareTokens, type LeaderClaim, type Token } from '../state/token.ts'
 
 /**
  * Accepts a higher leader claim, stepping down if necessary, and ignores a lower one.

@@ -1,13 +1,10 @@
-import { shorterProfile } from '../../records/profile.ts'
-import type { Profile } from '../../records/profile.ts'
+import { shorterProfile, type Profile } from '../../records/profile.ts'
 import { shortestProfileWith } from '../state/peer-profiles.ts'
 import { holderOf, ownSeat, seatOf } from '../state/electorate.ts'
 import type { Heartbeat } from '../state/election-messages.ts'
 import type { Candidacy, Leadership } from '../state/election-state.ts'
-import { setTimer, setTimerBy, ownRecord, send } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
-import { majority } from '../state/token.ts'
-import type { Token } from '../state/token.ts'
+import { setTimer, setTimerBy, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
+import { majority, type Token } from '../state/token.ts'
 import { sameStrings } from '../registry/version.ts'
 
 /*

@@ -1,7 +1,6 @@
 import type { Change } from '../registry/change.ts'
 import { enqueueLeaderClaim } from '../state/outbox.ts'
-import { ownRecord } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import { ownRecord, type CoreState, type Turn } from '../state/state.ts'
 import type { LeaderClaim, Standing } from '../state/token.ts'
 
 /*

@@ -1,7 +1,6 @@
 import { requestVotes, withdraw } from './candidacy.ts'
 import { callRoll } from './elector-roll.ts'
-import { setTimer, clearTimer } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { setTimer, clearTimer, type Turn } from '../state/state.ts'
 import { answer, giveVote } from './voter.ts'
 
 /** Performs the action that was waiting for the write. */

@@ -2,8 +2,7 @@ import { sendTo } from './candidacy.ts'
 import { committeeOf, electorateOfClaims, holderOf, ownSeat } from '../state/electorate.ts'
 import type { Election, Leadership } from '../state/election-state.ts'
 import { flush, enqueueLeaderClaim } from '../state/outbox.ts'
-import { clearTimer, ownRecord } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { clearTimer, ownRecord, type Turn } from '../state/state.ts'
 
 /** Resigns, voluntarily or after losing the majority. */
 export function stepDown(turn: Turn): void {

@@ -3,8 +3,7 @@ import { mergeLeaderClaim } from './follow-leader.ts'
 import { electorateOfVotes, isSameElectorate, isEligible, promised, promiseTo, takesPart } from '../state/electorate.ts'
 import type { Ballot, PreVote, Vote } from '../state/election-messages.ts'
 import { persistVote } from '../state/persist.ts'
-import { send } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { send, type Turn } from '../state/state.ts'
 import { isPlausibleTerm } from './terms.ts'
 
 /** Answers whether this actor would vote for a candidate. */

@@ -1,13 +1,9 @@
-import { LONGEST_PROFILE } from '../../records/profile.ts'
-import type { Profile, ProfileName } from '../../records/profile.ts'
+import { LONGEST_PROFILE, type Profile, type ProfileName } from '../../records/profile.ts'
 import { longestProfileWithOlder, profileNamed, profileOf } from '../state/peer-profiles.ts'
-import { incarnationKey } from '../state/claim-state.ts'
-import type { Claimant, Entry, ClaimTable, Party } from '../state/claim-state.ts'
-import { compareFences, compareTokens } from '../state/token.ts'
-import type { Fence, Token } from '../state/token.ts'
+import { incarnationKey, type Claimant, type Entry, type ClaimTable, type Party } from '../state/claim-state.ts'
+import { compareFences, compareTokens, type Fence, type Token } from '../state/token.ts'
 import type { Answer, ClaimHandover, Claims, ClaimHolder, ClaimAnswers, ClaimRequest } from '../state/claim-messages.ts'
-import { setTimer, setTimerBy, clearTimer, send } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, send, type Turn } from '../state/state.ts'
 
 /*
  * The arbiter's side of claims. The claim table is soft state, which a new arbiter rebuilds from renewals. It grants no

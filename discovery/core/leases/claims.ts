@@ -1,13 +1,10 @@
 import { shorterProfile } from '../../records/profile.ts'
 import { profileNamed, shortestProfileWith } from '../state/peer-profiles.ts'
-import type { CoreState, Turn } from '../state/state.ts'
-import { incarnationKey } from '../state/claim-state.ts'
-import type { ClaimState, OwnClaim } from '../state/claim-state.ts'
+import { setTimer, clearTimer, emit, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
+import { incarnationKey, type ClaimState, type OwnClaim } from '../state/claim-state.ts'
 import type { ClaimLoss } from '../state/effect.ts'
-import { sweepClaims, reviewClaimTable, handleRenewal } from './claim-table.ts'
-import type { Reply } from './claim-table.ts'
+import { sweepClaims, reviewClaimTable, handleRenewal, type Reply } from './claim-table.ts'
 import type { Answer, Claims, ClaimAnswers } from '../state/claim-messages.ts'
-import { setTimer, clearTimer, emit, ownRecord, send } from '../state/state.ts'
 import { evictOldest } from '../registry/limits.ts'
 
 /*

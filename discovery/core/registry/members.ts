@@ -1,8 +1,6 @@
-import { Buckets } from './buckets.ts'
-import type { Difference, Slot, SlotRange } from './buckets.ts'
+import { Buckets, type Difference, type Slot, type SlotRange } from './buckets.ts'
 import { hashVersion, hashOf } from './digest.ts'
 import type { Digest, VerifiedRecord } from './fact.ts'
-import { Multimap } from './multimap.ts'
 import { RoundRobin } from './round-robin.ts'
 
 /** A stored record. It is `shown` while the actor and all its ancestors are alive. */
@@ -152,5 +150,25 @@ export class Members {
   #detach(member: Member): void {
     const { parent } = member.known.record
     if (parent !== undefined) this.#children.delete(parent, member)
+  }
+}
+
+/** A map from keys to sets of values. */
+export class Multimap<Value extends object> {
+  readonly #values = new Map<string, Set<Value>>()
+
+  add(key: string, value: Value): void {
+    this.#values.set(key, (this.#values.get(key) ?? new Set<Value>()).add(value))
+  }
+
+  delete(key: string, value: Value): void {
+    const values = this.#values.get(key)
+    values?.delete(value)
+    if (values?.size === 0) this.#values.delete(key)
+  }
+
+  /** A key's values in insertion order. */
+  get(key: string): Iterable<Value> {
+    return this.#values.get(key) ?? []
   }
 }

@@ -1,7 +1,6 @@
 import { promiseLength } from './peer-profiles.ts'
 import { hashOfRoll } from './quorum.ts'
-import { emit, ownRecord } from './state.ts'
-import type { CoreState, Turn } from './state.ts'
+import { emit, ownRecord, type CoreState, type Turn } from './state.ts'
 
 /*
  * The committee elects the arbiter. In an elastic electorate it is the oldest live roots, and a seat is a peer id. In a

@@ -1,7 +1,5 @@
-import { sizeOf, subjectOf } from '../registry/fact.ts'
-import type { Fact } from '../registry/fact.ts'
-import { setTimerBy, clearTimer, ownRecord, send } from './state.ts'
-import type { CoreState, Turn } from './state.ts'
+import { sizeOf, subjectOf, type Fact } from '../registry/fact.ts'
+import { setTimerBy, clearTimer, ownRecord, send, type CoreState, type Turn } from './state.ts'
 import { evictOldest } from '../registry/limits.ts'
 
 export type Audience = 'mesh' | 'children'

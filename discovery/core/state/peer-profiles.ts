@@ -2,8 +2,7 @@ import { longerProfile, LONGEST_PROFILE, profiles, shorterProfile, SHORTEST_PROF
 import type { Profile, ProfileName } from '../../records/profile.ts'
 import type { Change } from '../registry/change.ts'
 import { evictOldest } from '../registry/limits.ts'
-import { ownRecord } from './state.ts'
-import type { CoreState, Turn } from './state.ts'
+import { ownRecord, type CoreState, type Turn } from './state.ts'
 
 /*
  * Roots may have different profiles, and so different leases. The holder of a lease uses the shortest profile of

@@ -1,6 +1,5 @@
 import type { ActorRecord } from '../../records/record.ts'
-import { ownRecord } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import { ownRecord, type CoreState, type Turn } from '../state/state.ts'
 import { declareDead } from './verdict.ts'
 
 /**

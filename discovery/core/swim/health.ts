@@ -1,5 +1,4 @@
-import { setTimer } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import { setTimer, type CoreState, type Turn } from '../state/state.ts'
 
 /*
  * Lifeguard's local health (Dadgar, Phillips and Currey, arXiv 1707.00788). An actor that gets no answers or runs late

@@ -1,7 +1,6 @@
 import type { Ack, Probe, ProbeRequest } from '../state/messages.ts'
 import { endOf } from '../registry/tombstones.ts'
-import { setTimerBy, ownRecord, send } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { setTimerBy, ownRecord, send, type Turn } from '../state/state.ts'
 
 /*
  * Answers probes, and probes on behalf of neighbours. A request causes at most one dial of a known root, and requests

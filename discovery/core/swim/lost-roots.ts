@@ -1,8 +1,7 @@
 import { jitter } from '../../../node/async/backoff.ts'
 import { reviewSample } from './isolation.ts'
 import type { Lost } from '../state/liveness.ts'
-import { ownRecord } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { ownRecord, type Turn } from '../state/state.ts'
 import { evictOldest } from '../registry/limits.ts'
 
 /** Above this many roots, each redials lost roots proportionally less often. */

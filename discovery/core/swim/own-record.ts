@@ -4,10 +4,8 @@ import type { Fact, VerifiedRecord } from '../registry/fact.ts'
 import { sendClaimHandover } from '../leases/claim-table.ts'
 import { flush, enqueue } from '../state/outbox.ts'
 import type { Change } from '../registry/change.ts'
-import { emit, ownRecord, send } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
-import { compareVersions } from '../registry/version.ts'
-import type { Version } from '../registry/version.ts'
+import { emit, ownRecord, send, type Turn } from '../state/state.ts'
+import { compareVersions, type Version } from '../registry/version.ts'
 
 /** Asks the shell to sign this actor's record. The version must not be below a pending one. */
 export function requestSign(turn: Turn, version: Version, status?: ActorStatus): void {

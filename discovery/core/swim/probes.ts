@@ -3,8 +3,7 @@ import type { PendingProbe } from '../state/liveness.ts'
 import type { Ack, Nack } from '../state/messages.ts'
 import { refuteLate } from './refutation.ts'
 import { expireIndirectProbes, forwardAck } from './indirect-probes.ts'
-import { setTimer, setTimerBy, clearTimer, dropLink, ownRecord, send } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, dropLink, ownRecord, send, type Turn } from '../state/state.ts'
 import { accuse, declareAllDeadIfIsolated } from './suspicion.ts'
 
 /*

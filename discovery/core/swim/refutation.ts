@@ -1,11 +1,9 @@
 import type { ActorRecord } from '../../records/record.ts'
 import { isAnsweredAtTimes, worsen } from './health.ts'
 import { requestSign } from './own-record.ts'
-import { emit, ownRecord } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { emit, ownRecord, type Turn } from '../state/state.ts'
 import { isSmallMesh } from './suspicion.ts'
-import { compareGenerations } from '../registry/version.ts'
-import type { Generation } from '../registry/version.ts'
+import { compareGenerations, type Generation } from '../registry/version.ts'
 
 /**
  * Refutes an accusation by raising this actor's version above it. Returns false if there is nothing to refute.

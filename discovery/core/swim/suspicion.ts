@@ -5,8 +5,7 @@ import { isIsolated, MAX_SUSPICION_MULTIPLIER, healthMultiplier } from './health
 import type { Suspicion } from '../state/liveness.ts'
 import { enqueue } from '../state/outbox.ts'
 import { profileOf } from '../state/peer-profiles.ts'
-import { setTimer, setTimerBy, dropLink, emit, ownRecord, send } from '../state/state.ts'
-import type { CoreState, Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, dropLink, emit, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
 import { declareDead } from './verdict.ts'
 import { compareGenerations } from '../registry/version.ts'
 

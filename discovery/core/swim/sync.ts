@@ -4,8 +4,7 @@ import { sameDigest } from '../registry/fact.ts'
 import type { State, Sync } from '../state/messages.ts'
 import { childLinks } from '../state/outbox.ts'
 import { onPage, sendSame, startPull } from './pull.ts'
-import { setTimer, setTimerBy, clearTimer, emit, isOwnChild, ownRecord, send } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { setTimer, setTimerBy, clearTimer, emit, isOwnChild, ownRecord, send, type Turn } from '../state/state.ts'
 import { applyChanges } from './verdict.ts'
 
 /*

@@ -1,7 +1,6 @@
 import { claimLinks } from '../leases/claims.ts'
 import { electorsToLink } from '../state/electorate.ts'
-import { dropLink, ownRecord } from '../state/state.ts'
-import type { Turn } from '../state/state.ts'
+import { dropLink, ownRecord, type Turn } from '../state/state.ts'
 
 /** The roots that this one needs a link to. */
 export function wantedLinks(turn: Turn): Set<string> {

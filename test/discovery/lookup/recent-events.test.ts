@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Discovery } from '../../../discovery/shell/discovery.ts'
-import type { Observation } from '../../../discovery/shell/observation.ts'
+import type { Discovery, Observation } from '../../../discovery/shell/discovery.ts'
 import { keepRecentEvents, MAX_KEPT_NEWS } from '../../../discovery/lookup/recent-events.ts'
 
 test('a root keeps recent mesh-wide events, but not events of its own links', () => {

@@ -8,7 +8,7 @@ import {
   MAX_KEPT_SEEDS,
 } from '../../../discovery/seeds/address-book.ts'
 import type { PeerHint } from '../../../discovery/core/state/input.ts'
-import type { Observation } from '../../../discovery/shell/observation.ts'
+import type { Observation } from '../../../discovery/shell/discovery.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 

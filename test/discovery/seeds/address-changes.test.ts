@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { ADDRESS_CHECK_MS, AddressChanges, followRelays } from '../../../discovery/seeds/address-changes.ts'
-import type { Observation } from '../../../discovery/shell/observation.ts'
+import type { Observation } from '../../../discovery/shell/discovery.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
 
 beforeEach(() => void vi.useFakeTimers())

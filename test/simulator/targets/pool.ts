@@ -1,9 +1,7 @@
-import { Buckets } from '../../../discovery/core/registry/buckets.ts'
-import type { Slot } from '../../../discovery/core/registry/buckets.ts'
+import { Buckets, type Slot } from '../../../discovery/core/registry/buckets.ts'
 import { hashVersion, hashOf } from '../../../discovery/core/registry/digest.ts'
 import type { VerifiedRecord } from '../../../discovery/core/registry/fact.ts'
-import type { Member } from '../../../discovery/core/registry/members.ts'
-import { Multimap } from '../../../discovery/core/registry/multimap.ts'
+import { Multimap, type Member } from '../../../discovery/core/registry/members.ts'
 import { sameStrings } from '../../../discovery/core/registry/version.ts'
 
 /** An actor that registries of this process may know, with all records of it that were met. */

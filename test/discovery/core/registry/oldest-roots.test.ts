@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { OldestRoots } from '../../../../discovery/core/registry/oldest-roots.ts'
-import { Multimap } from '../../../../discovery/core/registry/multimap.ts'
+import { Multimap } from '../../../../discovery/core/registry/members.ts'
 import { RoundRobin } from '../../../../discovery/core/registry/round-robin.ts'
 import { compareAge } from '../../../../discovery/core/registry/version.ts'
 import type { ActorRecord } from '../../../../discovery/records/record.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Registry } from '../../../discovery/core/registry/registry.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
-import { MAX_BROADCAST_ACTORS, type Part, partsOf, recipientsOf } from '../../../discovery/lookup/recipients.ts'
+import { MAX_BROADCAST_ACTORS, type Part, partsOf, recipientsOf } from '../../../discovery/lookup/broadcast.ts'
 import { selectionOf } from '../../../discovery/lookup/selection.ts'
 import { LimitExceeded } from '../../../node/errors/errors.ts'
 import { MAX_RELAY_TARGETS } from '../../../rpc/callee/broadcast-relay.ts'
