@@ -5,7 +5,7 @@ import type { ActorRecord, SignedRecord } from '../../records/record.ts'
 import { LEVELS, SPAN } from '../registry/buckets.ts'
 import type { Digest, Fact } from '../registry/fact.ts'
 import { coreLimits } from '../registry/limits.ts'
-import type { Message } from './messages.ts'
+import type { Ack, Message, Probe } from './messages.ts'
 import { MAX_ELECTORS } from './quorum.ts'
 import type { LeaderClaim } from './token.ts'
 
@@ -36,7 +36,7 @@ export function* readMessage(
   value: unknown,
   open: (signed: SignedRecord) => ActorRecord,
 ): Generator<undefined, Message> {
-  const read = v.read(message, value, (why) => new BadMessage(why))
+  const read = readProbe(value) ?? v.read(message, value, (why) => new BadMessage(why))
   if (read.type !== 'facts' && read.type !== 'state') return read
   const facts: Fact[] = []
   for (const one of read.facts) {
@@ -44,6 +44,19 @@ export function* readMessage(
     facts.push(openFact(one, open))
   }
   return { ...read, facts }
+}
+
+/** Three of four messages are probes and acks, so valid ones skip the slower shapes. Undefined for any other value. */
+function readProbe(value: unknown): Probe | Ack | undefined {
+  const { type, seq, digest } = (value ?? {}) as Record<string, unknown>
+  if ((type !== 'probe' && type !== 'ack') || !Array.isArray(digest)) return undefined
+  const [count, first, second] = digest as unknown[]
+  if (!isCount(seq) || !isCount(count) || !isCount(first) || !isCount(second)) return undefined
+  return { type, seq, digest: { count, sums: [first, second] } }
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0
 }
 
 function openFact(read: v.Infer<typeof fact>, open: (signed: SignedRecord) => ActorRecord): Fact {
