@@ -26,7 +26,7 @@ let hooked = false
  * @throws Error when the text of the rule does not stand in its file exactly once
  */
 export async function loadMutant(...changes: readonly Mutation[]): Promise<CoreUnderTest> {
-  for (const change of changes) mutate(textOf(change.file), change)
+  for (const change of changes) mutatedText(change)
   if (!hooked) hook()
   hooked = true
   const name = String(mutations.size)
@@ -47,8 +47,9 @@ function mutate(source: string, { rule, file, find, replace }: Mutation): string
   )
 }
 
-function textOf(file: string): string {
-  return readFileSync(new URL(file, core), 'utf8')
+/** @throws Error when the file is missing, or does not have the text of the rule exactly once */
+export function mutatedText(change: Mutation): string {
+  return mutate(readFileSync(new URL(change.file, core), 'utf8'), change)
 }
 
 function hook(): void {

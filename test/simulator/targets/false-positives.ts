@@ -2,7 +2,7 @@ import { profiles } from '../../../discovery/records/profile.ts'
 import type { Profile } from '../../../discovery/records/profile.ts'
 import type { SimulatedActor } from '../actor.ts'
 import type { LawFamily } from '../laws/law.ts'
-import { loadMutant } from '../mutants/load-mutant.ts'
+import { loadMutant, type Mutation } from '../mutants/load-mutant.ts'
 import { shuffled } from '../rng.ts'
 import type { CoreUnderTest } from '../simulation-options.ts'
 import { formMesh } from './mesh.ts'
@@ -26,28 +26,30 @@ export function plainSwim(roots: number): Profile {
   return { ...profiles.lan, suspicion: { min: fixed, max: fixed } }
 }
 
-/** The core without what Lifeguard and greenroom add to SWIM: local health, care on waking, and telling suspects of it. */
+/** What Lifeguard and greenroom add to SWIM: local health, care on waking, and telling suspects of it. */
+export const lifeguardRules: readonly Mutation[] = [
+  {
+    rule: 'local health stretches own timers',
+    file: 'swim/health.ts',
+    find: 'return 1 + Math.floor(liveness.health.score)',
+    replace: 'return liveness === undefined ? 0 : 1',
+  },
+  {
+    rule: 'who was stopped gives others more time on waking',
+    file: 'swim/health.ts',
+    find: 'if (lag < timeout / 2) return',
+    replace: 'if (lag < Infinity) return',
+  },
+  {
+    rule: 'a suspect is told with every probe',
+    file: 'swim/probes.ts',
+    find: 'if (suspicion === undefined) return',
+    replace: 'if (suspicion === undefined || turn.now > 0) return',
+  },
+]
+
 export async function withoutLifeguard(): Promise<CoreUnderTest> {
-  return await loadMutant(
-    {
-      rule: 'local health stretches own timers',
-      file: 'health.ts',
-      find: 'return 1 + Math.floor(liveness.health.score)',
-      replace: 'return liveness === undefined ? 0 : 1',
-    },
-    {
-      rule: 'who was stopped gives others more time on waking',
-      file: 'health.ts',
-      find: 'if (lag < timeout / 2) return',
-      replace: 'if (lag < Infinity) return',
-    },
-    {
-      rule: 'a suspect is told with every probe',
-      file: 'probes.ts',
-      find: 'if (suspicion === undefined) return',
-      replace: 'if (suspicion === undefined || turn.now > 0) return',
-    },
-  )
+  return await loadMutant(...lifeguardRules)
 }
 
 /** Runs the grid. */
