@@ -7,6 +7,7 @@ import { visible, escapeLogText } from './escape-controls.ts'
 import { LogBuffer, MAX_LINE_TEXT } from './log-buffer.ts'
 import { PerActor } from '../scopes/per-actor.ts'
 import { isError } from '../errors/is-error.ts'
+import { showGiven } from '../input/read-options.ts'
 
 /** From most to least verbose. */
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent'] as const
@@ -56,7 +57,7 @@ export function setLogLevel(level: LogLevel, forMs?: number): void {
 /** @throws InvalidArgument when the duration of a temporary level is out of range */
 export function checkLevelMs(forMs: number | undefined): void {
   if (forMs !== undefined && !(Number.isInteger(forMs) && forMs >= 1 && forMs <= MAX_LEVEL_MS))
-    throw new InvalidArgument(`a temporary log level must last 1 to ${MAX_LEVEL_MS} ms, got ${inspect(forMs)}`)
+    throw new InvalidArgument(`a temporary log level must last 1 to ${MAX_LEVEL_MS} ms, got ${showGiven(forMs)}`)
 }
 
 /** The log level, ignoring any temporary one. */
@@ -72,7 +73,7 @@ export function temporaryLogLevel(): { readonly level: LogLevel; readonly forMs:
 /** @throws InvalidArgument on an unknown level */
 export function checkLogLevel(level: LogLevel): void {
   if (!LOG_LEVELS.includes(level))
-    throw new InvalidArgument(`log level '${String(level)}' is unknown: use one of ${LOG_LEVELS.join(', ')}`)
+    throw new InvalidArgument(`log level ${showGiven(level)} is unknown: use one of ${LOG_LEVELS.join(', ')}`)
 }
 
 /** The current log level, which new children inherit. */

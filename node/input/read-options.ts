@@ -1,5 +1,6 @@
 import { inspect } from 'node:util'
 import { InvalidArgument } from '../errors/errors.ts'
+import { isSlowToShow } from './is-slow-to-show.ts'
 
 /**
  * Checks one value and returns it in its canonical form.
@@ -59,6 +60,7 @@ export function readOptions<Options extends object>(
 
 /** A refused value for an error message: short, on one line, and with the quotes that show a string to be one. */
 export function showGiven(value: unknown): string {
+  if (isSlowToShow(value)) return 'a value that is too large to show'
   return inspect(value, { depth: 0, maxStringLength: 80, breakLength: Infinity }).slice(0, 200)
 }
 
