@@ -2,7 +2,7 @@
 import util, { inspect } from 'node:util'
 import debug from 'debug'
 import { type CallRef, type CancelScope, currentScope } from '../scopes/cancel-scope.ts'
-import { InvalidArgument } from '../errors/errors.ts'
+import { InvalidArgument, showActor } from '../errors/errors.ts'
 import { visible, escapeLogText } from './escape-controls.ts'
 import { LogBuffer, MAX_LINE_TEXT } from './log-buffer.ts'
 import { PerActor } from '../scopes/per-actor.ts'
@@ -126,12 +126,8 @@ function emit(level: Severity, area: string, message: string, details: readonly 
   buffer.write({ at, level, area, text: brief(text), ...(call === undefined ? {} : { call }) })
   const time = new Date(at).toISOString().slice(11, 23)
   const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
-  const source = `${showSource(actor.name, actor.id)} ${area}${showCall(call)}`
+  const source = `${showActor(actor)} ${area}${showCall(call)}`
   write(`${time} ${word} ${visible(source)}: ${escapeLogText(text)}`)
-}
-
-function showSource(name: string, id: string): string {
-  return id === '' ? name : `${name} (${id.slice(-8)})`
 }
 
 function showCall(call: CallRef | undefined): string {

@@ -3,7 +3,7 @@ import type { Connection, Libp2p } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
-import { listenError } from './listen-error.ts'
+import { GreenroomError } from '../errors/errors.ts'
 import type { BlockedPeers } from './connections/blocked-peers.ts'
 import { ConnectionMonitor, type MonitorComponents } from './connections/connection-monitor.ts'
 import { DIAL_TIMEOUT_MS, type Libp2pComponents } from './connections/dialling.ts'
@@ -177,4 +177,25 @@ async function closeSoon(connection: Connection): Promise<void> {
   } catch (error) {
     connection.abort(error as Error)
   }
+}
+
+/** Advice by system error code. */
+const LISTEN_ADVICE: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'the port is in use: stop the program that uses it, or choose another port',
+  EADDRNOTAVAIL: 'this machine does not have that address',
+  EACCES: 'this user may not bind that port: choose one above 1023',
+}
+
+/** Converts libp2p's listen failure to `CANNOT_LISTEN`, with addresses and advice. Returns other errors unchanged. */
+function listenError(error: unknown): unknown {
+  if (!(error instanceof Error && error.name === 'UnsupportedListenAddressesError')) return error
+  const failed = [...error.message.matchAll(/^ {2}(\/\S+): (?:Error: )?(.*)$/gm)].map(([, address, why = '']) => {
+    const [code = ''] = /\bE[A-Z]+\b/.exec(why) ?? []
+    if (code === 'EADDRINUSE' && process.getBuiltinModule('node:cluster').isWorker)
+      return `${address} (the port is in use, and cluster workers cannot share one: use port 0 in 'listen', or another port for each worker)`
+    return `${address} (${LISTEN_ADVICE[code] ?? why})`
+  })
+  return failed.length === 0
+    ? error
+    : new GreenroomError('CANNOT_LISTEN', `cannot listen on ${failed.join(', ')}`, { cause: error })
 }

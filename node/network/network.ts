@@ -5,12 +5,13 @@ import type { GossipSub } from '@libp2p/gossipsub'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
+import { bindMethods } from './bind-methods.ts'
 import { BlockedPeers } from './connections/blocked-peers.ts'
 import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
 import { abortUnresponsive } from './connections/unresponsive-connections.ts'
 import { renewConnections, type RenewalOptions } from './connections/connection-renewal.ts'
-import { type AddressBook, type AddressFilter, Dialling, type GiveUpPolicy } from './connections/dialling.ts'
+import { Dialling } from './connections/dialling.ts'
 import type { DialBackClient } from './nat/dial-back.ts'
 import { DirectUpgrade } from './nat/direct-upgrade.ts'
 import { ExpiredSecretConnections } from './security/expired-secret-connections.ts'
@@ -29,7 +30,7 @@ import { listenAt } from './nat/lazy-relay.ts'
 import type { Liveness } from './connections/liveness.ts'
 import { MeshSecrets } from './security/mesh-secrets.ts'
 import type { PortMapper } from './nat/port-mapper.ts'
-import { type StreamHandler, StreamHandlers } from './stream-handlers.ts'
+import { StreamHandlers } from './stream-handlers.ts'
 import { bestOf, DuplicateConnections } from './connections/duplicate-connections.ts'
 import { nearbyAddresses, announcedAddresses } from './connections/announced-addresses.ts'
 import { skipProtocolWrites } from './libp2p-internals/skip-protocol-writes.ts'
@@ -49,23 +50,15 @@ interface OpenConnection {
   readonly streams: number
 }
 
+const OF_HANDLERS = ['handle', 'expect'] as const
+const OF_DIALLING = ['connect', 'reach', 'follow', 'hasRoute'] as const
+
 /** A libp2p node that calls and is called. */
-export interface CallingNetwork {
+export interface CallingNetwork
+  extends Pick<StreamHandlers, (typeof OF_HANDLERS)[number]>, Pick<Dialling, (typeof OF_DIALLING)[number]> {
   readonly peerId: string
   addresses(): string[]
-  /** Takes inbound streams of a protocol. A handler must attach its listeners before it awaits anything. */
-  handle(protocol: string, handler: StreamHandler): Promise<void>
-  /** Accepts streams of a protocol before there is a handler: the first {@link MAX_STREAMS_EXPECTED} wait for it. */
-  expect(protocol: string): Promise<void>
-  /** Returns an open connection, or dials only these addresses. */
-  connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection>
-  /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
-  reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection>
-  /** Sets the source of peers' latest addresses, and the policy for giving up on dead peers. */
-  follow(book: AddressBook, patience: GiveUpPolicy, filter?: AddressFilter): void
   readonly liveness: Liveness
-  /** Whether there is a connection to a peer, or one that only waits for the peer's handshake. */
-  hasRoute(peer: string): boolean
   readonly ends: ConnectionEnds
   readonly duplicates: DuplicateConnections
   readonly expiredSecrets: ExpiredSecretConnections
@@ -259,13 +252,9 @@ function wrap(
   return {
     peerId: node.peerId.toString(),
     addresses: () => announcedAddresses(node, parts.addressManager),
-    handle: async (protocol, handler) => await handlers.handle(protocol, handler),
-    expect: async (protocol) => await handlers.expect(protocol),
-    connect: async (peer, addresses, signal) => await dialling.connect(peer, addresses, signal),
-    reach: async (peer, addresses, signal) => await dialling.reach(peer, addresses, signal),
-    follow: (book, patience, filter) => dialling.follow(book, patience, filter),
+    ...bindMethods(handlers, OF_HANDLERS),
+    ...bindMethods(dialling, OF_DIALLING),
     liveness: dialling.liveness,
-    hasRoute: (peer) => dialling.hasRoute(peer),
     ends: new ConnectionEnds(node),
     duplicates,
     expiredSecrets: former,

@@ -16,6 +16,7 @@ export class StreamHandlers {
     this.#register = register
   }
 
+  /** Takes inbound streams of a protocol. */
   async handle(protocol: string, handler: StreamHandler): Promise<void> {
     const expected = this.#expected.get(protocol)
     if (expected === undefined) return await this.#register(protocol, handler)
@@ -23,7 +24,7 @@ export class StreamHandlers {
     for (const arrival of expected.waiting.splice(0)) handler(...arrival)
   }
 
-  /** Accepts streams of a protocol that will be handled later. */
+  /** Accepts streams of a protocol before there is a handler: the first {@link MAX_STREAMS_EXPECTED} wait for it. */
   async expect(protocol: string): Promise<void> {
     const expected: ExpectedProtocol = { handler: undefined, waiting: [] }
     this.#expected.set(protocol, expected)

@@ -11,8 +11,7 @@ export class PerActor<T> {
 
   /** The current actor's value. */
   get current(): T | undefined {
-    const tenant = tenantOf()
-    return tenant === undefined ? this.#ofProcess : this.#ofTenants.get(tenant)
+    return this.of()
   }
 
   /** The current actor's value. @throws GreenroomError `NO_ACTOR` if there is none */
@@ -25,8 +24,8 @@ export class PerActor<T> {
     )
   }
 
-  /** The value of the actor that owns a scope. */
-  of(scope: CancelScope): T | undefined {
+  /** The value of the actor that owns a scope, by default the current one. */
+  of(scope?: CancelScope): T | undefined {
     const tenant = tenantOf(scope)
     return tenant === undefined ? this.#ofProcess : this.#ofTenants.get(tenant)
   }

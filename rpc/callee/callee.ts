@@ -98,11 +98,9 @@ export class Callee {
       budget: options.guests?.load.heap ?? valueBudget,
       screen: options.guests?.screen ?? ((functionId, peer) => this.#screen(functionId, peer)),
       admit: (functionId, kind, peer) => this.#admit(functionId, kind, peer),
-      refused: () => void (options.stats.callsRefused += 1),
-      malformedTrace: () => void (options.stats.tracesMalformed += 1),
+      stats: options.stats,
       describe: () => this.describe(),
-      stats: () => this.#readStats(),
-      now: () => options.stats.now(),
+      readStats: () => this.#readStats(),
       latest: new LatestCalls(),
       cancelActor: (reason, peer) => options.onCancelActor(reason, peer),
       isSilent: (reason) => reason !== undefined && reason === this.#silent,
@@ -180,6 +178,7 @@ export class Callee {
     this.#silent = reason
   }
 
+  /** Whether a caller has proved that it belongs to this actor's tree. */
   isSameTree(peer: string): boolean {
     return [...(this.#lanes.get(peer) ?? [])].some((lane) => lane.sameTree)
   }
@@ -201,6 +200,7 @@ export class Callee {
     return [...(this.#lanes.get(peer) ?? [])].some((lane) => lane.hasUserCalls)
   }
 
+  /** Makes calls wait for {@link releaseCalls}, except those of built-ins. */
   holdCalls(): void {
     this.#held ??= Promise.withResolvers()
   }

@@ -7,7 +7,7 @@ import type { HeapBudget } from '../codec/heap-budget.ts'
 import type { BroadcastRelay } from './broadcast-relay.ts'
 import type { ExposedFunction } from '../functions/exposed.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
-import type { CallOutcome, BatchTime } from '../stats/stats.ts'
+import type { CallOutcome, Stats } from '../stats/stats.ts'
 import type { StreamArrivals } from '../streams/stream-arrivals.ts'
 import type { Task } from './task.ts'
 import type { LatestCalls } from './time-slice.ts'
@@ -43,15 +43,10 @@ export interface Dispatcher {
   screen(functionId: string, peer: string): number
   /** Looks up a function. @throws NotExposed, InvalidArgument if it is not served or has another kind */
   admit(functionId: string, kind: CallKind, peer: string): ExposedFunction
-  /** Counts a call that was rejected without running. */
-  refused(): void
-  /** Counts an invalid trace context. */
-  malformedTrace(): void
+  readonly stats: Stats
   describe(): FunctionDescription[]
-  stats(): ActorStats
+  readStats(): ActorStats
   readonly latest: LatestCalls
-  /** The timestamp of the current batch. */
-  now(): BatchTime
   cancelActor(reason: Cancelled, peer: string): void
   /** Whether calls that this cancel ends get no reply, because the actor is dying. */
   isSilent(reason: Cancelled | undefined): boolean

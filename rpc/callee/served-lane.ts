@@ -102,7 +102,7 @@ export class ServedLane {
     this.#frames = frames
     this.#replies = new Replies(frames, peer, dispatcher, peerAuth, this.#tasks)
     this.#slice = new TimeSlice(
-      () => dispatcher.now(),
+      () => dispatcher.stats.now(),
       dispatcher.latest,
       () => this.#startWaiting(),
     )
@@ -209,7 +209,7 @@ export class ServedLane {
         return
       }
       case STATS:
-        this.#frames.send([RESULT, request.id, this.#dispatcher.stats()])
+        this.#frames.send([RESULT, request.id, this.#dispatcher.readStats()])
         return
       case KINSHIP:
         this.#authenticate(request.proof)
@@ -272,7 +272,7 @@ export class ServedLane {
 
   #spanOf(functionId: string, kind: CallKind, trace: unknown): TraceSpan | undefined {
     const from = isTrace(trace) ? trace : undefined
-    if (trace !== undefined && from === undefined) this.#dispatcher.malformedTrace()
+    if (trace !== undefined && from === undefined) this.#dispatcher.stats.tracesMalformed += 1
     if (tracing === undefined || isBuiltin(functionId)) return undefined
     return servedSpan(tracing, functionId, kind, this.#dispatcher.self, this.#peer, from)
   }
@@ -396,7 +396,7 @@ export class ServedLane {
   #assertStartable(task: Task): void {
     task.throwIfCancelled()
     if (!this.#isOverloaded()) return
-    this.#dispatcher.refused()
+    this.#dispatcher.stats.callsRefused += 1
     const load = this.#tasks.size
     if (load < MAX_TASKS_PER_PEER)
       throw new LimitExceeded('GUEST_CALLS', 'too many calls wait under this invitation: await some first')

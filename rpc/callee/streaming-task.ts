@@ -23,7 +23,7 @@ export async function performStreaming(
   // Claim the stream before anything can fail, because the caller reads the outcome only after the stream ends.
   const channel = await arrivals.expect(peer, request.id, PART_DATA, scope)
   channel.chargeTo(scope.heap)
-  channel.belongsTo({ functionId: request.functionId, peer, role: 'callee' })
+  channel.of = { functionId: request.functionId, peer, role: 'callee' }
   try {
     const exposed = admit(request)
     const value =

@@ -25,10 +25,10 @@ import type { Lane } from './lane.ts'
 import { Lanes } from './lanes.ts'
 import { actorEndedError, ExitReports } from './exit-reports.ts'
 import { openStream } from './open-stream.ts'
-import { awaitOutcome, type PendingCall } from './pending-call.ts'
+import { awaitOutcome } from './pending-call.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 import { type FunctionDescription, LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
-import type { CallMade, Stats } from '../stats/stats.ts'
+import type { Stats } from '../stats/stats.ts'
 import type { Target } from './target.ts'
 import { PreopenedWires } from './preopened-wires.ts'
 import type { WireOwners } from '../wire/wire-owners.ts'
@@ -50,7 +50,7 @@ export class Caller {
   readonly #callee: Callee
   readonly #owners: WireOwners
   readonly #stats: Stats
-  readonly #lanes: Lanes
+  readonly lanes: Lanes
   readonly #cancelledHere = new Set<string>()
   readonly #exitReports = new ExitReports()
   readonly #preopened: PreopenedWires
@@ -79,7 +79,7 @@ export class Caller {
     this.#callee = callee
     this.#owners = owners
     this.#stats = stats
-    this.#lanes = new Lanes({
+    this.lanes = new Lanes({
       treeAuth,
       stats,
       builtins: callee.builtins,
@@ -89,7 +89,7 @@ export class Caller {
       explainLoss: (id) => network.liveness.explainLoss(id),
     })
     const move = (peer: string): void =>
-      void outsideScopes(async () => await Promise.all([this.#preopened.move(peer), this.#lanes.move(peer)]))
+      void outsideScopes(async () => await Promise.all([this.#preopened.move(peer), this.lanes.move(peer)]))
     network.ends.onDirect(move)
     network.duplicates.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
   }
@@ -148,7 +148,7 @@ export class Caller {
   }
 
   async #laneThrottled(target: Target, scope: CancelScope): Promise<Lane> {
-    const lane = this.#lanes.get(target.id)
+    const lane = this.lanes.get(target.id)
     if (lane?.live === true) return lane
     const turn = this.#connecting.acquire(scope)
     if (turn !== undefined) await turn
@@ -249,31 +249,14 @@ export class Caller {
     this.#exitReports.expect(id, death, () => this.#cancelledHere.delete(id))
   }
 
-  /** The calls that have no outcome yet. */
-  activeCalls(): CallMade[] {
-    return this.#lanes.activeCalls()
-  }
-
-  callsTo(id: string): PendingCall[] {
-    return this.#lanes.callsTo(id)
-  }
-
-  showGrants(grants: readonly Uint8Array[]): void {
-    this.#lanes.showGrants(grants)
-  }
-
-  close(): void {
-    this.#lanes.close()
-  }
-
   /**
    * Returns a lane that accepts calls now, even if it is still opening. Returns `undefined` if the actor may be
    * restarting.
    */
   laneNow(target: Target): Lane | undefined {
     const restart = target.restartState
-    if (restart === undefined) return this.#lanes.to(target)
-    const lane = this.#lanes.get(target.id)
+    if (restart === undefined) return this.lanes.to(target)
+    const lane = this.lanes.get(target.id)
     return lane?.live === true && restart.pending() === undefined ? lane : undefined
   }
 
@@ -304,7 +287,7 @@ export class Caller {
     const { name, id, addresses, restartState } = target
     if (restartState?.isDraining === true) return await this.#laneTo({ name, id, addresses }, scope)
     const isUp = restartState?.pending() === undefined
-    return (isUp ? this.#lanes.leaving(target.id) : undefined) ?? (await this.laneTo(target, scope))
+    return (isUp ? this.lanes.leaving(target.id) : undefined) ?? (await this.laneTo(target, scope))
   }
 
   async #untilUp({ name }: Target, scope: CancelScope, pending: Promise<void>): Promise<void> {
@@ -318,7 +301,7 @@ export class Caller {
 
   async #laneTo(target: Target, scope: CancelScope): Promise<Lane> {
     if (scope.cancelled) await scope.checkpoint()
-    const lane = this.#lanes.to(target)
+    const lane = this.lanes.to(target)
     await untilCancelled(scope, lane.opened)
     return lane
   }

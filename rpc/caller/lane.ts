@@ -91,13 +91,10 @@ export class Lane implements CallLane {
   readonly relays: Semaphore
   /** Replaces the errors that the peer sends. */
   mapFailure: ((error: RemoteActorError) => unknown) | undefined
-  readonly #peerAuth: PeerAuth
-  readonly #builtins: Builtins | undefined
   readonly stats: Stats
+  /** Without `before`, which would keep every earlier lane in memory. */
+  readonly #options: Omit<LaneOptions, 'before'>
   readonly #nextId: () => number
-  readonly #onClose: () => Promise<ActorDied | undefined>
-  readonly #openPart: OpenPart
-  readonly #explainLoss: () => string
   readonly #reader = new LaneFrameReader()
   readonly #inFlight = new CallsInFlight()
   readonly #queue = new CallQueue()
@@ -115,26 +112,12 @@ export class Lane implements CallLane {
   #retired = false
   #grants: readonly Uint8Array[] = []
 
-  constructor({
-    peer,
-    before,
-    peerAuth: acquaintance,
-    stats,
-    builtins,
-    nextId,
-    onClose,
-    openPart,
-    explainLoss = () => '',
-  }: LaneOptions) {
+  constructor({ before, ...options }: LaneOptions) {
     if (before !== undefined) before.#replaced = true
-    this.#openPart = openPart
-    this.#explainLoss = explainLoss
-    this.peer = peer
-    this.#peerAuth = acquaintance
-    this.#builtins = builtins
-    this.stats = stats
-    this.#nextId = nextId
-    this.#onClose = onClose
+    this.#options = options
+    this.peer = options.peer
+    this.stats = options.stats
+    this.#nextId = options.nextId
     this.openings =
       before?.openings ?? new Semaphore(MAX_STREAMS_OPENING, MAX_CALLS_WAITING, () => this.#queueFullError())
     this.relays = before?.relays ?? new Semaphore(MAX_RELAYS_PER_PEER, MAX_CALLS_WAITING, () => this.#queueFullError())
@@ -148,7 +131,7 @@ export class Lane implements CallLane {
 
   /** Whether failures that are sent to the peer carry stacks. */
   get peerSeesStacks(): boolean {
-    return this.#peerAuth.seesStacks
+    return this.#options.peerAuth.seesStacks
   }
 
   /** Whether the stream is open. */
@@ -180,7 +163,8 @@ export class Lane implements CallLane {
   /** Replaces the grants that the peer sees, ahead of any later call. */
   showGrants(grants: readonly Uint8Array[]): void {
     this.#grants = grants
-    if (this.live) this.#frames?.sendSoon([KINSHIP, 0, this.#peerAuth.proof, ...(grants.length > 0 ? [grants] : [])])
+    if (this.live)
+      this.#frames?.sendSoon([KINSHIP, 0, this.#options.peerAuth.proof, ...(grants.length > 0 ? [grants] : [])])
   }
 
   /** Rejects the queued calls because the stream could not be opened. */
@@ -316,7 +300,7 @@ export class Lane implements CallLane {
     if (this.#traffic !== undefined) this.#traffic.calls += 1
     if (large === undefined) return
     const onFailure = (error: unknown): void => void this.#onTransferFailure(call, error)
-    this.#uploads.set(call, sendLargeArguments(call, this.peer, large, this.#openPart, onFailure))
+    this.#uploads.set(call, sendLargeArguments(call, this.peer, large, this.#options.openPart, onFailure))
   }
 
   #pump(): void {
@@ -359,7 +343,7 @@ export class Lane implements CallLane {
         this.#stopping = { lastId: reply.lastId, unstarted: new Set(reply.unstarted) }
         return
       case KINSHIP_BACK:
-        this.#peerAuth.verify(reply.proof)
+        this.#options.peerAuth.verify(reply.proof)
         return
       case REFUSAL:
         this.#refusal = new ProtocolError(
@@ -383,7 +367,7 @@ export class Lane implements CallLane {
     fetchLargeOutcome(
       call,
       this.peer,
-      this.#openPart,
+      this.#options.openPart,
       (reply) => this.#onReply(reply),
       (error) => void this.#onTransferFailure(call, error),
     )
@@ -414,7 +398,7 @@ export class Lane implements CallLane {
   /** A stopping actor still serves control requests and some built-ins. */
   #cameTooLate({ id, kind, functionId }: PendingCall): boolean {
     if (this.#stopping === undefined || kind === undefined) return false
-    if (this.#builtins?.declarationOf(functionId)?.whileStopping === 'everyone') return false
+    if (this.#options.builtins?.declarationOf(functionId)?.whileStopping === 'everyone') return false
     return id > this.#stopping.lastId || this.#stopping.unstarted.has(id)
   }
 
@@ -434,7 +418,7 @@ export class Lane implements CallLane {
   #onFramesClose(frames: FrameStream, error: Error | undefined): void {
     this.#closed = true
     for (const call of this.#inFlight.all()) call.lost()
-    void this.#onClose().then((death) => this.#rejectAll(death, frames.batch, error))
+    void this.#options.onClose().then((death) => this.#rejectAll(death, frames.batch, error))
   }
 
   #rejectAll(death: ActorDied | undefined, unsent: number, cause: Error | undefined): void {
@@ -466,7 +450,7 @@ export class Lane implements CallLane {
 
   #lostError(cause: Error | undefined, mayHaveRun: boolean): ActorDied {
     const how = mayHaveRun ? 'the call may have run' : 'the call was not sent'
-    return new ActorDied(this.peer, `its connection is gone; ${how}${this.#explainLoss()}`, {
+    return new ActorDied(this.peer, `its connection is gone; ${how}${this.#options.explainLoss?.() ?? ''}`, {
       cause,
       mayHaveRun,
       lost: true,

@@ -54,13 +54,12 @@ export class Lanes {
 
   /** The calls that have no outcome yet. */
   activeCalls(): CallMade[] {
-    return [...this.#lanes.values(), ...this.#former].flatMap((lane) => [...lane.activeCalls()])
+    return this.#all().flatMap((lane) => [...lane.activeCalls()])
   }
 
+  /** The calls to one actor that have no outcome yet. */
   callsTo(id: string): PendingCall[] {
-    return [...this.#lanes.values(), ...this.#former].flatMap((lane) =>
-      lane.peer.id === id ? lane.pendingCalls() : [],
-    )
+    return this.#all().flatMap((lane) => (lane.peer.id === id ? lane.pendingCalls() : []))
   }
 
   /**
@@ -87,14 +86,19 @@ export class Lanes {
     else lane.open(wire)
   }
 
+  /** Replaces the grants that every lane shows to its callee. */
   showGrants(grants: readonly Uint8Array[]): void {
     this.#grants = grants
-    for (const lane of [...this.#lanes.values(), ...this.#former]) lane.showGrants(grants)
+    for (const lane of this.#all()) lane.showGrants(grants)
   }
 
   close(): void {
-    for (const lane of [...this.#lanes.values(), ...this.#former]) lane.close()
+    for (const lane of this.#all()) lane.close()
     this.#lanes.clear()
+  }
+
+  #all(): Lane[] {
+    return [...this.#lanes.values(), ...this.#former]
   }
 
   #start({ name, id, addresses }: Target): Lane {

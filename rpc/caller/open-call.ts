@@ -61,7 +61,7 @@ async function openOnce(
       openPart: async () => await caller.openPart(target, scope),
     })
     const channel = new Channel(await caller.openWire(target, STREAM_PROTOCOL, scope), events, assembling.of(target.id))
-    channel.belongsTo({ functionId, peer: target.id, role: 'caller' })
+    channel.of = { functionId, peer: target.id, role: 'caller' }
     channel.hello(call.id)
     // The caller sends no items. Ending its side now lets the stream close after the last item.
     if (kind === 'stream') channel.end()

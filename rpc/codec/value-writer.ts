@@ -5,8 +5,7 @@ import { isPlainText, toGraph, TYPED_ARRAYS, ValueGraph } from './encode-graph.t
 import { encodeErrorValue } from './error-codec.ts'
 import { ErrorValue } from './error-value.ts'
 import { KeySets } from './key-sets.ts'
-import { bigintToBytes } from './large-bigint.ts'
-import { ARRAY_BUFFER, DATA_VIEW, EXTENSION, FIRST_RECORD } from './msgpack.ts'
+import { ARRAY_BUFFER, bigintToBytes, DATA_VIEW, EXTENSION, FIRST_RECORD } from './msgpack.ts'
 import {
   MAX_HEAD_BYTES,
   SHORT_TEXT_BYTES,

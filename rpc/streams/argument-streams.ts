@@ -39,14 +39,13 @@ export async function withArguments(
   perform: (request: ReadyRequest) => Promise<unknown>,
 ): Promise<unknown> {
   if (request.streams.length === 0) return await perform(await receiveArguments(request, arrivals, peer, scope))
-  let args: unknown[] = []
   const streams = request.streams.map(([index, shape]) => {
     const stream = new ArgumentStream(request.id, index, arrivals, peer, scope)
     return { index, shape, stream }
   })
   try {
     const ready = await receiveArguments(request, arrivals, peer, scope)
-    args = [...ready.args]
+    const args = [...ready.args]
     for (const { index, shape, stream } of streams)
       args[index] = shape === 'readable' ? ReadableStream.from(stream) : stream
     return await perform({ ...ready, args })

@@ -54,6 +54,8 @@ export interface ChannelEvents {
 export class Channel implements CountedStream {
   /** Called if the peer or the transport ends the stream early. Reads and sends throw the error that it returns. */
   onCut: ((cut: StreamCut) => Error) | undefined
+  /** The stream's call, for inspection. */
+  of: StreamOf | undefined
   readonly #frames: FrameStream
   readonly #events: ChannelEvents
   readonly #stats: Stats | undefined
@@ -63,7 +65,6 @@ export class Channel implements CountedStream {
   readonly #window: ReceiveWindow
   readonly #sender: ItemSender
   readonly #receiver: ItemReceiver
-  #of: StreamOf | undefined
   #sendEnded = false
   /** Whether END was sent. This lags `#sendEnded` while a large item is being sent. */
   #endSent = false
@@ -113,16 +114,6 @@ export class Channel implements CountedStream {
   /** Counts the items that are read towards a served call. */
   chargeTo(account: HeapAccount | undefined): void {
     this.#receiver.account = account
-  }
-
-  /** Records the stream's call, for inspection. */
-  belongsTo(call: StreamOf): void {
-    this.#of = call
-  }
-
-  /** Undefined until {@link belongsTo} is called. */
-  get of(): StreamOf | undefined {
-    return this.#of
   }
 
   get credit(): { readonly items: number; readonly bytes: number } {

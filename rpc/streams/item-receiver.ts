@@ -313,8 +313,7 @@ export class ItemReceiver {
   /** Reserves memory for the partly received item, because a reader waits for it. */
   #demand(): void {
     const assembly = this.#assembly
-    const queued = this.#values.length - this.#head
-    if (assembly === undefined || assembly.release !== undefined || queued > 0) return
+    if (assembly === undefined || assembly.release !== undefined || this.queued > 0) return
     let granted = false
     const release = this.#reserve(assembly.total, () => {
       granted = true

@@ -103,9 +103,7 @@ export class FrameStream implements Stallable {
     const writer = this.begin(Number.POSITIVE_INFINITY)
     writer.value(frame)
     writer.close()
-    setImmediate(() => {
-      if (!this.#blocked) this.#flush()
-    })
+    setImmediate(() => this.flush())
   }
 
   /** Like {@link send} for a frame that is encoded already. */

@@ -12,9 +12,7 @@ export const TREE_KEY_BYTES = 32
  */
 export type StackPolicy = 'tree' | 'mesh' | 'none'
 
-const POLICIES: readonly StackPolicy[] = ['tree', 'mesh', 'none']
-
-export const stackPolicyType: OptionType<StackPolicy> = option.oneOf(POLICIES)
+export const stackPolicyType: OptionType<StackPolicy> = option.oneOf(['tree', 'mesh', 'none'])
 
 /**
  * Proves and verifies that two actors are in the same tree.

@@ -3,6 +3,7 @@ import { areaLog } from '../../actor/log.ts'
 import { describeError } from '../../errors/errors.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { socketOf } from '../libp2p-internals/connection-fields.ts'
+import type { NetworkOptions } from '../network-options.ts'
 
 /** In one direction, before a new connection replaces the old. @limit Connections */
 // Noise ends a connection after 2^32 frames, and hides its count. A frame has at least 30 bytes, so this leaves about
@@ -12,10 +13,7 @@ export const RENEW_AFTER_BYTES = 2 ** 36
 const ACCEPTED_FACTOR = 1.25
 const CHECK_MS = 30_000
 
-export interface RenewalOptions {
-  readonly renewAfterBytes?: number | undefined
-  readonly connectionCheckMs?: number | undefined
-}
+export type RenewalOptions = Pick<NetworkOptions, 'renewAfterBytes' | 'connectionCheckMs'>
 
 /** Calls `replace` for each connection that has carried too much, at every check until it has closed. */
 export function renewConnections(

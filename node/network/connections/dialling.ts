@@ -61,10 +61,10 @@ export type AddressBook = (peer: string) => readonly string[] | undefined
  * Calls `giveUp` once a peer that was declared dead, before or during the dial, has had time to answer. Returns a
  * function that unsubscribes.
  */
-export type GiveUpPolicy = (peer: string, giveUp: () => void) => () => void
+type GiveUpPolicy = (peer: string, giveUp: () => void) => () => void
 
 /** Leaves out the addresses at which a peer should not be dialled. */
-export type AddressFilter = (peer: string, addresses: readonly string[]) => readonly string[]
+type AddressFilter = (peer: string, addresses: readonly string[]) => readonly string[]
 
 const keepAll: AddressFilter = (_peer, addresses) => addresses
 const neverGiveUp: GiveUpPolicy = () => () => {}
@@ -94,6 +94,7 @@ export class Dialling {
     this.#parts = parts
   }
 
+  /** Sets the source of peers' latest addresses, and the policy for giving up on dead peers. */
   follow(book: AddressBook, giveUpPolicy = neverGiveUp, filter = keepAll): void {
     this.#filter = filter
     this.#book = book

@@ -1,5 +1,5 @@
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { Connection, PeerId } from '@libp2p/interface'
+import type { Connection, Libp2pEvents, PeerId, TypedEventTarget } from '@libp2p/interface'
 import { type GossipStreams, outboundStreamsOf } from '../libp2p-internals/gossip-streams.ts'
 import type { DuplicateConnections } from './duplicate-connections.ts'
 
@@ -10,15 +10,10 @@ interface Topology {
   onDisconnect?(peer: PeerId): unknown
 }
 
-interface Events {
-  addEventListener(type: 'peer:disconnect', listener: (event: CustomEvent<PeerId>) => void): void
-  addEventListener(type: 'connection:close', listener: (event: CustomEvent<Connection>) => void): void
-}
-
 export interface GossipPeersComponents {
   readonly registrar: { getTopologies(protocol: string): Topology[] }
   readonly connectionManager: { getConnections(peer: PeerId): Connection[] }
-  readonly events: Events
+  readonly events: TypedEventTarget<Libp2pEvents>
 }
 
 /** Milliseconds before gossip reconnects over a remaining connection. Both sides must have disconnected first. */

@@ -1,5 +1,5 @@
 import { ExponentialBackoff, jitter } from '../../async/backoff.ts'
-import type { ConnectionEnds } from '../connections/connection-ends.ts'
+import type { Network } from '../network.ts'
 import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
@@ -26,14 +26,7 @@ export interface Relay {
 }
 
 /** The part of a libp2p node that reservations need. */
-interface RelayedNetwork {
-  readonly peerId: string
-  readonly ends: ConnectionEnds
-  addresses(): string[]
-  reach(peer: string, addresses: readonly string[], signal: AbortSignal): Promise<unknown>
-  isReachedBy(relay: string, signal: AbortSignal): Promise<boolean>
-  listenAt(relay: string): Promise<void>
-}
+type RelayedNetwork = Pick<Network, 'peerId' | 'ends' | 'addresses' | 'reach' | 'isReachedBy' | 'listenAt'>
 
 /** Maintains the relay reservations of an actor behind NAT, and replaces lost ones. */
 export class RelayReservations {

@@ -1,14 +1,10 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import type { MessageStream } from '@libp2p/interface'
+import type { AbortOptions, MessageStream } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
 import { MAX_SECRETS } from './mesh-secrets.ts'
 
 const NONCE_BYTES = 16
 const TAG_BYTES = 16
-
-interface AbortOptions {
-  readonly signal?: AbortSignal
-}
 
 /** The two sides have no secret in common. */
 export class SecretRefused extends Error {
