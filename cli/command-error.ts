@@ -1,4 +1,4 @@
-import { visible } from '../node/actor/escape-controls.ts'
+import { visible } from '../node/actor/safe-text.ts'
 
 /** The command's exit codes. */
 export const EXIT = {

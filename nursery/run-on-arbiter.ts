@@ -1,10 +1,9 @@
-import { inspect } from 'node:util'
 import { waitForLeadership, type Leadership } from '../discovery/arbiter/leadership.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
 import { currentActor } from '../node/actor/current-actor.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../node/input/read-options.ts'
+import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
 import { cancelScope } from '../node/scopes/timeouts.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
 import { openNursery } from './nursery.ts'
@@ -75,7 +74,7 @@ export async function runOnArbiter<T>(
 function serve<T>(module: ExposedModule, options: RunOnArbiterOptions): (leadership: Leadership) => Promise<T> {
   if (typeof module !== 'object' || module === null)
     throw new InvalidArgument(
-      `runOnArbiter takes a function or a module returned by expose(), got ${inspect(module, { depth: 0 })}`,
+      `runOnArbiter takes a function or a module returned by expose(), got ${showGiven(module)}`,
     )
   checkModules([module])
   const { name = module.namespace } = options

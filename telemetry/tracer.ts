@@ -16,6 +16,7 @@ import { Cancelled, DeadlineExceeded, describeError, GreenroomError, RemoteActor
 import { areaLog } from '../node/actor/log.ts'
 import type { SpanAttributes, SpanOutcome, SpanStart, TraceSpan, Tracing } from '../node/scopes/tracing.ts'
 import { isError } from '../node/errors/is-error.ts'
+import { truncate } from '../node/actor/safe-text.ts'
 
 /** Maximum characters in a span's message or reason. @limit Telemetry */
 export const MAX_SPAN_TEXT = 1_000
@@ -98,13 +99,13 @@ class OpenSpan implements TraceSpan {
     const span = this.#span
     if (error instanceof Cancelled) {
       span.setAttributes({
-        'greenroom.cancelled.by': truncate(error.by),
-        'greenroom.cancelled.why': truncate(error.why),
+        'greenroom.cancelled.by': truncate(error.by, MAX_SPAN_TEXT),
+        'greenroom.cancelled.why': truncate(error.why, MAX_SPAN_TEXT),
       })
       // A cancel is intentional, so it counts as an error only if a deadline caused it.
       if (!(error.cause instanceof DeadlineExceeded)) return
     }
-    const message = truncate(describeError(error))
+    const message = truncate(describeError(error), MAX_SPAN_TEXT)
     const type = typeOf(error)
     span.setStatus({ code: SpanStatusCode.ERROR, message })
     span.setAttribute('error.type', type)
@@ -134,14 +135,10 @@ function typeOf(error: unknown): string {
     if (error instanceof RemoteActorError) return typeOf(error.cause)
     if (error instanceof Cancelled && error.cause instanceof DeadlineExceeded) return error.cause.code
     if (error instanceof GreenroomError) return error.code
-    return isError(error) ? truncate(error.name) : typeof error
+    return isError(error) ? truncate(error.name, MAX_SPAN_TEXT) : typeof error
   } catch {
     return 'unknown'
   }
-}
-
-function truncate(text: string): string {
-  return text.length > MAX_SPAN_TEXT ? `${text.slice(0, MAX_SPAN_TEXT - 1)}…` : text
 }
 
 /**

@@ -3,7 +3,7 @@ import { selectMembers } from '../discovery/lookup/members.ts'
 import { FIND_OPTIONS, type Where } from '../discovery/lookup/selection.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
-import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
+import { type OptionTypes, readOptions } from '../node/input/read-options.ts'
 import { currentScope, currentSignal, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../node/scopes/fail-after-loop-time.ts'
 import { cancelScope } from '../node/scopes/timeouts.ts'
@@ -65,8 +65,8 @@ export interface ChaosOptions {
 
 const CHAOS_OPTIONS: OptionTypes<ChaosOptions> = {
   seed: option.integer(0, Number.MAX_SAFE_INTEGER),
-  invariant: readFunction,
-  recovered: readFunction,
+  invariant: option.callback,
+  recovered: option.callback,
   count: option.integer(1, MAX_FAULTS),
   kinds: option.list(option.oneOf(FAULT_KINDS)),
   ...FIND_OPTIONS,
@@ -75,7 +75,7 @@ const CHAOS_OPTIONS: OptionTypes<ChaosOptions> = {
   pauseMs: option.milliseconds(0, 60_000),
   recoverMs: option.milliseconds(1, MAX_FAULT_MS),
   schedule: option.list(readFault, MAX_FAULTS),
-  onFault: readFunction,
+  onFault: option.callback,
   mesh: option.string(),
 }
 
@@ -187,11 +187,6 @@ function showFailure({ seed, schedule, results }: ChaosReport, cause: unknown): 
   })
   const when = results.length === 0 ? 'before the first fault' : `at fault ${results.length}`
   return [`chaos with seed ${seed} failed ${when}: ${describeError(cause)}`, ...lines].join('\n')
-}
-
-function readFunction(value: unknown, path: string): () => unknown {
-  if (typeof value === 'function') return value as () => unknown
-  throw new InvalidArgument(`${path} must be a function, got ${showGiven(value)}`)
 }
 
 function readFault(value: unknown, path: string): Fault {

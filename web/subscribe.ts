@@ -1,6 +1,6 @@
-import { InvalidArgument, NotGranted } from '../node/errors/errors.ts'
+import { NotGranted } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
-import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
+import { type OptionTypes, readOptions } from '../node/input/read-options.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
 import { readSubscription, sinkOf } from '../patterns/topic/read-subscription.ts'
@@ -18,10 +18,7 @@ const RESUBSCRIBE_PAUSE_MS = 1_000
 const OPTIONS: OptionTypes<WebSubscribeOptions> = {
   ...TOPIC_SUBSCRIBE_OPTIONS,
   signal: option.signal,
-  onResubscribe: (value, path) => {
-    if (typeof value === 'function') return value as () => void
-    throw new InvalidArgument(`${path} must be a function, got ${showGiven(value)}`)
-  },
+  onResubscribe: option.callback,
 }
 
 /** Subscribes through the gateway, and again after each reconnect. Unread messages wait in the page. */

@@ -1,4 +1,4 @@
-import { openMesh } from '../../discovery/admission/mesh-files.ts'
+import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
 import { residentRootOf } from '../../index.ts'
 import { localInterfaces } from '../../node/network/connections/local-interfaces.ts'
@@ -41,9 +41,8 @@ async function pingLocalRoots(mesh: string, timeoutMs: number): Promise<HealthRe
   const nobody = `no program of mesh '${mesh}' is up on this machine: start one, such as 'greenroom up --mesh ${mesh}'`
   // Opening an unknown mesh would found it.
   if (hasSecret !== true) throw unhealthy(nobody)
-  const files = await openMesh(mesh)
-  const entries = await files.rendezvous.entries()
-  await files.rendezvous.close()
+  const files = await readMesh(mesh)
+  const entries = files.roots
   const roots = entries.filter(({ pid }) => resident === undefined || pid === resident).sort((a, b) => a.pid - b.pid)
   if (roots.length === 0) throw unhealthy(nobody)
   const ping = async (root: Entry): Promise<number> =>

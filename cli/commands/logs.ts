@@ -1,6 +1,6 @@
 import { styleText } from 'node:util'
 import type { FindOptions, LogLine, LogLevel } from '../../index.ts'
-import { escapeLogText } from '../../node/actor/escape-controls.ts'
+import { escapeLogText } from '../../node/actor/safe-text.ts'
 import { includesName } from '../../node/input/names.ts'
 import { EXIT } from '../command-error.ts'
 import { findEach } from '../mesh/find-one.ts'

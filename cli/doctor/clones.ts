@@ -1,4 +1,4 @@
-import { openMesh } from '../../discovery/admission/mesh-files.ts'
+import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
 import { type ActorRef, type ActorVitals, type MemberSnapshot, type MeshEvent, readVitals } from '../../index.ts'
 import { ipOf } from '../../node/network/connections/local-interfaces.ts'
@@ -50,9 +50,8 @@ export async function readIdentities(
   restarts: readonly Restart[],
   timeoutMs: number,
 ): Promise<IdentityFacts[]> {
-  const files = await openMesh(mesh)
-  const local = await files.rendezvous.entries()
-  await files.rendezvous.close()
+  const files = await readMesh(mesh)
+  const local = files.roots
   const suspects = roots
     .map(({ member }) => {
       const own = restarts.filter(({ actor }) => actor.id === member.id)

@@ -1,5 +1,5 @@
 import type { Confirmations } from '../../discovery/admission/confirmations.ts'
-import { openMesh } from '../../discovery/admission/mesh-files.ts'
+import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import { readAddressBook } from '../../discovery/seeds/address-book.ts'
 import { findSeeds, readJoinTarget } from '../../features/joining/find-seeds.ts'
 import { askAll } from '../../features/observer/ask-all.ts'
@@ -36,9 +36,7 @@ export async function checkConfirmed(
 
 /** A frozen root keeps its process and its open port. One that is cut off looks like one that has ended. */
 async function hasRunningRoot(mesh: string, subject: string | undefined): Promise<boolean> {
-  const { rendezvous, ledger, addresses: book } = await openMesh(mesh)
-  const entries = await rendezvous.entries()
-  await rendezvous.close()
+  const { roots: entries, ledger, addresses: book } = await readMesh(mesh)
   const counts = ({ peerId }: { peerId: string }): boolean => peerId !== subject && ledger.banOf(peerId) === undefined
   if (entries.some((entry) => entry.pid !== process.pid && counts(entry))) return true
   const { hints, places } = await findSeeds(readJoinTarget(mesh))

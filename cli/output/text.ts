@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import type StringWidth from 'string-width'
-import { visible } from '../../node/actor/escape-controls.ts'
+import { visible } from '../../node/actor/safe-text.ts'
 import type { ActorRef, MemberSnapshot } from '../../index.ts'
 
 export { visible }

@@ -1,8 +1,7 @@
-import { inspect } from 'node:util'
 import { GreenroomError, InvalidArgument, type ActorRef } from '../../node/errors/errors.ts'
 import { filterByName, sameName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions, renamedTo, type OptionTypes } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
 import { MAX_BAN_REASON, bannedMemberOf, type BannedMember } from '../records/ban.ts'
 import { currentDiscovery } from '../shell/discovery.ts'
 import type { Confirmations } from './confirmations.ts'
@@ -96,7 +95,7 @@ function only(member: string, all: readonly ActorRef[], what: string): ActorRef 
   const isEnd = named.length === 0 && typeof member === 'string' && member.length >= MIN_ID_CHARACTERS
   const found = isEnd ? all.filter(({ id }) => id.endsWith(member)) : named
   if (found.length === 1) return found[0]!
-  const shown = inspect(member, { depth: 0, maxStringLength: 80 })
+  const shown = showGiven(member)
   const ids = found.map(({ id }) => id)
   throw new GreenroomError(
     'UNKNOWN_MEMBER',

@@ -29,7 +29,7 @@ import {
 } from '../../node/files/private-files.ts'
 import { openRendezvousFolder } from '../rendezvous/rendezvous-directory.ts'
 import { rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
-import { Rendezvous } from '../rendezvous/rendezvous.ts'
+import { type Entry, Rendezvous } from '../rendezvous/rendezvous.ts'
 import { createRuntimeSecret, readGivenSecret, SECRET_BYTES, updateRuntimeSecret } from './secret-file.ts'
 import { belongsTo, nameInUse, onlyAGuest, readRuntimeLedger, readStoredMesh, type StoredMesh } from './stored-mesh.ts'
 
@@ -93,6 +93,16 @@ export async function openMesh(mesh: string): Promise<MeshFiles> {
     first,
     `${paths.membership} holds another mesh of that name. Set XDG_STATE_HOME to another directory to keep both, or move ${paths.runtime} aside to use the saved one`,
   )
+}
+
+/** Like {@link openMesh}, for a caller that does not register as a root. `roots` are this machine's running ones. */
+export async function readMesh(mesh: string): Promise<MeshFiles & { readonly roots: Entry[] }> {
+  const files = await openMesh(mesh)
+  try {
+    return { ...files, roots: await files.rendezvous.entries() }
+  } finally {
+    await files.rendezvous.close()
+  }
 }
 
 async function openDurable(

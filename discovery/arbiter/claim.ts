@@ -1,4 +1,3 @@
-import { inspect } from 'node:util'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import {
@@ -10,7 +9,7 @@ import {
   type ActorRef,
 } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { cancelScope } from '../../node/scopes/timeouts.ts'
 import { beginWait, endWait } from '../../node/scopes/waits.ts'
@@ -233,7 +232,7 @@ class HeldName implements Claim {
 
 function checkClaimName(name: string): void {
   if (typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= MAX_CLAIM_NAME_BYTES) return
-  const shown = inspect(name, { depth: 0 }).slice(0, 64)
+  const shown = showGiven(name).slice(0, 64)
   throw new InvalidArgument(`a claimed name must be a string of 1 to ${MAX_CLAIM_NAME_BYTES} bytes, got ${shown}`)
 }
 

@@ -1,9 +1,8 @@
-import { inspect } from 'node:util'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { type ActorRef, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions, renamedTo, type OptionTypes } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { type TraceSpan, type Tracing, tracing } from '../../node/scopes/tracing.ts'
 import {
@@ -169,9 +168,7 @@ function lacksGrant(outcome: Outcome | undefined): boolean {
 function readTo(to: string | BroadcastTo): { readonly selection: Selection; readonly timeoutMs: number } {
   if (typeof to === 'string') return { selection: selectionOf(to), timeoutMs: 0 }
   if (typeof to !== 'object' || to === null)
-    throw new InvalidArgument(
-      `a broadcast's recipients must be a name or { name, group, where }, got ${inspect(to, { depth: 0 })}`,
-    )
+    throw new InvalidArgument(`a broadcast's recipients must be a name or { name, group, where }, got ${showGiven(to)}`)
   const { name, group, where, timeoutMs = 0 } = readOptions('a broadcast', to, BROADCAST_OPTIONS)
   if (name === undefined && group === undefined && where === undefined)
     throw new InvalidArgument('a broadcast needs a name, a group or a condition to select its recipients')

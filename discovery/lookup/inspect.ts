@@ -1,6 +1,5 @@
-import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { readOptions } from '../../node/input/read-options.ts'
+import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import type { Seniority } from '../core/registry/version.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
 import { events } from './events.ts'
@@ -46,7 +45,7 @@ export function readCursor(after: string | undefined): Seniority | undefined {
   if (after === undefined) return undefined
   const [, inc, peerId] = (typeof after === 'string' ? /^(\d{1,16})\.(.{1,128})$/.exec(after) : null) ?? []
   if (inc === undefined || peerId === undefined)
-    throw new InvalidArgument(`after must be the 'next' of an earlier snapshot, got ${inspect(after).slice(0, 64)}`)
+    throw new InvalidArgument(`after must be the 'next' of an earlier snapshot, got ${showGiven(after).slice(0, 64)}`)
   return { inc: Number(inc), peerId }
 }
 

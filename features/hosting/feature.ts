@@ -3,7 +3,7 @@ import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 
 /** Default `maxActors` and `maxActorsPerPeer`. @limit Option, with MAX_PLACED_ACTORS_PER_PEER */
@@ -58,7 +58,7 @@ export const hosting: Feature<HostingFeatureOptions, { readonly hosting?: Requir
 export function hostingSettings(options: boolean | HostingOptions | undefined): Required<HostingOptions> | undefined {
   if (options === undefined || options === false) return undefined
   if (options !== true && (typeof options !== 'object' || options === null))
-    throw new InvalidArgument(`allowSpawn must be true, false or an object of options, got ${inspect(options)}`)
+    throw new InvalidArgument(`allowSpawn must be true, false or an object of options, got ${showGiven(options)}`)
   const given = options === true ? {} : readOptions('allowSpawn', options, HOSTING_OPTIONS, 'allowSpawn.')
   const { directory = '.', maxActors = MAX_PLACED_ACTORS } = given
   const { maxActorsPerPeer = Math.min(maxActors, MAX_PLACED_ACTORS_PER_PEER) } = given

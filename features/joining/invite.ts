@@ -7,7 +7,7 @@ import {
 } from '../../discovery/admission/invitation-format.ts'
 import { INVITATION_LIMITS, type InvitationLimits } from '../../discovery/admission/invitations.ts'
 import { readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
-import { openMesh } from '../../discovery/admission/mesh-files.ts'
+import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import { onlyAGuest, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
@@ -68,20 +68,13 @@ export async function invite(mesh: string, options: InviteOptions = {}): Promise
     throw new InvalidArgument('limits on connections, calls and bytes are for guests: give can (--can) as well')
   // Opening an unknown mesh would found it.
   if ((await secretHere(mesh)) === undefined) throw noOpenRoot(mesh)
-  const { rendezvous, ledger, invitations } = await openMesh(mesh)
-  try {
-    const roots = await rendezvous.entries()
-    const given = options.addresses
-      ?.slice(0, MAX_INVITATION_ADDRESSES)
-      .map((address) => withPeerId(address, roots, mesh))
-    const addresses = given ?? externalAddresses(roots, options.uses !== undefined)
-    if (addresses.length === 0) throw noOpenRoot(mesh)
-    const token = await invitations.issue(options)
-    const invitation: Invitation = { ...token, doorKey: joinKeyOf(ledger.newest), addresses }
-    return encodeInvitation(invitation)
-  } finally {
-    await rendezvous.close()
-  }
+  const { roots, ledger, invitations } = await readMesh(mesh)
+  const given = options.addresses?.slice(0, MAX_INVITATION_ADDRESSES).map((address) => withPeerId(address, roots, mesh))
+  const addresses = given ?? externalAddresses(roots, options.uses !== undefined)
+  if (addresses.length === 0) throw noOpenRoot(mesh)
+  const token = await invitations.issue(options)
+  const invitation: Invitation = { ...token, doorKey: joinKeyOf(ledger.newest), addresses }
+  return encodeInvitation(invitation)
 }
 
 /** Adds the peer id of the root that an address leads to: the one on its port, or the only one that a router could forward to. */

@@ -1,4 +1,4 @@
-import { visible } from '../../node/actor/escape-controls.ts'
+import { visible } from '../../node/actor/safe-text.ts'
 import { ActorDied, DeadlineExceeded, GreenroomError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'

@@ -2,7 +2,7 @@ import { isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
 import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
 import { readAddressBook } from '../../discovery/seeds/address-book.ts'
 import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
-import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
+import { type MeshFiles, readMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
@@ -61,17 +61,12 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     throw new InvalidArgument("no mesh to observe: pass 'mesh' to observeMesh(), or set GREENROOM_MESH")
   // Opening an unknown mesh would create it, and this machine could then not join the real one.
   if (hints.length === 0 && (await secretHere(mesh)) === undefined) throw unreachable(mesh, [])
-  const files = await openMesh(mesh)
-  const { rendezvous, ledger } = files
-  let entries: Target[]
-  try {
-    entries = (await rendezvous.entries())
-      // The oldest root has the longest history.
-      .toSorted((a, b) => Number(a.startedAt) - Number(b.startedAt))
-      .map(({ peerId, addrs, name: of }) => ({ name: of, id: peerId, addresses: addrs }))
-  } finally {
-    await rendezvous.close()
-  }
+  const files = await readMesh(mesh)
+  const { roots, ledger } = files
+  const entries = roots
+    // The oldest root has the longest history.
+    .toSorted((a, b) => Number(a.startedAt) - Number(b.startedAt))
+    .map(({ peerId, addrs, name: of }): Target => ({ name: of, id: peerId, addresses: addrs }))
   const secrets = new MeshSecrets(ledger.secrets)
   // Addresses without peer ids cost a handshake each, so they are the last resort.
   const remote = entries.length + hints.length > 0 ? hints : await identifyRoots(places, secrets, currentSignal())

@@ -1,5 +1,6 @@
 import { Ring } from '../async/ring.ts'
 import type { ActorRef } from '../errors/errors.ts'
+import { truncate } from './safe-text.ts'
 
 /** Latest events kept per actor. @limit Observing */
 export const MAX_KEPT_EVENTS = 256
@@ -110,5 +111,5 @@ export class ActorEvents {
 
 /** Truncates text to {@link MAX_EVENT_TEXT}. */
 export function eventText(text: string): string {
-  return text.length > MAX_EVENT_TEXT ? `${text.slice(0, MAX_EVENT_TEXT - 1)}…` : text
+  return truncate(text, MAX_EVENT_TEXT)
 }

@@ -3,7 +3,7 @@ import util, { inspect } from 'node:util'
 import debug from 'debug'
 import { type CallRef, type CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument, showActor } from '../errors/errors.ts'
-import { visible, escapeLogText } from './escape-controls.ts'
+import { escapeLogText, truncate, visible } from './safe-text.ts'
 import { LogBuffer, MAX_LINE_TEXT } from './log-buffer.ts'
 import { PerActor } from '../scopes/per-actor.ts'
 import { isError } from '../errors/is-error.ts'
@@ -123,7 +123,7 @@ function emit(level: Severity, area: string, message: string, details: readonly 
   const { actor } = buffer
   const { call } = currentScope()
   const text = [message, ...details.map(show)].join(' ')
-  buffer.write({ at, level, area, text: brief(text), ...(call === undefined ? {} : { call }) })
+  buffer.write({ at, level, area, text: truncate(text, MAX_LINE_TEXT), ...(call === undefined ? {} : { call }) })
   const time = new Date(at).toISOString().slice(11, 23)
   const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
   const source = `${showActor(actor)} ${area}${showCall(call)}`
@@ -132,10 +132,6 @@ function emit(level: Severity, area: string, message: string, details: readonly 
 
 function showCall(call: CallRef | undefined): string {
   return call === undefined ? '' : ` [${call.id}]`
-}
-
-function brief(text: string): string {
-  return text.length > MAX_LINE_TEXT ? `${text.slice(0, MAX_LINE_TEXT - 1)}…` : text
 }
 
 function show(detail: unknown): string {

@@ -73,6 +73,10 @@ export const record: OptionType<Record<string, unknown> | undefined> = unlessFal
   typeof value === 'object' ? (value as Record<string, unknown>) : refuse(path, 'an object', value),
 )
 
+export function callback<F extends (...args: never[]) => unknown>(value: unknown, path: string): F {
+  return typeof value === 'function' ? (value as F) : refuse(path, 'a function', value)
+}
+
 export const signal: OptionType<AbortSignal> = (value, path) =>
   value instanceof AbortSignal ? value : refuse(path, 'an AbortSignal', value)
 

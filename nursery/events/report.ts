@@ -4,6 +4,7 @@ import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 import type { Describable } from './actor-tree.ts'
 import type { StartMethod } from './start-method.ts'
+import { truncate } from '../../node/actor/safe-text.ts'
 
 /** Per report. The first to end are dropped and counted. @limit Supervision */
 export const MAX_REPORTED_CHILDREN = 1_000
@@ -164,19 +165,19 @@ export class ChildRecorder {
 
   /** Records a cancel that did not come from the child's nursery. */
   askedToEnd(why: string): void {
-    this.#asked = truncate(why)
+    this.#asked = truncate(why, MAX_REPORTED_TEXT)
   }
 
   step(step: StepName, why: string): void {
-    this.#steps.push({ step, at: Date.now(), why: truncate(why) })
-    if (step === 'cancel') this.#asked = truncate(why)
+    this.#steps.push({ step, at: Date.now(), why: truncate(why, MAX_REPORTED_TEXT) })
+    if (step === 'cancel') this.#asked = truncate(why, MAX_REPORTED_TEXT)
     else this.#emit({ type: 'forced', child: this.#child, signal: step, why: eventText(why) })
   }
 
   restart(why: string, delayMs: number): void {
     this.#restartCount += 1
     this.#outcome = 'restarting'
-    this.#restarts.push({ at: Date.now(), why: truncate(why), delayMs: Math.round(delayMs) })
+    this.#restarts.push({ at: Date.now(), why: truncate(why, MAX_REPORTED_TEXT), delayMs: Math.round(delayMs) })
     this.#asked = undefined
     this.#emit({ type: 'restarting', child: this.#child, why: eventText(why), delayMs: Math.round(delayMs) })
   }
@@ -186,7 +187,7 @@ export class ChildRecorder {
     this.#endedAt = Date.now()
     this.#process = undefined
     this.#outcome = outcome
-    this.#error = error === undefined ? undefined : truncate(error)
+    this.#error = error === undefined ? undefined : truncate(error, MAX_REPORTED_TEXT)
     this.#onEnd?.()
     // Tasks are too numerous to emit an event for each.
     if (this.kind === 'task' && outcome !== 'failed') return
@@ -195,7 +196,7 @@ export class ChildRecorder {
 
   /** Ends a child whose stop was planned. */
   stopped(why: string): void {
-    this.#asked ??= truncate(why)
+    this.#asked ??= truncate(why, MAX_REPORTED_TEXT)
     this.end('cancelled')
   }
 
@@ -304,8 +305,4 @@ export function nurseryReports(error: unknown): readonly NurseryReport[] {
 /** Formats a cancellation reason as one line. */
 export function whyCancelled({ by, why }: Cancelled): string {
   return `${by}: ${why}`
-}
-
-function truncate(text: string): string {
-  return text.length > MAX_REPORTED_TEXT ? `${text.slice(0, MAX_REPORTED_TEXT - 1)}…` : text
 }

@@ -24,6 +24,7 @@ import {
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { guardedOnOpenHost } from '../process/hosted-owners.ts'
 import { wallClock } from './wall-clock.ts'
+import { truncate } from '../../node/actor/safe-text.ts'
 
 /** Children get this share of their parent's timeout, so the parent has time to report those that do not answer. */
 const SHARE_BELOW = 0.75
@@ -98,11 +99,14 @@ export async function describeActor(runtime: ActorRuntime, bounds: TreeBounds): 
 function waitsOf({ rpc }: ActorRuntime): PendingWait[] {
   const since = wallClock()
   const calls = rpc.activeCalls().made.map((call): PendingWait => ({
-    what: truncate(`calling ${call.functionId} in ${call.actor.name}`),
+    what: truncate(`calling ${call.functionId} in ${call.actor.name}`, MAX_TREE_TEXT),
     since: since(call.since),
     actor: { name: call.actor.name, id: call.actor.id },
   }))
-  const waits = namedWaits().map((wait): PendingWait => ({ what: truncate(wait.what), since: since(wait.since) }))
+  const waits = namedWaits().map((wait): PendingWait => ({
+    what: truncate(wait.what, MAX_TREE_TEXT),
+    since: since(wait.since),
+  }))
   return [...calls, ...waits].toSorted((a, b) => a.since - b.since)
 }
 
@@ -112,7 +116,11 @@ function servesOf({ rpc, discovery }: ActorRuntime): ServedCall[] {
     .activeCalls()
     .served.map((call): ServedCall => {
       const name = discovery.state.registry.get(call.peer)?.name ?? ''
-      return { functionId: truncate(call.functionId), caller: { name, id: call.peer }, since: since(call.since) }
+      return {
+        functionId: truncate(call.functionId, MAX_TREE_TEXT),
+        caller: { name, id: call.peer },
+        since: since(call.since),
+      }
     })
     .toSorted((a, b) => a.since - b.since)
 }
@@ -150,7 +158,7 @@ async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promi
   const { name, id, kind, outcome, pid, host, startMethod, startedAt, restartCount, restarts } = recorder.read()
   const last = restarts.at(-1)
   const child: ChildTree = {
-    name: truncate(name),
+    name: truncate(name, MAX_TREE_TEXT),
     id,
     kind,
     outcome: recorder.state,
@@ -159,7 +167,7 @@ async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promi
     startMethod,
     since: startedAt,
     restarts: restartCount,
-    ...(last === undefined ? {} : { lastRestart: { ...last, why: truncate(last.why) } }),
+    ...(last === undefined ? {} : { lastRestart: { ...last, why: truncate(last.why, MAX_TREE_TEXT) } }),
   }
   if (recorder.process === undefined || outcome !== 'running') return child
   if (guardedOnOpenHost.has(recorder.process))
@@ -170,20 +178,20 @@ async function describeChild(recorder: ChildRecorder, bounds: TreeBounds): Promi
   try {
     return { ...child, actor: await recorder.process.describe(bounds) }
   } catch (error) {
-    return { ...child, silent: truncate(error instanceof Error ? error.message : String(error)) }
+    return { ...child, silent: truncate(error instanceof Error ? error.message : String(error), MAX_TREE_TEXT) }
   }
 }
 
 function describeEnded(recorder: ChildRecorder): EndedChild {
   const { name, id, kind, startedAt, endedAt = startedAt, outcome, restartCount } = recorder.read()
   return {
-    name: truncate(name),
+    name: truncate(name, MAX_TREE_TEXT),
     id,
     kind,
     since: startedAt,
     endedAt,
     outcome: outcome === 'done' || outcome === 'cancelled' ? outcome : 'failed',
-    why: recorder.why === undefined ? undefined : truncate(recorder.why),
+    why: recorder.why === undefined ? undefined : truncate(recorder.why, MAX_TREE_TEXT),
     restarts: restartCount,
   }
 }
@@ -194,9 +202,5 @@ export function boundsBelow({ timeoutMs, ...others }: TreeBounds): TreeBounds {
 }
 
 function cancelOf(reason: Cancelled | undefined): string | undefined {
-  return reason === undefined ? undefined : truncate(whyCancelled(reason))
-}
-
-function truncate(text: string): string {
-  return text.length > MAX_TREE_TEXT ? `${text.slice(0, MAX_TREE_TEXT - 1)}…` : text
+  return reason === undefined ? undefined : truncate(whyCancelled(reason), MAX_TREE_TEXT)
 }

@@ -1,6 +1,6 @@
-import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { ActorTree, ChildTree, EndedChild, NurseryTree } from '../events/actor-tree.ts'
+import { showGiven } from '../../node/input/read-options.ts'
 
 /** A line of the tree, with its children. */
 interface Branch {
@@ -19,7 +19,7 @@ interface Branch {
  */
 export function showTree(tree: ActorTree): string {
   if (typeof tree !== 'object' || tree === null || !Array.isArray(tree.nurseries))
-    throw new InvalidArgument(`showTree takes the result of describeTree(), got ${inspect(tree, { depth: 0 })}`)
+    throw new InvalidArgument(`showTree takes the result of describeTree(), got ${showGiven(tree)}`)
   const root = `${oneLine(tree.name)} (${showId(tree.id)}, process ${tree.pid}, up for ${age(tree, tree.since)})`
   return lines({ text: root + showCancel(tree.cancelled), below: actorBranches(tree) }).join('\n')
 }

@@ -1,10 +1,9 @@
-import { inspect } from 'node:util'
 import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
 import type { Registry } from '../../discovery/core/registry/registry.ts'
 import { FIND_OPTIONS, type FindOptions, selectionOf, type Where } from '../../discovery/lookup/selection.ts'
 import { InvalidArgument, showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions } from '../../node/input/read-options.ts'
+import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import type { HostSelection } from '../process/actor-spec.ts'
 
 /** The group of all roots with `allowSpawn`. */
@@ -48,7 +47,7 @@ function selectionFrom(choice: PlacementTarget, path: string): HostSelection {
       return { matches: ({ peerId }) => peerId === id, words: `a hosting root with the peer id …${id.slice(-8)}` }
   }
   throw new InvalidArgument(
-    `${path} must be the name of a hosting root, { id }, { where } or a list of those, got ${inspect(choice, { depth: 0 })}`,
+    `${path} must be the name of a hosting root, { id }, { where } or a list of those, got ${showGiven(choice)}`,
   )
 }
 

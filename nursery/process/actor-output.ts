@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { visible } from '../../node/actor/escape-controls.ts'
+import { visible } from '../../node/actor/safe-text.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { StartMethod } from '../events/start-method.ts'
 

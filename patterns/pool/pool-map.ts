@@ -1,6 +1,6 @@
 import { GreenroomError, InvalidArgument, TaskFailed } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { CALL_OPTIONS, type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
@@ -17,10 +17,7 @@ const POOL_READ_AHEAD = 1_024
 const MAP_OPTIONS: OptionTypes<PoolMapOptions> = {
   ordered: option.boolean,
   readAhead: option.integer(1, 1_000_000),
-  onProgress: (value, path) => {
-    if (typeof value !== 'function') throw new InvalidArgument(`${path} must be a function, got ${showGiven(value)}`)
-    return value as PoolMapOptions['onProgress']
-  },
+  onProgress: option.callback,
   ...CALL_OPTIONS,
 }
 

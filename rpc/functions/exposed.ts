@@ -2,6 +2,7 @@ import { inspect, types } from 'node:util'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
 import { packagePath } from './package-path.ts'
 import { correctMainFlag } from '../../node/system/node-compat.ts'
+import { showGiven } from '../../node/input/read-options.ts'
 
 /** A function that `expose` accepts. */
 // Parameters of a function type are contravariant: only `never[]` or `any[]` accept every function.
@@ -76,7 +77,7 @@ export function expose(
   const url = urlOf(meta)
   correctMainFlag(meta)
   if (typeof functions !== 'object' || functions === null)
-    throw new InvalidArgument(`expose takes functions by name, as in { hi }, got ${inspect(functions, { depth: 0 })}`)
+    throw new InvalidArgument(`expose takes functions by name, as in { hi }, got ${showGiven(functions)}`)
   if (namespace === '' || namespace.includes('#'))
     throw new InvalidArgument(`namespace '${namespace}' is empty or has a '#' in it`)
   if (namespace === BUILTIN_NAMESPACE)
@@ -117,8 +118,7 @@ export function expose(
  * @throws InvalidArgument if `call` is not a function
  */
 export function exposedFunction(call: AnyFunction): KnownFunction {
-  if (typeof call !== 'function')
-    throw new InvalidArgument(`a call takes the function itself, got ${inspect(call, { depth: 0 })}`)
+  if (typeof call !== 'function') throw new InvalidArgument(`a call takes the function itself, got ${showGiven(call)}`)
   const entry = byFunction.get(call)
   if (entry !== undefined) return entry
   const { name } = call
@@ -169,7 +169,7 @@ function withoutQuery(url: string): string {
 
 function urlOf(meta: ModuleMeta): string {
   if (typeof meta?.url === 'string') return meta.url
-  const given = inspect(meta, { depth: 0 })
+  const given = showGiven(meta)
   const advice = given === '{}' ? '. A CommonJS build has none: build ES modules (esbuild: --format=esm)' : ''
   throw new InvalidArgument(`expose takes import.meta first, got ${given}${advice}`)
 }

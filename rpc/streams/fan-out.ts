@@ -1,9 +1,8 @@
-import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, InvalidArgument, Lagged, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { Subscriber } from './subscriber.ts'
 
 /** Default number of items buffered for slow subscribers. */
@@ -83,7 +82,7 @@ export interface FanOut<T> extends AsyncDisposable {
 export function fanOut<T>(source: AsyncIterable<T>, options: FanOutOptions = {}): FanOut<T> {
   const { buffer = FAN_OUT_BUFFER } = readOptions('fanOut', options, FAN_OUT_OPTIONS)
   if (typeof (source as Partial<AsyncIterable<T>> | undefined)?.[Symbol.asyncIterator] !== 'function')
-    throw new InvalidArgument(`fanOut takes an async iterable, got ${inspect(source, { depth: 0 })}`)
+    throw new InvalidArgument(`fanOut takes an async iterable, got ${showGiven(source)}`)
   return new BufferedFanOut(source, buffer)
 }
 

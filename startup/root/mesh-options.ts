@@ -1,4 +1,3 @@
-import { inspect } from 'node:util'
 import { ARBITER_OPTIONS, type ArbiterOptions } from '../../discovery/arbiter/arbiter-options.ts'
 import { METADATA_OPTIONS, type MetadataOptions } from '../../discovery/records/metadata.ts'
 import { type ProfileName, profiles } from '../../discovery/records/profile.ts'
@@ -6,7 +5,7 @@ import { checkLogLevel, type LogLevel } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
-import type { OptionTypes } from '../../node/input/read-options.ts'
+import { type OptionTypes, showGiven } from '../../node/input/read-options.ts'
 import { checkModules, type ExposedModule } from '../../rpc/functions/exposed.ts'
 import { type StackPolicy, stackPolicyType } from '../../rpc/wire/tree-auth.ts'
 import { type StartMethod, startMethodType } from '../../nursery/events/start-method.ts'
@@ -28,7 +27,7 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    * Groups to join for life, at most 16 of 1 to 128 bytes; default none.
    *
    * It joins them before `main` starts or `joinMesh` resolves, so it may be called while it still sets up. To get calls
-   * only when it is ready, leave this out and call `join(group)` after the set-up.
+   * only when it is ready, leave this out and call `joinGroup(group)` after the set-up.
    */
   readonly groups?: readonly string[]
   /**
@@ -129,13 +128,11 @@ export const MESH_OPTIONS: OptionTypes<MeshOptions> = {
 /** @throws InvalidArgument unless `urls` is a short list of absolute URLs */
 function checkPreload(urls: readonly string[]): readonly string[] {
   if (!Array.isArray(urls) || urls.length > MAX_PRELOADED)
-    throw new InvalidArgument(
-      `preload must be a list of at most ${MAX_PRELOADED} URLs, got ${inspect(urls, { depth: 0 })}`,
-    )
+    throw new InvalidArgument(`preload must be a list of at most ${MAX_PRELOADED} URLs, got ${showGiven(urls)}`)
   for (const [i, url] of urls.entries())
     if (typeof url !== 'string' || url.length > MAX_PRELOAD_URL || !URL.canParse(url))
       throw new InvalidArgument(
-        `preload[${i}] must be an absolute URL, such as import.meta.resolve('./otel.ts'), got ${inspect(url).slice(0, 200)}`,
+        `preload[${i}] must be an absolute URL, such as import.meta.resolve('./otel.ts'), got ${showGiven(url)}`,
       )
   return [...urls]
 }

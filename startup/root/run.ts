@@ -1,9 +1,8 @@
-import { inspect } from 'node:util'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
+import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { ownProcess } from '../../node/system/process-tuning.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { ProcessSignals } from './process-signals.ts'
@@ -43,8 +42,7 @@ export const RUN_OPTIONS: OptionTypes<RunOptions> = { ...MESH_OPTIONS, signal: o
  * ```
  */
 export async function run<T>(main: () => T | Promise<T>, options: RunOptions = {}): Promise<T> {
-  if (typeof main !== 'function')
-    throw new InvalidArgument(`run takes the function to run, got ${inspect(main, { depth: 0 })}`)
+  if (typeof main !== 'function') throw new InvalidArgument(`run takes the function to run, got ${showGiven(main)}`)
   return await runChecked(main, readOptions('run', options, RUN_OPTIONS))
 }
 

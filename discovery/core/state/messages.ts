@@ -1,6 +1,12 @@
 import type { Digest, Fact } from '../registry/fact.ts'
-import { encodeClaims, encodeClaimAnswers, encodeClaimHandover } from './claim-messages.ts'
-import type { ClaimHandover, Claims, ClaimAnswers } from './claim-messages.ts'
+import {
+  type ClaimAnswers,
+  type ClaimHandover,
+  type Claims,
+  encodeClaimAnswers,
+  encodeClaimHandover,
+  encodeClaims,
+} from './claim-messages.ts'
 import { type ElectionMessage, encodeElection, encodeLeaderClaim } from './election-messages.ts'
 import type { LeaderClaim } from './token.ts'
 

@@ -1,5 +1,12 @@
-import { longerProfile, LONGEST_PROFILE, profiles, shorterProfile, SHORTEST_PROFILE } from '../../records/profile.ts'
-import type { Profile, ProfileName } from '../../records/profile.ts'
+import {
+  longerProfile,
+  LONGEST_PROFILE,
+  type Profile,
+  type ProfileName,
+  profiles,
+  shorterProfile,
+  SHORTEST_PROFILE,
+} from '../../records/profile.ts'
 import type { Change } from '../registry/change.ts'
 import { evictOldest } from '../registry/limits.ts'
 import { ownRecord, type CoreState, type Turn } from './state.ts'

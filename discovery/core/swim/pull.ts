@@ -5,8 +5,15 @@ import { mergeLeaderClaim } from '../election/follow-leader.ts'
 import { sameDigest, sizeOf, subjectOf, type Fact } from '../registry/fact.ts'
 import type { Buckets, State } from '../state/messages.ts'
 import { pages } from '../state/outbox.ts'
-import { ownRecord, send } from '../state/state.ts'
-import type { CoreState, NeighbourLink, Pull, FactVersion, Turn } from '../state/state.ts'
+import {
+  type CoreState,
+  type FactVersion,
+  type NeighbourLink,
+  ownRecord,
+  type Pull,
+  send,
+  type Turn,
+} from '../state/state.ts'
 import { compareVersions } from '../registry/version.ts'
 
 /*

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { openMesh } from '../../../discovery/admission/mesh-files.ts'
+import { readMesh } from '../../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
 import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
@@ -28,9 +28,7 @@ import { answersPing } from './with-agent.ts'
  */
 export async function readStuckRoot(mesh: string, given: string): Promise<(ActorRef & StuckReport) | undefined> {
   if ((await secretHere(mesh)) === undefined) return undefined
-  const { ledger, rendezvous } = await openMesh(mesh)
-  const entries = await rendezvous.entries()
-  await rendezvous.close()
+  const { ledger, roots: entries } = await readMesh(mesh)
   const root = findIfAny(
     entries.map((entry) => ({ ...entry, id: entry.peerId, addresses: entry.addrs })),
     given,

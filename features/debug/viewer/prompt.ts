@@ -1,5 +1,5 @@
 import type { CompleterResult } from 'node:readline'
-import { visible } from '../../../node/actor/escape-controls.ts'
+import { visible } from '../../../node/actor/safe-text.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { EVALUATE_MS } from '../limits.ts'
 import type { Evaluated, Step, Verdict } from '../protocol.ts'

@@ -1,7 +1,7 @@
 import { isAbsolute, relative } from 'node:path'
 import { styleText } from 'node:util'
 import jsTokens, { type Token } from 'js-tokens'
-import { visible } from '../../../node/actor/escape-controls.ts'
+import { visible } from '../../../node/actor/safe-text.ts'
 import { showActor } from '../../../node/errors/errors.ts'
 import type { Frame, FrameView, Stop } from '../protocol.ts'
 

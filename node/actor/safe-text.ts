@@ -10,3 +10,8 @@ export function visible(text: string): string {
 export function escapeLogText(text: string): string {
   return text.split('\n').map(visible).join('\n    ')
 }
+
+/** Cuts text to a number of characters, the last of which is then an ellipsis. */
+export function truncate(text: string, maxLength: number): string {
+  return text.length > maxLength ? `${text.slice(0, maxLength - 1)}…` : text
+}
