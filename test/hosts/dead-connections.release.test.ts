@@ -51,7 +51,8 @@ describe.skipIf(reason !== undefined)(`calls through a firewall${reason === unde
       // The roots keep their connection, so discovery notices nothing.
       using _ = forgetConnections(machines.network.router, machines.hosts[1]!, { exceptPid: client.program.pid })
       const late = client.call('near', 'outcomeOf', 'far', 0, 5_000_000)
-      expect(await Promise.all([waiting, late])).toEqual(['may have run', 'may have run'])
+      // Large arguments wait for their stream to open, so the late call cannot have started.
+      expect(await Promise.all([waiting, late])).toEqual(['may have run', 'not sent'])
       expect(await client.call('near', 'outcomeOf', 'far')).toBe('answered')
       if (serverBuild === undefined)
         await eventually('the callee has cancelled', async () => (await server.call('far', 'naps')) === 0, VERDICT_MS)

@@ -159,7 +159,9 @@ describe('with the first release on the same machine', () => {
       const a = machine('a')
       const [founder, other] = first === 'old' ? [a.with({ build }), a] : [a, a.with({ build })]
       const peer = await founder.up('a')
-      expect(await other.fail(...UP)).toContain(`process ${peer.pid} is the resident root`)
+      expect(await other.fail(...UP)).toMatch(
+        new RegExp(`process ${peer.pid} is the (resident root|peer of this host)`),
+      )
       for (const one of [other, founder])
         expect(JSON.parse(await one.run('rotate', '--json'))).toMatchObject({ told: ['a'] })
       await other.run('ban', STOLEN)

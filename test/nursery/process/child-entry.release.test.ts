@@ -46,6 +46,7 @@ describe('the bundle of a copy of the sources', () => {
   beforeAll(() => {
     for (const part of [
       'index.ts',
+      'deprecated.ts',
       'node',
       'rpc',
       'discovery',
