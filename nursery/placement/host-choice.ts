@@ -4,7 +4,9 @@ import { FIND_OPTIONS, type FindOptions, selectionOf, type Where } from '../../d
 import { InvalidArgument, showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
-import type { HostSelection } from '../process/actor-spec.ts'
+import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
+import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { featuresOf } from '../runtime/feature.ts'
 
 /** The group of all roots with `allowSpawn`. */
 export const HOSTS_GROUP = 'greenroom:hosts'
@@ -27,6 +29,11 @@ export function hostSelection(on: PlacementTarget | readonly PlacementTarget[]):
     matches: (record) => selections.some(({ matches }) => matches(record)),
     words: selections.map(({ words }) => words).join(' or '),
   }
+}
+
+/** The part of a selection that can run these modules. */
+export function hostsFor(runtime: ActorRuntime, on: HostSelection, modules: ActorSpec['modules']): HostSelection {
+  return featuresOf(runtime).reduce((hosts, { placement }) => placement?.narrow?.(hosts, modules, runtime) ?? hosts, on)
 }
 
 function selectionFrom(choice: PlacementTarget, path: string): HostSelection {

@@ -3,7 +3,15 @@ import { PassThrough } from 'node:stream'
 import { type ActorRecord, recordLimits } from '../../discovery/records/record.ts'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { profiles } from '../../discovery/records/profile.ts'
-import { type ActorRef, type Cancelled, LimitExceeded, ProtocolError, showActor } from '../../node/errors/errors.ts'
+import {
+  type ActorRef,
+  type Cancelled,
+  describeError,
+  InvalidArgument,
+  LimitExceeded,
+  ProtocolError,
+  showActor,
+} from '../../node/errors/errors.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
@@ -13,7 +21,7 @@ import { type BootMessage, isParentRequest, type ParentMessage } from '../proces
 import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
 import { isHostLeaving } from '../process/planned-stop.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
-import { noHost, rankHosts } from './host-choice.ts'
+import { hostsFor, noHost, rankHosts } from './host-choice.ts'
 import { HostLink, openSpawnWire } from './host-link.ts'
 import { watchLocalHost } from './local-host.ts'
 import { moduleNames } from './module-name.ts'
@@ -57,6 +65,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
   readonly #options: PlacedCarrierOptions
   readonly #events: CarrierEvents
   readonly #output: ReturnType<typeof outputOf>
+  readonly #unwanted = new AbortController()
   #link: HostLink | undefined
   #host: ActorRef | undefined
   #pid: number | undefined
@@ -124,6 +133,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
 
   #end(by: string, why: string, isNormal = false, cause?: string): void {
     this.#reason ??= { by, why }
+    this.#unwanted.abort(new Error('the placement was abandoned'))
     this.#link?.end(by, why, isNormal, cause)
   }
 
@@ -131,31 +141,57 @@ export class PlacedCarrier implements Carrier, Shutdown {
    * Tries hosting roots in rank order until the actor starts. A hosting root may refuse, or be lost during the start.
    */
   async #place(order: SpawnOrder): Promise<void> {
-    const { runtime, on, avoid } = this.#options
+    const { runtime, spec, avoid } = this.#options
+    const on = hostsFor(runtime, this.#options.on, spec.modules)
     const { registry } = runtime.discovery.state
     const hosts = rankHosts(registry, on, actorsOn(runtime), avoid)
     const tried: string[] = []
     for (const host of hosts) {
       if (this.#reason !== undefined) break
-      const attempt = await this.#tryHost(host, order)
+      const forget = this.#countOn(host.peerId)
+      let attempt: Attempt
+      try {
+        attempt = await this.#tryHost(host, await this.#prepare(host, order), forget)
+      } catch (error) {
+        forget()
+        if (error instanceof InvalidArgument) return this.#fail(error.message, error)
+        attempt = { failed: error instanceof Error ? error.message : describeError(error), final: false }
+      }
       if (attempt === 'settled') return
       tried.push(`${showActor({ name: host.name, id: host.peerId })}: ${attempt.failed}`)
       if (attempt.final) break
     }
-    const why = tried.length === 0 ? noHost(registry, on) : `no hosting root accepted it: ${tried.join('; ')}`
-    this.#events.onLost?.(why)
+    this.#fail(tried.length === 0 ? noHost(registry, on) : `no hosting root accepted it: ${tried.join('; ')}`)
+  }
+
+  #fail(why: string, cause?: unknown): void {
+    this.#events.onLost?.(why, cause)
     this.#host = undefined
     this.#exit('it was not started', null)
   }
 
-  async #tryHost(record: ActorRecord, order: SpawnOrder): Promise<Attempt> {
+  /** Lets the features get a host ready, and complete the order for it. */
+  async #prepare(record: ActorRecord, order: SpawnOrder): Promise<SpawnOrder> {
+    const { runtime, spec } = this.#options
+    const attempt = { spec, host: targetOf(record), signal: this.#unwanted.signal }
+    for (const feature of featuresOf(runtime)) {
+      const preparing = feature.placement?.prepare?.(attempt, runtime)
+      if (preparing === undefined) continue
+      this.#events.onPreparing?.(preparing)
+      order = { ...order, ...(await preparing) }
+    }
+    attempt.signal.throwIfAborted()
+    return order
+  }
+
+  /** @param forget stops counting the actor on this host */
+  async #tryHost(record: ActorRecord, order: SpawnOrder, forget: () => void): Promise<Attempt> {
     const { runtime } = this.#options
     const host = targetOf(record)
     const outcome = Promise.withResolvers<Attempt>()
     let isUp = false
     let hostsEnd: string | undefined
     const mayMove = (): boolean => !isUp && this.#reason === undefined
-    const forget = this.#countOn(host.id)
     const placement = randomBytes(PLACEMENT_ID_LENGTH / 2).toString('hex')
     let hasExited: (() => boolean) | undefined
     void watchLocalHost(runtime, host.id).then((watch) => (hasExited = watch))

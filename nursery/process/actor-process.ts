@@ -122,7 +122,7 @@ export class ActorProcess implements Describable, Observable {
   #killed: string | undefined
   /** Set when the child crashes, is lost or is killed on request. */
   #death: ActorDied | undefined
-  readonly #bootTimer: LoopTimer
+  #bootTimer: LoopTimer | undefined
   readonly #requests = new Map<number, PromiseWithResolvers<unknown>>()
   #lastRequest = 0
   readonly #settings = {
@@ -156,14 +156,12 @@ export class ActorProcess implements Describable, Observable {
       onError: (cause) => this.#failBoot(whyNotStarted(this.carrier.noun, cause), { cause }),
       onExit: (how, code) => this.#onExit(how, code),
       onStep,
+      onPreparing: (done) => void this.#holdBootTimer(done, bootTimeoutMs),
       onPlanned: (why) => this.#plan(why),
       onLost: (how, cause) => this.#lose(how, cause),
     })
     this.#shutdown = this.carrier.shutdown ?? new ShutdownEscalation(this.name, this.carrier, graceMs, onStep)
-    this.#bootTimer = new LoopTimer(bootTimeoutMs, () => {
-      this.#failBoot(`it was not ready within ${bootTimeoutMs} ms`)
-      this.#shutdown.kill(`it was not ready within ${bootTimeoutMs} ms`)
-    })
+    this.#startBootTimer(bootTimeoutMs)
     try {
       this.carrier.send(boot)
     } catch (cause) {
@@ -257,6 +255,20 @@ export class ActorProcess implements Describable, Observable {
     this.#settings.logLevel.send({ type: 'logLevel', level, forMs })
   }
 
+  #startBootTimer(bootTimeoutMs: number): void {
+    this.#bootTimer = new LoopTimer(bootTimeoutMs, () => {
+      this.#failBoot(`it was not ready within ${bootTimeoutMs} ms`)
+      this.#shutdown.kill(`it was not ready within ${bootTimeoutMs} ms`)
+    })
+  }
+
+  /** The time for the boot starts again once the host is prepared. */
+  async #holdBootTimer(prepared: Promise<unknown>, bootTimeoutMs: number): Promise<void> {
+    this.#bootTimer?.stop()
+    await prepared.catch(() => {})
+    if (!this.carrier.gone) this.#startBootTimer(bootTimeoutMs)
+  }
+
   async #ask(timeoutMs: number, question: (request: number) => ParentMessage): Promise<unknown> {
     if (this.#requests.size >= MAX_DESCRIPTIONS)
       throw new LimitExceeded('MAX_DESCRIPTIONS', `it has not answered the last ${MAX_DESCRIPTIONS} requests`)
@@ -283,7 +295,7 @@ export class ActorProcess implements Describable, Observable {
         if (this.carrier.gone) this.#events.onGone(message.id)
         return
       case 'ready':
-        this.#bootTimer.stop()
+        this.#bootTimer?.stop()
         this.#target = message.target
         this.history?.spawned(this.pid, this.host)
         this.#ready.resolve(message.target)
@@ -384,7 +396,7 @@ export class ActorProcess implements Describable, Observable {
   }
 
   #failBoot(how: string, options?: ErrorOptions & { module?: string | undefined }): void {
-    this.#bootTimer.stop()
+    this.#bootTimer?.stop()
     const error = new BootFailed(this.name, how, options)
     if (this.#target === undefined) this.history?.failed(error)
     this.#ready.reject(error)

@@ -26,6 +26,8 @@ export interface ActorSpec {
   readonly limits: ActorLimits
   /** The hosting roots that it may run on, or `undefined` for a child of this process. */
   readonly on: HostSelection | undefined
+  /** Features' settings that replace the inherited ones. */
+  readonly settings?: object | undefined
 }
 
 /** Which hosting roots an actor may be placed on. */

@@ -15,6 +15,8 @@ export interface CarrierEvents {
   onStep?(step: StepName, why: string): void
   /** The end that is reported next was planned. */
   onPlanned?(why: string): void
+  /** Its host is being prepared until `done` settles, as by an upload. That time is not part of the boot. */
+  onPreparing?(done: Promise<unknown>): void
   /** The actor's hosting root was lost. @param how the reason, for error messages */
   onLost?(how: string, cause?: unknown): void
 }

@@ -15,6 +15,7 @@ import type { ActorRuntime } from './actor-runtime.ts'
 import type { NetworkSettings, RuntimeOptions } from './runtime-options.ts'
 import type { Teardown } from './teardown.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
+import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import type { ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
 
 /**
@@ -49,6 +50,15 @@ export interface Feature<
   readonly placement?: {
     /** Runs before an actor is placed, and throws if this actor must not place any. */
     check?(runtime: ActorRuntime): void
+    /** Narrows the hosting roots to those that can run these modules. */
+    narrow?(hosts: HostSelection, modules: ActorSpec['modules'], runtime: ActorRuntime): HostSelection
+    /**
+     * Runs for each host that is tried, before it is dialled for the order. The boot timeout does not run meanwhile, so
+     * it must bound its own waits. Returns fields that are added to the order, or replace some of it.
+     *
+     * @throws InvalidArgument if no host will do; any other error moves on to the next host
+     */
+    prepare?(attempt: PlacementAttempt, runtime: ActorRuntime): Promise<object | undefined> | undefined
     /** Runs before the order goes to a host, and throws if that host will not do. */
     greet?(runtime: ActorRuntime, host: Target, signal: AbortSignal): Promise<void>
     /** The fields that the owner adds to the spawn order. @param child what a local child would inherit */
@@ -65,6 +75,14 @@ export interface Feature<
   ): Promise<FeatureHooks | false | undefined> | FeatureHooks | false | undefined
   /** Runs in the owner when a child has booted, before its set-up function and before any caller has its portal. */
   childReady?(child: ReadyChild<Settings>, runtime: ActorRuntime): Promise<void> | undefined
+}
+
+/** An actor that is about to be placed on one host. */
+export interface PlacementAttempt {
+  readonly spec: ActorSpec
+  readonly host: Target
+  /** Aborts when the actor is no longer wanted. */
+  readonly signal: AbortSignal
 }
 
 /** What a feature may know of a root when it reads its options. */

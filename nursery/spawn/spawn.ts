@@ -54,7 +54,7 @@ export function spawnActor(
   avoid?: string,
 ): ActorProcess {
   const span = spawnSpan(spec, runtime.self, recorder.restartCount)
-  const settings = inheritedSettings(runtime)
+  const settings = { ...inheritedSettings(runtime), ...spec.settings }
   const spawn = { spec, recorder, settings, trace: span?.trace }
   const process = spec.on === undefined ? spawnLocal(runtime, spawn) : spawnRemote(runtime, spawn, avoid)
   childSettings.set(process, settings)

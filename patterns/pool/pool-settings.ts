@@ -3,6 +3,7 @@ import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import { ACTOR_OPTIONS, type ActorOptions, actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
+import { hostsFor } from '../../nursery/placement/host-choice.ts'
 import type { HostSelection } from '../../nursery/process/actor-spec.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { PoolOptions, PoolSize } from './pool-types.ts'
@@ -45,7 +46,8 @@ const POOL_OPTIONS: OptionTypes<Partial<PoolOptions>> = {
 }
 
 /** @throws InvalidArgument naming the invalid option */
-export function poolSettings(given: Partial<PoolOptions>, { options: own }: ActorRuntime): PoolSettings {
+export function poolSettings(given: Partial<PoolOptions>, runtime: ActorRuntime): PoolSettings {
+  const own = runtime.options
   const {
     name = 'pool',
     size,
@@ -62,6 +64,7 @@ export function poolSettings(given: Partial<PoolOptions>, { options: own }: Acto
   } = typeof size === 'object' ? { ...size, min: size.min ?? 0 } : { min: size, max: size }
   if (min !== undefined && max !== undefined && min > max)
     throw new InvalidArgument(`size.min must not be above size.max, got ${min} and ${max}`)
-  const { graceMs, on } = actorSpec(name, actor, nurserySettings({}, own.depth, own.graceMs), own.startMethod)
-  return { name, min, max, idleMs, concurrency, waitMs, graceMs, on, actor }
+  const spec = actorSpec(name, actor, nurserySettings({}, own.depth, own.graceMs), own.startMethod)
+  const on = spec.on && hostsFor(runtime, spec.on, spec.modules)
+  return { name, min, max, idleMs, concurrency, waitMs, graceMs: spec.graceMs, on, actor }
 }
