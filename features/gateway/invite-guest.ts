@@ -66,9 +66,9 @@ export async function inviteGuest(mesh: string, options: GuestOptions): Promise<
 
 function readGuestRights(given: unknown): Right[] {
   const can = parseRights(given)
-  if (can.includes('spawn') || can.includes('debug'))
+  if ((['spawn', 'debug', 'code', 'deploy'] as const).some((right) => can.includes(right)))
     throw new InvalidArgument(
-      "a guest cannot have 'spawn', 'debug' or 'all', because its code could read the mesh secret: invite a member instead",
+      "a guest cannot have 'spawn', 'debug', 'code', 'deploy' or 'all', because its code could read the mesh secret: invite a member instead",
     )
   const blind = can.includes('see') ? undefined : can.find((right) => !right.includes(' '))
   if (blind !== undefined) throw new InvalidArgument(`a guest needs 'see' as well as '${blind}', to find the actors`)

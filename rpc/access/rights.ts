@@ -6,7 +6,10 @@ import { BUILTIN_NAMESPACE, MAX_FUNCTION_ID } from '../functions/exposed.ts'
 /** Rights in one grant. @limit Grants */
 const MAX_RIGHTS = 256
 
-const PLAIN_VERBS = ['see', 'logs', 'level', 'end', 'spawn', 'debug', 'chaos'] as const
+const ORDINARY_VERBS = ['see', 'logs', 'level', 'end', 'spawn', 'debug', 'chaos'] as const
+/** Each is as good as a login on the machine, so no role includes them. Older releases refuse a grant that has one. */
+const LOGIN_VERBS = ['code', 'deploy'] as const
+const PLAIN_VERBS = [...ORDINARY_VERBS, ...LOGIN_VERBS] as const
 const TARGET_VERBS = ['call', 'publish', 'subscribe'] as const
 
 /** A right in canonical form. The target is a function id or a topic. A final `*` matches any ending. */
@@ -15,7 +18,7 @@ export type Right = (typeof PLAIN_VERBS)[number] | `${(typeof TARGET_VERBS)[numb
 /** Names for sets of rights. */
 const ROLES = new Map<string, readonly Right[]>([
   ['observe', ['see', 'logs']],
-  ['all', ['call *', 'publish *', 'subscribe *', ...PLAIN_VERBS]],
+  ['all', ['call *', 'publish *', 'subscribe *', ...ORDINARY_VERBS]],
 ])
 
 const WORDS = [...TARGET_VERBS, ...PLAIN_VERBS, ...ROLES.keys()]
