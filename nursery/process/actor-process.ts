@@ -104,6 +104,8 @@ export class ActorProcess implements Describable, Observable {
   readonly stopMs: number
   /** The child's `drainMs` option. */
   readonly drainMs: number | undefined
+  /** The boot message without its data. It includes the child's settings of all features. */
+  readonly bootSettings: object
   /** Set if the owner keeps a history. */
   readonly history: ProcessHistory | undefined
   readonly carrier: Carrier
@@ -143,6 +145,7 @@ export class ActorProcess implements Describable, Observable {
     this.startMethod = startMethod
     this.stopMs = 1.25 * graceMs
     this.drainMs = boot.drainMs
+    this.bootSettings = { ...boot, statespace: undefined, answer: undefined }
     this.#events = events
     const writer = historyWriters.current
     this.history = writer && new ProcessHistory(writer, () => ({ name: this.name, id: this.#peerId ?? this.id }))

@@ -19,9 +19,6 @@ import { setUpChild } from './run-setup.ts'
 import type { Setup } from '../process/setup-options.ts'
 import { featuresOf } from '../runtime/feature.ts'
 
-/** The features' settings with which each child was started. */
-const childSettings = new WeakMap<ActorProcess, object>()
-
 /** One start of a child. */
 interface Spawn {
   readonly spec: ActorSpec
@@ -57,7 +54,6 @@ export function spawnActor(
   const settings = { ...inheritedSettings(runtime), ...spec.settings }
   const spawn = { spec, recorder, settings, trace: span?.trace }
   const process = spec.on === undefined ? spawnLocal(runtime, spawn) : spawnRemote(runtime, spawn, avoid)
-  childSettings.set(process, settings)
   recorder.spawned(process)
   void process.ready.then(
     () => runtime.children.add(process),
@@ -178,7 +174,7 @@ export async function untilReady(
     target.id,
     process.exited.then(({ death }) => death),
   )
-  const child = { target, process, settings: childSettings.get(process)! }
+  const child = { target, process, settings: process.bootSettings }
   for (const feature of featuresOf(runtime)) {
     const ready = feature.childReady?.(child, runtime)
     if (ready !== undefined) await ready
