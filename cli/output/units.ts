@@ -1,4 +1,5 @@
-// The dashboard's page uses this file too, so it imports nothing.
+// The dashboard's page uses this file too, so it imports nothing of Node.
+export { showBytes } from '../../node/actor/show-bytes.ts'
 
 /** A figure that is unknown is shown as a dash. */
 type Figure = number | null | undefined
@@ -24,14 +25,6 @@ export function showMs(ms: Figure): string {
 
 export function showUs(us: Figure): string {
   return typeof us === 'number' ? showMs(us / 1_000) : '-'
-}
-
-/** A size in the unit that leaves three digits before the point at most. */
-export function showBytes(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
-  let [value, at] = [bytes, 0]
-  for (; value >= 1_000 && at < units.length - 1; at++) value /= 1_024
-  return `${at === 0 ? value : value.toFixed(value < 10 ? 1 : 0)} ${units[at]}`
 }
 
 /** A rate in at most five characters. */

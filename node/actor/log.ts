@@ -101,6 +101,11 @@ export function areaLog(area: string): Log {
   return { trace: at('trace'), debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
 }
 
+/** Logs at `info`, but also at the default level `warn`. It is for progress that the user waits for. */
+export function logProgress(area: string, message: string): void {
+  if (threshold <= LOG_LEVELS.indexOf('warn')) emit('info', area, message, [])
+}
+
 /**
  * Sets this process's log level and returns a logger that writes to stderr. Children inherit the level.
  *
