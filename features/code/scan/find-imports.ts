@@ -1,0 +1,85 @@
+import jsTokens from 'js-tokens'
+import { pace } from './pace.ts'
+
+export interface Import {
+  readonly specifier: string
+  /** The condition of `exports` that it selects. */
+  readonly kind: 'import' | 'require'
+}
+
+/** What a source file refers to. */
+export interface References {
+  readonly imports: readonly Import[]
+  /** The URL in its `sourceMappingURL` comment. */
+  readonly sourceMap: string | undefined
+}
+
+const SKIPPED = new Set(['WhiteSpace', 'LineTerminatorSequence', 'MultiLineComment', 'HashbangComment'])
+const TOKENS_PER_PAUSE = 4_096
+/** Stands for a string among the recent tokens. */
+const STRING = '"'
+/** These match the recent tokens, joined by spaces, that come before a specifier. */
+const BARE_IMPORT = /(?<!\.) import$/
+const IMPORT_CALL = /(?<!\.| typeof) import( \. meta \. resolve)? \($/
+const REQUIRE_CALL = /((?<!\.| import type \S+ =) require| createRequire \( import \. meta \. url \))( \. resolve)? \($/
+const PROMISE_METHODS = new Set(['then', 'catch', 'finally'])
+
+/** Whether Node, or a loader, runs this file as JavaScript or TypeScript. */
+export function isCode(file: string): boolean {
+  return /\.([cm]?[jt]s|[jt]sx)$/.test(file)
+}
+
+/** Finds the imports whose specifier is a literal. It leaves out those that Node's type stripping removes. */
+export async function findImports(source: string, file: string): Promise<References> {
+  const imports: Import[] = []
+  let sourceMap: string | undefined
+  const recent = Array.from({ length: 12 }, () => ';')
+  /** The first tokens since the last `import` or `export`. */
+  let clause: string[] = []
+  /** A call whose argument was a string, and the tokens after it. */
+  let call: { found: Import; after: string[] } | undefined
+  const endCall = (): void => {
+    if (call !== undefined && isLoaded(call.found, call.after)) imports.push(call.found)
+    call = undefined
+  }
+  let count = 0
+  for (const { type, value } of jsTokens(source, { jsx: file.endsWith('x') })) {
+    if (++count % TOKENS_PER_PAUSE === 0) await pace()
+    if (SKIPPED.has(type)) continue
+    if (type === 'SingleLineComment') {
+      sourceMap = /^\/\/[#@] sourceMappingURL=(.+)/.exec(value)?.[1]!.trim() ?? sourceMap
+      continue
+    }
+    const isString = type === 'StringLiteral' || type === 'NoSubstitutionTemplate'
+    const token = isString ? STRING : value
+    if (call?.after.push(token) === 3) endCall()
+    const last = recent.at(-1)
+    if (isString && (last === 'from' || last === 'import' || last === '(')) {
+      const before = recent.join(' ')
+      const specifier = value.slice(1, -1).replaceAll(/\\(.)/g, '$1')
+      if (IMPORT_CALL.test(before)) call = { found: { specifier, kind: 'import' }, after: [] }
+      else if (REQUIRE_CALL.test(before)) call = { found: { specifier, kind: 'require' }, after: [] }
+      else if (last === 'from' ? isValueClause(clause) : BARE_IMPORT.test(before))
+        imports.push({ specifier, kind: 'import' })
+    }
+    if ((token === 'import' || token === 'export') && last !== '.') clause = [token]
+    else if (token === ';') clause = []
+    else if (clause.length > 0 && clause.length < 4) clause.push(token)
+    recent.shift()
+    recent.push(token)
+  }
+  endCall()
+  return { imports, sourceMap }
+}
+
+/** `import { type A } from` still loads its module. In `import type from` and `import type, {`, `type` is a name. */
+function isValueClause([keyword, first, second, third]: readonly string[]): boolean {
+  if (keyword === undefined) return false
+  return first !== 'type' || second === ',' || (second === 'from' && third === undefined)
+}
+
+/** False for a computed specifier, and for a type such as `import('./x.ts').Shape`. */
+function isLoaded({ kind }: Import, [end, dot, member = '']: readonly string[]): boolean {
+  if (end !== ')') return end === ','
+  return kind === 'require' || dot !== '.' || PROMISE_METHODS.has(member) || !/^[A-Z]/.test(member)
+}
