@@ -23,7 +23,7 @@ export interface Dependency {
 export interface Target {
   /** The file, before links are followed. Absent for an installed package, which is sent whole. */
   readonly file?: string | undefined
-  readonly dependency?: Dependency
+  readonly dependency?: Dependency & { readonly subpath: string }
 }
 
 /** The folders of greenroom's repository that hold programs, which use the library as any other program does. */
@@ -62,6 +62,13 @@ export class Resolver {
     return undefined
   }
 
+  /** The real file that an import loads, also in an installed package. Undefined for a built-in and for greenroom. */
+  fileOf(each: Import, from: string): string | undefined {
+    const { dependency, file } = this.resolve(each, from) ?? {}
+    const path = file ?? (dependency && this.#exported(dependency.folder, dependency.subpath, each.kind))
+    return path && realpathSync.native(path)
+  }
+
   /** Undefined if the import does not resolve. @param from the real path of the importing file */
   resolve({ specifier, kind }: Import, from: string): Target | undefined {
     if (isBuiltin(specifier) || /^(node|data):/.test(specifier)) return {}
@@ -87,10 +94,11 @@ export class Resolver {
     if (name === 'greenroom') return {}
     const own = scope === undefined ? undefined : this.packageIn(scope)
     if (own?.name === name && own.exports != null) return found(this.#exported(scope!, `.${rest}`, kind))
-    const dependency = this.lookUp(name, from)
-    if (dependency === undefined) return undefined
+    const installed = this.lookUp(name, from)
+    if (installed === undefined) return undefined
+    const dependency = { ...installed, subpath: `.${rest}` }
     if (isInstalled(dependency.folder)) return { dependency }
-    const file = this.#exported(dependency.folder, `.${rest}`, kind)
+    const file = this.#exported(dependency.folder, dependency.subpath, kind)
     return file === undefined ? undefined : { file, dependency }
   }
 
