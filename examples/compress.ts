@@ -51,7 +51,7 @@ async function save(path: string, data: Uint8Array | string): Promise<void> {
 /** Redraws one line in a terminal. Under a pipe, prints a line whenever the bar grows. */
 function showProgress(done: number, total: number, { workers }: Pool): void {
   const bar = (files: number): string => '#'.repeat(Math.floor((30 * files) / total)).padEnd(30, '.')
-  const hosts = new Set(workers.map(({ host }) => host?.id)).size
+  const hosts = new Set(workers.map(({ hostingRoot }) => hostingRoot?.id)).size
   const line = `[${bar(done)}] ${done}/${total} files, workers: ${workers.length}, hosts: ${hosts}`
   if (process.stdout.isTTY) process.stdout.write(`\u001B[K${line}${done < total ? '\r' : '\n'}`)
   else if (bar(done) !== bar(done - 1)) console.log(line)

@@ -16,13 +16,13 @@ import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { BANS } from '../../discovery/admission/builtins.ts'
 import { END_CHILD, KILL } from '../../nursery/runtime/builtins.ts'
-import { SET_LOG_LEVEL, TREE } from '../../nursery/events/builtins.ts'
+import { SET_LOG_LEVEL } from '../../nursery/events/builtins.ts'
 import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from '../../rpc/caller/drain-options.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { MAX_REASON } from '../../nursery/runtime/requester.ts'
 import { type ActorTree, TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'
-import { TREE_OPTIONS, type TreeOptions } from '../../nursery/inspect/describe-tree.ts'
+import { describeTree, TREE_OPTIONS, type TreeOptions } from '../../nursery/inspect/describe-tree.ts'
 import { followMesh, type FollowRequest, RECALLED_MS } from './follow-mesh.ts'
 import type {
   ActionOutcome,
@@ -99,7 +99,8 @@ export class ConnectedObserver implements MeshObserver {
   async trees(options: TreeOptions = {}): Promise<MeshTrees> {
     const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('trees', options, TREE_OPTIONS)
     // Descendants must time out first, so that their root can still answer.
-    const askTree = async (root: Target): Promise<ActorTree> => await ask(this.portal(root), TREE, timeoutMs * 0.9)
+    const askTree = async (root: Target): Promise<ActorTree> =>
+      await describeTree(this.portal(root), { timeoutMs: timeoutMs * 0.9 })
     const answers = await askAll(await this.#connection.roots(), askTree, timeoutMs)
     return {
       trees: answers.flatMap(({ value }) => value ?? []),

@@ -92,6 +92,8 @@ export interface LastRestart {
 export interface ChildTree extends ActorRef {
   readonly kind: 'actor' | 'one-shot' | 'task'
   /** The hosting root of an actor started with `on`. */
+  readonly hostingRoot?: ActorRef | undefined
+  /** @deprecated Use `hostingRoot`. */
   readonly host?: ActorRef | undefined
   readonly outcome: 'starting' | 'running' | 'restarting'
   readonly pid: number | undefined

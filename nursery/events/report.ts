@@ -45,6 +45,8 @@ export interface ChildReport {
   readonly id: string
   readonly pid: number | undefined
   /** The hosting root of an actor started with `on`. */
+  readonly hostingRoot?: ActorRef | undefined
+  /** @deprecated Use `hostingRoot`. */
   readonly host: ActorRef | undefined
   /** Missing for tasks. */
   readonly startMethod: StartMethod | undefined
@@ -206,6 +208,7 @@ export class ChildRecorder {
       kind: this.kind,
       id: this.#id,
       pid: this.#pid,
+      hostingRoot: this.#host,
       host: this.#host,
       startMethod: this.#startMethod,
       startedAt: this.#startedAt,

@@ -62,8 +62,17 @@ export async function describeTree(
   const actor = actorOrOptions instanceof Portal ? actorOrOptions : undefined
   const options = actorOrOptions instanceof Portal ? optionsOfActor : actorOrOptions
   const { timeoutMs = TREE_TIMEOUT_MS } = readOptions('describeTree', options, TREE_OPTIONS)
-  if (actor !== undefined) return await ask(actor, TREE, timeoutMs)
-  return await describeActor(currentRuntime(), { timeoutMs, children: MAX_TREE_CHILDREN })
+  if (actor !== undefined) return nameHostingRoots(await ask(actor, TREE, timeoutMs))
+  return nameHostingRoots(await describeActor(currentRuntime(), { timeoutMs, children: MAX_TREE_CHILDREN }))
+}
+
+/** Adds `hostingRoot` to each placed child. Every release sends it as `host`. */
+function nameHostingRoots(tree: ActorTree): ActorTree {
+  for (const child of tree.nurseries.flatMap(({ children }) => children)) {
+    if (child.host !== undefined) Object.assign(child, { hostingRoot: child.host })
+    if (child.actor !== undefined) nameHostingRoots(child.actor)
+  }
+  return tree
 }
 
 /** Describes an actor of this process, and asks its children over the IPC channel. */

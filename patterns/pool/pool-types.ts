@@ -94,8 +94,13 @@ export type PoolResult<F extends AnyFunction> = [ReturnType<F>] extends [never]
 
 /** Runs exposed functions on a set of workers. */
 export interface Pool {
-  /** The workers that accept tasks now. `host` is the hosting root of one that was started with `on`. */
-  readonly workers: readonly (ActorRef & { readonly host: ActorRef | undefined })[]
+  /** The workers that accept tasks now. */
+  readonly workers: readonly (ActorRef & {
+    /** The hosting root of a worker started with `on`. */
+    readonly hostingRoot?: ActorRef | undefined
+    /** @deprecated Use `hostingRoot`. */
+    readonly host: ActorRef | undefined
+  })[]
   /**
    * Runs a function on the next free worker, as `portal.run` does on one actor. The arguments are copied when the task
    * is sent, so do not change them before it ends. A stream occupies its worker until it ends.

@@ -40,7 +40,7 @@ export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T |
 function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool {
   return {
     get workers() {
-      return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, host }))
+      return scheduler.workers.ready.map(({ portal: { name, id }, host }) => ({ name, id, hostingRoot: host, host }))
     },
     run<F extends AnyFunction>(fn: F, ...args: Parameters<F>) {
       const { id, kind } = exposedFunction(fn)

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import {
   ActorDied,
   BootFailed,
+  describeTree,
   findActors,
   type MeshEvent,
   type Nursery,
@@ -45,7 +46,10 @@ describe('a placed actor', () => {
         await portal.invoke('placed#whereAmI')
         const { trees } = await observer.trees()
         const walter = trees.find(({ name }) => name === 'test')?.nurseries[0]?.children[0]
-        expect(walter).toMatchObject({ name: 'walter', host: { name: 'alpha' }, actor: { id: portal.id } })
+        const placed = { name: 'walter', hostingRoot: { name: 'alpha' }, host: { name: 'alpha' } }
+        expect(walter).toMatchObject({ ...placed, actor: { id: portal.id } })
+        expect((await describeTree()).nurseries[0]?.children).toMatchObject([placed])
+        expect(nursery.report.children).toMatchObject([placed])
         await eventually('the call by hand was told', () => events.some(({ type }) => type === 'act'))
         const member = await eventually('its record has arrived', async () =>
           (await observer.members()).find(({ id }) => id === portal.id),

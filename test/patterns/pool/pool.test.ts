@@ -306,7 +306,7 @@ describe('pool.map', () => {
 describe('a pool on hosts', () => {
   const hostsOf = (pool: Pool): string =>
     pool.workers
-      .map(({ host }) => host!.name)
+      .map(({ hostingRoot }) => hostingRoot!.name)
       .toSorted()
       .join()
 
