@@ -13,6 +13,8 @@ export interface ProgramOptions {
   readonly cwd?: string
   /** A command prefix, such as one that enters a network namespace. */
   readonly command?: readonly string[]
+  /** A Node executable; default this one. */
+  readonly node?: string
   /** Options of node itself, before the file. */
   readonly nodeArgs?: readonly string[]
   /** Whether it loads the library's modules one by one, and not from its bundle; default false. */
@@ -51,7 +53,7 @@ process.on('exit', () => {
 export async function startProgram(file: string | URL, options: ProgramOptions = {}): Promise<Program> {
   const path = typeof file === 'string' ? file : fileURLToPath(file)
   const nodeArgs = [...(options.fromModules === true ? [] : await bundled()), ...(options.nodeArgs ?? [])]
-  const node = [process.execPath, ...nodeArgs, path, ...(options.args ?? [])]
+  const node = [options.node ?? process.execPath, ...nodeArgs, path, ...(options.args ?? [])]
   const [command = '', ...args] = [...(options.command ?? []), ...node]
   const child = spawn(command, args, {
     stdio: 'pipe',
