@@ -81,6 +81,32 @@ export interface ActorDetail {
   readonly leftOut: number
 }
 
+export interface Deployments {
+  readonly cards: readonly DeploymentCard[]
+  /** A sentence for each host that has not answered. */
+  readonly gaps: readonly string[]
+}
+
+export interface DeploymentCard {
+  readonly name: string
+  readonly hosts: readonly DeploymentOnHost[]
+}
+
+/** A field is null if the host has not told it. */
+export interface DeploymentOnHost {
+  readonly host: Ref
+  readonly state: string
+  readonly tone: Tone
+  readonly version: string | null
+  readonly previous: string | null
+  /** The actor's peer id, while it runs. */
+  readonly actor: string | null
+  readonly at: number | null
+  readonly by: string | null
+  readonly restarts: number
+  readonly problem: string | null
+}
+
 /** A log line. The level `gap` marks missing lines. */
 export interface LogRow {
   readonly at: number
@@ -115,6 +141,8 @@ export interface Update {
   /** With `reset`, `set` lists every actor. */
   actors?: { readonly reset: boolean; readonly set: readonly ActorRow[]; readonly remove: readonly string[] }
   links?: readonly TreeLink[]
+  /** Null if no root accepts code. */
+  deployments?: Deployments | null
   /** The latest events, newest first. */
   events?: readonly TimelineRow[]
   detail?: ActorDetail | null

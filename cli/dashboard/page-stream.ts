@@ -6,6 +6,7 @@ import { type FollowedLog, LogFollower } from '../model/log-follower.ts'
 import { raceTasks } from '../model/race-tasks.ts'
 import { Wakeup } from '../model/wakeup.ts'
 import { actorRow, linksOf, logRow, refOf } from './actor-rows.ts'
+import { deploymentCards } from './deployment-cards.ts'
 import type { PageFeed, Viewer } from './page-feed.ts'
 import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
 
@@ -73,13 +74,14 @@ export class PageStream implements Viewer {
   #update(): Update {
     const { status, model, details } = this.#feed
     if (status.state !== 'live') return this.#changesIn({ status })
-    const { arbiter } = model
+    const { arbiter, deployments } = model
     const events = this.#feed.events().filter(({ type }) => !MINOR_EVENTS.has(type))
     return {
       ...this.#changesIn({
         status,
         arbiter: arbiter && { ...refOf(arbiter), term: arbiter.term, provisional: arbiter.provisional },
         links: linksOf(model),
+        deployments: deployments === undefined ? null : deploymentCards(deployments),
         events: events.slice(-LATEST_EVENTS).reverse(),
         detail: details.get(this.focus.actor ?? '') ?? null,
       }),

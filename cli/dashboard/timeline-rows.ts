@@ -11,8 +11,20 @@ import type { Ref, TimelineRow, Tone } from './messages.ts'
 /** A row's kind is its type, or its type and main detail. */
 const KINDS: Readonly<Record<Exclude<Tone, 'dim'>, readonly string[]>> = {
   bad: ['error', 'lost', 'forced', 'restarting', 'breach', 'conflict', 'down dead', 'ended failed', 'act kill'],
-  warn: ['act', 'suspected', 'accused', 'silent', 'lagged', 'gap', 'claimLost', 'banned', 'electorate', 'seedLost'],
-  good: ['up', 'started', 'spawned', 'refuted'],
+  warn: [
+    'act',
+    'suspected',
+    'accused',
+    'silent',
+    'lagged',
+    'gap',
+    'claimLost',
+    'banned',
+    'electorate',
+    'seedLost',
+    'undeployed',
+  ],
+  good: ['up', 'started', 'spawned', 'refuted', 'deployed'],
   arbiter: ['arbiter', 'stands'],
 }
 const TONES = new Map(Object.entries(KINDS).flatMap(([tone, kinds]) => kinds.map((kind) => [kind, tone as Tone])))
@@ -28,6 +40,7 @@ const ENDINGS = new Set([
   'act cancel',
   'act drain',
 ])
+const BY_OPERATOR = new Set(['act', 'deployed', 'undeployed'])
 
 const rows = new WeakMap<MeshEvent, TimelineRow>()
 let serial = 0
@@ -93,7 +106,7 @@ function withLinks(sentence: string, source: MeshEvent | HistoryEntry): Timeline
   for (const [field, ref] of Object.entries(source)) {
     if (!isRef(ref) || ref.id === '') continue
     // An operator is no member, and so has no page.
-    const link = source.type === 'act' && field === 'by' ? refOf(ref).name : refOf(ref)
+    const link = BY_OPERATOR.has(source.type) && field === 'by' ? refOf(ref).name : refOf(ref)
     parts = parts.flatMap((part) =>
       typeof part === 'string'
         ? part.split(showRef(ref)).flatMap((text, i) => (i === 0 ? [text] : [link, text]))

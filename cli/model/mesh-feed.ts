@@ -2,6 +2,7 @@ import { sleep } from '../../index.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
+import { DeploymentReader, DEPLOYMENTS_POLL_MS } from './deployment-reader.ts'
 import { MAX_MODEL_EVENTS } from './mesh-model.ts'
 import { MeshReader } from './mesh-reader.ts'
 import { raceTasks } from './race-tasks.ts'
@@ -20,7 +21,7 @@ interface FeedOptions {
   readonly onChange: () => void
 }
 
-/** Keeps a reader's model up to date for a live view: polls in rounds, and follows the events. */
+/** Keeps a reader's model up to date for a live view: polls actors and deployments, and follows the events. */
 export class MeshFeed {
   readonly reader: MeshReader
   /** Why the last round failed, if it did. */
@@ -43,6 +44,7 @@ export class MeshFeed {
   async run(read: (round: number) => Promise<void>): Promise<void> {
     await raceTasks(
       async () => await this.#poll(read),
+      async () => await this.#pollDeployments(),
       async () => await this.#followEvents(),
     )
   }
@@ -60,6 +62,17 @@ export class MeshFeed {
       onChange()
       await sleep(MIN_PAUSE_MS)
       await this.#nextRound.wait(Math.max(1, intervalMs - (performance.now() - started)))
+    }
+  }
+
+  async #pollDeployments(): Promise<never> {
+    const deployments = new DeploymentReader(this.#meshView)
+    const { model } = this.reader
+    for (;;) {
+      const before = model.deployments
+      model.deployments = await deployments.read()
+      if (model.deployments !== before) this.#options.onChange()
+      await sleep(Math.max(DEPLOYMENTS_POLL_MS, this.#options.intervalMs))
     }
   }
 

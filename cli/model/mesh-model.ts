@@ -1,4 +1,5 @@
 import type { ActorVitals, ArbiterSnapshot, MemberSnapshot, MeshEvent } from '../../index.ts'
+import type { DeploymentsView } from './deployment-reader.ts'
 import { type Rates, ratesBetween } from './rates.ts'
 import { type Repeat, REPEAT_MS, repeatKey } from './repeats.ts'
 import type { TopOrder } from '../input/choices.ts'
@@ -37,6 +38,8 @@ export interface GoneView {
 
 /** The roots, actors, rates and events read from a mesh. Its history is bounded, and it uses no clock or I/O. */
 export class MeshModel {
+  /** Only live views read them. Undefined if no root accepts code. */
+  deployments: DeploymentsView | undefined
   #actors = new Map<string, ActorView>()
   #arbiter: ArbiterSnapshot | null = null
   readonly #events: MeshEvent[] = []
@@ -79,6 +82,7 @@ export class MeshModel {
     const copy = new MeshModel()
     copy.#actors = new Map(this.#actors)
     copy.#arbiter = this.#arbiter
+    copy.deployments = this.deployments
     copy.#events.push(...this.#events)
     copy.#gone.push(...this.#gone)
     copy.#repeats = this.#repeats

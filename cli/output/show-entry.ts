@@ -1,5 +1,6 @@
 import type { ActorRef, HistoryEntry, HistoryGap } from '../../index.ts'
-import { showMs, showRef, showTime, visible } from './text.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
+import { showBytes, showMs, showRef, showTime, visible } from './text.ts'
 
 /** The entry types that this release writes. */
 export const ENTRY_TYPES: readonly string[] = [
@@ -30,6 +31,9 @@ export const ENTRY_TYPES: readonly string[] = [
   'banned',
   'unbanned',
   'rotated',
+  'code',
+  'deployed',
+  'undeployed',
   'custom',
   'gap',
 ]
@@ -72,11 +76,13 @@ function summaryOf(entry: HistoryEntry): string {
   const what = visible(entry.what ?? '')
   const detail = (name: string): string => visible(JSON.stringify(entry.data?.[name]) ?? 'unknown')
   const data = entry.data === undefined ? '' : ` ${visible(JSON.stringify(entry.data))}`
+  const version = (name: string): string => `version ${shortVersion(detail(name).replace('"', ''))}`
+  const has = (name: string): boolean => entry.data?.[name] !== undefined
   switch (entry.type) {
     case 'started':
       return `${subject} started, process ${detail('pid')}`
     case 'spawned':
-      return `${actor} started ${subject}, process ${detail('pid')}`
+      return `${actor} started ${subject}, process ${detail('pid')}${has('code') ? `, code ${version('code')}` : ''}`
     case 'cancel':
       return `${actor} asked ${subject} to stop`
     case 'stopping':
@@ -123,6 +129,12 @@ function summaryOf(entry: HistoryEntry): string {
       return `${by} rotated the mesh secret`
     case 'guest':
       return `${by} ${what === 'connected' ? what : `used ${what} on ${subject}`}, invitation ${detail('id')}`
+    case 'code':
+      return `${by} sent code ${version('version')} to ${actor}, ${showBytes(Number(detail('bytes')))}`
+    case 'deployed':
+      return `${by} ${has('rollback') ? `rolled ${subject} back to` : `deployed ${subject} in`} ${version('version')} on ${actor}${has('previous') ? `, replacing ${version('previous')}` : ''}`
+    case 'undeployed':
+      return `${by} undeployed ${subject} from ${actor}`
     case 'conflict':
       return `another process has the identity of ${actor}`
     case 'gap':

@@ -2,7 +2,7 @@ import { cutLine, type Line, span } from './line.ts'
 
 const KEYS: readonly (readonly [string, string])[] = [
   ['1 to 5, Tab', 'mesh, actors, streams, events, departed actors'],
-  ['6', 'pools, services and topics'],
+  ['6, 7', 'pools, services and topics; deployments'],
   ['up, down, j, k', 'selects a row, or scrolls; also PgUp, PgDn, Home, End'],
   ['Enter', 'opens the actor details; Esc goes back'],
   ['l', 'follows its log; v: next level; f: jump to the end'],

@@ -1,6 +1,7 @@
 import { showCount, showName, showRate, showRef, showTime, showUs, visible, wrap } from '../output/text.ts'
 import { actorColumns } from './actor-columns.ts'
 import { flatRows, treeRows } from './actor-rows.ts'
+import { DEPLOYMENT_COLUMNS, deploymentList, deploymentText, whyNoDeployments } from './deployment-list.ts'
 import { detailLines } from './detail.ts'
 import { actorOf, eventColumns, eventRows, eventText, goneColumns, goneRows, notableRows } from './event-list.ts'
 import { footer } from './footer.ts'
@@ -142,6 +143,14 @@ function drawTab(seen: ScreenData, view: ViewState, tab: Tab, size: Size): Body 
         ({ actor }) => actor.member,
         'no pool, service or topic is in use',
       )
+    case 'deployments':
+      return list(
+        DEPLOYMENT_COLUMNS,
+        deploymentList(model, view.filter),
+        ({ actor }) => model.actor(actor ?? '')?.member,
+        view.filter === '' ? whyNoDeployments(model) : none,
+        (row) => deploymentText(row, now),
+      )
     case 'events':
       return list(
         eventColumns(model, now),
@@ -197,11 +206,15 @@ function whereLine({ model }: ScreenData, view: ViewState): Line {
       span(` from ${log.level} on${log.back > 0 ? `, ${log.back} lines back` : ''}`),
     ]
   if (detail !== undefined) return [span(showRef(detail.actor), 'strong')]
-  const hasPatterns = view.tab === 'patterns' || patternRows(model, '').length > 0
-  const tabs = TABS.filter((tab) => tab !== 'patterns' || hasPatterns).flatMap((tab, i): Line => [
-    span(i === 0 ? '' : ' '),
-    span(tab === view.tab ? `[${i + 1} ${tab}]` : `${i + 1} ${tab}`, tab === view.tab ? 'strong' : 'dim'),
-  ])
+  const isUnused: Partial<Record<Tab, boolean>> = {
+    patterns: patternRows(model, '').length === 0,
+    deployments: deploymentList(model, '').length === 0,
+  }
+  const tabs = TABS.flatMap((tab, i): Line => {
+    const [gap, label] = [span(i === 0 ? '' : ' '), `${i + 1} ${tab}`]
+    if (tab === view.tab) return [gap, span(`[${label}]`, 'strong')]
+    return isUnused[tab] === true ? [] : [gap, span(label, 'dim')]
+  })
   const order = view.order === 'age' && !view.reversed ? '' : ` by ${view.order}${view.reversed ? ', reversed' : ''}`
   const filter = view.filter === '' ? '' : ` /${visible(view.filter)}`
   return [...tabs, span(order + filter, 'accent')]

@@ -1,8 +1,8 @@
 import type { ActorRef, LogLevel } from '../../index.ts'
 import { TOP_ORDERS } from '../input/choices.ts'
 
-/** In the order of the keys 1 to 6. */
-export const TABS = ['mesh', 'actors', 'streams', 'events', 'gone', 'patterns'] as const
+/** In the order of the keys 1 to 7. */
+export const TABS = ['mesh', 'actors', 'streams', 'events', 'gone', 'patterns', 'deployments'] as const
 export type Tab = (typeof TABS)[number]
 
 /** Sort orders. `age` puts the oldest first. */

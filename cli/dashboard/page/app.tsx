@@ -9,10 +9,11 @@ import { SearchDialog } from './parts/search-dialog.tsx'
 import { Toasts } from './parts/toasts.tsx'
 import { Explanation } from './parts/explanation.tsx'
 import { choose, href, route, VIEWS } from './route.ts'
-import { actors, connection, hello, now, refusal, status } from './state.ts'
+import { actors, connection, deployments, hello, now, refusal, status } from './state.ts'
 import { toggleTheme } from './stored.ts'
 import { ActorList } from './views/actor-list.tsx'
 import { ActorPage } from './views/actor-page.tsx'
+import { Deployments } from './views/deployments.tsx'
 import { History } from './views/history.tsx'
 import { Locked, NoMesh } from './views/no-data.tsx'
 import { Overview } from './views/overview.tsx'
@@ -24,6 +25,7 @@ const PAGES = new Map<string, FunctionComponent>([
   ['actor', ActorPage],
   ['pools', Patterns],
   ['history', History],
+  ['deployments', Deployments],
 ])
 
 export function App(): VNode {
@@ -90,11 +92,13 @@ function Header(): VNode {
         {mesh && <span class="clip">{mesh}</span>}
       </a>
       <nav aria-label="Views">
-        {VIEWS.map(([view, label]) => (
-          <a href={href(view)} aria-current={view === current && 'page'}>
-            {label}
-          </a>
-        ))}
+        {VIEWS.filter(([view]) => view !== 'deployments' || view === current || deployments.value).map(
+          ([view, label]) => (
+            <a href={href(view)} aria-current={view === current && 'page'}>
+              {label}
+            </a>
+          ),
+        )}
       </nav>
       <button class="search" aria-label="Search" onClick={() => (overlay.value = 'search')}>
         <Icon name="search" />

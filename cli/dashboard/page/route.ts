@@ -9,6 +9,7 @@ export const VIEWS = [
   ['actors', 'Actors'],
   ['pools', 'Pools & services'],
   ['history', 'History'],
+  ['deployments', 'Deployments'],
 ] as const
 
 export const route = signal<{ readonly view: string; readonly choices: Choices }>({ view: '', choices: {} })

@@ -103,6 +103,32 @@ const textAt = (view: ViewState, columns: number, rows: number, what: ScreenData
   drawScreen(what, view, { columns, rows }).lines.map(textOf).join('\n')
 
 describe('the screen', () => {
+  test('lists deployments in a tab that appears with the first, with the whole error of the selected one', () => {
+    const model = meshOf()
+    const show = (view: Partial<ViewState>): string =>
+      textAt({ ...START, ...view }, 100, 40, { ...seen, model }).replaceAll(/ +/g, ' ')
+    expect(show({})).not.toContain('deployments')
+    expect(show({ tab: 'deployments' })).toContain('--allow-code')
+    const unknown = { version: null, previous: null, groups: [], main: null, by: null, at: null, actor: null }
+    const away = { ...unknown, name: 'shop', host: member('rose'), behind: false, restarts: 0, problem: null }
+    const problem = `RangeError: \u001b[2J ${'too '.repeat(20)}far\n    at shop.ts:3`
+    const failing = { ...away, host: member('globe'), version: 'ab'.repeat(32), behind: true, restarts: 3, problem }
+    model.deployments = {
+      rows: [
+        { ...failing, state: 'restarting' },
+        { ...away, state: 'away' },
+      ],
+      silent: [],
+    }
+    expect(show({})).toContain('5 gone 7 deployments')
+    const text = show({ tab: 'deployments' })
+    expect(text).toContain('shop globe restarting, behind abababababab 3 RangeError')
+    expect(text).toContain('shop rose away - 0')
+    expect(text).toContain('far at shop.ts:3')
+    expect(text).not.toContain('\u001b')
+    expect(show({ tab: 'deployments', filter: 'behind' })).not.toContain('rose')
+  })
+
   test('lists pools, services and topics with their rates, in a tab and in the details', () => {
     const model = meshOf()
     for (const [uptimeMs, done] of [
@@ -313,7 +339,7 @@ describe('keys', () => {
     expect(after(START, 'end', 'home').chosen.mesh).toBe('a')
     expect(after(START, 'pagedown').chosen.mesh).toBe('c')
     expect(after(START, 'tab').tab).toBe('actors')
-    expect(after(START, 'backtab').tab).toBe('patterns')
+    expect(after(START, 'backtab').tab).toBe('deployments')
     expect(after(START, '4').tab).toBe('events')
     expect(press(START, 'down', { ...page, rows: [] }).view).toEqual(START)
   })

@@ -35,6 +35,8 @@ const KINDS = {
     fields: ['subscribers', 'published', 'delivered', 'queued', 'lost'],
   },
 } as const
+/** greenroom finds its hosts by groups with this prefix. */
+const OWN_GROUPS = 'greenroom:'
 const FAILURES = new Set(['failed', 'lost', 'avoided'])
 
 /** Pools, services and topics by name. A group counts as a service even before somebody calls it. */
@@ -45,7 +47,7 @@ export const patterns = computed(() => {
     return found.get(kind + name)!
   }
   for (const actor of actors.value.values()) {
-    for (const group of actor.groups) entry('service', group)
+    for (const group of actor.groups) if (!group.startsWith(OWN_GROUPS)) entry('service', group)
     for (const figures of actor.reading?.patterns ?? [])
       if (Object.hasOwn(KINDS, figures.kind)) entry(figures.kind, figures.name).uses.push({ actor, figures })
   }

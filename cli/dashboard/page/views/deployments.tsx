@@ -1,0 +1,91 @@
+import type { VNode } from 'preact'
+import type { DeploymentCard, DeploymentOnHost } from '../../messages.ts'
+import { clock, count, plural, rate } from '../format.ts'
+import { ActorLink, Badge, Empty, Filter } from '../parts/basics.tsx'
+import { Icon } from '../parts/icon.tsx'
+import { paged } from '../parts/table.tsx'
+import { href, route } from '../route.ts'
+import { textMatcher } from '../search.ts'
+import { actors, deployments } from '../state.ts'
+
+const CARDS_A_PAGE = 12
+const HOSTS_A_CARD = 10
+
+export function Deployments(): VNode {
+  const { q } = route.value.choices
+  const { cards = [], gaps = [] } = deployments.value ?? {}
+  const matches = textMatcher(q)
+  const wanted = cards.filter(({ name, hosts }) =>
+    hosts.some(({ host, state, version }) => matches([name, host.name, state, version].join(' '))),
+  )
+  const [shown, pager] = paged(wanted, CARDS_A_PAGE, 'page')
+  return (
+    <>
+      <div class="toolbar">
+        <h1>Deployments</h1>
+        <Filter label="Filter by name, host or state" />
+      </div>
+      {gaps.map((gap) => (
+        <p class="note">{gap}</p>
+      ))}
+      {shown.length === 0 && (
+        <Empty icon="host" title={q ? 'Nothing matches' : 'No deployments'}>
+          <p>
+            <code>greenroom deploy</code> runs a module on hosts that were started with <code>--allow-code</code>.
+          </p>
+        </Empty>
+      )}
+      {shown.map((card) => (
+        <Deployment key={card.name} {...card} />
+      ))}
+      {pager}
+    </>
+  )
+}
+
+function Deployment({ name, hosts }: DeploymentCard): VNode {
+  const isCurrent = ({ tone }: DeploymentOnHost): boolean => tone === 'good'
+  const current = hosts.filter(isCurrent)
+  // Hosts that need attention must be on the first page.
+  const [shown, pager] = paged([...hosts.filter((one) => !isCurrent(one)), ...current], HOSTS_A_CARD, `${name}-page`)
+  return (
+    <section class="card pattern deployment" aria-label={`Deployment ${name}`}>
+      <header>
+        <Icon name="host" />
+        <h2 class="clip">{name}</h2>
+        <small>
+          current on {count(current.length)} of {plural(hosts.length, 'host')}
+        </small>
+      </header>
+      <ul>
+        {shown.map((one) => (
+          <OnHost key={one.host.id} {...one} />
+        ))}
+      </ul>
+      {pager}
+    </section>
+  )
+}
+
+function OnHost({ host, state, tone, version, previous, actor, at, by, restarts, problem }: DeploymentOnHost): VNode {
+  const running = actors.value.get(actor ?? '')
+  return (
+    <li>
+      <ActorLink actor={host} />
+      <span>
+        <Badge tone={tone}>{state}</Badge>
+      </span>
+      <code title={previous === null ? undefined : `The previous version is ${previous}`}>{version}</code>
+      <small>
+        {at !== null && `${clock(at)} by ${by}`}
+        {restarts > 0 && <span class="bad toned">, {plural(restarts, 'restart')}</span>}
+      </small>
+      {running && (
+        <a class="more" href={href('actor', { id: running.id })} data-actor={running.id} title="Open its actor">
+          {rate(running.reading?.served)} calls/s
+        </a>
+      )}
+      {problem && <p class={`${tone} toned`}>{problem}</p>}
+    </li>
+  )
+}

@@ -1,0 +1,60 @@
+import type { ActorRef } from '../../index.ts'
+import { DEPLOYMENTS } from '../../features/deploy/builtins.ts'
+import { type DeploymentRow, deploymentRows, type HostDeployments } from '../../features/deploy/deployment-rows.ts'
+import { readDeployments } from '../../features/deploy/shapes.ts'
+import { askAll, unanswered } from '../../features/observer/ask-all.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
+
+const CODE_GROUP = 'greenroom:code'
+/** Time between two requests of a live view for the deployments of a root with `allowCode`. @limit Observing */
+export const DEPLOYMENTS_POLL_MS = 2_000
+/** Departed hosts whose deployments are still shown. The oldest is dropped first. */
+const MAX_DEPARTED_HOSTS = 100
+
+/** The deployments of a mesh, as last read. */
+export interface DeploymentsView {
+  readonly rows: readonly DeploymentRow[]
+  /** Hosts that may have further deployments. */
+  readonly silent: readonly { readonly host: ActorRef; readonly why: string }[]
+}
+
+/** Polls the roots that accept code. It sends nothing in a mesh without any. */
+export class DeploymentReader {
+  readonly #meshView: MeshView
+  /** The last answer of each host, so that a deployment stays listed when all its hosts are away. */
+  #answers: readonly HostDeployments[] = []
+
+  constructor(meshView: MeshView) {
+    this.#meshView = meshView
+  }
+
+  /** Returns undefined if there is no such root, and no deployment is known. */
+  async read(): Promise<DeploymentsView | undefined> {
+    const meshView = this.#meshView
+    const hosts = meshView.members().filter(({ parent, groups }) => parent === null && groups.includes(CODE_GROUP))
+    const answers = await askAll(hosts, async (host) => readDeployments(await ask(meshView.portal(host), DEPLOYMENTS)))
+    const fresh = answers.flatMap(({ actor: { name, id }, value }) =>
+      value === undefined ? [] : [{ host: { name, id }, deployments: value }],
+    )
+    // A root that does not keep its identity comes back with a new id.
+    const old = this.#answers.filter(({ host }) => !fresh.some((one) => isSameHost(one.host, host)))
+    this.#answers = [...old.filter(({ deployments }) => deployments.length > 0).slice(-MAX_DEPARTED_HOSTS), ...fresh]
+    const silent = unanswered(answers).map(({ actor: { name, id }, silent: why }) => ({ host: { name, id }, why }))
+    const rows = deploymentRows(this.#answers).map((row): DeploymentRow => {
+      if (fresh.some(({ host }) => host.id === row.host.id)) return row
+      const problem = silent.find(({ host }) => host.id === row.host.id)?.why ?? null
+      return { ...row, state: 'away', behind: false, actor: null, problem }
+    })
+    return hosts.length + rows.length === 0 ? undefined : { rows, silent }
+  }
+}
+
+export function deploymentTone({ state, behind }: DeploymentRow): 'good' | 'warn' | 'bad' {
+  if (state === 'restarting' || state === 'unreadable') return 'bad'
+  return state === 'running' && !behind ? 'good' : 'warn'
+}
+
+function isSameHost(a: ActorRef, b: ActorRef): boolean {
+  return a.id === b.id || a.name === b.name
+}
