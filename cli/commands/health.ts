@@ -10,7 +10,7 @@ import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import { withOwnConnection } from '../mesh/with-own-connection.ts'
 import { showMs, visible } from '../output/text.ts'
 
-/** Default `health --timeout`. @limit Membership */
+/** Default `health --timeout`. @limit Other */
 export const HEALTH_MS = 5_000
 
 /** A program that answered, as `health --json` prints it. */

@@ -10,7 +10,7 @@ import { deploymentCards } from './deployment-cards.ts'
 import type { PageFeed, Viewer } from './page-feed.ts'
 import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
 
-/** Milliseconds after which a page that reads nothing is disconnected. @limit Internal */
+/** Milliseconds after which a page that reads nothing is disconnected. @limit Other */
 const PAGE_STALL_MS = 60_000
 /** The shortest time between two updates, in milliseconds. */
 const UPDATE_MS = 200

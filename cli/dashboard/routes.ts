@@ -16,7 +16,7 @@ import { visible } from '../output/text.ts'
 export const MAX_DASHBOARD_PAGES = 32
 /** Concurrent history queries and actions. @limit Dashboard */
 const MAX_DASHBOARD_TASKS = 16
-/** Milliseconds that a history query may take. @limit Internal */
+/** Milliseconds that a history query may take. @limit Other */
 const DASHBOARD_QUERY_MS = 60_000
 
 export interface DashboardOptions {

@@ -17,7 +17,7 @@ import { type DashboardOptions, Routes } from './routes.ts'
 /** HTTP connections. @limit Dashboard */
 // Further ones are closed.
 const MAX_DASHBOARD_CONNECTIONS = 256
-/** Milliseconds that a request may take to arrive. @limit Internal */
+/** Milliseconds that a request may take to arrive. @limit Other */
 const DASHBOARD_REQUEST_MS = 10_000
 
 export interface Dashboard extends AsyncDisposable {

@@ -81,12 +81,7 @@ function declare(declaration: Declaration) {
       .argument('[actor...]', 'actor names, ids or id suffixes; default all')
       .option('-f, --follow', 'keeps printing new events until Ctrl-C')
       .option('-n, --recent <number>', 'number of past events, at most 1000; default 50', readRecent)
-      .addOption(
-        new Option(
-          '-t, --type <type...>',
-          'event types to show, such as up, down, arbiter, suspected, spawned, restarting, ended, act',
-        ).choices(EVENT_TYPES),
-      )
+      .addOption(new Option('-t, --type <type...>', 'event types to show').choices(EVENT_TYPES))
       .option(...TIMEOUT),
     watch: declaration
       .screenOf('watch', 'shows a live, interactive dashboard of the mesh', [

@@ -22,9 +22,9 @@ import { compareRotations, FutureRotation } from './rotation.ts'
 const LEDGER_PROTOCOL = '/greenroom/ledger/1'
 /** Maximum size of one message. @limit Protocol */
 const MAX_LEDGER_BYTES: number = 1024 * 1024
-/** Milliseconds for one exchange of ledgers. @limit Internal */
+/** Milliseconds for one exchange of ledgers. @limit Protocol */
 const EXCHANGE_TIMEOUT_MS = 5_000
-/** Maximum concurrent inbound exchanges. @limit Internal */
+/** Maximum concurrent inbound exchanges. @limit Protocol */
 const MAX_EXCHANGES = 64
 
 type Frames = ReturnType<typeof lpStream>

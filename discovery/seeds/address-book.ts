@@ -8,7 +8,7 @@ import { readPrivateFile, replacePrivateFile } from '../../node/files/private-fi
 import * as v from '../../node/input/shapes.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 
-/** Maximum remote roots whose addresses are saved. @limit Internal */
+/** Maximum remote roots whose addresses are saved. @limit Other */
 export const MAX_KEPT_ROOTS = 64
 /** Maximum size of the file that holds them. @limit Internal */
 export const MAX_ADDRESS_BOOK_BYTES = 128 * 1024

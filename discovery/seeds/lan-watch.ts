@@ -15,7 +15,7 @@ import { openAnnouncement, sealAnnouncement, type LanAnnouncement } from './lan-
 
 /** Interval between announcements, with 50% jitter. @limit Protocol */
 const LAN_ANNOUNCE_MS = 10_000
-/** Maximum announcements decrypted per second. The rest are ignored. @limit Internal */
+/** Maximum announcements decrypted per second. The rest are ignored. @limit Protocol */
 const MAX_LAN_READS = 64
 /** The mDNS service name, which other libp2p nodes use too. */
 const SERVICE = '_p2p._udp.local'

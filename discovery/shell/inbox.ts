@@ -16,7 +16,7 @@ export const MESSAGES_AT_ONCE = 4_000
 export const EXCESS_PER_STRIKE = 256
 /**
  * Bytes of decoded messages per peer that may wait for signature checks. Excess messages are dropped.
- * @limit Internal
+ * @limit Protocol
  */
 export const MAX_UNREAD_BYTES = 8 * 1024 * 1024
 /** Time budget for signature checks per event loop turn, shared by all peers. @limit Internal */

@@ -17,7 +17,7 @@ import type { StoredInvitation } from './gateway-files.ts'
 const GUEST_ENTRIES_PER_MINUTE = 20
 /** A cancelled call counts until its function stops, or for this long. @limit Guests */
 const GUEST_CANCEL_MS = 60_000
-/** The time from the end of an invitation until its connections are closed. @limit Internal */
+/** The time from the end of an invitation until its connections are closed. @limit Other */
 const GUEST_DISCONNECT_MS = 5_000
 /** Of the gateway's heap, for one invitation's values. @limit Guests */
 // It leaves some of the strangers' share to the others.

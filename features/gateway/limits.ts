@@ -4,6 +4,6 @@ export const MAX_GATEWAY_CONNECTIONS = 3_072
 export const MAX_UNADMITTED_GUESTS = 512
 /**
  * A guest has no failure detector. It probes its gateway this often, and waits this long for the answer.
- * @limit Internal
+ * @limit Other
  */
 export const GATEWAY_PROBE_MS = 30_000

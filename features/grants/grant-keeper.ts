@@ -20,7 +20,7 @@ import { settingsOf } from '../../nursery/runtime/feature.ts'
 const MAX_DELIVERED_GRANTS = 128
 /** Taken from others, for each grant of this machine and for all the rest. @limit Grants */
 const MAX_RECEIVED_REVOCATIONS = 4_096
-/** Milliseconds between requests for missed revocations, each to one root. @limit Internal */
+/** Milliseconds between requests for missed revocations, each to one root. @limit Other */
 const REVOCATION_SYNC_MS = 10_000
 
 type Apply = (revoked: GrantPolicy['revoked'], held: readonly Uint8Array[]) => Promise<void>

@@ -13,7 +13,7 @@ import { isRefusal } from './guest-caller.ts'
 import { GuestDirectory } from './guest-directory.ts'
 import type { BootingActor } from '../../nursery/runtime/feature.ts'
 
-/** The longest pause between a guest's attempts to reconnect. @limit Internal */
+/** The longest pause between a guest's attempts to reconnect. @limit Other */
 export const GUEST_RECONNECT_MS = 5_000
 const FIRST_RECONNECT_MS = 100
 

@@ -32,7 +32,7 @@ import { grantsOfActor } from '../grants/lazy-grants.ts'
 
 /** Timeout for the first frame of a spawn stream. @limit Protocol */
 const SPAWN_WAIT_MS = 5_000
-/** Maximum streams, across all peers, that have not sent a first frame. Further streams are refused. @limit Internal */
+/** Maximum streams, across all peers, that have not sent a first frame. Further streams are refused. @limit Protocol */
 const MAX_SILENT_SPAWNS = 256
 
 /**

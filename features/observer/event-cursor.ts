@@ -3,7 +3,7 @@ import { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
 import { type EndedSnapshot, type MemberSnapshot, SNAPSHOT_ENDED } from '../../discovery/shell/snapshot.ts'
 import type { ActorInfo } from '../../discovery/records/actor-info.ts'
 
-/** Two roots' reports of a change within this time count as one. @limit Observing */
+/** Two roots' reports of a change within this time count as one. @limit Other */
 const SAME_EVENT_MS = 5_000
 /** Discovery events remembered, against duplicates after a failover. @limit Observing */
 const MAX_COMPARED_EVENTS = 4_096

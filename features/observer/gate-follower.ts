@@ -14,7 +14,7 @@ import { OBSERVE_AGAIN_MS } from './tree-follower.ts'
 
 /** Between a follower's pings to the actor whose view it reads. @limit Observing */
 const GATE_PROBE_MS = 1_000
-/** Silence before it looks for another. @limit Observing */
+/** Silence before it looks for another. @limit Other */
 const GATE_SILENCE_MS = 3_000
 
 /** Selects a root's discovery events, with all that it has kept. */

@@ -14,7 +14,7 @@ import { askWithin, isSilence } from './ask-all.ts'
 import type { GateView } from './event-cursor.ts'
 import { firstToAnswer, withRootsTried } from './first-to-answer.ts'
 
-/** How long to wait for the gate before switching to another root. @limit Internal */
+/** How long to wait for the gate before switching to another root. @limit Other */
 export const GATE_TIMEOUT_MS = 5_000
 /** Maximum fallback roots to remember. @limit Internal */
 const MAX_OTHER_GATES = 16

@@ -25,10 +25,10 @@ export function placementTimes({ probe, suspicion }: Profile): PlacementTimes {
   return { beatMs: interval, lostAfterMs: interval + timeout + indirect + 2 * suspicion.min }
 }
 
-/** Longest grace period once the owner is lost. @limit Placement */
+/** Longest grace period once the owner is lost. @limit Other */
 // The owner may have asked for days.
 export const LOST_GRACE_MS = 1_000
-/** Longest grace period when the hosting root stops. @limit Placement */
+/** Longest grace period when the hosting root stops. @limit Other */
 export const HOST_STOP_GRACE_MS = 60_000
 /** Margin after SIGKILL until the actor counts as gone. @limit Placement */
 export const LATE_END_MS = 500

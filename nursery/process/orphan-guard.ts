@@ -5,7 +5,7 @@ import { type ActorLimits, LIMIT_CHECK_MS, LIMIT_SIGNALS } from './limits.ts'
 
 /** File descriptor of a child's first guard socket. 0 to 2 are the standard streams, and 3 is the IPC channel. */
 const FIRST_GUARD_FD = 4
-/** From an ancestor's death to SIGKILL. @limit Actors */
+/** From an ancestor's death to SIGKILL. @limit Other */
 export const ORPHAN_GRACE_MS = 400
 /** Levels in a tree. @limit Actors */
 // Each level inherits one more file descriptor.

@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
 import type { ParentMessage } from './boot-message.ts'
 
-/** Maximum sockets that wait for one busy child. Further connections to it are relayed. @limit Internal */
+/** Maximum sockets that wait for one busy child. Further connections to it are relayed. @limit Protocol */
 const MAX_QUEUED_SOCKETS = 256
 
 /**

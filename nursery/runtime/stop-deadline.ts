@@ -6,7 +6,7 @@ import { skippedTime } from '../../node/scopes/clock.ts'
 import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
 
-/** Minimum time for a root to stop after a signal. @limit Actors */
+/** Minimum time for a root to stop after a signal. @limit Other */
 export const SIGNAL_GRACE_MS = 1_800
 /** Extra time before a blocked root is killed. @limit Actors */
 const DEAF_ROOT_MS = 100

@@ -36,7 +36,7 @@ export const PLANNED_RESTART_MS = 500
 /** Children of one supervisor that boot at a time after planned stops. The others wait. @limit Supervision */
 // A hosting root that leaves stops all of its actors at once.
 export const MAX_PLANNED_BOOTS = 4
-/** After a planned stop, a restart that finds no hosting root for this long counts as a failure. @limit Supervision */
+/** After a planned stop, a restart that finds no hosting root for this long counts as a failure. @limit Other */
 export const HOST_WAIT_MS = 30_000
 
 export function shouldRestart(restart: RestartPolicy, exit: ExitKind): boolean {

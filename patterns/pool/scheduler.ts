@@ -20,7 +20,7 @@ import type { Worker } from './worker.ts'
 
 /** Tasks that wait for a worker. More are refused. @limit Pools */
 const MAX_POOL_QUEUE = 2_000_000
-/** Workers that may refuse one task, or die before they have started it. @limit Internal */
+/** Workers that may refuse one task, or die before they have started it. @limit Other */
 const MAX_POOL_SENDS = 64
 
 /** Keeps a pool's tasks in one queue, and hands them only to workers that are free. */

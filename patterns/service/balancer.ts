@@ -2,9 +2,9 @@ import { ExponentialBackoff } from '../../node/async/backoff.ts'
 import { hashText, highestScore } from './rendezvous-hash.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
-/** Errors in a row until a member is avoided. @limit Services */
+/** Errors in a row until a member is avoided. @limit Other */
 const FAILURES_TO_AVOID = 5
-/** First and longest time for which it is avoided. @limit Services, with MAX_AVOID_MS */
+/** First and longest time for which it is avoided. @limit Other, with MAX_AVOID_MS */
 // The time doubles while it keeps failing.
 export const AVOID_MS = 1_000
 const MAX_AVOID_MS = 30_000

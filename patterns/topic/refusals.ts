@@ -6,7 +6,7 @@ import { requesterOf } from '../../nursery/runtime/requester.ts'
 import { lacksTopics, Peer } from './peer.ts'
 import { TOPIC_REFUSED } from './builtins.ts'
 
-/** Refused rights that are reported to one peer, and logged for one peer. @limit Internal */
+/** Refused rights that are reported to one peer, and logged for one peer. @limit Protocol */
 export const MAX_TOPIC_REFUSALS = 16
 /** Characters of a refusal that are logged. @limit Internal */
 const MAX_TOPIC_REFUSAL_TEXT = 2_000

@@ -16,7 +16,7 @@ import { afterHolds, isHeld, postpone } from '../../node/scopes/holds.ts'
 
 /** Wait for a cancelled call to end. A cancelled nursery's calls wait for its shutdown escalation. @limit Calls */
 export const CANCEL_ACK_MS = 1_000
-/** Milliseconds by which a deadline may fire earlier on the callee than on the caller. @limit Internal */
+/** Milliseconds by which a deadline may fire earlier on the callee than on the caller. @limit Protocol */
 export const DEADLINE_SKEW_MS = 1_000
 
 /** Limits that apply to a call in addition to its scope. */

@@ -4,7 +4,7 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied } from '../../node/errors/errors.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 
-/** Attempts of a call with `retry`. @limit Calls */
+/** Attempts of a call with `retry`. @limit Other */
 export const MAX_CALL_ATTEMPTS = 3
 /** Delay before the first retry, then doubled. @limit Calls */
 const RETRY_BACKOFF_MS = 50

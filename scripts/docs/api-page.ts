@@ -9,8 +9,11 @@ import { type Declared, readSource, type Source } from './source.ts'
 
 const ENTRIES = ['index.ts', 'testing/index.ts', 'web/index.ts']
 
-/** Unions up to this length are spelled out. Other types are only named. */
+/** A type with more fields, or a longer union, is only named. */
+const MAX_FIELDS = 6
 const MAX_DEFINITION_LENGTH = 80
+/** Types that users only pass on, and the parts of a diagnostic dump. */
+const UNREAD = /^(ExposedModule|Named)$|Snapshot$/
 
 type Kind = 'function' | 'object' | 'handle' | 'options' | 'type'
 
@@ -125,8 +128,16 @@ function showInherited(base: Entry, inherited: readonly Member[], all: readonly 
   return `${code(base.name)}${omitted.length === 0 ? '' : ` except ${names(omitted)}`}`
 }
 
-function showType({ name, declared }: Entry): string {
+function showType({ name, declared, members }: Entry): string {
   const definition = fieldType(declared)
+  if (
+    definition === '' &&
+    !UNREAD.test(name) &&
+    declared.node.type !== 'ClassDeclaration' &&
+    members.length > 0 &&
+    members.length <= MAX_FIELDS
+  )
+    return code(`${name} { ${members.map((member) => member.name).join(', ')} }`)
   const isShortUnion = definition.includes(' | ') && definition.length <= MAX_DEFINITION_LENGTH
   return code(isShortUnion ? `${name} = ${definition}` : name)
 }

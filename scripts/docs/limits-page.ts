@@ -1,7 +1,7 @@
 // The tables of docs/limits.md, from the constants whose docstring ends in `@limit <section>`.
 // `@limit <section>, with B C` puts the constants B and C of that file into the same row.
 // `@limit Option` gives no row, because docs/api.md or docs/cli.md shows the number with its option.
-// Nor does `@limit Internal`. `@limit Protocol` gives only the name and the value.
+// Nor does `@limit Internal`. `@limit Protocol` and `@limit Other` give only the name and the value.
 import { globSync, readFileSync } from 'node:fs'
 import { constantValue } from './constant-value.ts'
 import { docstringOf } from './docstring.ts'
@@ -22,7 +22,11 @@ const FIRST_SECTIONS = [
   'Services',
   'Topics',
 ]
-const PROTOCOL = 'Protocol'
+/** The sections without a table, and their first sentences. */
+const LISTS = new Map([
+  ['Protocol', 'These bound messages between peers. Their docstrings explain them.'],
+  ['Other', 'These are rarely met, or a guide explains them.'],
+])
 const UNLISTED = ['Option', 'Internal']
 
 const DURATIONS = { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1_000, ms: 1 }
@@ -44,17 +48,15 @@ export function limitsPage(page: string, files: ReadonlyMap<string, string> = re
   const sections = Map.groupBy(rows, ({ section }) => section)
   const titles = new Set([...FIRST_SECTIONS, ...[...sections.keys()].toSorted()])
   const blocks = [...titles]
-    .filter((title) => title !== PROTOCOL && sections.has(title))
+    .filter((title) => !LISTS.has(title) && sections.has(title))
     .flatMap((title) => [`## ${title}`, table(['Limit', 'Value', 'Meaning'], sections.get(title)!.map(cells))])
-  const protocol = (sections.get(PROTOCOL) ?? []).flatMap(({ constants, meaning }) =>
-    constants.map((one) => `${code(one.name)} ${showValue(one, meaning)}`),
-  )
-  return replaceGenerated(page, [
-    ...blocks,
-    '## Protocol',
-    'These bound messages between peers. Their docstrings explain them.',
-    `${protocol.toSorted().join(', ')}.`,
-  ])
+  const lists = [...LISTS].flatMap(([title, intro]) => {
+    const values = (sections.get(title) ?? []).flatMap(({ constants, meaning }) =>
+      constants.map((one) => `${code(one.name)} ${showValue(one, meaning)}`),
+    )
+    return [`## ${title}`, intro, `${values.toSorted().join(', ')}.`]
+  })
+  return replaceGenerated(page, [...blocks, ...lists])
 }
 
 function readFiles(): Map<string, string> {

@@ -6,8 +6,8 @@ import { resolve } from './source.ts'
 
 /** A sentence "Default 5." or "Default: none.", or a clause "; default 5." */
 const DEFAULT = /(?:^Default|; default):? (.+)\.$/
-/** The page states this range once. */
-const ANY_DURATION = /, [01] to 2\^31-1(?:,(?= that| in))?/
+/** The page states this range and this unit once. */
+const ANY_DURATION = /, [01] to 2\^31-1(?:,(?= that| in))?|,? in milliseconds(?! since)/g
 
 export const OPTION_COLUMNS = ['Option', 'Default', 'Meaning']
 

@@ -17,7 +17,7 @@ import { sameStrings } from '../registry/version.ts'
  * previous arbiter that was declared dead and may still hold a lease.
  */
 
-/** Tolerated difference in clock rates. @limit Discovery */
+/** Tolerated difference in clock rates. @limit Other */
 // An arbiter shortens its lease by this fraction.
 export const CLOCK_MARGIN = 0.01
 

@@ -5,7 +5,7 @@ import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { socketOf } from '../libp2p-internals/connection-fields.ts'
 import type { NetworkOptions } from '../network-options.ts'
 
-/** In one direction, before a new connection replaces the old. @limit Connections */
+/** In one direction, before a new connection replaces the old. @limit Other */
 // Noise ends a connection after 2^32 frames, and hides its count. A frame has at least 30 bytes, so this leaves about
 // half of them for the streams that are still open.
 export const RENEW_AFTER_BYTES = 2 ** 36

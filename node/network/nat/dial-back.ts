@@ -18,7 +18,7 @@ const DIAL_BACK_PROTOCOL = '/greenroom/dial-back/1'
 export const DIAL_BACK_MS = 3_000
 /** Maximum addresses in a request. Their ports are also tried on the member's observed IP address. @limit Protocol */
 export const MAX_DIAL_BACK_ADDRESSES = 8
-/** Maximum concurrent dial-backs per relay. Further requests are aborted. @limit Internal */
+/** Maximum concurrent dial-backs per relay. Further requests are aborted. @limit Protocol */
 export const MAX_DIALLED_BACK = 64
 /** Milliseconds for which a discovered address is advertised without being confirmed again. @limit Internal */
 export const MAX_FOUND_AGE_MS = 1_200_000

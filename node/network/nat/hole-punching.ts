@@ -15,11 +15,11 @@ import { MAX_SEEN_BYTES, readAddress, type ObservedPort, ObservedPorts } from '.
 
 /** Exchanges two actors' observed addresses and starts their simultaneous dials. */
 export const PUNCH_PROTOCOL = '/greenroom/punch/1'
-/** Milliseconds for one attempt. @limit Internal */
+/** Milliseconds for one attempt. @limit Protocol */
 export const PUNCH_MS = 10_000
 /** Milliseconds between two dials, with jitter. */
 const PUNCH_PAUSE_MS = 200
-/** Maximum concurrent attempts per actor. Connections to further peers stay relayed. @limit Internal */
+/** Maximum concurrent attempts per actor. Connections to further peers stay relayed. @limit Protocol */
 export const MAX_PUNCHING = 64
 
 /**

@@ -12,7 +12,7 @@ import { NOISE_PROTOCOL } from './secret-noise.ts'
 export const KNOWS_PROTOCOL = '/greenroom/knows/1'
 /** Milliseconds that a peer has to prove a valid secret after the one it connected with expires. @limit Protocol */
 const SHOW_WITHIN_MS = 5_000
-/** Maximum challenges answered concurrently. Further ones are refused. @limit Internal */
+/** Maximum challenges answered concurrently. Further ones are refused. @limit Protocol */
 const MAX_SHOWING = 64
 
 const BYTES = 32

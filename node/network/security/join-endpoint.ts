@@ -20,7 +20,7 @@ export const MAX_QUESTION_BYTES = 4 * 1024
 const MAX_ANSWER_BYTES = 1024 * 1024
 /** Milliseconds for one join request, from the handshake to the response. @limit Protocol */
 export const VISIT_TIMEOUT_MS = 5_000
-/** Maximum concurrent join requests. Further ones are refused. @limit Internal */
+/** Maximum concurrent join requests. Further ones are refused. @limit Protocol */
 export const MAX_VISITS = 16
 /** Maximum keys that a join endpoint accepts. @limit Internal */
 const MAX_DOOR_KEYS: number = MAX_SECRETS
