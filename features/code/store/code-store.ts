@@ -1,0 +1,244 @@
+import { mkdir, readFile, readlink, realpath, rm, symlink } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
+import { GreenroomError } from '../../../node/errors/errors.ts'
+import {
+  clearTemporaryFiles,
+  namesIn,
+  openPrivateDirectory,
+  readOrCreate,
+  syncDirectory,
+} from '../../../node/files/private-files.ts'
+import { lockForProcess, type ProcessLock } from '../../../node/files/process-lock.ts'
+import { decodeLoosely } from '../../../node/input/decode-text.ts'
+import { packageAround } from '../../../rpc/functions/package-path.ts'
+import type { CodeOffer } from '../builtins.ts'
+import { DiskThread } from './disk-thread.ts'
+import type { Needed, Shortage, StoredTree } from './disk.ts'
+import { missingVersion } from './stored-version.ts'
+
+const STORE_FORMAT = 1
+/** A version that was offered or used this recently is not evicted. @limit Shipping */
+export const KEEP_OFFERED_MS = 10 * 60_000
+/** Trees in a host's store. Beyond that, unused ones are evicted although there is room. @limit Shipping */
+// Each is read when the root starts.
+const MAX_STORED_TREES = 500
+/** The recent manifests in which the parts of a new one are sought. @limit Internal */
+const MAX_BASES = 16
+
+export interface CodeStoreSettings {
+  readonly folder: string
+  readonly maxBytes: number
+  /** The host's directory, in which `hostPackages` are installed. */
+  readonly directory: string
+}
+
+/** A version that has room in the store, and awaits its files. It must be ended. */
+export interface StoreUpload extends Needed {
+  readonly id: number
+  /** Takes the next bytes of the missing files. */
+  write(bytes: Uint8Array): Promise<void>
+  commit(): Promise<void>
+  /** Frees the reservation. Unless `keepFiles` is false, complete files stay for a retry until their room is needed. */
+  end(keepFiles?: boolean): Promise<void>
+}
+
+/** The shipped code on a host. This class decides what stays; its thread does the work on the disk. */
+export class CodeStore {
+  /** A real path, as in the URLs of the modules below it. */
+  readonly folder: string
+  readonly #maxBytes: number
+  readonly #lock: ProcessLock
+  readonly #disk: DiskThread
+  readonly #trees = new Map<string, StoredTree>()
+  readonly #holds = new Set<readonly string[]>()
+  #uploads = 0
+  #closing: Promise<void> | undefined
+
+  private constructor({ folder, maxBytes, directory }: CodeStoreSettings, lock: ProcessLock) {
+    this.folder = folder
+    this.#maxBytes = maxBytes
+    this.#lock = lock
+    this.#disk = new DiskThread({ folder, directory: resolve(directory) })
+  }
+
+  /** @throws GreenroomError `CODE_STORE_UNUSABLE` if another root has it, or a newer release wrote it */
+  static async open(settings: CodeStoreSettings): Promise<CodeStore> {
+    await mkdir(dirname(settings.folder), { recursive: true, mode: 0o700 })
+    const folder = await realpath(await openPrivateDirectory(settings.folder))
+    await checkFormat(folder)
+    const lock = await lockForProcess(join(folder, 'lock'))
+    if (typeof lock === 'number')
+      throw unusable(
+        `process ${lock} already accepts code for this mesh, in ${folder}: stop it, or leave out --allow-code here`,
+      )
+    let store: CodeStore | undefined
+    try {
+      await clearTemporaryFiles(folder, await namesIn(folder))
+      // Without it, a package.json above the store would decide whether a shipped file is an ES module.
+      await readOrCreate(join(folder, 'package.json'), () => Buffer.from('{}\n'), 1_024)
+      await linkGreenroom(folder)
+      store = new CodeStore({ ...settings, folder }, lock)
+      for (const tree of await store.#disk.run('open')) store.#trees.set(tree.id, tree)
+      return store
+    } catch (error) {
+      await (store?.close() ?? lock.release())
+      throw error
+    }
+  }
+
+  /**
+   * Compares a version's trees with their manifests.
+   *
+   * @throws GreenroomError `CODE_MISSING` if it is absent or damaged
+   */
+  async check(version: string): Promise<void> {
+    const ids = this.#treesOf(version)
+    this.#touch(ids)
+    for (const id of ids) {
+      const why = await this.#disk.run('check', id)
+      if (why !== undefined) throw missingVersion(this.folder, version, why)
+    }
+  }
+
+  /**
+   * Keeps a version from eviction until the returned function is called.
+   *
+   * @throws GreenroomError `CODE_MISSING`
+   */
+  hold(version: string): () => void {
+    const ids = this.#treesOf(version)
+    this.#holds.add(ids)
+    return () => {
+      if (!this.#holds.delete(ids)) return
+      this.#touch(ids)
+      for (const id of ids) this.#disk.run('touch', id).catch(() => {})
+    }
+  }
+
+  /** Writes a version through to the disk, so that it survives a power cut. An upload does not wait for that. */
+  async flush(version: string): Promise<void> {
+    // Two at a time leave threads of Node's pool for other work.
+    for (const id of this.#treesOf(version))
+      await mapConcurrently(await this.#disk.run('pathsOf', id), 2, syncDirectory)
+    for (const name of ['trees', 'manifests', '.', '..']) await syncDirectory(join(this.folder, name))
+  }
+
+  /** Says which trees are absent or damaged, and keeps the others for {@link KEEP_OFFERED_MS}. */
+  async offer(ids: readonly string[], digests: string): Promise<Pick<CodeOffer, 'missing' | 'known'>> {
+    this.#touch(ids)
+    const missing: string[] = []
+    for (const id of ids)
+      if (!this.#trees.has(id) || (await this.#disk.run('check', id)) !== undefined) missing.push(id)
+    if (digests === '' || !missing.includes(ids.at(-1)!)) return { missing }
+    const packages = new Set([...this.#trees.values()].map((tree) => tree.packages))
+    const recent = this.#byAge().filter((id) => !packages.has(id))
+    const known = await this.#disk.run('findBase', digests, recent.slice(-MAX_BASES).toReversed())
+    return { missing, known }
+  }
+
+  /**
+   * Checks a version's manifests and reserves its room, evicting others if need be.
+   *
+   * @throws GreenroomError `CODE_REFUSED`, `CODE_STORE_FULL`
+   */
+  async begin(ids: readonly string[], packed: readonly (Uint8Array | null)[], base?: string): Promise<StoreUpload> {
+    const id = ++this.#uploads
+    const held = [...ids]
+    this.#holds.add(held)
+    const end = async (keepFiles = true): Promise<void> => {
+      // If the thread has ended, the next start cleans up.
+      await this.#disk.run('drop', id, keepFiles).catch(() => {})
+      this.#holds.delete(held)
+    }
+    try {
+      const needed = await this.#disk.run('plan', id, ids, packed, base)
+      await this.#reserve(id)
+      const commit = async (): Promise<void> => {
+        for (const tree of await this.#disk.run('commit', id)) this.#trees.set(tree.id, tree)
+        this.#touch(ids)
+      }
+      return { ...needed, id, write: async (bytes) => await this.#disk.run('write', id, bytes), commit, end }
+    } catch (error) {
+      await end()
+      throw error
+    }
+  }
+
+  close(): Promise<void> {
+    return (this.#closing ??= this.#disk.close().finally(async () => await this.#lock.release()))
+  }
+
+  async #reserve(upload: number): Promise<void> {
+    while (this.#trees.size >= MAX_STORED_TREES && (await this.#evict()));
+    for (let shortage; (shortage = await this.#disk.run('reserve', upload, this.#maxBytes));)
+      if (shortage.needed > this.#maxBytes || !(await this.#evict())) throw this.#full(shortage)
+  }
+
+  /** Removes the least recently used tree that may go. Returns false if there is none. */
+  async #evict(): Promise<boolean> {
+    const held = new Set([...this.#holds].flat())
+    const id = this.#byAge().find((one) => !held.has(one))
+    if (id === undefined || Date.now() - this.#trees.get(id)!.usedAt < KEEP_OFFERED_MS) return false
+    this.#trees.delete(id)
+    await this.#disk.run('remove', id)
+    return true
+  }
+
+  /** The least recently used first, and own files before the packages that were used with them. */
+  #byAge(): string[] {
+    const rank = (tree: StoredTree): number => tree.usedAt + (tree.packages === undefined ? 0.5 : 0)
+    return [...this.#trees.values()].toSorted((a, b) => rank(a) - rank(b)).map((tree) => tree.id)
+  }
+
+  #touch(ids: readonly string[]): void {
+    const now = Date.now()
+    for (const tree of ids.map((id) => this.#trees.get(id))) if (tree !== undefined) tree.usedAt = now
+  }
+
+  #treesOf(version: string): string[] {
+    const packages = this.#trees.get(version)?.packages
+    const ids = packages === undefined ? [version] : [version, packages]
+    if (ids.every((id) => this.#trees.has(id))) return ids
+    throw missingVersion(this.folder, version, 'it is not stored')
+  }
+
+  #full({ of, needed, free }: Shortage): GreenroomError {
+    const sizes = `the upload needs ${megabytes(needed)}, and ${megabytes(Math.max(0, free))} are free`
+    const rest = `Versions that run, are deployed or were used in the last ${KEEP_OFFERED_MS / 60_000} minutes stay`
+    return new GreenroomError(
+      'CODE_STORE_FULL',
+      of === 'disk'
+        ? `the disk of ${this.folder} is full: ${sizes}. Free some space on it`
+        : `the code store is full: ${sizes} of ${megabytes(this.#maxBytes)}. ${rest}. Raise the host's --code-cache-mb`,
+    )
+  }
+}
+
+async function checkFormat(folder: string): Promise<void> {
+  const file = join(folder, 'format')
+  const bytes = await readFile(file).catch(() => readOrCreate(file, () => Buffer.from(`${STORE_FORMAT}\n`), 1_024))
+  const format = Number(decodeLoosely(bytes))
+  if (format > STORE_FORMAT)
+    throw unusable(`the code store ${folder} has format ${format}, which is too new: upgrade greenroom`)
+  if (format !== STORE_FORMAT) throw unusable(`${file} is damaged: move ${folder} aside, and ship or deploy again`)
+}
+
+/** Shipped code must import the copy that its process has booted from. */
+async function linkGreenroom(folder: string): Promise<void> {
+  const link = join(folder, 'node_modules', 'greenroom')
+  const own = packageAround(import.meta.dirname)
+  if (own === undefined) throw unusable("greenroom's package was not found: mark it as 'external' in your bundler")
+  if ((await readlink(link).catch(() => undefined)) === own.folder) return
+  await mkdir(dirname(link), { recursive: true })
+  await rm(link, { recursive: true, force: true })
+  await symlink(own.folder, link, 'junction')
+}
+
+function unusable(message: string): GreenroomError {
+  return new GreenroomError('CODE_STORE_UNUSABLE', message)
+}
+
+function megabytes(bytes: number): string {
+  return `${(bytes / 2 ** 20).toFixed(1)} MB`
+}

@@ -1,0 +1,160 @@
+// The store's files, by content. Only the store's thread runs this, because it blocks.
+import { createHash, type Hash, randomUUID } from 'node:crypto'
+import fs from 'node:fs'
+import { join, sep } from 'node:path'
+import { codeOf } from '../../../node/files/private-files.ts'
+import type { FileEntry } from '../format/manifest.ts'
+import { refusal } from '../format/read-manifest.ts'
+
+/** What a file or folder takes on disk at least. */
+export const BLOCK_BYTES = 4_096
+/** Files that are remembered as verified. Beyond that, they are hashed again. @limit Internal */
+const MAX_VERIFIED_FILES = 500_000
+
+/** A file that is being received. */
+export interface PartialFile {
+  readonly entry: FileEntry
+  readonly path: string
+  readonly hash: Hash
+  fd: number | undefined
+  left: number
+}
+
+/** A file's name in the store. Hard links share their mode, so an executable is stored apart. */
+export function keyOf({ hash, executable }: FileEntry): string {
+  return executable ? `${hash}x` : hash
+}
+
+export function onDisk(bytes: number): number {
+  return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES
+}
+
+export class StoredFiles {
+  /** What the files take on disk. */
+  bytes = 0
+  readonly #folder: string
+  readonly #temporary: string
+  /** The inodes that this process has written or hashed. A power cut can leave others with any content. */
+  readonly #verified = new Set<number>()
+  readonly #buffer = Buffer.allocUnsafe(256 * 1024)
+
+  constructor(storeFolder: string) {
+    this.#folder = join(storeFolder, 'files') + sep
+    this.#temporary = join(storeFolder, 'tmp') + sep
+  }
+
+  /** A new path for something that is built aside. */
+  aside(): string {
+    return this.#temporary + randomUUID()
+  }
+
+  /** Whether the stored file, or the link to it at `path`, has this content. */
+  isIntact(entry: FileEntry, path = this.#folder + keyOf(entry)): boolean {
+    const stat = statOf(path)
+    if (stat?.isFile() !== true || stat.size !== entry.size || stat.mtimeMs !== mtimeOf(entry) * 1_000) return false
+    if (stat.mode & 0o222 || (process.platform !== 'win32' && (stat.mode & 0o100) !== (modeOf(entry) & 0o100)))
+      return false
+    if (this.#verified.has(stat.ino)) return true
+    if (this.#hashOf(path) !== entry.hash) return false
+    this.#trust(stat.ino)
+    return true
+  }
+
+  begin(entry: FileEntry): PartialFile {
+    const path = this.aside()
+    return { entry, path, hash: createHash('sha256'), fd: fs.openSync(path, 'wx', modeOf(entry)), left: entry.size }
+  }
+
+  /** Stores the file after its last byte. @throws GreenroomError `CODE_REFUSED` if its hash is wrong */
+  append(file: PartialFile, bytes: Uint8Array): void {
+    const { entry, fd, path } = file
+    for (let at = 0; at < bytes.length;) at += fs.writeSync(fd!, bytes, at)
+    file.hash.update(bytes)
+    file.left -= bytes.length
+    if (file.left > 0) return
+    if (file.hash.digest('hex') !== entry.hash)
+      throw refusal(`'${entry.path}' does not have the hash in its manifest: if it was edited, run the program again`)
+    // Another upload may have brought it, and linked it.
+    if (this.isIntact(entry)) return this.discard(file)
+    fs.futimesSync(fd!, mtimeOf(entry), mtimeOf(entry))
+    this.#trust(fs.fstatSync(fd!).ino)
+    file.fd = undefined
+    fs.closeSync(fd!)
+    const stored = this.#folder + keyOf(entry)
+    if (statOf(stored) === undefined) this.bytes += onDisk(entry.size)
+    else fs.rmSync(stored, { recursive: true })
+    fs.renameSync(path, stored)
+  }
+
+  discard(file: PartialFile): void {
+    if (file.fd !== undefined) fs.closeSync(file.fd)
+    file.fd = undefined
+    fs.rmSync(file.path, { force: true })
+  }
+
+  link(entry: FileEntry, path: string): void {
+    const stored = this.#folder + keyOf(entry)
+    try {
+      fs.linkSync(stored, path)
+    } catch (error) {
+      if (codeOf(error) !== 'EMLINK') throw error
+      // A file has at most 1,024 links on NTFS, and 65,000 on ext4. Further ones go to a copy.
+      fs.copyFileSync(stored, path, fs.constants.COPYFILE_EXCL)
+      fs.utimesSync(path, mtimeOf(entry), mtimeOf(entry))
+      fs.unlinkSync(stored)
+      fs.linkSync(path, stored)
+    }
+  }
+
+  /** Removes the files that no tree links, among `keys` or else among all, which it then counts anew. */
+  sweep(isNeeded: (key: string) => boolean, keys?: Iterable<string>): void {
+    if (keys === undefined) this.bytes = 0
+    for (const key of keys ?? fs.readdirSync(this.#folder)) {
+      const stat = statOf(this.#folder + key)
+      if (stat === undefined) continue
+      if (keys === undefined) this.bytes += onDisk(stat.size)
+      if (stat.nlink > 1 || isNeeded(key)) continue
+      fs.rmSync(this.#folder + key, { recursive: true })
+      this.#verified.delete(stat.ino)
+      this.bytes -= onDisk(stat.size)
+    }
+  }
+
+  #trust(inode: number): void {
+    if (this.#verified.size >= MAX_VERIFIED_FILES) this.#verified.clear()
+    this.#verified.add(inode)
+  }
+
+  #hashOf(path: string): string {
+    const hash = createHash('sha256')
+    const fd = fs.openSync(path, 'r')
+    try {
+      for (let got; (got = fs.readSync(fd, this.#buffer)) > 0;) hash.update(this.#buffer.subarray(0, got))
+    } finally {
+      fs.closeSync(fd)
+    }
+    return hash.digest('hex')
+  }
+}
+
+/** Undefined if nothing is there. */
+export function statOf(path: string): fs.Stats | undefined {
+  try {
+    return fs.lstatSync(path, { throwIfNoEntry: false })
+  } catch (error) {
+    if (codeOf(error) === 'ENOTDIR') return undefined
+    throw error
+  }
+}
+
+/**
+ * A time between 2001 and 2010, in seconds, which any write changes. It depends on the content, because web servers and
+ * caches take files of equal size and time to be equal.
+ */
+function mtimeOf({ hash }: FileEntry): number {
+  return 1_000_000_000 + Number.parseInt(hash.slice(0, 7), 16)
+}
+
+function modeOf({ executable }: FileEntry): number {
+  return executable ? 0o555 : 0o444
+}
