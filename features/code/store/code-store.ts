@@ -1,5 +1,6 @@
 import { mkdir, readFile, readlink, realpath, rm, symlink } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { showBytes } from '../../../node/actor/show-bytes.ts'
 import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import {
@@ -204,13 +205,13 @@ export class CodeStore {
   }
 
   #full({ of, needed, free }: Shortage): GreenroomError {
-    const sizes = `the upload needs ${megabytes(needed)}, and ${megabytes(Math.max(0, free))} are free`
+    const sizes = `the upload needs ${showBytes(needed)}, and ${showBytes(Math.max(0, free))} are free`
     const rest = `Versions that run, are deployed or were used in the last ${KEEP_OFFERED_MS / 60_000} minutes stay`
     return new GreenroomError(
       'CODE_STORE_FULL',
       of === 'disk'
         ? `the disk of ${this.folder} is full: ${sizes}. Free some space on it`
-        : `the code store is full: ${sizes} of ${megabytes(this.#maxBytes)}. ${rest}. Raise the host's --code-cache-mb`,
+        : `the code store is full: ${sizes} of ${showBytes(this.#maxBytes)}. ${rest}. Raise the host's --code-cache-mb`,
     )
   }
 }
@@ -237,8 +238,4 @@ async function linkGreenroom(folder: string): Promise<void> {
 
 function unusable(message: string): GreenroomError {
   return new GreenroomError('CODE_STORE_UNUSABLE', message)
-}
-
-function megabytes(bytes: number): string {
-  return `${(bytes / 2 ** 20).toFixed(1)} MB`
 }
