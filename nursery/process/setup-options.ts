@@ -48,6 +48,8 @@ export interface Setup {
   readonly timeoutMs: number
   /** The actor boots without these groups, and joins them afterwards. */
   readonly groups: readonly string[]
+  /** The id of a feature's built-in that is called instead of `setUp`, with the same arguments and result. */
+  readonly builtin?: string
 }
 
 export const SETUP_OPTIONS: OptionTypes<SetupOptions> = {

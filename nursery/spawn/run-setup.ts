@@ -12,7 +12,6 @@ import { asCause, because } from '../../node/history/causes.ts'
 import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
 import { SET_UP } from './builtins.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
@@ -57,7 +56,7 @@ async function whyExited({ exited, name }: ActorProcess): Promise<unknown> {
 /** Has an actor run its set-up, and waits until this one sees it in its groups. */
 export async function callSetup(runtime: ActorRuntime, target: Target, setup: Setup): Promise<void> {
   const portal = runtime.rpc.portal(target).with({ timeoutMs: setup.timeoutMs })
-  const joined = await ask(portal, SET_UP, setup.functionId, setup.groups, ...setup.args)
+  const joined = await portal.call(setup.builtin ?? SET_UP.id, setup.functionId, setup.groups, ...setup.args)
   if (Array.isArray(joined) && joined.length > 0) await runtime.discovery.whenRegistered(target.id, joined)
 }
 

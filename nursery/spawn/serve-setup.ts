@@ -9,23 +9,37 @@ import { checkSetupFunction, notServed } from '../process/setup-options.ts'
 
 const setUpActors = new WeakSet<ActorRuntime>()
 
-/** The new actor's side of a set-up. It has booted without groups, and holds calls back. */
-export const setupBuiltin = serve(SET_UP, async (runtime: ActorRuntime, peer, functionId, wanted, ...args) => {
+export const setupBuiltin = serve(
+  SET_UP,
+  async (runtime: ActorRuntime, peer, functionId, groups, ...args) =>
+    await setUpSelf(runtime, peer, groups, async () => {
+      const { discovery, self } = runtime
+      const exposed = exposedAs(functionId)
+      if (exposed === undefined) throw notServed(functionId)
+      checkSetupFunction(exposed, discovery.state.registry.get(self.id)?.modules.includes(exposed.namespace) === true)
+      await exposed.call(...args)
+    }),
+)
+
+/** The new actor's side of a set-up. It has booted without groups, and holds calls back. Returns its groups. */
+export async function setUpSelf(
+  runtime: ActorRuntime,
+  peer: string,
+  wanted: unknown,
+  setup: () => Promise<void>,
+): Promise<readonly string[]> {
   const { options, self, discovery, rpc } = runtime
   const isDue = options.hasSetup === true && !setUpActors.has(runtime)
   if (!isDue || peer !== (options.owner ?? options.parent ?? self).id)
     throw new InvalidArgument(`only the actor that starts ${self.name} may set it up, and only once`)
   setUpActors.add(runtime)
   const groups = METADATA_OPTIONS.groups(wanted, 'groups') ?? []
-  const exposed = exposedAs(functionId)
-  if (exposed === undefined) throw notServed(functionId)
-  checkSetupFunction(exposed, discovery.state.registry.get(self.id)?.modules.includes(exposed.namespace) === true)
   // Unlike the call's scope, this one lasts as long as the actor. Work that the function leaves running needs that.
   const scope = new CancelScope(runtime.scope)
   const unlink = currentScope().onCancel((reason) => scope.cancel(reason))
-  await scope.run(async () => void (await exposed.call(...args))).finally(unlink)
+  await scope.run(setup).finally(unlink)
   scope.throwIfCancelled()
   for (const group of groups) discovery.metadata.join(group)
   rpc.releaseCalls()
   return runtime.actor.groups
-})
+}
