@@ -1,5 +1,6 @@
 // The list of features. ARCHITECTURE.md says how to add one.
 import { chaos, type ChaosFeatureOptions } from '../features/chaos/feature.ts'
+import { code, type CodeFeatureOptions } from '../features/code/feature.ts'
 import { debug, type DebugFeatureOptions } from '../features/debug/feature.ts'
 import { gateway, type GatewayFeatureOptions } from '../features/gateway/feature.ts'
 import { type GrantFeatureOptions, grants } from '../features/grants/feature.ts'
@@ -21,6 +22,7 @@ export interface FeatureOptions
     MdnsFeatureOptions,
     MetricsFeatureOptions,
     HostingFeatureOptions,
+    CodeFeatureOptions,
     HistoryFeatureOptions,
     DebugFeatureOptions,
     ChaosFeatureOptions,
@@ -41,6 +43,7 @@ export const FEATURES: readonly Feature[] = [
   network.handoff,
   network.sharedPort,
   network.mdns,
+  code,
   hosting,
   gateway,
   debug,

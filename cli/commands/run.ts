@@ -19,7 +19,12 @@ export async function runProgram(
   const mesh = chooseMesh(options)
   const child = spawn(process.execPath, [...nodeOptions(), path, ...args], {
     stdio: 'inherit',
-    env: { ...process.env, GREENROOM_MESH: mesh, ...(options.debug === true && { GREENROOM_DEBUG: 'on' }) },
+    env: {
+      ...process.env,
+      GREENROOM_MESH: mesh,
+      ...(options.debug === true && { GREENROOM_DEBUG: 'on' }),
+      ...(options.ship === true && { GREENROOM_SHIP: 'on' }),
+    },
   })
   // A terminal signals both processes. The program treats two signals in quick succession as one.
   const passOn = (signal: NodeJS.Signals): void => {

@@ -46,8 +46,10 @@ const DASHBOARD_ADDRESS = ':7070'
 
 /** Runs a resident root, in the foreground or as a detached process. */
 export async function up(options: MembershipOptions['up']): Promise<void> {
-  if (options.allowSpawn === undefined && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
+  if (!isHosting(options) && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
     throw badOption('--max-actors and --max-actors-per-peer require --allow-spawn')
+  if (options.allowCode === undefined && options.codeCacheMb !== undefined)
+    throw badOption('--code-cache-mb requires --allow-code')
   if (options.gateway === undefined && options.gatewayAnnounce !== undefined)
     throw badOption('--gateway-announce requires --gateway')
   if (options.dashboard === undefined && options.act === true) throw badOption('--act requires --dashboard')
@@ -101,7 +103,8 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
       if (dashboard !== undefined) console.log(`the dashboard is at ${dashboard.url}`)
       if (metricsUrl !== undefined) console.log(`metrics are at ${metricsUrl}`)
       for (const address of gateway ?? []) console.log(`guests connect to ${address}`)
-      if (options.allowSpawn !== undefined) console.log('it starts actors for others of the mesh')
+      if (isHosting(options)) console.log('it starts actors for others of the mesh')
+      if (options.allowCode === true) console.log('it accepts their code and deployments')
     }
     process.send?.(report)
     if (!signal.aborted) await once(signal, 'abort')
@@ -120,7 +123,8 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
     allowDebug: options.allowDebug === true,
     grants: options.grants ?? 'open',
     allowChaos: options.allowChaos === true,
-    ...(options.allowSpawn === undefined ? {} : { allowSpawn: hosting(options) }),
+    ...(isHosting(options) && { allowSpawn: hosting(options) }),
+    ...(options.allowCode && { allowCode: options.codeCacheMb === undefined || { cacheMb: options.codeCacheMb } }),
     ...(options.gateway && { gateway: { listen: options.gateway, announce: options.gatewayAnnounce } }),
     profile: options.profile,
     history: options.history,
@@ -144,6 +148,10 @@ async function openDashboard(
 function describeOrigin({ mesh, founded }: UpReport, isInvited: boolean): string {
   if (founded) return `founded a new mesh '${mesh}': 'greenroom invite --mesh ${mesh}' lets other machines join`
   return isInvited ? `joined mesh '${mesh}' by invitation` : `rejoined mesh '${mesh}' with this machine's secret`
+}
+
+function isHosting({ allowSpawn, allowCode }: MembershipOptions['up']): boolean {
+  return allowSpawn !== undefined || allowCode === true
 }
 
 function hosting({ allowSpawn, maxActors, maxActorsPerPeer }: MembershipOptions['up']): HostingOptions {

@@ -46,9 +46,11 @@ function declare(declaration: Declaration) {
       .ofMesh('run', 'runs a program in the mesh and exits with its exit code', [
         'greenroom run worker.ts',
         'greenroom run --mesh studio worker.ts --verbose',
+        'greenroom run --ship --mesh studio main.ts',
       ])
       .argument('<file>', 'a program that calls run() or joinMesh(); it need not name the mesh')
       .argument('[args...]', "passed to the program unchanged; put greenroom's options before the file")
+      .option('--ship', "sends the program's source and packages to the hosts of its actors and pools")
       .option('--debug', "opens a prompt here at the errors and breakpoints of the program's actors")
       .passThroughOptions(),
     cancel: ending('cancel', 'stops an actor gracefully: cancels its tasks and descendants, and lets them clean up', [

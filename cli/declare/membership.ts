@@ -58,6 +58,8 @@ function declare(declaration: Declaration) {
         '--allow-spawn [directory]',
         'lets mesh members start actors here, from modules in the directory (default the current one) or packages installed for it',
       )
+      .option('--allow-code', 'lets mesh members ship and deploy any code here, as this user; implies --allow-spawn')
+      .option('--code-cache-mb <number>', 'size of the store of shipped code in MiB; default 2048', readCount)
       .option('--max-actors <number>', 'maximum number of hosted actors, 1 to 4096; default 64', readCount)
       .option(
         '--max-actors-per-peer <number>',

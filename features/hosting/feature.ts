@@ -4,6 +4,7 @@ import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import type { CodeFeatureOptions } from '../code/feature.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 
 /** Default `maxActors` and `maxActorsPerPeer`. @limit Option, with MAX_PLACED_ACTORS_PER_PEER */
@@ -43,9 +44,11 @@ const HOSTING_OPTIONS: OptionTypes<HostingOptions> = {
 /** Starts actors for other members of the mesh. They end with the root's cancel scope. */
 export const hosting: Feature<HostingFeatureOptions, { readonly hosting?: Required<HostingOptions> | undefined }> = {
   options: { allowSpawn: option.checkedBy(hostingSettings) },
-  configure({ allowSpawn }, root) {
+  configure({ allowSpawn, allowCode }: HostingFeatureOptions & CodeFeatureOptions, root) {
     if (allowSpawn) root.refuseInGuest('allowSpawn')
-    return { hosting: hostingSettings(allowSpawn) }
+    if (allowCode && allowSpawn === false)
+      throw new InvalidArgument('allowCode implies allowSpawn: leave out allowSpawn: false, or allowCode')
+    return { hosting: hostingSettings(allowSpawn ?? Boolean(allowCode)) }
   },
   async start({ hosting: settings }) {
     if (settings === undefined) return undefined

@@ -14,6 +14,7 @@ import { isHostLeaving } from '../../nursery/process/planned-stop.ts'
 import { type ChildRecorder, whyCancelled } from '../../nursery/events/report.ts'
 import { guardedOnOpenHost, hostedOwners } from '../../nursery/process/hosted-owners.ts'
 import { inheritedSettings, makeBootMessage } from '../../nursery/runtime/make-boot-message.ts'
+import { spawnedData } from '../../nursery/runtime/feature.ts'
 import { HostedOutput } from './hosted-output.ts'
 import { LATE_END_MS, LOST_GRACE_MS, lostEndMs, SILENCE_CAUSES } from '../../nursery/placement/placement-times.ts'
 import {
@@ -115,6 +116,7 @@ export class HostedActor {
         onObserved: () => {},
         onGone: (id) => runtime.discovery.childEnded(id),
         isOwnerStopping: () => runtime.scope.cancelled || runtime.drain.hasBegun,
+        spawnedData: () => spawnedData(runtime, order),
       },
     )
     hostedOwners.set(this.#process, this.owner)

@@ -14,7 +14,7 @@ import { HostedActor } from './hosted-actor.ts'
 import { HOSTS_GROUP } from '../../nursery/placement/host-choice.ts'
 import type { HostingOptions } from './feature.ts'
 import { resolveModule } from './resolve-module.ts'
-import { checkOrder } from './spawn-order.ts'
+import { type CheckedOrder, checkOrder } from './spawn-order.ts'
 import {
   END,
   type OwnerFrame,
@@ -24,10 +24,10 @@ import {
   RESUME,
   SPAWN,
   SPAWN_PROTOCOL,
-  type SpawnOrder,
 } from '../../nursery/placement/spawn-protocol.ts'
 import { HOST_STOP_GRACE_MS } from '../../nursery/placement/placement-times.ts'
 import { ownHostings } from '../../nursery/placement/placed-carrier.ts'
+import { codeStoreOf } from '../code/code-host.ts'
 import { grantsOfActor } from '../grants/lazy-grants.ts'
 
 /** Timeout for the first frame of a spawn stream. @limit Protocol */
@@ -74,7 +74,8 @@ class Hosting {
   readonly #settings: Required<HostingOptions>
   /** By placement id. An exited actor stays until its owner has received the exit. */
   readonly #placements = new Map<string, HostedActor>()
-  readonly #running = new Set<HostedActor>()
+  /** Whether each runs shipped code. */
+  readonly #running = new Map<HostedActor, boolean>()
   #idleStreams = 0
   #block: Block | undefined
 
@@ -88,8 +89,9 @@ class Hosting {
     const { discovery, scope } = this.#runtime
     const grants = grantsOfActor(this.#runtime)
     grants.onChange.push(() => {
-      for (const hosted of this.#running) {
-        const denial = grants.check(hosted.owner, 'spawn')
+      for (const [hosted, isShipped] of this.#running) {
+        const denial =
+          grants.check(hosted.owner, 'spawn') ?? (isShipped ? grants.check(hosted.owner, 'code') : undefined)
         if (denial !== undefined) hosted.giveUp(denial.message, undefined, denial)
       }
     })
@@ -158,17 +160,25 @@ class Hosting {
     if (scope.cancelled || drain.hasBegun) return refuseHere('leaving', 'it is leaving the mesh')
     if (this.#placements.has(placement)) return refuseHere('invalid', 'this placement id is already in use')
     if (this.#running.size >= maxActors) return refuseHere('full', `it already hosts ${maxActors} actors (maxActors)`)
-    const ofPeer = [...this.#running].filter(({ owner }) => owner === peer).length
+    const ofPeer = [...this.#running.keys()].filter(({ owner }) => owner === peer).length
     if (ofPeer >= maxActorsPerPeer)
       return refuseHere('full', `it already hosts ${ofPeer} actors for this owner (maxActorsPerPeer)`)
     let code: RefusalCode = 'invalid'
+    let release: (() => void) | undefined
     try {
       const order = checkOrder(wire, this.#runtime)
+      const codeDenial = order.shipped && grantsOfActor(this.#runtime).check(peer, 'code')
+      if (codeDenial !== undefined) return refuseHere('denied', codeDenial.message)
       code = 'module'
-      const urls = order.modules.map(({ name }) => resolveModule(name, directory))
+      const store = order.shipped && codeStoreOf(this.#runtime)
+      if (order.shipped !== undefined && store === undefined)
+        return refuseHere(code, 'it accepts no code: start it with --allow-code')
+      release = store?.hold(order.shipped!.version)
+      const urls = order.modules.map(({ name }) => resolveModule(name, directory, store?.folder))
       code = 'invalid'
-      return this.#start(placement, peer, stream, order, urls)
+      return this.#start(placement, peer, stream, { order, urls }, release)
     } catch (error) {
+      release?.()
       if (shortageOf(error) !== undefined) return refuseHere('full', whyNotStarted('process', error))
       return refuseHere(code, `${actor.name}: ${describeError(error).replace(/^InvalidArgument: /, '')}`)
     }
@@ -178,8 +188,8 @@ class Hosting {
     placement: string,
     owner: string,
     stream: FrameStream,
-    order: SpawnOrder,
-    urls: readonly string[],
+    { order, urls }: { readonly order: CheckedOrder; readonly urls: readonly string[] },
+    releaseCode: (() => void) | undefined,
   ): HostedActor {
     const { live, empty } = this.#open()
     const hosted: HostedActor = new HostedActor(
@@ -191,6 +201,7 @@ class Hosting {
         urls,
         recorder: live.recorder.open('actor', order.name),
         onExit: () => {
+          releaseCode?.()
           this.#running.delete(hosted)
           if (this.#running.size === 0) {
             this.#block = undefined
@@ -203,7 +214,7 @@ class Hosting {
       stream,
     )
     this.#placements.set(placement, hosted)
-    this.#running.add(hosted)
+    this.#running.set(hosted, order.shipped !== undefined)
     return hosted
   }
 

@@ -5,15 +5,21 @@ import { pathToFileURL } from 'node:url'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { packageAround } from '../../rpc/functions/package-path.ts'
 import { checkModuleName } from '../../nursery/placement/module-name.ts'
+import { parseShippedName } from '../code/shipped.ts'
+import { treeFolder } from '../code/store/layout.ts'
 
 /**
  * Resolves a module name from a spawn order to a file URL. `./path` is relative to `directory`. Other names are tried
  * in the enclosing package, then in node_modules, then with Node's resolver.
  *
  * @param directory an absolute path
+ * @param store the folder of the code store, if the order is for shipped code
  * @throws InvalidArgument listing the paths tried
  */
-export function resolveModule(name: string, directory: string): string {
+export function resolveModule(name: string, directory: string, store?: string): string {
+  const shipped = parseShippedName(name)
+  if (shipped !== undefined && store !== undefined)
+    return pathToFileURL(join(treeFolder(store, shipped.tree), checkModuleName(shipped.path))).href
   checkModuleName(name)
   const candidates = name.startsWith('./') ? [join(directory, name)] : candidatePaths(name, directory)
   const file = candidates.find(isFile) ?? (name.startsWith('./') ? undefined : resolvedByNode(name, directory))

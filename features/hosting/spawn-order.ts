@@ -16,6 +16,7 @@ import { warmActorsType } from '../../nursery/process/warm-pool.ts'
 import { checkModuleName } from '../../nursery/placement/module-name.ts'
 import { MAX_LOST_AFTER_MS, MIN_BEAT_MS } from '../../nursery/placement/placement-times.ts'
 import { MAX_PLACED_ADDRESSES, MAX_PLACED_MODULES, type SpawnOrder } from '../../nursery/placement/spawn-protocol.ts'
+import { parseShippedName, type ShippedOrder } from '../code/shipped.ts'
 
 /** Maximum characters of an address, namespace or trace context. */
 const MAX_TEXT = 512
@@ -45,12 +46,14 @@ const orderShape = v.object({
   lostAfterMs: v.between(0, MAX_LOST_AFTER_MS),
 })
 
+export type CheckedOrder = SpawnOrder & { readonly shipped?: ShippedOrder }
+
 /**
  * Validates every field of a spawn order from another actor.
  *
  * @throws GreenroomError naming the invalid field
  */
-export function checkOrder(wire: unknown, runtime: ActorRuntime): SpawnOrder {
+export function checkOrder(wire: unknown, runtime: ActorRuntime): CheckedOrder {
   const order = v.read(orderShape, wire, (why) => new InvalidArgument(why))
   const sent = wire as Record<string, unknown>
   if (order.lostAfterMs < 2 * order.beatMs) throw new InvalidArgument('lostAfterMs must be at least twice beatMs')
@@ -63,7 +66,10 @@ export function checkOrder(wire: unknown, runtime: ActorRuntime): SpawnOrder {
     throw new InvalidArgument(`limits.nice must be at least ${minNice} on this host`)
   return {
     ...order,
-    modules: order.modules.map(({ name, namespace }) => ({ name: checkModuleName(name), namespace })),
+    modules: order.modules.map(({ name, namespace }) => {
+      checkModuleName(parseShippedName(name)?.path ?? name)
+      return { name, namespace }
+    }),
     metadata: checkMetadata(order.metadata),
     normalGraceMs: order.normalGraceMs ?? order.graceMs,
     bootTimeoutMs: Math.min(BOOT_TIMEOUT_MS, order.bootTimeoutMs),

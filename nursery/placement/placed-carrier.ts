@@ -95,6 +95,11 @@ export class PlacedCarrier implements Carrier, Shutdown {
     return this.#host
   }
 
+  /** The order for the hosting root that was tried last. */
+  get order(): SpawnOrder | undefined {
+    return this.#order
+  }
+
   /** Set once the actor is ready. */
   get peerId(): string | undefined {
     return this.#peer?.id
@@ -181,7 +186,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       order = { ...order, ...(await preparing) }
     }
     attempt.signal.throwIfAborted()
-    return order
+    return (this.#order = order)
   }
 
   /** @param forget stops counting the actor on this host */

@@ -55,6 +55,8 @@ export interface ProcessEvents {
   onGone(id: string): void
   /** Whether the owner is stopping, and will therefore stop this child. */
   isOwnerStopping?(): boolean
+  /** Further data for the history's `spawned` entry. */
+  spawnedData?(): object
 }
 
 /** `normal`: ended by itself without an error. `shutdown`: ended on request. `abnormal`: anything else. */
@@ -300,7 +302,7 @@ export class ActorProcess implements Describable, Observable {
       case 'ready':
         this.#bootTimer?.stop()
         this.#target = message.target
-        this.history?.spawned(this.pid, this.host)
+        this.history?.spawned(this.pid, this.host, this.#events.spawnedData?.())
         this.#ready.resolve(message.target)
         return
       case 'bootFailed': {

@@ -20,9 +20,9 @@ export class ProcessHistory {
     this.#child = child
   }
 
-  /** @param host the hosting root of a child on another host */
-  spawned(pid: number | undefined, host: ActorRef | undefined): void {
-    this.#record({ type: 'spawned', data: { pid, on: host } })
+  /** @param host the hosting root of a child on another host @param more what the features say of the child */
+  spawned(pid: number | undefined, host: ActorRef | undefined, more: object | undefined): void {
+    this.#record({ type: 'spawned', data: { pid, on: host, ...more } })
   }
 
   /** Returns the entry's id, which is sent to the child with the cancel. */

@@ -73,8 +73,18 @@ export interface Feature<
     settings: Settings,
     actor: StartingActor,
   ): Promise<FeatureHooks | false | undefined> | FeatureHooks | false | undefined
+  /** Runs in a child whose boot has failed, and may reword the failure before the parent gets it. */
+  bootFailed?(settings: Settings, failure: BootFailure): Promise<BootFailure>
+  /** Further data for the history's `spawned` entry. @param child its settings, or its order if it is on another host */
+  spawned?(child: Settings | Sent): object | undefined
   /** Runs in the owner when a child has booted, before its set-up function and before any caller has its portal. */
   childReady?(child: ReadyChild<Settings>, runtime: ActorRuntime): Promise<void> | undefined
+}
+
+export interface BootFailure {
+  readonly error: unknown
+  /** The URL of the module that was being imported. */
+  readonly module: string | undefined
 }
 
 /** An actor that is about to be placed on one host. */
@@ -95,7 +105,7 @@ export interface RootFacts {
 }
 
 /** An actor before its libp2p node starts. */
-interface StartingActor {
+export interface StartingActor {
   readonly options: RuntimeOptions
   /** Runs when the start fails or the actor stops. */
   readonly teardown: Teardown
@@ -133,7 +143,7 @@ export interface FeatureHooks {
   /** Runs when the actor can serve calls, before its modules load. It may return a replacement for `rpc`. */
   afterServe?(rpc: Rpc, actor: BootingActor): Promise<Rpc> | undefined | void
   /** Runs before the actor's first record is published. */
-  beforeAnnounce?(network: Network, metadata: OwnMetadata): Promise<void>
+  beforeAnnounce?(network: Network, metadata: OwnMetadata): Promise<void> | void
   /** Runs before discovery has its first event. */
   onDiscovery?(discovery: Discovery): void
   /** Runs as soon as the runtime exists, before any other code can use it. */
@@ -163,6 +173,11 @@ export function featuresOf(runtime: ActorRuntime): readonly Feature[] {
 /** Merges the fields that the features contribute. */
 export function fromFeatures(runtime: ActorRuntime, fields: (feature: Feature) => object | undefined): object {
   return Object.assign({}, ...featuresOf(runtime).map(fields)) as object
+}
+
+/** What the features add to a child's `spawned` entry. */
+export function spawnedData(runtime: ActorRuntime, child: object): object {
+  return fromFeatures(runtime, (feature) => feature.spawned?.(child))
 }
 
 /** An actor's settings of one feature. */

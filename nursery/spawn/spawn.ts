@@ -17,7 +17,7 @@ import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { endWithBoot, spawnSpan } from '../runtime/telemetry.ts'
 import { setUpChild } from './run-setup.ts'
 import type { Setup } from '../process/setup-options.ts'
-import { featuresOf } from '../runtime/feature.ts'
+import { featuresOf, spawnedData } from '../runtime/feature.ts'
 
 /** One start of a child. */
 interface Spawn {
@@ -89,7 +89,7 @@ function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace }: 
     ),
     spec,
     startMethod,
-    { ...eventsOf(runtime, recorder), onGone: (id) => runtime.discovery.childEnded(id) },
+    { ...eventsOf(runtime, recorder, () => settings), onGone: (id) => runtime.discovery.childEnded(id) },
   )
   if (startMethod === 'warm') {
     const refill = (): void => carriers.pool?.refill()
@@ -103,17 +103,20 @@ function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace }: 
 function spawnRemote(runtime: ActorRuntime, { spec, recorder, settings, trace }: Spawn, avoid?: string): ActorProcess {
   const { PlacedCarrier: Carrier } = placing!
   const treeKey = new Uint8Array(randomBytes(TREE_KEY_BYTES))
+  let carrier: PlacedCarrier
   return new ActorProcess(
-    (events) => new Carrier({ runtime, spec, on: spec.on!, avoid }, events),
+    (events) => (carrier = new Carrier({ runtime, spec, on: spec.on!, avoid }, events)),
     makeBootMessage(runtime, { ...requestFrom(runtime, spec), treeKey, trace }, settings),
     spec,
     'process',
-    eventsOf(runtime, recorder),
+    eventsOf(runtime, recorder, () => carrier.order!),
   )
 }
 
-function eventsOf(runtime: ActorRuntime, recorder: ChildRecorder): ProcessEvents {
+/** @param child returns the child's settings, or its order */
+function eventsOf(runtime: ActorRuntime, recorder: ChildRecorder, child: () => object): ProcessEvents {
   return {
+    spawnedData: () => spawnedData(runtime, child()),
     // A remote actor's hosting root announces its exit to the mesh.
     onGone: () => {},
     isOwnerStopping: () => runtime.scope.cancelled || runtime.drain.hasBegun,

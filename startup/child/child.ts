@@ -12,6 +12,8 @@ import { decode } from '../../rpc/codec/codec.ts'
 import { encodeFailure } from '../../rpc/codec/error-codec.ts'
 import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { BootFailure } from '../../nursery/runtime/feature.ts'
+import { FEATURES } from '../features.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
 import { ParentRequests } from './parent-requests.ts'
 import { useChildEntry } from '../../nursery/process/child-entry.ts'
@@ -133,7 +135,10 @@ async function boot(message: BootMessage): Promise<void> {
     if (!parent.isThread) process.prependListener('SIGTERM', deferSigterm)
     await parent.send({ type: 'ready', target: runtime.self })
   } catch (error) {
-    await parent.send({ type: 'bootFailed', failure: encodeFailure(error, self, stacks), module })
+    let failed: BootFailure = { error, module }
+    // The cause may be a shortage that also keeps the feature's code from loading.
+    for (const feature of FEATURES) failed = (await feature.bootFailed?.(message, failed).catch(() => {})) ?? failed
+    await parent.send({ type: 'bootFailed', failure: encodeFailure(failed.error, self, stacks), module: failed.module })
     await parent.exit(1)
   }
 }

@@ -1,0 +1,33 @@
+import { join } from 'node:path'
+import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { showBytes } from '../../node/actor/show-bytes.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { openPrivateDirectory } from '../../node/files/private-files.ts'
+import type { FeatureHooks, StartingActor } from '../../nursery/runtime/feature.ts'
+import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
+import { CODE_GROUP, codeHosts } from './code-host.ts'
+import { shortVersion } from './format/manifest.ts'
+import { CodeStore } from './store/code-store.ts'
+import { CodeReceiver } from './transfer/receiver.ts'
+
+/** Opens the store of a root with `allowCode`. */
+export async function acceptCode(cacheMb: number, { options, teardown }: StartingActor): Promise<FeatureHooks> {
+  // `allowCode` implies hosting.
+  const { directory } = (options as typeof options & { readonly hosting: { readonly directory: string } }).hosting
+  const folder = join(await openPrivateDirectory(meshPaths(options.mesh).kept), 'code')
+  const store = await CodeStore.open({ folder, maxBytes: cacheMb * 2 ** 20, directory })
+  teardown.add(async () => await store.close())
+  return {
+    beforeAnnounce: (_network, metadata) => void metadata.join(CODE_GROUP),
+    attach(runtime) {
+      const receiver = new CodeReceiver(store, ({ peer, version, files, bytes }) => {
+        const sender = requesterOf(runtime.discovery, peer, 'a command')
+        const what = shortVersion(version)
+        areaLog('nursery').info(`received version ${what} from ${showRequester(sender)}: ${showBytes(bytes)}`)
+        const by = { name: sender.name, id: peer }
+        runtime.history?.record({ type: 'code', by, what, data: { version, files, bytes } })
+      })
+      codeHosts.set(runtime, { store, receiver })
+    },
+  }
+}

@@ -1,0 +1,13 @@
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { CodeStore } from './store/code-store.ts'
+import type { CodeReceiver } from './transfer/receiver.ts'
+
+/** The group of all roots with `allowCode`. Older releases are never in it. */
+export const CODE_GROUP = 'greenroom:code'
+
+/** Set for each root with `allowCode`, as soon as its runtime exists. */
+export const codeHosts = new WeakMap<ActorRuntime, { readonly store: CodeStore; readonly receiver: CodeReceiver }>()
+
+export function codeStoreOf(runtime: ActorRuntime): CodeStore | undefined {
+  return codeHosts.get(runtime)?.store
+}

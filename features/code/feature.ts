@@ -1,0 +1,112 @@
+import { GreenroomError } from '../../node/errors/errors.ts'
+import { readEnvSwitch } from '../../node/input/environment.ts'
+import * as option from '../../node/input/option-types.ts'
+import * as v from '../../node/input/shapes.ts'
+import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { type Feature, LazyState, settingsOf } from '../../nursery/runtime/feature.ts'
+import { serveWith } from '../../rpc/functions/define-builtin.ts'
+import { CODE_OFFER, CODE_PLAN, CODE_PUT } from './builtins.ts'
+import { CODE_GROUP, codeHosts, codeStoreOf } from './code-host.ts'
+import type { Shipper } from './shipper.ts'
+import type { Shipped, ShippedOrder } from './shipped.ts'
+import type { CodeReceiver } from './transfer/receiver.ts'
+
+/** Default `cacheMb`. @limit Option */
+const CODE_CACHE_MB = 2_048
+/** Highest `cacheMb`. @limit Option */
+const CODE_CACHE_BOUND_MB = 1_048_576
+
+/** Options for `allowCode`. */
+export interface CodeOptions {
+  /** Size of the store in MiB, 1 to 1,048,576. The least recently used versions are removed first. Default 2,048. */
+  readonly cacheMb?: number
+}
+
+export interface CodeFeatureOptions {
+  /**
+   * Sends this program's source and packages to the hosts of its actors and pools. They then run only under roots with
+   * `allowCode`. Any member of the mesh can pose as such a root and read the code. Default `GREENROOM_SHIP`, or else
+   * false.
+   */
+  readonly ship?: boolean
+  /**
+   * Accepts shipped code and deployments, and so lets other members run any code as this user. It implies `allowSpawn`
+   * and needs a named mesh. Only one root of a mesh on each machine can have it. Default false.
+   */
+  readonly allowCode?: boolean | CodeOptions
+}
+
+interface CodeSettings {
+  readonly ship?: boolean | undefined
+  readonly shipped?: Shipped | undefined
+  /** Set in a root with `allowCode`. */
+  readonly codeCacheMb?: number | undefined
+}
+
+const codeOptions = option.nested<CodeOptions>({ cacheMb: option.integer(1, CODE_CACHE_BOUND_MB) })
+
+const shippedOrder: v.Shape<ShippedOrder> = v.object({
+  version: v.pattern('the id of a version', /^[0-9a-f]{64}$/),
+  project: v.pattern('the URL of a folder', /^file:\/\/[!-~]{0,16384}\/$/),
+  sentWith: v.optional(v.pattern('versions', /^[ -~]{1,100}$/)),
+})
+
+const shippers = new LazyState<Shipper>(async () => (await import('./shipper.ts')).Shipper)
+
+/** Sends a program's code to the hosts of its actors, and stores it there. */
+export const code: Feature<CodeFeatureOptions, CodeSettings, { readonly shipped?: ShippedOrder }> = {
+  options: {
+    ship: option.boolean,
+    allowCode: (value, path) => (typeof value === 'object' ? codeOptions : option.boolean)(value, path),
+  },
+  configure({ ship = readEnvSwitch('GREENROOM_SHIP') === 'on', allowCode = false }, root) {
+    if (allowCode === false) return { ship }
+    root.refuseInGuest('allowCode')
+    root.requireNamedMesh('allowCode', 'shipped code needs')
+    return { ship, codeCacheMb: (allowCode === true ? undefined : allowCode.cacheMb) ?? CODE_CACHE_MB }
+  },
+  inherit({ ship, shipped }, runtime, sent) {
+    if (sent === undefined) return { ship, shipped }
+    return { shipped: sent.shipped && { ...sent.shipped, store: codeStoreOf(runtime)!.folder } }
+  },
+  placement: {
+    narrow(hosts, modules, runtime) {
+      if (!shipsCode(runtime, modules)) return hosts
+      return {
+        matches: (record) => record.meta.groups?.includes(CODE_GROUP) === true && hosts.matches(record),
+        words: `${hosts.words} that accepts shipped code (greenroom up --allow-code)`,
+      }
+    },
+    prepare: (attempt, runtime) =>
+      shipsCode(runtime, attempt.spec.modules)
+        ? shippers.load(runtime).then(async (shipper) => await shipper.ship(attempt))
+        : undefined,
+    read: (order) =>
+      order.shipped === undefined ? {} : { shipped: v.read(shippedOrder, order.shipped, (why) => new TypeError(why)) },
+  },
+  builtins: [
+    serveWith(receiverOf, CODE_OFFER, (receiver, ...call) => receiver.offer(...call)),
+    serveWith(receiverOf, CODE_PLAN, (receiver, ...call) => receiver.plan(...call)),
+    serveWith(receiverOf, CODE_PUT, (receiver, ...call) => receiver.put(...call)),
+  ],
+  async start({ shipped, codeCacheMb }, actor) {
+    if (shipped !== undefined) (await import('./user-paths.ts')).showUserPathsInStacks(shipped)
+    return codeCacheMb !== undefined && (await (await import('./accept-code.ts')).acceptCode(codeCacheMb, actor))
+  },
+  spawned: ({ shipped }) => shipped && { code: shipped.version },
+  bootFailed: async ({ shipped }, failure) =>
+    shipped === undefined ? failure : (await import('./user-paths.ts')).explainBootFailure(shipped, failure),
+}
+
+/** Whether this actor sends code along when it places an actor with these modules. */
+export function shipsCode(runtime: ActorRuntime, modules: ActorSpec['modules']): boolean {
+  const { ship, shipped } = settingsOf<CodeSettings>(runtime)
+  return (ship === true || shipped !== undefined) && modules.some((module) => typeof module !== 'string')
+}
+
+function receiverOf(runtime: ActorRuntime): CodeReceiver {
+  const host = codeHosts.get(runtime)
+  if (host !== undefined) return host.receiver
+  throw new GreenroomError('CODE_REFUSED', `${runtime.self.name} accepts no code: start it with --allow-code`)
+}

@@ -1,0 +1,144 @@
+import { join, relative, sep } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { areaLog, logProgress } from '../../node/actor/log.ts'
+import { showBytes } from '../../node/actor/show-bytes.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { onAbort } from '../../node/scopes/on-abort.ts'
+import { moduleName } from '../../nursery/placement/module-name.ts'
+import type { SpawnOrder } from '../../nursery/placement/spawn-protocol.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { type PlacementAttempt, settingsOf } from '../../nursery/runtime/feature.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { type CodeVersion, type Platform, shortVersion } from './format/manifest.ts'
+import { progressOf } from './progress.ts'
+import { Project } from './scan/project.ts'
+import { type Shipped, shippedName, type ShippedOrder } from './shipped.ts'
+import { treeFolder } from './store/layout.ts'
+import { readStoredVersion } from './store/stored-version.ts'
+import { upload } from './transfer/upload.ts'
+import { ownVersions } from './user-paths.ts'
+
+/** Data files that the log names for one upload. @limit Internal */
+const MAX_NAMED_FILES = 20
+
+/** A version, with what a spawn order says of it. */
+interface Sendable extends CodeVersion {
+  readonly shipped: ShippedOrder
+  /** The name of each entry file on the host. */
+  readonly names: readonly string[]
+  readonly dataFiles: readonly string[]
+}
+
+/** An upload that several starts wait for. It is cancelled when the last of them gives up. */
+interface SharedUpload {
+  readonly scope: CancelScope
+  readonly done: Promise<Sendable>
+  waiting: number
+}
+
+/** Sends an actor's code to the hosts on which it places actors. */
+export class Shipper {
+  readonly #runtime: ActorRuntime
+  /** By host and entry files. */
+  readonly #uploads = new Map<string, SharedUpload>()
+  #project: Project | undefined
+
+  constructor(runtime: ActorRuntime) {
+    this.#runtime = runtime
+  }
+
+  /** Makes sure that the host has the code, and returns the fields of the order that name it. */
+  async ship({
+    spec,
+    host,
+    signal,
+  }: PlacementAttempt): Promise<Pick<SpawnOrder, 'modules'> & { shipped: ShippedOrder }> {
+    signal.throwIfAborted()
+    const own = spec.modules.filter((module) => typeof module !== 'string')
+    const files = own.map(({ url }) => fileURLToPath(url))
+    const { shipped, names } = await this.#join(host, files, signal)
+    const modules = spec.modules.map((module) =>
+      typeof module === 'string'
+        ? moduleName(module)
+        : { name: names[own.indexOf(module)]!, namespace: module.namespace },
+    )
+    return { modules, shipped }
+  }
+
+  async #join(host: Target, files: readonly string[], signal: AbortSignal): Promise<Sendable> {
+    const key = JSON.stringify([host.id, files])
+    let shared = this.#uploads.get(key)
+    if (shared === undefined) {
+      const scope = new CancelScope(this.#runtime.scope)
+      shared = { scope, done: scope.run(async () => await this.#upload(host, files)), waiting: 0 }
+      this.#uploads.set(key, shared)
+    }
+    shared.waiting++
+    const aborted = Promise.withResolvers<never>()
+    const unlisten = onAbort([signal], aborted.reject)
+    try {
+      return await Promise.race([shared.done, aborted.promise])
+    } finally {
+      unlisten()
+      if (--shared.waiting === 0) {
+        this.#uploads.delete(key)
+        shared.scope.cancel('no actor waits for the upload')
+        shared.scope.close()
+      }
+    }
+  }
+
+  async #upload(host: Target, entries: readonly string[]): Promise<Sendable> {
+    const report = (line: string): void => logProgress('nursery', line)
+    const { version, files, bytes, sentBytes } = await upload(
+      this.#runtime.rpc.portal(host),
+      async (platform) => await this.#version(entries, platform),
+      progressOf(host.name, report),
+    )
+    if (files > 0)
+      report(
+        `shipped version ${shortVersion(version.id)} to ${host.name}: ${files} file${files === 1 ? '' : 's'}, ${showBytes(bytes)}, sent as ${showBytes(sentBytes)}${showDataFiles(version.dataFiles)}`,
+      )
+    return version
+  }
+
+  async #version(entries: readonly string[], platform: Platform): Promise<Sendable> {
+    const { shipped } = settingsOf<{ shipped: Shipped }>(this.#runtime)
+    if (shipped !== undefined) return await passOn(shipped, entries)
+    if (this.#project === undefined) {
+      const project = (this.#project = new Project({ warn: areaLog('nursery').warn }))
+      this.#runtime.atEnd(async () => await project.close())
+    }
+    const version = await this.#project.version(entries, platform)
+    return {
+      ...sendable(version),
+      shipped: { version: version.id, project: pathToFileURL(join(version.folder, sep)).href, sentWith: ownVersions() },
+      names: version.entries.map((path) => shippedName(version.id, path)),
+      dataFiles: version.dataFiles,
+    }
+  }
+}
+
+/** A shipped actor sends the version that it runs. */
+async function passOn({ store, ...shipped }: Shipped, entries: readonly string[]): Promise<Sendable> {
+  const version = await readStoredVersion(store, shipped.version)
+  const names = entries.map((file) => {
+    const [tree, ...path] = relative(treeFolder(store, ''), file).split(sep)
+    if (version.manifests.some(({ id }) => id === tree)) return shippedName(tree!, path.join('/'))
+    throw new InvalidArgument(
+      `${file} is not part of the shipped code: name a module that is installed on the hosts by a string, such as 'some-package/worker.js'`,
+    )
+  })
+  return { ...sendable(version), shipped, names, dataFiles: [] }
+}
+
+function sendable(version: CodeVersion): CodeVersion {
+  return { id: version.id, manifests: version.manifests, read: (files) => version.read(files) }
+}
+
+function showDataFiles(files: readonly string[]): string {
+  if (files.length === 0) return ''
+  const more = files.length > MAX_NAMED_FILES ? ` and ${files.length - MAX_NAMED_FILES} more` : ''
+  return `; besides code, the version has ${files.slice(0, MAX_NAMED_FILES).join(', ')}${more}`
+}

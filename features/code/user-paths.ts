@@ -1,0 +1,54 @@
+import { sep } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { GREENROOM_VERSION } from '../../node/system/version.ts'
+import type { BootFailure } from '../../nursery/runtime/feature.ts'
+import type { Shipped } from './shipped.ts'
+import { treeFolder } from './store/layout.ts'
+
+/** Returns a function that replaces the store's trees by the project folder, in file URLs and in paths. */
+export function userPaths({ store, project }: Shipped): (text: string) => string {
+  const trees = `${treeFolder(store, '')}${sep}`
+  const asUrl = anyTreeIn(pathToFileURL(trees).href)
+  const asPath = anyTreeIn(trees)
+  const folder = projectPath(project)
+  return (text) => text.replace(asUrl, () => project).replace(asPath, () => folder)
+}
+
+/** The project may be on another kind of system. @throws TypeError unless it is a file URL */
+export function projectPath(project: string): string {
+  return fileURLToPath(project, { windows: /^file:\/\/(?:[^/]|\/[a-z]:)/i.test(project) })
+}
+
+/** Makes this actor's stacks show the user's paths. It changes `Error`, so only a child may call it. */
+export function showUserPathsInStacks(shipped: Shipped): void {
+  const show = userPaths(shipped)
+  const prepare = Error.prepareStackTrace.bind(Error)
+  Error.prepareStackTrace = (error, frames) => show(prepare(error, frames) as string)
+}
+
+/** Such as `greenroom 0.3.0 on Node 24.2.0`. */
+export function ownVersions(): string {
+  return `greenroom ${GREENROOM_VERSION} on Node ${process.versions.node}`
+}
+
+/** Puts the user's paths into the failure, and adds what may differ from the user's machine. */
+export function explainBootFailure(shipped: Shipped, { error, module }: BootFailure): BootFailure {
+  const show = userPaths(shipped)
+  if (error instanceof Error) {
+    const isMissing = /^(?:ENOENT|(?:ERR_)?MODULE_NOT_FOUND)$/.test(String((error as NodeJS.ErrnoException).code))
+    const cure = isMissing ? '; a file that no literal import names needs greenroom.include in package.json' : ''
+    const sender = shipped.sentWith === undefined ? '' : `, the sender ${shipped.sentWith}`
+    // Some errors have read-only fields.
+    Reflect.set(error, 'stack', show(error.stack ?? ''))
+    Reflect.set(
+      error,
+      'message',
+      `${show(error.message)} (shipped code; the host has ${ownVersions()}${sender}${cure})`,
+    )
+  }
+  return { error, module: module && show(module) }
+}
+
+function anyTreeIn(trees: string): RegExp {
+  return new RegExp(String.raw`${trees.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)}[0-9a-f]{64}[/\\]`, 'g')
+}
