@@ -1,5 +1,6 @@
 import { Command } from 'commander'
 import { chaosCommands } from '../features/chaos/cli/declare.ts'
+import { codeCommands } from '../features/code/cli/declare.ts'
 import { debugCommands } from '../features/debug/cli/declare.ts'
 import { grantsCommands } from '../features/grant-admin/cli/declare.ts'
 import { historyCommands } from '../features/history/cli/declare.ts'
@@ -22,6 +23,7 @@ const GROUPS: readonly CommandGroup[] = [
   controlCommands,
   chaosCommands,
   nngCommands,
+  codeCommands,
   debugCommands,
   topicCommands,
   membershipCommands,

@@ -26,6 +26,8 @@ export interface Target {
   readonly dependency?: Dependency & { readonly subpath: string }
 }
 
+export const UNREADABLE: PackageJson = Object.freeze({})
+
 /** The folders of greenroom's repository that hold programs, which use the library as any other program does. */
 const PROGRAMS = new Set(['test', 'examples', 'bench'])
 const CONDITIONS = ['node', 'node-addons', 'module-sync', 'default']
@@ -34,7 +36,7 @@ const CONDITIONS = ['node', 'node-addons', 'module-sync', 'default']
 export class Resolver {
   readonly #packages = new Map<string, PackageJson | undefined>()
 
-  /** The package.json in a folder. It is empty if the file is not a JSON object. */
+  /** The package.json in a folder. It is {@link UNREADABLE} if the file is not a JSON object. */
   packageIn(folder: string): PackageJson | undefined {
     if (!this.#packages.has(folder)) this.#packages.set(folder, readPackage(join(folder, 'package.json')))
     return this.#packages.get(folder)
@@ -72,7 +74,7 @@ export class Resolver {
   /** Undefined if the import does not resolve. @param from the real path of the importing file */
   resolve({ specifier, kind }: Import, from: string): Target | undefined {
     if (isBuiltin(specifier) || /^(node|data):/.test(specifier)) return {}
-    if (/^(\.\.?(\/|$)|file:)/.test(specifier) || isAbsolute(specifier)) {
+    if (/^\.\.?(\/|$)/.test(specifier) || isAbsoluteSpecifier(specifier)) {
       if (kind === 'require') return found(this.#required(resolve(dirname(from), specifier)))
       const path = pathOf(specifier, from)
       if (path === undefined) return undefined
@@ -150,6 +152,19 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
+export function parseObject(text: string): PackageJson | undefined {
+  try {
+    const json: unknown = JSON.parse(text)
+    return isRecord(json) ? json : undefined
+  } catch {
+    return undefined
+  }
+}
+
+export function isAbsoluteSpecifier(specifier: string): boolean {
+  return specifier.startsWith('file:') || isAbsolute(specifier)
+}
+
 /** The path of a URL that is relative to a file, if it has one. */
 export function pathOf(url: string, from: string): string | undefined {
   try {
@@ -173,13 +188,7 @@ function fileIn(folder: string, target: string | undefined): string | undefined 
 }
 
 function readPackage(file: string): PackageJson | undefined {
-  if (!isFile(file)) return undefined
-  try {
-    const json: unknown = JSON.parse(decodeLoosely(readFileSync(file)))
-    return isRecord(json) ? json : {}
-  } catch {
-    return {}
-  }
+  return isFile(file) ? (parseObject(decodeLoosely(readFileSync(file))) ?? UNREADABLE) : undefined
 }
 
 /** The target of a key in `exports` or `imports`. Of the patterns that match, the longest prefix wins. */

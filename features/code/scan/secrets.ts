@@ -1,0 +1,37 @@
+import { sep } from 'node:path'
+
+const SECRET_NAMES = [
+  /\/\.env[^/]*$/,
+  /\/(\.npmrc|\.yarnrc\.yml|[._]netrc|\.pgpass|\.pypirc|\.git-credentials|\.dev\.vars)$/,
+  /\/id_(rsa|dsa|ecdsa|ed25519)(?![^/]*\.pub$)[^/]*$/,
+  /\.(env|pem|key|p8|p12|pfx|ppk|jks|keystore)$/,
+  /\/\.(ssh|aws|gnupg|kube|docker)\/[^/]+$/,
+]
+
+/** The header must be followed by a body, also in a string literal: code that only parses keys is no secret. */
+const PRIVATE_KEY = /PRIVATE KEY( BLOCK)?-----([\s"'`+,]|\\[rn]){0,64}([\w+/]{32}|Proc-Type:|Version:|Comment:)/
+
+/** More than the longest match of {@link PRIVATE_KEY}, in bytes of UTF-16. */
+const OVERLAP = 512
+
+/** Whether a file has a name that secrets usually have. */
+export function hasSecretName(file: string): boolean {
+  const path = file.replaceAll(sep, '/').toLowerCase()
+  return SECRET_NAMES.some((name) => name.test(path))
+}
+
+/** Looks for a private key in the pieces of one file. */
+export class KeyFinder {
+  found = false
+  #tail = Buffer.alloc(0)
+
+  update(piece: Buffer): void {
+    this.found ||= holdsKey(Buffer.concat([this.#tail, piece.subarray(0, OVERLAP)])) || holdsKey(piece)
+    this.#tail = Buffer.from(piece.subarray(-OVERLAP))
+  }
+}
+
+function holdsKey(bytes: Buffer): boolean {
+  if (!bytes.includes('KEY') && !bytes.includes('K\0E\0Y')) return false
+  return PRIVATE_KEY.test(bytes.toString('latin1').replaceAll('\0', ''))
+}

@@ -1,0 +1,80 @@
+// The field `greenroom` of a package.json.
+import { lstatSync, realpathSync } from 'node:fs'
+import { glob } from 'node:fs/promises'
+import { basename, isAbsolute, join, relative, sep } from 'node:path'
+import { InvalidArgument } from '../../../node/errors/errors.ts'
+import { isRecord, statOf, type PackageJson } from './resolver.ts'
+
+/** What a package.json adds to the files that imports reach. */
+export interface Settings {
+  /** The files that `include` matches, before links are followed. */
+  readonly files: readonly string[]
+  /** Those that it names without a wildcard. */
+  readonly named: readonly string[]
+  /** The packages that it names as `node_modules/<name>`. */
+  readonly packages: readonly string[]
+  readonly hostPackages: readonly string[]
+}
+
+const PACKAGE_NAME = /^(@[\w~][\w.~-]*\/)?[\w~][\w.~-]*$/
+const PACKAGE_PATTERN = /^node_modules\/((?:@[^/*]+\/)?[^/*]+)(\/|$)/
+
+/** @throws InvalidArgument for a field of another form */
+export async function readSettings(folder: string, json: PackageJson, warn: (text: string) => void): Promise<Settings> {
+  const bad = (why: string): Error => new InvalidArgument(`in ${join(folder, 'package.json')}, greenroom${why}`)
+  const { greenroom = {} } = json
+  if (!isRecord(greenroom)) throw bad(' must be an object, such as { "include": ["data/**"] }')
+  const unknown = Object.keys(greenroom).find((key) => key !== 'include' && key !== 'hostPackages')
+  if (unknown !== undefined) throw bad(`.${unknown} is unknown: the fields are include and hostPackages`)
+  const list = (key: string): string[] => {
+    const values: unknown[] = [greenroom[key] ?? []].flat()
+    if (!values.every((value) => typeof value === 'string')) throw bad(`.${key} must be a list of strings`)
+    return values.map((value) => value.trim()).filter((value) => value !== '')
+  }
+  const hostPackages = list('hostPackages')
+  const notName = hostPackages.find((name) => !PACKAGE_NAME.test(name))
+  if (notName !== undefined) throw bad(`.hostPackages has '${notName}': give only a package's name, such as 'canvas'`)
+
+  const [files, named, packages] = [new Set<string>(), [] as string[], [] as string[]]
+  for (const written of list('include')) {
+    const isRemoval = written.startsWith('!')
+    const pattern = written.replaceAll('\\', '/').replace(/^!?(\.\/)*/, '')
+    if (isAbsolute(pattern) || /^[a-z]:/i.test(pattern))
+      throw bad(`.include has '${written}': give a path relative to that file's folder`)
+    const name = PACKAGE_PATTERN.exec(pattern)?.[1]
+    if (name !== undefined && !isRemoval) {
+      packages.push(name)
+      continue
+    }
+    const matches = await Array.fromAsync(filesOf(folder, pattern, []))
+    for (const file of matches) files[isRemoval ? 'delete' : 'add'](file)
+    if (isRemoval) continue
+    if (matches[0] === join(folder, pattern)) named.push(matches[0])
+    if (matches.length === 0) warn(bad(`.include has '${written}', which matches no file`).message)
+  }
+  return { files: [...files].toSorted(), named, packages, hostPackages }
+}
+
+/**
+ * The files that a pattern matches. A folder stands for its content. Wildcards skip hidden names and `node_modules`.
+ *
+ * @param above the real folders that are being listed, so that a cycle of links ends
+ */
+async function* filesOf(folder: string, pattern: string, above: readonly string[]): AsyncGenerator<string> {
+  // A name such as `[id].ts` is a path, if it exists.
+  const isPath = statOf(join(folder, pattern)) !== undefined && !pattern.includes('*')
+  const matches = isPath
+    ? [pattern]
+    : glob(pattern, { cwd: folder, exclude: (name) => basename(name) === 'node_modules' })
+  for await (const match of matches) {
+    const path = join(folder, match)
+    if (relative(folder, path).split(sep).includes('node_modules')) continue
+    const stat = statOf(path)
+    if (stat?.isFile() === true) yield path
+    if (stat?.isDirectory() !== true) continue
+    const real = realpathSync.native(path)
+    // `**` lists a plain folder by itself, but not a linked one.
+    const isListed = pattern.endsWith('**') && !lstatSync(path).isSymbolicLink()
+    if (!isListed && !above.includes(real)) yield* filesOf(path, '*', [...above, real])
+  }
+}
