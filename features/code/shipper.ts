@@ -1,7 +1,6 @@
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { areaLog, logProgress } from '../../node/actor/log.ts'
-import { showBytes } from '../../node/actor/show-bytes.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
@@ -10,17 +9,14 @@ import type { SpawnOrder } from '../../nursery/placement/spawn-protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { type PlacementAttempt, settingsOf } from '../../nursery/runtime/feature.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { type CodeVersion, type Platform, shortVersion } from './format/manifest.ts'
-import { progressOf } from './progress.ts'
+import type { CodeVersion, Platform } from './format/manifest.ts'
+import { progressOf, showUpload } from './progress.ts'
 import { Project } from './scan/project.ts'
 import { type Shipped, shippedName, type ShippedOrder } from './shipped.ts'
 import { treeFolder } from './store/layout.ts'
 import { readStoredVersion } from './store/stored-version.ts'
 import { upload } from './transfer/upload.ts'
 import { ownVersions } from './user-paths.ts'
-
-/** Data files that the log names for one upload. @limit Internal */
-const MAX_NAMED_FILES = 20
 
 /** A version, with what a spawn order says of it. */
 interface Sendable extends CodeVersion {
@@ -91,16 +87,13 @@ export class Shipper {
 
   async #upload(host: Target, entries: readonly string[]): Promise<Sendable> {
     const report = (line: string): void => logProgress('nursery', line)
-    const { version, files, bytes, sentBytes } = await upload(
+    const sent = await upload(
       this.#runtime.rpc.portal(host),
       async (platform) => await this.#version(entries, platform),
       progressOf(host.name, report),
     )
-    if (files > 0)
-      report(
-        `shipped version ${shortVersion(version.id)} to ${host.name}: ${files} file${files === 1 ? '' : 's'}, ${showBytes(bytes)}, sent as ${showBytes(sentBytes)}${showDataFiles(version.dataFiles)}`,
-      )
-    return version
+    if (sent.files > 0) report(showUpload(host.name, sent))
+    return sent.version
   }
 
   async #version(entries: readonly string[], platform: Platform): Promise<Sendable> {
@@ -135,10 +128,4 @@ async function passOn({ store, ...shipped }: Shipped, entries: readonly string[]
 
 function sendable(version: CodeVersion): CodeVersion {
   return { id: version.id, manifests: version.manifests, read: (files) => version.read(files) }
-}
-
-function showDataFiles(files: readonly string[]): string {
-  if (files.length === 0) return ''
-  const more = files.length > MAX_NAMED_FILES ? ` and ${files.length - MAX_NAMED_FILES} more` : ''
-  return `; besides code, the version has ${files.slice(0, MAX_NAMED_FILES).join(', ')}${more}`
 }
