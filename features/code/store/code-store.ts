@@ -13,6 +13,7 @@ import {
 import { lockForProcess, type ProcessLock } from '../../../node/files/process-lock.ts'
 import { decodeLoosely } from '../../../node/input/decode-text.ts'
 import { packageAround } from '../../../rpc/functions/package-path.ts'
+import { prepareChildEntry } from '../../../nursery/process/child-entry.ts'
 import type { CodeOffer } from '../builtins.ts'
 import { DiskThread } from './disk-thread.ts'
 import type { Needed, Shortage, StoredTree } from './disk.ts'
@@ -65,6 +66,8 @@ export class CodeStore {
 
   /** @throws GreenroomError `CODE_STORE_UNUSABLE` if another root has it, or a newer release wrote it */
   static async open(settings: CodeStoreSettings): Promise<CodeStore> {
+    // The disk thread starts from the same bundle as children.
+    await prepareChildEntry()
     await mkdir(dirname(settings.folder), { recursive: true, mode: 0o700 })
     const folder = await realpath(await openPrivateDirectory(settings.folder))
     await checkFormat(folder)
