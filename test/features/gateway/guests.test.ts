@@ -218,6 +218,8 @@ test('a guest machine stores only its invitation, and cannot act as a member', a
 
 test.each<[object, RegExp]>([
   [{ can: 'spawn' }, /could read the mesh secret/],
+  [{ can: 'code' }, /could read the mesh secret/],
+  [{ can: 'see, deploy' }, /could read the mesh secret/],
   [{ can: 'all' }, /could read the mesh secret/],
   [{ can: 'end' }, /needs 'see'/],
   [{ can: [] }, /at least one right/],
