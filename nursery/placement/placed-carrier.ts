@@ -12,7 +12,10 @@ import {
   ProtocolError,
   showActor,
 } from '../../node/errors/errors.ts'
+import { isError } from '../../node/errors/is-error.ts'
+import { areaLog } from '../../node/actor/log.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
+import { decodeFailure } from '../../rpc/codec/error-codec.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
 import { passOutput } from '../process/actor-output.ts'
@@ -35,6 +38,10 @@ import { featuresOf, fromFeatures } from '../runtime/feature.ts'
 
 /** Bytes of a frame left free around a spawn order, as a generous margin. */
 const ORDER_ROOM = 64 * 1024
+
+/** The codes and messages of an import that fails because a file, package, export or namespace is missing. */
+const MISSING_CODE = /^(ERR_)?MODULE_NOT_FOUND$|^ERR_PACKAGE_(PATH_NOT_EXPORTED|IMPORT_NOT_DEFINED)$/
+const MISSING_MESSAGE = /does not provide an export named|^Named export .* not found|^it does not expose /
 
 export interface PlacedCarrierOptions {
   readonly runtime: ActorRuntime
@@ -156,7 +163,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       const forget = this.#countOn(host.peerId)
       let attempt: Attempt
       try {
-        attempt = await this.#tryHost(host, await this.#prepare(host, order), forget)
+        attempt = await this.#tryHost(host, await this.#prepare(host, order), forget, host === hosts.at(-1))
       } catch (error) {
         forget()
         if (error instanceof InvalidArgument) return this.#fail(error.message, error)
@@ -189,8 +196,11 @@ export class PlacedCarrier implements Carrier, Shutdown {
     return (this.#order = order)
   }
 
-  /** @param forget stops counting the actor on this host */
-  async #tryHost(record: ActorRecord, order: SpawnOrder, forget: () => void): Promise<Attempt> {
+  /**
+   * @param forget stops counting the actor on this host
+   * @param isLast the last host's failed import stays the cause of the `BootFailed`
+   */
+  async #tryHost(record: ActorRecord, order: SpawnOrder, forget: () => void, isLast: boolean): Promise<Attempt> {
     const { runtime } = this.#options
     const host = targetOf(record)
     const outcome = Promise.withResolvers<Attempt>()
@@ -232,6 +242,13 @@ export class PlacedCarrier implements Carrier, Shutdown {
           if (event.type === 'exited') forget()
           if (event.type === 'givenUp' && mayMove()) {
             hostsEnd = `it stopped the actor: ${event.why}`
+            return
+          }
+          const missing = isLast || !mayMove() ? undefined : missingCodeOf(event)
+          if (missing !== undefined) {
+            const why = `'${order.name}' did not start on ${showActor(host)}, so the next host is tried: ${missing}`
+            runtime.scope.run(() => areaLog('nursery').warn(why))
+            hostsEnd = missing
             return
           }
           if (event.type === 'exited' && hostsEnd !== undefined && mayMove())
@@ -347,6 +364,16 @@ export class PlacedCarrier implements Carrier, Shutdown {
       )
     return order
   }
+}
+
+/** The error, if the actor failed to boot because its host lacks some of the code. Another host may have it. */
+function missingCodeOf(event: PlacementEvent): string | undefined {
+  if (event.type !== 'bootFailed' || event.module === undefined) return undefined
+  const { cause } = decodeFailure(event.failure)
+  if (!isError(cause)) return undefined
+  const { code = '', message } = cause as NodeJS.ErrnoException
+  const isMissing = (typeof code === 'string' && MISSING_CODE.test(code)) || MISSING_MESSAGE.test(message)
+  return isMissing ? `${event.module}: ${describeError(cause)}` : undefined
 }
 
 function wireToOwnHosting(runtime: ActorRuntime): Wire {

@@ -34,6 +34,8 @@ export class PoolHost {
   isAsked = false
   /** Failed starts in a row. */
   failures = 0
+  /** The last reason for a failed start that was logged since a worker started here. */
+  reported: string | undefined
   /** Workers in a row that died before they had finished a task. A successful start does not reset it. */
   crashes = 0
   /** Whether it is paused after a crash in a task. Its workers do start, so tasks wait for it beyond `waitMs`. */

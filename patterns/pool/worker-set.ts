@@ -1,5 +1,5 @@
 import { areaLog } from '../../node/actor/log.ts'
-import { ActorDied, describeError, GreenroomError } from '../../node/errors/errors.ts'
+import { ActorDied, describeError, GreenroomError, showActor } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { noHost } from '../../nursery/placement/host-choice.ts'
@@ -40,6 +40,8 @@ export class WorkerSet {
   #live = 0
   #opening: PromiseWithResolvers<void> | undefined
   #bootError: unknown
+  /** Logs a local start that failed during the opening. If the opening fails too, it throws the error instead. */
+  #reportAtOpening: (() => void) | undefined
   #idleTimer: ReturnType<typeof startTimer> | undefined
   #waitTimer: ReturnType<typeof startTimer> | undefined
   #hasWaited = false
@@ -145,6 +147,7 @@ export class WorkerSet {
     const worker = new Worker(this.#runtime, this.#settings, this.#scope, host.id, {
       onReady: () => {
         host.failures = 0
+        host.reported = undefined
         this.#bootError = undefined
         this.#stopWaiting()
         const [spare] = [...(donor?.workers ?? [])].sort((a, b) => a.load - b.load)
@@ -155,9 +158,8 @@ export class WorkerSet {
       // A new grant may apply to the other workers too. Those that still refuse will say so.
       onGained: (functionId) => this.#all.forEach(({ functions }) => functions?.add(functionId)),
       onBootFailed: (error) => {
-        // If the pool fails to open here, it throws the error instead.
-        if (host.failures === 0 && (this.#opening === undefined || host.id !== undefined))
-          this.#warn(describeError(error))
+        if (this.#opening === undefined || host.id !== undefined) this.#reportFailedStart(host, error)
+        else this.#reportAtOpening = () => this.#reportFailedStart(host, error)
         this.#bootError = error
         host.workers.delete(worker)
         host.onBootFailed()
@@ -176,6 +178,18 @@ export class WorkerSet {
     this.#live++
     this.#all.add(worker)
     void worker.ended.then(() => this.#all.delete(worker))
+  }
+
+  /** Retries fail in the same way, so each reason is logged once. */
+  #reportFailedStart(host: PoolHost, error: unknown): void {
+    const why = describeError(error)
+    // Peer ids, process ids and times differ between tries.
+    const reason = why.replaceAll(/\(\w{8}\)|\d+/g, '')
+    if (reason === host.reported) return
+    host.reported = reason
+    const root = host.id === undefined ? undefined : this.#runtime.discovery.state.registry.get(host.id)
+    const where = root === undefined ? '' : ` on ${showActor({ name: root.name, id: root.peerId })}`
+    this.#warn(`a worker failed to start${where}: ${why}`)
   }
 
   #onLost(host: PoolHost, worker: Worker, death: ActorDied): void {
@@ -225,6 +239,8 @@ export class WorkerSet {
     if (wanted === 0 || this.ready.length > 0) {
       this.#stopWaiting()
       if (isStarting) return
+      this.#reportAtOpening?.()
+      this.#reportAtOpening = undefined
       this.#opening?.resolve()
       this.#opening = undefined
       return
