@@ -184,7 +184,7 @@ export type {
   ServedCall,
   PendingWait,
 } from './nursery/events/actor-tree.ts'
-export type { ActorVitals, ConnectionVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
+export type { ActorVitals, ConnectionVitals, StaleCodeVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
 export type { ProcessReading } from './node/actor/process-meter.ts'
 export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-stats.ts'
 

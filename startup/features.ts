@@ -10,6 +10,7 @@ import { hosting, type HostingFeatureOptions } from '../features/hosting/feature
 import { meters, type MetricsFeatureOptions, prometheus } from '../features/metrics/feature.ts'
 import * as network from '../features/network/feature.ts'
 import type { MdnsFeatureOptions, RelayFeatureOptions } from '../features/network/feature.ts'
+import { staleCode, type StaleCodeFeatureOptions } from '../features/stale-code/feature.ts'
 import { core } from '../nursery/inspect/core-builtins.ts'
 import type { Feature } from '../nursery/runtime/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
@@ -23,6 +24,7 @@ export interface FeatureOptions
     MetricsFeatureOptions,
     HostingFeatureOptions,
     CodeFeatureOptions,
+    StaleCodeFeatureOptions,
     HistoryFeatureOptions,
     DebugFeatureOptions,
     ChaosFeatureOptions,
@@ -45,6 +47,7 @@ export const FEATURES: readonly Feature[] = [
   network.mdns,
   code,
   hosting,
+  staleCode,
   gateway,
   debug,
   chaos,

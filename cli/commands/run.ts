@@ -24,6 +24,7 @@ export async function runProgram(
       GREENROOM_MESH: mesh,
       ...(options.debug === true && { GREENROOM_DEBUG: 'on' }),
       ...(options.ship === true && { GREENROOM_SHIP: 'on' }),
+      ...(options.staleCode && { GREENROOM_STALE_CODE: options.staleCode }),
     },
   })
   // A terminal signals both processes. The program treats two signals in quick succession as one.

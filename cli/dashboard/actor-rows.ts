@@ -4,6 +4,7 @@ import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { type ActorView, healthOf, type MeshModel } from '../model/mesh-model.ts'
 import type { ShownLine } from '../model/log-follower.ts'
 import { patternKey } from '../model/rates.ts'
+import { showStaleCode } from '../output/show-stale-code.ts'
 import { showMs, showName, visible } from '../output/text.ts'
 import type { ActorDetail, ActorRow, LogRow, Reading, Ref, TreeLink } from './messages.ts'
 
@@ -32,6 +33,7 @@ export function actorRow(actor: ActorView): ActorRow {
     health: HEALTH_WORDS[text] ?? text.toLowerCase(),
     tone,
     silent,
+    staleCode: vitals?.staleCode?.map(showStaleCode),
     reading: vitals && readingOf(actor, vitals),
   }
   rows.set(actor, row)

@@ -25,6 +25,8 @@ export interface ActorRow extends Ref {
   readonly tone: Tone
   /** Why the last poll failed. */
   readonly silent?: string | undefined
+  /** A sentence for each module whose code at this root differs from an owner's. */
+  readonly staleCode?: readonly string[] | undefined
   readonly reading?: Reading | undefined
 }
 

@@ -1,4 +1,4 @@
-import { Argument } from 'commander'
+import { Argument, Option } from 'commander'
 import { LEVELS } from '../input/choices.ts'
 import { readCount, readTimeout } from '../input/read-option.ts'
 import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
@@ -52,6 +52,12 @@ function declare(declaration: Declaration) {
       .argument('[args...]', "passed to the program unchanged; put greenroom's options before the file")
       .option('--ship', "sends the program's source and packages to the hosts of its actors and pools")
       .option('--debug', "opens a prompt here at the errors and breakpoints of the program's actors")
+      .addOption(
+        new Option(
+          '--stale-code <policy>',
+          "what to do with a host whose code differs from the program's; default warn",
+        ).choices(['warn', 'refuse', 'allow']),
+      )
       .passThroughOptions(),
     cancel: ending('cancel', 'stops an actor gracefully: cancels its tasks and descendants, and lets them clean up', [
       'greenroom cancel worker-3',

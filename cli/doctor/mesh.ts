@@ -1,5 +1,6 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
+import { showStaleCode } from '../output/show-stale-code.ts'
 import { showMs, visible, showRef } from '../output/text.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
 
@@ -97,6 +98,15 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): (Finding | undefined)[] {
     judgeConnections(root.vitals, who),
     judgeAddresses(root, facts),
     judgeDials(root),
+    ...(root.vitals.staleCode ?? []).map((stale) =>
+      warning(
+        'stale code',
+        `on ${who}, ${showStaleCode(stale)}`,
+        stale.needsRestart
+          ? "restart those actors: 'greenroom drain' replaces a worker of a pool or a supervisor"
+          : "copy the newer files to the other side and restart what runs there, or ship the code: 'greenroom run --ship'",
+      ),
+    ),
   ]
 }
 

@@ -214,6 +214,7 @@ export function healthOf({ member, silent, isRefused, vitals }: ActorView): Heal
   if (vitals === undefined) return { text: 'unasked', tone: 'dim' }
   if (vitals.draining === true) return { text: 'drains', tone: 'warn' }
   if ((vitals.eventLoop.delayMs?.p99 ?? 0) >= LATE_LOOP_MS) return { text: 'late', tone: 'warn' }
+  if (vitals.staleCode !== undefined) return { text: 'stale', tone: 'warn' }
   if (!vitals.discovery.joined) return { text: 'joining', tone: 'warn' }
   // Only roots send probes.
   if (member.parent === null && (vitals.discovery.stretch > 1 || vitals.discovery.heard < 1))

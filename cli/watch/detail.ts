@@ -12,6 +12,7 @@ import {
   showUs,
   visible,
 } from '../output/text.ts'
+import { showStaleCode } from '../output/show-stale-code.ts'
 import { cell, type Line, plain, rule, span } from './line.ts'
 import { PATTERN_COLUMNS, patternRowsOf } from './pattern-list.ts'
 import type { ScreenData } from './screen-data.ts'
@@ -105,6 +106,7 @@ function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
         `knows ${showCount(discovery.actors, 'actor')}, ${showCount(discovery.links, 'neighbour')}, hears ${showShare(discovery.heard)}`,
       ],
       ['log', `from ${vitals.logLevel} on`],
+      ...(vitals.staleCode ?? []).map((stale) => ['stale code', showStaleCode(stale)] as const),
     )
   }
   const health = healthOf(actor)

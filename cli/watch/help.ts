@@ -16,6 +16,7 @@ const KEYS: readonly (readonly [string, string])[] = [
 ]
 const WORDS = [
   '* marks the arbiter. HEALTH: up; late (event loop delay of 100 ms or more);',
+  "stale (its code differs from an owner's);",
   'unsure (some of its probes fail); SUSPECT (other roots cannot reach it);',
   'SILENT (no answer to this screen). P50, P99: latency of calls served since the',
   'last poll. CREDIT: items that a stream may send before it must wait.',

@@ -43,6 +43,8 @@ export interface ActorVitals extends ActorReading {
   readonly leftOut: number
   /** Traffic with other trees, at most 256. Older builds omit the field. */
   readonly traffic?: readonly TrafficVitals[]
+  /** A hosting root's modules that differ from an owner's copy, at most 32. Absent if there are none. */
+  readonly staleCode?: readonly StaleCodeVitals[]
   readonly discovery: ActorReading['discovery'] & {
     readonly joined: boolean
     readonly leaving: boolean
@@ -61,6 +63,18 @@ export interface TrafficVitals {
   readonly calls: number
   readonly bytesSent: number
   readonly bytesReceived: number
+}
+
+/** A module whose code at a hosting root differs from the copy of an actor that has asked for it. */
+export interface StaleCodeVitals {
+  readonly owner: ActorRef
+  readonly module: string
+  /** The files that differ, by package and path; at most 8. */
+  readonly files: readonly string[]
+  /** Number of files omitted. */
+  readonly leftOut: number
+  /** The files are the same by now, but an actor of that owner still runs the code from before. */
+  readonly needsRestart: boolean
 }
 
 /** A connection of an actor. */

@@ -12,6 +12,7 @@ import { roundTripType, VITALS } from '../events/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { creditTotals } from '../../telemetry/reading.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
+import { featuresOf } from '../runtime/feature.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
 import type { StartMethod } from '../events/start-method.ts'
 import {
@@ -61,6 +62,11 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
   const { actor, options, meter, discovery, network, rpc } = runtime
   const { registry } = discovery.state
   const roundTrips = roundTripMs > 0 ? await roundTripsOf(runtime, roundTripMs) : undefined
+  const ofFeatures = {}
+  for (const feature of featuresOf(runtime)) {
+    const fields = feature.vitals?.(runtime)
+    if (fields !== undefined) Object.assign(ofFeatures, await fields)
+  }
   const memory = process.memoryUsage()
   const refOf = (id: string): ActorRef => ({ name: registry.get(id)?.name ?? '', id })
   const connections = brief ? [] : network.connections()
@@ -121,6 +127,7 @@ export async function readVitalsOf(runtime: ActorRuntime, roundTripMs: number, b
     }),
     discovery: discoveryOf(runtime, brief),
     children: childrenOf(runtime),
+    ...ofFeatures,
   }
 }
 

@@ -68,6 +68,8 @@ export interface Feature<
   }
   /** Its built-in functions, which every actor serves. See `defineBuiltin`. */
   readonly builtins?: readonly ServedBuiltin<ActorRuntime>[]
+  /** The fields that it adds to the actor's vitals. They are polled often, so it must answer quickly. */
+  vitals?(runtime: ActorRuntime): Promise<object> | undefined
   /** Runs before the actor's libp2p node starts. Returns hooks if the feature takes part in this actor's life. */
   start?(
     settings: Settings,

@@ -3,7 +3,7 @@ import type { ActorDetail, ActorRow, Reading } from '../../messages.ts'
 import { bytes, clock, count, duration, percent, rate } from '../format.ts'
 import { memoryOf } from '../hosts.ts'
 import { StopButton } from '../parts/acts.tsx'
-import { ActorLink, ArbiterBadge, Badge, Card, Figure } from '../parts/basics.tsx'
+import { ActorLink, ArbiterBadge, Badge, Card, Figure, StaleCode } from '../parts/basics.tsx'
 import { Explanation } from '../parts/explanation.tsx'
 import { Plot, type PlotKind } from '../parts/plot.tsx'
 import { type Column, numeric, Table } from '../parts/table.tsx'
@@ -136,6 +136,7 @@ function Running({ actor }: { actor: ActorRow }): VNode {
           {name} {health === 'private' ? 'requires a grant' : 'is busy or out of reach'}: {silent}
         </p>
       )}
+      <StaleCode root={actor} />
       <Plots samples={readings.get(id)} />
       <div class="split">
         <div class="stack">
