@@ -4,6 +4,7 @@ import * as option from '../../node/input/option-types.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { type Feature, LazyState, settingsOf } from '../../nursery/runtime/feature.ts'
 import { serveWith } from '../../rpc/functions/define-builtin.ts'
+import { shipsCode } from '../code/feature.ts'
 import { COMPARE_CODE } from './builtins.ts'
 import type { HostCopies } from './host-copies.ts'
 import type { OwnerCheck } from './owner-check.ts'
@@ -40,7 +41,8 @@ export const staleCode: Feature<StaleCodeFeatureOptions, StaleCodeSettings, Stal
     prepare(attempt, runtime) {
       const { staleCode: chosen = 'warn' } = settingsOf<StaleCodeSettings>(runtime)
       const { modules } = attempt.spec
-      if (chosen === 'allow' || modules.every((one) => typeof one === 'string')) return undefined
+      if (chosen === 'allow' || modules.every((one) => typeof one === 'string') || shipsCode(runtime, modules))
+        return undefined
       const loading = checks.load(runtime)
       if (chosen === 'refuse') return loading.then(async (check) => await check.requireSame(attempt))
       // A warning need not delay the boot. `childReady` waits for it, and reports a failure to load.
