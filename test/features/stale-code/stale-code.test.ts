@@ -128,7 +128,7 @@ test("a host's vitals list a difference until the files are the same and the old
   const there = checkOut({ ...files, ...OLD_TAX })
   await using mesh = await openTestMesh()
   const alpha = await host(mesh, 'alpha', there)
-  const lists = async (stale: unknown): Promise<void> =>
+  const lists = async (stale: unknown): Promise<boolean> =>
     await eventually('the vitals follow', async () => expect(await staleCodeOf(mesh, alpha)).toEqual(stale) ?? true)
   const owner = await mesh.startActor('laptop')
   const stale = {
