@@ -1,4 +1,5 @@
 import { ActorDied, TooManyRestarts } from '../node/errors/errors.ts'
+import { isObject } from '../node/errors/is-error.ts'
 import type { Failure } from './failure-tree.ts'
 
 /**
@@ -39,8 +40,4 @@ export class FailureList {
 function withDeaths(error: unknown): unknown[] {
   const isUnsent = error instanceof ActorDied && !error.mayHaveRun && error.cause instanceof ActorDied
   return isUnsent ? [error, ...withDeaths(error.cause)] : [error]
-}
-
-function isObject(value: unknown): boolean {
-  return (typeof value === 'object' && value !== null) || typeof value === 'function'
 }

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describeError, GreenroomError } from '../node/errors/errors.ts'
@@ -51,12 +52,10 @@ export async function serveText(
 }
 
 async function listen(server: Server, host: string, port: number): Promise<void> {
-  const { promise, resolve, reject } = Promise.withResolvers<void>()
-  server.once('error', reject)
   // Workers of node:cluster would otherwise all get the same free port.
-  server.listen({ host, port, exclusive: port === 0 }, resolve)
+  server.listen({ host, port, exclusive: port === 0 })
   try {
-    await promise
+    await once(server, 'listening')
   } catch (cause) {
     const why =
       (cause as NodeJS.ErrnoException).code === 'EADDRINUSE' ? 'another program listens there' : describeError(cause)
@@ -65,8 +64,6 @@ async function listen(server: Server, host: string, port: number): Promise<void>
       `metrics cannot be served at ${host}:${port}: ${why}; choose another port, or 0 for any that is free`,
       { cause },
     )
-  } finally {
-    server.removeListener('error', reject)
   }
 }
 

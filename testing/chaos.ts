@@ -19,7 +19,8 @@ import {
   showFault,
 } from '../features/chaos/fault.ts'
 import { planFaults, randomSeed } from '../features/chaos/plan-faults.ts'
-import { observeMesh, runtimeHere } from '../features/observer/observe-mesh.ts'
+import { observeMesh } from '../features/observer/observe-mesh.ts'
+import { runtimeHere } from '../nursery/runtime/actor-runtime.ts'
 
 /** Milliseconds between two checks of the invariant. */
 const CHECK_MS = 20

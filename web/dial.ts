@@ -2,6 +2,7 @@ import { describeError, GreenroomError } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
 import type { GuestInvitation } from '../rpc/guest/guest-invitation.ts'
+import { isRefusal } from '../rpc/guest/guest-protocol.ts'
 import { Connection } from './connection.ts'
 
 /** One attempt to connect. @limit Pages */
@@ -49,8 +50,4 @@ export async function dial(
     clearTimeout(timer)
     scope.close()
   }
-}
-
-function isRefusal(error: unknown): boolean {
-  return error instanceof GreenroomError && ['INVITATION_REFUSED', 'GATEWAY_BUSY'].includes(error.code)
 }

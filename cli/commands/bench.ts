@@ -1,4 +1,5 @@
 import type { ActorRef, MemberSnapshot } from '../../index.ts'
+import { refOf } from '../../nursery/events/observed.ts'
 import { MAX_BENCH_MS } from '../mesh/bench-service.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
@@ -74,8 +75,4 @@ export function drawBench({ from, to, calls, callsPerS, itemsPerS, streamBytesPe
     `  stream, small items        ${itemsPerS} a second`,
     `  stream, items of 64 KiB    ${showBytes(streamBytesPerS)} a second`,
   ]
-}
-
-function refOf({ name, id }: MemberSnapshot): ActorRef {
-  return { name, id }
 }

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { type FunctionDescription, type Portal, RemoteActorError } from '../../index.ts'
+import { type FunctionDescription, type Invoked, type Portal, RemoteActorError } from '../../index.ts'
 import { filterByName } from '../../node/input/names.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { type MeshCommandOptions, withMesh, within } from '../mesh/with-mesh.ts'
@@ -68,8 +68,6 @@ async function invokeIn(
   }
   return await within(options.timeout, async () => await withMesh(options, look))
 }
-
-type Invoked = Awaited<ReturnType<Portal['invoke']>>
 
 /** @throws CommandError `OTHER_KIND` if `call` is used on a stream, or `stream` on a plain function */
 async function assertKind(portal: Portal, functionId: string, wanted: FunctionDescription['kind']): Promise<void> {

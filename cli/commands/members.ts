@@ -1,5 +1,6 @@
 import type { MemberSnapshot } from '../../index.ts'
 import { askAll } from '../../features/observer/ask-all.ts'
+import { withoutPeer } from '../../node/network/connections/multiaddrs.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { roundTrip } from '../mesh/measure.ts'
@@ -71,13 +72,9 @@ const COLUMNS: readonly Column<MemberReport>[] = [
   { title: 'ACTORS', cell: ({ actors }) => String(actors), right: true },
   { title: 'VERSION', cell: ({ version }) => visible(version ?? '') },
   { title: 'TAGS', cell: (root) => visible(labelsOf(root).join(' ')) },
-  { title: 'ADDRESS', cell: ({ addresses }) => visible(withoutId(bestOf(addresses))) },
+  { title: 'ADDRESS', cell: ({ addresses }) => visible(withoutPeer(bestOf(addresses))) },
 ]
 
 function bestOf(addresses: readonly string[]): string {
   return addresses.find((address) => !address.startsWith('/unix/')) ?? addresses[0] ?? ''
-}
-
-function withoutId(address: string): string {
-  return address.replace(/\/p2p\/[^/]+$/, '')
 }

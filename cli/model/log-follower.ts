@@ -1,8 +1,8 @@
 import { type LogLine, type MeshObserver, sleep } from '../../index.ts'
+import { raceTasks } from '../../node/async/race-tasks.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
 import { showGap } from '../output/show-event.ts'
-import { raceTasks } from './race-tasks.ts'
 import { Wakeup } from './wakeup.ts'
 
 /** Maximum log lines kept. The oldest is dropped first. */

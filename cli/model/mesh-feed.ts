@@ -1,11 +1,11 @@
 import { sleep } from '../../index.ts'
+import { raceTasks } from '../../node/async/race-tasks.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { DeploymentReader, DEPLOYMENTS_POLL_MS } from './deployment-reader.ts'
 import { MAX_MODEL_EVENTS } from './mesh-model.ts'
 import { MeshReader } from './mesh-reader.ts'
-import { raceTasks } from './race-tasks.ts'
 import { Wakeup } from './wakeup.ts'
 
 /** The shortest pause between two rounds, however often a viewer asks for one. */

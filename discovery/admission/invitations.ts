@@ -1,5 +1,5 @@
 import { constants, existsSync } from 'node:fs'
-import { access, open, rm } from 'node:fs/promises'
+import { access, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
@@ -173,8 +173,7 @@ async function createInAll(directories: readonly string[], name: string): Promis
 /** Returns false if the file already exists. */
 async function createNew(file: string): Promise<boolean> {
   try {
-    const handle = await open(file, constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY, 0o600)
-    await handle.close()
+    await writeFile(file, '', { flag: 'wx', mode: 0o600 })
     return true
   } catch (error) {
     if (codeOf(error) === 'EEXIST') return false

@@ -1,3 +1,4 @@
+import { withPeer } from '../../node/network/connections/multiaddrs.ts'
 import { requestJoin, type JoinEndpoint } from '../../node/network/security/join-endpoint.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
@@ -109,7 +110,7 @@ export async function renew({
   readonly signal: AbortSignal
 }): Promise<LedgerUpdate> {
   const { mesh } = ledger
-  const addresses = addrs.map((address) => (/\/p2p\/[^/]+$/.test(address) ? address : `${address}/p2p/${peer}`))
+  const addresses = addrs.map((address) => withPeer(address, peer))
   const failures: unknown[] = []
   for (const secret of ledger.joinSecrets(Date.now())) {
     const question = encode([RENEW, mesh]).slice()

@@ -68,7 +68,7 @@ export class LedgerExchange {
   /** Syncs with a connected root and returns whether that succeeded. Never rejects. */
   async compareWith(peer: string): Promise<boolean> {
     if (!this.#network.isConnected(peer)) return false
-    const signal = this.#signal()
+    const signal = LoopTimer.signal(EXCHANGE_TIMEOUT_MS, this.#closing.signal)
     try {
       const connection = await this.#network.connect(peer, [], signal)
       const stream = await connection.newStream(LEDGER_PROTOCOL, { signal })
@@ -93,7 +93,7 @@ export class LedgerExchange {
   }
 
   async #answer(stream: Stream, peer: string): Promise<void> {
-    const signal = this.#signal()
+    const signal = LoopTimer.signal(EXCHANGE_TIMEOUT_MS, this.#closing.signal)
     try {
       await this.#withFrames(stream, peer, signal, async (frames, from) => {
         const theirs = readSummary((await frames.read({ signal })).subarray())
@@ -146,9 +146,5 @@ export class LedgerExchange {
       rotation: isNews && this.#ledger.mayKnow(to) ? rotation : undefined,
       bans: differs ? words : [],
     }
-  }
-
-  #signal(): AbortSignal {
-    return AbortSignal.any([LoopTimer.signal(EXCHANGE_TIMEOUT_MS), this.#closing.signal])
   }
 }

@@ -2,7 +2,7 @@ import { constants } from 'node:fs'
 import { access, lstat, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
-import { decodeText } from '../../node/input/decode-text.ts'
+import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { readEnv } from '../../node/input/environment.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { isOwn, othersMay } from '../../node/system/platform.ts'
@@ -71,19 +71,10 @@ async function readMounted(path: string): Promise<Uint8Array> {
 
 function decode(bytes: Uint8Array, path: string): Uint8Array {
   if (bytes.length === SECRET_BYTES) return new Uint8Array(bytes)
-  const text = textOf(bytes, path)
+  const text = unquote(decodeLoosely(bytes))
   if (/^[0-9a-f]{64}$/i.test(text)) return new Uint8Array(Buffer.from(text, 'hex'))
   if (/^[\w+/-]{43}=?$/.test(text)) return new Uint8Array(Buffer.from(text, 'base64'))
   throw notASecret(path, `has ${bytes.length} bytes instead of ${SECRET_BYTES}`)
-}
-
-function textOf(bytes: Uint8Array, path: string): string {
-  try {
-    return unquote(decodeText(bytes, path))
-  } catch {
-    // Raw bytes of the wrong length.
-    return ''
-  }
 }
 
 function notASecret(path: string, problem: string): GreenroomError {

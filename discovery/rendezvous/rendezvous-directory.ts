@@ -11,6 +11,7 @@ import {
   notWritten,
   openPrivateDirectory,
   renameOver,
+  unlessMissing,
   writeBeside,
 } from '../../node/files/private-files.ts'
 import { readEntry, rendezvousLimits, type Announcement, type Entry } from './rendezvous-entry.ts'
@@ -128,7 +129,7 @@ export class RendezvousDirectory {
       if (replace) await renameOver(temporary, this.#file(peerId))
       else await this.#place(temporary, peerId)
     } finally {
-      await unlink(temporary).catch(ignoreMissing)
+      await unlessMissing(unlink(temporary))
     }
   }
 
@@ -177,13 +178,7 @@ export class RendezvousDirectory {
     // Without a descriptor to read it, this root's own entry counts as unchanged, and a later scan removes another's.
     if ((await this.#read(peerId).catch(() => this.#own.get(peerId))) !== text) return
     // A directory of that name is left alone.
-    await unlink(this.#file(peerId)).catch(ignore)
+    await unlink(this.#file(peerId)).catch(() => {})
     this.#seen.delete(peerId)
   }
 }
-
-function ignoreMissing(error: unknown): void {
-  if (codeOf(error) !== 'ENOENT') throw error
-}
-
-function ignore(): void {}

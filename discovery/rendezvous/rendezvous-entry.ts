@@ -58,10 +58,6 @@ const entryShape = v.object({
 
 /** Parses an entry file. Returns undefined if it is invalid or for another peer id. */
 export function readEntry(text: string, peerId: string): Entry | undefined {
-  try {
-    const entry = v.tryRead(entryShape, JSON.parse(text))
-    return entry?.peerId === peerId ? entry : undefined
-  } catch {
-    return undefined
-  }
+  const entry = v.tryReadJson(entryShape, text)
+  return entry?.peerId === peerId ? entry : undefined
 }

@@ -1,4 +1,4 @@
-import { multiaddr } from '@multiformats/multiaddr'
+import { type Component, multiaddr } from '@multiformats/multiaddr'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { PeerHint } from '../core/state/input.ts'
@@ -53,31 +53,27 @@ export function readJoinSeeds(addresses: readonly string[], path = 'join'): Join
 }
 
 function isHostAndPort(address: string): boolean {
-  if (typeof address !== 'string' || address.length > MAX_ADDRESS_CHARACTERS) return false
-  try {
-    const [host, port, ...more] = multiaddr(address).getComponents()
-    if (isWebSocket(address) || isSp(address)) return more.at(-1)?.name !== 'p2p'
-    return /^(dns|dns4|dns6|ip4|ip6)$/.test(host?.name ?? '') && port?.name === 'tcp' && more.length === 0
-  } catch {
-    return false
-  }
+  const [host, port, ...more] = componentsOf(address)
+  if (host === undefined) return false
+  if (isWebSocket(address) || isSp(address)) return more.at(-1)?.name !== 'p2p'
+  return /^(dns|dns4|dns6|ip4|ip6)$/.test(host.name) && port?.name === 'tcp' && more.length === 0
 }
 
 function peerOf(address: string, path: string): string {
-  const peer = lastPeerOf(address)
-  if (peer !== undefined) return peer
+  const last = componentsOf(address).slice(1).at(-1)
+  if (last?.name === 'p2p' && last.value !== undefined) return last.value
   throw new InvalidArgument(
     `${path} cannot use the address ${showGiven(address)}: give one with its root's peer id, like '/ip4/192.0.2.7/tcp/4001/p2p/12D3Koo…', or the name of a host, like '/dns4/mesh.internal/tcp/4001' or 'mesh.internal:4001'`,
   )
 }
 
-function lastPeerOf(address: string): string | undefined {
-  if (typeof address !== 'string' || address.length > MAX_ADDRESS_CHARACTERS) return undefined
+/** Empty for anything but a valid address. */
+function componentsOf(address: string): Component[] {
   try {
-    const parts = multiaddr(address).getComponents()
-    const last = parts.at(-1)
-    return parts.length > 1 && last?.name === 'p2p' ? last.value : undefined
+    return typeof address === 'string' && address.length <= MAX_ADDRESS_CHARACTERS
+      ? multiaddr(address).getComponents()
+      : []
   } catch {
-    return undefined
+    return []
   }
 }

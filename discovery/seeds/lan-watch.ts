@@ -146,7 +146,7 @@ export class LanWatch {
     if (peerId === network.peerId || links.has(peerId)) return
     // The core would dial a known root at its recorded addresses, which may be stale.
     if (registry.get(peerId) !== undefined && !network.isConnected(peerId)) {
-      const signal = AbortSignal.any([LoopTimer.signal(profile.dialTimeout), this.#closing.signal])
+      const signal = LoopTimer.signal(profile.dialTimeout, this.#closing.signal)
       await network.connect(peerId, addrs, signal).catch((error: unknown) => {
         this.#log.debug(`a root of the local network was not reached: ${describeError(error)}`)
       })

@@ -1,7 +1,7 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
-import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
+import { isExternalAddress, isRelayed, withoutPeer } from '../../node/network/connections/multiaddrs.ts'
 import type { Network } from '../../node/network/network.ts'
 import { isWrongPeer } from '../../node/network/security/wrong-peer.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
@@ -52,7 +52,7 @@ export function redialKnownRoots(options: RedialOptions): () => void {
 /** Only an answer is passed on as a seed, because each failed seed causes several dials and an event. */
 async function redial({ network, discovery }: RedialOptions, root: KeptRoot, closing: AbortSignal): Promise<void> {
   const { peerId, addrs } = root
-  const timeout = (): AbortSignal => AbortSignal.any([LoopTimer.signal(discovery.state.profile.dialTimeout), closing])
+  const timeout = (): AbortSignal => LoopTimer.signal(discovery.state.profile.dialTimeout, closing)
   try {
     await network.connect(peerId, addrs, timeout())
     discovery.hint([{ peerId, addrs, eager: true }])
@@ -77,9 +77,7 @@ function mayReturn({ addrs }: KeptRoot): boolean {
 
 /** The addresses at which another machine accepts connections, without the peer id. */
 function endpointsOf(addrs: readonly string[]): string[] {
-  return addrs
-    .filter((address) => isExternalAddress(address) && !isRelayed(address))
-    .map((address) => address.replace(/\/p2p\/[^/]+$/, ''))
+  return addrs.filter((address) => isExternalAddress(address) && !isRelayed(address)).map(withoutPeer)
 }
 
 /** Whether a dial reached a peer that has the mesh secret and another identity. */

@@ -71,7 +71,7 @@ export class SeedWatch {
   async #dial(address: string): Promise<void> {
     const { network, discovery } = this.#options
     const { dialTimeout } = discovery.state.profile
-    const signal = AbortSignal.any([LoopTimer.signal(dialTimeout), this.#closing.signal])
+    const signal = LoopTimer.signal(dialTimeout, this.#closing.signal)
     try {
       const peerId = await network.dialAddress(address, signal)
       this.#found.set(address, peerId)

@@ -1,7 +1,7 @@
+import { setNewest } from '../../node/async/ring.ts'
 import { describeError, ProtocolError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { HeapBudget } from '../../rpc/codec/heap-budget.ts'
-import { evictOldest } from '../core/registry/limits.ts'
 import type { Message } from '../core/state/messages.ts'
 import { readMessage } from '../core/state/parse-message.ts'
 import type { ActorRecord, SignedRecord } from '../records/record.ts'
@@ -198,9 +198,7 @@ export class Inbox {
   #senderOf(peer: string): Sender {
     const sender = this.#senders.get(peer) ?? { drainedAt: 0, excess: 0, unread: [], unreadBytes: 0 }
     // Reinsert to keep the map in LRU order.
-    this.#senders.delete(peer)
-    this.#senders.set(peer, sender)
-    evictOldest(this.#senders, MAX_WATCHED_PEERS)
+    setNewest(this.#senders, peer, sender, MAX_WATCHED_PEERS)
     return sender
   }
 }

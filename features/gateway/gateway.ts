@@ -6,7 +6,7 @@ import { MAX_STREAMS_PER_PEER, OTHER_STREAMS } from '../../node/network/libp2p-n
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
 import { WindowBudget } from '../../rpc/flow/window-budget.ts'
-import { GUEST_PROTOCOL, type Welcome } from '../../rpc/guest/guest-protocol.ts'
+import { GUEST_PROTOCOL, isRefusal, type Welcome } from '../../rpc/guest/guest-protocol.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../../rpc/wire/protocol.ts'
@@ -130,8 +130,7 @@ export class Gateway {
 
 /** Other errors name files, and are for the operator. */
 function refusalOf(error: unknown): [code: string, why: string] {
-  if (error instanceof GreenroomError && ['INVITATION_REFUSED', 'GATEWAY_BUSY'].includes(error.code))
-    return [error.code, error.message]
+  if (isRefusal(error)) return [error.code, error.message]
   areaLog('nursery').warn(`the gateway could not check an invitation: ${describeError(error)}`)
   return ['GATEWAY_BUSY', 'it could not check the invitation: try later, or ask its operator to read its log']
 }

@@ -1,10 +1,10 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
-import { ActorDied, GreenroomError } from '../../node/errors/errors.ts'
+import { ActorDied } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { Caller } from '../../rpc/caller/caller.ts'
 import type { Lane } from '../../rpc/caller/lane.ts'
 import type { Target } from '../../rpc/caller/target.ts'
-import { GATEWAY_FUNCTIONS, routed, unwrapFailuresOf } from '../../rpc/guest/guest-protocol.ts'
+import { GATEWAY_FUNCTIONS, isRefusal, routed, unwrapFailuresOf } from '../../rpc/guest/guest-protocol.ts'
 import type { FunctionDescription } from '../../rpc/wire/protocol.ts'
 import type { Wire } from '../../rpc/wire/wire.ts'
 
@@ -60,9 +60,4 @@ export function callerThrough(gateway: Target): typeof Caller {
       await this.call(target, GATEWAY_FUNCTIONS.cancelActor, [reason], currentScope())
     }
   }
-}
-
-/** Whether the gateway was reached, and did not admit the guest. */
-export function isRefusal(error: unknown): error is GreenroomError {
-  return error instanceof GreenroomError && (error.code === 'INVITATION_REFUSED' || error.code === 'GATEWAY_BUSY')
 }

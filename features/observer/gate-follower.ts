@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
+import { raceTasks } from '../../node/async/race-tasks.ts'
 import { ActorDied, showActor } from '../../node/errors/errors.ts'
 import { currentScope, currentSignal } from '../../node/scopes/cancel-scope.ts'
-import { cancelScope } from '../../node/scopes/timeouts.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Observed, type ObserveRequest, refOf } from '../../nursery/events/observed.ts'
 import { askWithin, isSilence, reasonOf } from './ask-all.ts'
@@ -56,7 +56,11 @@ export class GateFollower {
       const { gate } = this.#connection
       const before = this.#heard
       try {
-        await this.#follow(gate)
+        // This returns once the observer has another gate.
+        await raceTasks(
+          () => this.#read(gate),
+          () => this.#probe(gate),
+        )
       } catch (error) {
         currentScope().throwIfCancelled()
         await this.#connection.failOver(gate, error)
@@ -71,19 +75,6 @@ export class GateFollower {
   /** Records an event of a root's history. Returns false if the listener has had it as a live event. */
   acceptPast(event: DiscoveryEvent): boolean {
     return this.#cursor?.acceptPast(event) ?? true
-  }
-
-  /** Returns once the observer has another gate. */
-  async #follow(gate: Target): Promise<void> {
-    await cancelScope(async (scope) => {
-      const tasks = [this.#read(gate), this.#probe(gate)]
-      try {
-        await Promise.race(tasks)
-      } finally {
-        scope.cancel('the observer has left this gate')
-        await Promise.allSettled(tasks)
-      }
-    })
   }
 
   async #read(gate: Target): Promise<never> {

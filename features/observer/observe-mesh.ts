@@ -1,7 +1,7 @@
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
-import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { runtimeHere } from '../../nursery/runtime/actor-runtime.ts'
 import { JOIN_OPTIONS } from '../joining/find-seeds.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 
@@ -35,12 +35,4 @@ export async function observeMesh(options: ObserveOptions = {}): Promise<MeshObs
   options = readOptions('observeMesh', options, OBSERVE_OPTIONS)
   const runtime = options.mesh === undefined && options.join === undefined ? runtimeHere() : undefined
   return await (await import('./open-observer.ts')).openObserver(options, runtime)
-}
-
-export function runtimeHere(): ActorRuntime | undefined {
-  try {
-    return currentRuntime()
-  } catch {
-    return undefined
-  }
 }

@@ -1,12 +1,13 @@
 import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import type { DiscoverySnapshot, MemberSnapshot, SnapshotOptions } from '../../discovery/shell/snapshot.ts'
-import { type ActorRef, Cancelled, GreenroomError, RemoteActorError } from '../../node/errors/errors.ts'
+import { type ActorRef, GreenroomError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { OBSERVE } from '../../nursery/events/builtins.ts'
 import { type Observed, type ObserveRequest, readObserved } from '../../nursery/events/observed.ts'
 import { PING } from '../../rpc/builtins.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
+import { isStopping } from '../../rpc/caller/refusals.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
@@ -133,7 +134,7 @@ export class ObserverConnection {
   async failOver(gate: Target, cause: unknown, passedOver: ReadonlySet<string> = new Set()): Promise<void> {
     if (this.#gate.id !== gate.id) return
     if (this.#options.isGuest === true) {
-      if (!isSilence(cause) && !isEnding(cause)) throw cause
+      if (!isSilence(cause) && !isStopping(cause)) throw cause
       throw new GreenroomError('MESH_UNREACHABLE', `the gateway of mesh '${this.mesh}' does not answer`, { cause })
     }
     const candidates = [...this.#others.values(), ...(isSilence(cause) ? [gate] : [])]
@@ -164,7 +165,7 @@ export class ObserverConnection {
       try {
         return await ask(gate)
       } catch (error) {
-        if (!(isSilence(error) || isEnding(error)) || gate.id === this.self.id) throw error
+        if (!(isSilence(error) || isStopping(error)) || gate.id === this.self.id) throw error
         await this.failOver(gate, error, failed.add(gate.id))
       }
     }
@@ -181,9 +182,4 @@ export class ObserverConnection {
       if (id !== this.#gate.id) this.#others.set(id, { name, id, addresses })
     }
   }
-}
-
-/** Whether the callee is shutting down, and so rejects every call. */
-function isEnding(error: unknown): boolean {
-  return error instanceof RemoteActorError && error.cause instanceof Cancelled
 }

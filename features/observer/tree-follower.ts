@@ -1,3 +1,4 @@
+import { setNewest } from '../../node/async/ring.ts'
 import { ActorDied, describeError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { sleep } from '../../node/scopes/timeouts.ts'
@@ -151,9 +152,7 @@ export class SeenItems {
   add(item: Observed): void {
     const position = positionOf(item)
     if (position === undefined || this.has(item)) return
-    this.#last.delete(position.source)
-    this.#last.set(position.source, position)
-    if (this.#last.size > MAX_SEEN_SOURCES) this.#last.delete(this.#last.keys().next().value!)
+    setNewest(this.#last, position.source, position, MAX_SEEN_SOURCES)
   }
 }
 

@@ -10,3 +10,8 @@ export function isError(value: unknown): value is Error {
     return false
   }
 }
+
+/** Whether a value has an identity: any object or function. */
+export function isObject(value: unknown): value is object {
+  return (typeof value === 'object' && value !== null) || typeof value === 'function'
+}

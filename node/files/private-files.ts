@@ -51,10 +51,7 @@ export async function isPrivateDirectory(path: string): Promise<boolean> {
 
 /** The names in a directory; none if it is missing. */
 export async function namesIn(directory: string): Promise<string[]> {
-  return await readdir(directory).catch((error: unknown) => {
-    if (codeOf(error) === 'ENOENT') return []
-    throw error
-  })
+  return (await unlessMissing(readdir(directory))) ?? []
 }
 
 /**
@@ -244,4 +241,14 @@ function unsafe(what: string, todo: string): GreenroomError {
 function unusable(what: string, cause: unknown, todo: string): GreenroomError {
   const why = cause === undefined ? '' : ` (${describeError(cause)})`
   return new GreenroomError('RENDEZVOUS_UNUSABLE', `${what}${why}; ${shortageOf(cause) ?? todo}`, { cause })
+}
+
+/** Resolves with undefined if a file does not exist. Another root may rename or delete one at any time. */
+export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
+  try {
+    return await operation
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return undefined
+    throw error
+  }
 }

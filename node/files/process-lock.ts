@@ -105,10 +105,6 @@ async function read(path: string): Promise<string | undefined> {
 const ownerShape = v.object({ pid: v.integer(1), startedAt: v.lenient(v.string) })
 
 function ownerOf(text: string | undefined): { pid: number; startedAt: string | null } | undefined {
-  try {
-    const owner = v.tryRead(ownerShape, JSON.parse(text ?? ''))
-    return owner && { pid: owner.pid, startedAt: owner.startedAt ?? null }
-  } catch {
-    return undefined
-  }
+  const owner = v.tryReadJson(ownerShape, text ?? '')
+  return owner && { pid: owner.pid, startedAt: owner.startedAt ?? null }
 }

@@ -43,6 +43,15 @@ export function tryRead<T>(shape: Shape<T>, value: unknown): T | undefined {
   return result.success ? result.output : undefined
 }
 
+/** Like {@link tryRead}, for JSON. Text that is not JSON gives undefined too. */
+export function tryReadJson<T>(shape: Shape<T>, json: string): T | undefined {
+  try {
+    return tryRead(shape, JSON.parse(json))
+  } catch {
+    return undefined
+  }
+}
+
 /** Whether a value has a shape. Use it to keep the value itself, with the fields that newer builds add. */
 export function fits(shape: Shape<unknown>, value: unknown): boolean {
   return v.is(shape, value)

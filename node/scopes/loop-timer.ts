@@ -28,11 +28,11 @@ export class LoopTimer {
     this.#wait(ms)
   }
 
-  /** Like `AbortSignal.timeout`. */
-  static signal(ms: number): AbortSignal {
+  /** Like `AbortSignal.timeout`. It also aborts with `other`. */
+  static signal(ms: number, other?: AbortSignal): AbortSignal {
     const controller = new AbortController()
     new LoopTimer(ms, () => controller.abort(timeoutError(ms))).unref()
-    return controller.signal
+    return other === undefined ? controller.signal : AbortSignal.any([controller.signal, other])
   }
 
   stop(): void {

@@ -2,6 +2,7 @@ import { type ActorEventData, eventText } from '../../node/actor/actor-events.ts
 import { Ring } from '../../node/async/ring.ts'
 import type { ActorRef, Cancelled } from '../../node/errors/errors.ts'
 import { Fifo } from '../../node/async/fifo.ts'
+import { isObject } from '../../node/errors/is-error.ts'
 import type { Describable } from './actor-tree.ts'
 import type { StartMethod } from './start-method.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
@@ -281,7 +282,7 @@ const reports = new WeakMap<object, readonly NurseryReport[]>()
 
 /** Attaches a nursery's report to the error that it throws. Does nothing for a thrown primitive. */
 export function attachReport(error: unknown, report: NurseryReport): void {
-  if ((typeof error !== 'object' || error === null) && typeof error !== 'function') return
+  if (!isObject(error)) return
   reports.set(error, [...(reports.get(error) ?? []), report].slice(-MAX_REPORTS_OF_ERROR))
 }
 
@@ -302,7 +303,7 @@ export function attachReport(error: unknown, report: NurseryReport): void {
  * ```
  */
 export function nurseryReports(error: unknown): readonly NurseryReport[] {
-  return (typeof error === 'object' && error !== null) || typeof error === 'function' ? (reports.get(error) ?? []) : []
+  return isObject(error) ? (reports.get(error) ?? []) : []
 }
 
 /** Formats a cancellation reason as one line. */

@@ -84,3 +84,7 @@ export function setCurrentRuntime(runtime: ActorRuntime): () => void {
 export function currentRuntime(): ActorRuntime {
   return runtimes.require()
 }
+
+export function runtimeHere(): ActorRuntime | undefined {
+  return runtimes.current
+}

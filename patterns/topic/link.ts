@@ -1,11 +1,12 @@
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { isStopping } from '../../rpc/caller/refusals.ts'
 import { BATCH_WEIGHT, BURST_MESSAGES, CALL_WEIGHT, countOf, weightOf } from './batch.ts'
 import { CallWindow, type Load } from './call-window.ts'
 import { type DeliveryStream, fitsStream } from './delivery-stream.ts'
 import { Condition } from '../../node/async/condition.ts'
 import { type Delivery, type NumberedBatch, readReceipts, type StartKind } from './messages.ts'
 import { Pace } from './pace.ts'
-import { isStopping, type Peer } from './peer.ts'
+import type { Peer } from './peer.ts'
 import type { Timeline } from './timeline.ts'
 import { TOPIC_DELIVER } from './builtins.ts'
 

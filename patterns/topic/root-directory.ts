@@ -1,9 +1,10 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { isStopping } from '../../rpc/caller/refusals.ts'
 import { Announcer } from './announcer.ts'
 import type { Inbound } from './inbound.ts'
 import { type Interest, readInterests } from './messages.ts'
-import { isStopping, lacksTopics, type Peer } from './peer.ts'
+import { lacksTopics, type Peer } from './peer.ts'
 import { TOPIC_INTEREST } from './builtins.ts'
 
 /** Wait of `subscribe()`, and of a tree's first `publish()`, for a silent root. @limit Topics */

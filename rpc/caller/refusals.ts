@@ -1,4 +1,4 @@
-import { ActorDied, NotExposed, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
+import { ActorDied, Cancelled, NotExposed, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
 
 const refusals = new WeakSet<RemoteActorError>()
 
@@ -38,4 +38,9 @@ export function confirmRefusal(
     },
     () => {},
   )
+}
+
+/** Whether a call failed because the actor is shutting down. */
+export function isStopping(error: unknown): boolean {
+  return error instanceof RemoteActorError && error.cause instanceof Cancelled
 }

@@ -1,3 +1,5 @@
+import { isObject } from '../../node/errors/is-error.ts'
+
 /** One step into a value. */
 export type Step =
   | { readonly index: number }
@@ -55,8 +57,4 @@ function showKey(key: unknown): string {
     return JSON.stringify(key.length > MAX_KEY_SHOWN ? `${key.slice(0, MAX_KEY_SHOWN)}…` : key)
   if (isObject(key)) return 'an object'
   return typeof key === 'bigint' ? `${key}n` : String(key)
-}
-
-function isObject(value: unknown): boolean {
-  return (typeof value === 'object' && value !== null) || typeof value === 'function'
 }

@@ -70,3 +70,8 @@ export async function greet(wire: Wire, { mesh, id, token }: GuestInvitation, na
     throw new GreenroomError('GATEWAY_BUSY', `the gateway of mesh '${mesh}' is busy: ${why}`)
   throw new GreenroomError('INVITATION_REFUSED', `mesh '${mesh}' refused the invitation: ${why}`)
 }
+
+/** Whether the gateway was reached, and did not admit the guest. */
+export function isRefusal(error: unknown): error is GreenroomError {
+  return error instanceof GreenroomError && (error.code === 'INVITATION_REFUSED' || error.code === 'GATEWAY_BUSY')
+}

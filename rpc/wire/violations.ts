@@ -1,3 +1,4 @@
+import { setNewest } from '../../node/async/ring.ts'
 import { describeError, ProtocolError } from '../../node/errors/errors.ts'
 import type { CallingNetwork } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -80,11 +81,7 @@ export class Violations {
 
   #historyOf(peer: string): PeerStrikes {
     const history = this.#peers.get(peer) ?? { strikes: [], refusedStreams: 0 }
-    // Re-insert to keep the map in least-recently-used order.
-    this.#peers.delete(peer)
-    this.#peers.set(peer, history)
-    const [first] = this.#peers.keys()
-    if (this.#peers.size > MAX_WATCHED_PEERS) this.#peers.delete(first!)
+    setNewest(this.#peers, peer, history, MAX_WATCHED_PEERS)
     return history
   }
 }

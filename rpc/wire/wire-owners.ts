@@ -1,4 +1,5 @@
 import type { Connection } from '@libp2p/interface'
+import { setNewest } from '../../node/async/ring.ts'
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { FlowLink } from '../flow/link.ts'
 import { WindowBudget } from '../flow/window-budget.ts'
@@ -54,8 +55,7 @@ export class WireOwners {
     let traffic = this.#traffic.get(peer)
     if (traffic !== undefined) return traffic
     traffic = { calls: 0, bytesSent: 0, bytesReceived: 0 }
-    this.#traffic.set(peer, traffic)
-    if (this.#traffic.size > MAX_PEERS_IN_TRAFFIC) this.#traffic.delete(this.#traffic.keys().next().value!)
+    setNewest(this.#traffic, peer, traffic, MAX_PEERS_IN_TRAFFIC)
     return traffic
   }
 }

@@ -3,6 +3,7 @@ import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { onAbort } from '../../node/scopes/on-abort.ts'
 import { ownProcess } from '../../node/system/process-tuning.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { ProcessSignals } from './process-signals.ts'
@@ -92,12 +93,10 @@ export async function runChecked<T>(main: () => T | Promise<T>, options: RunOpti
 
 function linkSignal(runtime: ActorRuntime, signal: AbortSignal | undefined): () => Cancelled | undefined {
   let reason: Cancelled | undefined
-  const onAbort = (): void => {
+  const unsubscribe = onAbort(signal ? [signal] : [], () => {
     reason = new Cancelled(runtime.actor.name, 'the signal given to run() was aborted')
     runtime.scope.cancel(reason)
-  }
-  if (signal?.aborted) onAbort()
-  else signal?.addEventListener('abort', onAbort, { once: true })
-  runtime.scope.onCancel(() => signal?.removeEventListener('abort', onAbort))
+  })
+  runtime.scope.onCancel(unsubscribe)
   return () => reason
 }

@@ -1,10 +1,12 @@
 import { isSignedBy, SIGNATURE_BYTES, signBytes } from '../../../discovery/records/signing.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
+import * as v from '../../../node/input/shapes.ts'
 import type { Identity } from '../../../node/network/security/identity.ts'
 
 export type Signer = Pick<Identity, 'peerId' | 'privateKey'>
 
 const VERSION = 1
+const anyList = v.matching<unknown[]>('a list', Array.isArray)
 
 /** A signed JSON array, whose signature has not been checked. */
 export interface Signed {
@@ -29,7 +31,7 @@ export function readSigned(domain: string, source: Uint8Array): Signed {
   const end = all.length < 4 ? Infinity : 4 + all.readUInt32BE()
   if (end + SIGNATURE_BYTES > all.length) throw badGrant('it is cut short')
   const [body, bytes] = [all.subarray(4, end), all.subarray(0, end + SIGNATURE_BYTES)]
-  const [found, version, ...fields] = parseArray(body)
+  const [found, version, ...fields] = v.tryReadJson(anyList, body.toString()) ?? []
   if (found !== domain) throw badGrant('it is damaged')
   if (version !== VERSION) throw badGrant('it has a newer format; upgrade greenroom on this machine')
   return { fields, body, signature: bytes.subarray(end), bytes }
@@ -51,14 +53,5 @@ export function unlessBad<T>(read: () => T): T[] {
   } catch (error) {
     if (error instanceof GreenroomError && error.code === 'BAD_GRANT') return []
     throw error
-  }
-}
-
-function parseArray(body: Buffer): unknown[] {
-  try {
-    const value: unknown = JSON.parse(body.toString())
-    return Array.isArray(value) ? value : []
-  } catch {
-    return []
   }
 }

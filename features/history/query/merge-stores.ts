@@ -1,3 +1,4 @@
+import { compareStrings } from '../../../discovery/core/registry/version.ts'
 import type { HistoryEntry } from '../../../node/history/history-entry.ts'
 import { STAMP_LENGTH } from '../../../node/history/hybrid-clock.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
@@ -29,7 +30,7 @@ export async function* mergeStores(
   const wanted = replicas
     .flatMap((replica) => replica.segments.map((segment) => ({ replica, segment })))
     .filter(({ segment }) => overlaps(segment, filter) && segment.next > (cursors.get(segment.log) ?? -1))
-    .sort((a, b) => compare(a.segment.from, b.segment.from))
+    .sort((a, b) => compareStrings(a.segment.from, b.segment.from))
   const failed = new Set<HistorySource>()
   const read = async ({ source, keeper, log }: Replica, segment: Segment): Promise<Page> => {
     try {
@@ -63,10 +64,6 @@ function overlaps(segment: Segment, { from, to }: EntryFilter): boolean {
 /** Sorts entries and drops duplicates. A sealed entry wins over its twin from the spool. */
 function inOrder(entries: HistoryEntry[]): HistoryEntry[] {
   if (entries.every(({ id }, index) => index === 0 || entries[index - 1]!.id < id)) return entries
-  entries.sort((a, b) => compare(a.id, b.id) || (b.number ?? 0) - (a.number ?? 0))
+  entries.sort((a, b) => compareStrings(a.id, b.id) || (b.number ?? 0) - (a.number ?? 0))
   return entries.filter(({ id }, index) => id !== entries[index - 1]?.id)
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
 }

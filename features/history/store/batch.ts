@@ -120,12 +120,7 @@ const sealShape: v.Shape<Seal> = v.object({
 })
 
 function parseSeal(line: string): Seal | undefined {
-  if (!line.startsWith(PREFIX)) return undefined
-  try {
-    return v.tryRead(sealShape, JSON.parse(line))
-  } catch {
-    return undefined
-  }
+  return line.startsWith(PREFIX) ? v.tryReadJson(sealShape, line) : undefined
 }
 
 function hasSignature(sealLine: string, log: string): boolean {

@@ -2,7 +2,7 @@ import { mkdir, readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isPeerId } from '../../../discovery/records/signing.ts'
 import { meshPaths, meshStateDirectory } from '../../../discovery/rendezvous/mesh-paths.ts'
-import { codeOf, namesIn, readOrCreate, readPrivateFile } from '../../../node/files/private-files.ts'
+import { namesIn, readOrCreate, readPrivateFile, unlessMissing } from '../../../node/files/private-files.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { type Identity, openIdentity } from '../../../node/network/security/identity.ts'
@@ -69,14 +69,4 @@ export function withLineFeeds(content: Buffer): Buffer {
       .replaceAll(/\r\n?/g, '\n'),
     'latin1',
   )
-}
-
-/** Resolves with undefined if a file does not exist. Another root may rename or delete one at any time. */
-export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
-  try {
-    return await operation
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return undefined
-    throw error
-  }
 }

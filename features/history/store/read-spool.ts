@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
+import { unlessMissing } from '../../../node/files/private-files.ts'
 import { spoolChecksum } from '../../../node/history/spool.ts'
-import { unlessMissing, withLineFeeds } from './history-files.ts'
+import { withLineFeeds } from './history-files.ts'
 
 /** Milliseconds for a writer to finish a record that was read half-written. */
 const WRITE_MS = 50

@@ -1,11 +1,17 @@
 import { hash } from 'node:crypto'
 import { open, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { clearTemporaryFiles, namesIn, replacePrivateFile, syncDirectory } from '../../../node/files/private-files.ts'
+import {
+  clearTemporaryFiles,
+  namesIn,
+  replacePrivateFile,
+  syncDirectory,
+  unlessMissing,
+} from '../../../node/files/private-files.ts'
 import { lockForProcess } from '../../../node/files/process-lock.ts'
 import { pidScope } from '../../../node/system/platform.ts'
 import { type ChainEnd, EMPTY_CHAIN, headOf, openBatch, splitBatches, untornLength } from './batch.ts'
-import { makeDirectory, unlessMissing, withLineFeeds } from './history-files.ts'
+import { makeDirectory, withLineFeeds } from './history-files.ts'
 
 /** Logs are trimmed when a segment begins, so each may exceed its share by one. @limit History */
 // A segment of this size takes no more batches. It is the unit of reading and of deleting.

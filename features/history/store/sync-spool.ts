@@ -1,8 +1,7 @@
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { syncDirectory } from '../../../node/files/private-files.ts'
+import { syncDirectory, unlessMissing } from '../../../node/files/private-files.ts'
 import { SEALING_FILE, SPOOL_FILE } from '../../../node/history/spool.ts'
-import { unlessMissing } from './history-files.ts'
 
 let running: Promise<unknown> = Promise.resolve()
 const waiting = new Map<string, Promise<void>>()

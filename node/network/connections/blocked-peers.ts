@@ -1,3 +1,5 @@
+import { setNewest } from '../../async/ring.ts'
+
 /** Maximum temporarily blocked peers. Beyond it, the oldest block is lifted. */
 export const MAX_BLOCKED_PEERS = 1_024
 
@@ -10,10 +12,7 @@ export class BlockedPeers {
 
   /** @param ms milliseconds from now */
   block(peer: string, ms: number): void {
-    this.#until.delete(peer)
-    this.#until.set(peer, performance.now() + ms)
-    const [first] = this.#until.keys()
-    if (this.#until.size > MAX_BLOCKED_PEERS) this.#until.delete(first!)
+    setNewest(this.#until, peer, performance.now() + ms, MAX_BLOCKED_PEERS)
   }
 
   /** Replaces the set of banned peers. */

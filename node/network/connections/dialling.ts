@@ -10,7 +10,7 @@ import { Liveness } from './liveness.ts'
 import { withLoopTimeout } from '../../scopes/loop-timer.ts'
 import { onAbort } from '../../scopes/on-abort.ts'
 import { ipOf, isOwn, localInterfaces } from './local-interfaces.ts'
-import { isRelayed, isExternalAddress } from './multiaddrs.ts'
+import { isExternalAddress, isRelayed, withPeer } from './multiaddrs.ts'
 import { bestOf } from './duplicate-connections.ts'
 import { SOCKET_CONNECTED } from '../transports/transport-addresses.ts'
 
@@ -251,7 +251,7 @@ export class Dialling {
 
   async #dial(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
     try {
-      const targets = addresses.map((address) => withPeer(address, peer))
+      const targets = addresses.map((address) => multiaddr(withPeer(address, peer)))
       const options = signal === undefined ? {} : { signal }
       return await this.#track(peer, async (onProgress) => await this.#node.dial(targets, { ...options, onProgress }))
     } catch (error) {
@@ -280,7 +280,7 @@ export class Dialling {
       }
     }
     const discard = (late: Connection): void => late.abort(new Error('another address of the peer answered first'))
-    const targets = addresses.map((address) => withPeer(address, peer))
+    const targets = addresses.map((address) => multiaddr(withPeer(address, peer)))
     const race = async (signal: AbortSignal): Promise<Connection> =>
       await firstToAnswer(targets, attempt, discard, cancel === undefined ? signal : AbortSignal.any([signal, cancel]))
     return await withLoopTimeout(ms, race, { signal: this.#closing.signal })
@@ -312,10 +312,4 @@ async function abandonable<T>(work: Promise<T>, signal: AbortSignal | undefined)
     unsubscribe()
     work.catch(() => {})
   }
-}
-
-/** A dial without the peer id would make a second connection to a peer that is connected (js-libp2p #2714). */
-function withPeer(address: string, peer: string): Multiaddr {
-  // In a relayed address, the first peer id is the relay's.
-  return multiaddr(/\/p2p\/[^/]+$/.test(address) ? address : `${address}/p2p/${peer}`)
 }

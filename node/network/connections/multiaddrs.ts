@@ -44,3 +44,13 @@ export function relaysIn(addresses: readonly string[]): { peerId: string; addrs:
 export function isOfThisMachine(address: string, own: ReadonlyMap<string, string>): boolean {
   return !isRelayed(address) && (!isExternalAddress(address) || own.has(ipOf(address) ?? ''))
 }
+
+export function withoutPeer(address: { toString(): string }): string {
+  return address.toString().replace(/\/p2p\/[^/]+$/, '')
+}
+
+/** A dial without the peer id would make a second connection to a peer that is connected (js-libp2p #2714). */
+export function withPeer(address: string, peer: string): string {
+  // In a relayed address, the first peer id is the relay's.
+  return /\/p2p\/[^/]+$/.test(address) ? address : `${address}/p2p/${peer}`
+}

@@ -8,7 +8,7 @@ import { firstToAnswer } from '../connections/dial-race.ts'
 import type { Libp2pComponents } from '../connections/dialling.ts'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { interfacesFingerprint, ipOf, isOwn, localInterfaces } from '../connections/local-interfaces.ts'
-import { isExternalAddress } from '../connections/multiaddrs.ts'
+import { isExternalAddress, withoutPeer } from '../connections/multiaddrs.ts'
 import { readAddress } from './observed-ports.ts'
 import { announcedAddresses } from '../connections/announced-addresses.ts'
 
@@ -46,7 +46,7 @@ export async function serveDialBack(node: Libp2p, parts: Libp2pComponents, closi
   const answer = async (stream: Stream, { remotePeer, remoteAddr }: Connection): Promise<void> => {
     const peer = remotePeer.toString()
     const frames = lpStream(stream, { maxDataLength: MAX_REQUEST_BYTES })
-    const over = AbortSignal.any([closing, LoopTimer.signal(DIAL_BACK_MS)])
+    const over = LoopTimer.signal(DIAL_BACK_MS, closing)
     const isBusy = dialled.has(peer) || dialled.size >= MAX_DIALLED_BACK
     try {
       if (isBusy) throw new Error('too many dial-back requests')
@@ -120,10 +120,6 @@ function portsOf(addresses: readonly string[]): string[] {
     }
   })
   return [...new Set(ports)].filter(isPort)
-}
-
-function withoutPeer(address: { toString(): string }): string {
-  return address.toString().replace(/\/p2p\/[^/]+$/, '')
 }
 
 /** An address that a relay discovered. It is valid until it expires or the local interfaces change. */

@@ -55,7 +55,7 @@ export class HolePunching {
 
   /** Makes one attempt. The relayed connection stays open as a fallback. */
   async begin(connection: Connection): Promise<void> {
-    const signal = AbortSignal.any([this.#closing, LoopTimer.signal(PUNCH_MS)])
+    const signal = LoopTimer.signal(PUNCH_MS, this.#closing)
     try {
       const stream = await connection.newStream(PUNCH_PROTOCOL, { signal, runOnLimitedConnection: true })
       await this.#punch(stream, connection, 'lead')
@@ -67,7 +67,7 @@ export class HolePunching {
   async #punch(stream: Stream, connection: Connection, role: 'lead' | 'follow'): Promise<void> {
     const frames = lpStream(stream, { maxDataLength: MAX_SEEN_BYTES })
     const peer = connection.remotePeer.toString()
-    const signal = AbortSignal.any([this.#closing, LoopTimer.signal(PUNCH_MS)])
+    const signal = LoopTimer.signal(PUNCH_MS, this.#closing)
     try {
       if (this.#peers.has(peer) || this.#peers.size >= MAX_PUNCHING)
         throw new Error('too many hole punching attempts are in progress')

@@ -79,7 +79,7 @@ export class ObservedPorts {
   }
 
   async #make(relay: string): Promise<ObservedPort & { connection: Connection }> {
-    const signal = AbortSignal.any([this.#closing, LoopTimer.signal(SEEN_MS)])
+    const signal = LoopTimer.signal(SEEN_MS, this.#closing)
     const localAddress = relay.startsWith('/ip6/') ? '::' : '0.0.0.0'
     for (let tried = 1; ; tried++) {
       const localPort = randomInt(FIRST_PORT, LAST_PORT + 1)

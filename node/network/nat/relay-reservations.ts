@@ -4,7 +4,7 @@ import { describeError } from '../../errors/errors.ts'
 import { areaLog } from '../../actor/log.ts'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { interfacesFingerprint } from '../connections/local-interfaces.ts'
-import { isExternalAddress } from '../connections/multiaddrs.ts'
+import { isExternalAddress, withPeer } from '../connections/multiaddrs.ts'
 
 /** Relays that a root uses. Its descendants use one of them. @limit NAT */
 export const MAX_RELAYS = 2
@@ -101,8 +101,8 @@ export class RelayReservations {
   async #settle({ peerId, addrs }: Relay): Promise<void> {
     const outside = addrs.find(isExternalAddress) ?? addrs[0]
     if (outside === undefined) throw new Error('the relay has no address')
-    const address = /\/p2p\/[^/]+$/.test(outside) ? outside : `${outside}/p2p/${peerId}`
-    const signal = AbortSignal.any([LoopTimer.signal(ASK_MS), this.#closing.signal])
+    const address = withPeer(outside, peerId)
+    const signal = LoopTimer.signal(ASK_MS, this.#closing.signal)
     await this.#network.reach(peerId, addrs, signal)
     if (this.#unlessReached) {
       const interfaces = this.#interfaces

@@ -88,7 +88,7 @@ export class ExpiredSecretConnections {
 
   async #respond(stream: Stream, verifier: string): Promise<void> {
     this.#responding++
-    const signal = this.#signal()
+    const signal = LoopTimer.signal(SHOW_WITHIN_MS, this.#closing.signal)
     try {
       const frames = lpStream(stream, { maxDataLength: BYTES })
       const nonce = (await frames.read({ signal })).subarray()
@@ -172,10 +172,6 @@ export class ExpiredSecretConnections {
 
   #connected(): Map<string, Connection[]> {
     return Map.groupBy(this.#node.getConnections(), ({ remotePeer }) => remotePeer.toString())
-  }
-
-  #signal(): AbortSignal {
-    return AbortSignal.any([LoopTimer.signal(SHOW_WITHIN_MS), this.#closing.signal])
   }
 }
 

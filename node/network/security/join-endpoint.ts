@@ -138,7 +138,7 @@ async function receive(
   stream: MessageStream,
   options: SecureConnectionOptions,
 ): Promise<void> {
-  const signal = AbortSignal.any([LoopTimer.signal(VISIT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
+  const signal = LoopTimer.signal(VISIT_TIMEOUT_MS, options.signal)
   const keys = endpoint.keys().slice(0, MAX_DOOR_KEYS)
   const key = keys[await takeOffer(stream, keys.map(offerKeyOf), { signal })]!
   const { connection, remotePeer } = await joinNoise(key)(components).secureInbound(stream, {

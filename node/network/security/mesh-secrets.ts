@@ -1,4 +1,5 @@
 import { hkdfSync } from 'node:crypto'
+import { setNewest } from '../../async/ring.ts'
 
 /** Maximum secrets valid at once: the newest, and older ones during a rotation's overlap. @limit Protocol */
 export const MAX_SECRETS = 4
@@ -49,10 +50,7 @@ export class MeshSecrets {
 
   /** Records that a peer has proved a secret. */
   prove(peer: string, secret: Uint8Array): void {
-    this.#proved.delete(peer)
-    this.#proved.set(peer, secret)
-    const [first] = this.#proved.keys()
-    if (this.#proved.size > MAX_PROVED_PEERS) this.#proved.delete(first!)
+    setNewest(this.#proved, peer, secret, MAX_PROVED_PEERS)
   }
 
   /** Whether the secret that a peer last proved is the newest. */

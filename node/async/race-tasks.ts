@@ -1,4 +1,4 @@
-import { cancelScope } from '../../index.ts'
+import { cancelScope } from '../scopes/timeouts.ts'
 
 /** Runs tasks until the first ends, then cancels and awaits the others. Unlike a nursery, it needs no actor. */
 export async function raceTasks(...tasks: (() => Promise<unknown>)[]): Promise<void> {
