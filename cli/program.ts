@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { chaosCommands } from '../features/chaos/cli/declare.ts'
 import { codeCommands } from '../features/code/cli/declare.ts'
 import { debugCommands } from '../features/debug/cli/declare.ts'
+import { deployCommands } from '../features/deploy/cli/declare.ts'
 import { grantsCommands } from '../features/grant-admin/cli/declare.ts'
 import { historyCommands } from '../features/history/cli/declare.ts'
 // Importing index.ts would make --help load the library.
@@ -24,6 +25,7 @@ const GROUPS: readonly CommandGroup[] = [
   chaosCommands,
   nngCommands,
   codeCommands,
+  deployCommands,
   debugCommands,
   topicCommands,
   membershipCommands,

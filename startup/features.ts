@@ -2,6 +2,7 @@
 import { chaos, type ChaosFeatureOptions } from '../features/chaos/feature.ts'
 import { code, type CodeFeatureOptions } from '../features/code/feature.ts'
 import { debug, type DebugFeatureOptions } from '../features/debug/feature.ts'
+import { deploy } from '../features/deploy/feature.ts'
 import { gateway, type GatewayFeatureOptions } from '../features/gateway/feature.ts'
 import { type GrantFeatureOptions, grants } from '../features/grants/feature.ts'
 import { guest } from '../features/guest/feature.ts'
@@ -47,6 +48,7 @@ export const FEATURES: readonly Feature[] = [
   network.mdns,
   code,
   hosting,
+  deploy,
   staleCode,
   gateway,
   debug,

@@ -65,8 +65,17 @@ export function deploymentOf(name: string, answers: readonly HostDeployments[]):
   return { name, serial, hosts, latest: latestOf(records.map(({ status }) => status.current)), records }
 }
 
+/** The release that a rollback of these hosts returns to. */
+export function rollbackOf(records: readonly DeploymentRecord[]): Release | undefined {
+  const latest = latestOf(records.map(({ current }) => current))
+  // Only a rollback reuses an id. One that has missed a host is completed, not undone.
+  const isUnfinished = records.some(({ current, previous }) => previous?.id === latest?.id && current !== undefined)
+  if (isUnfinished) return latest
+  return latestOf(records.filter(({ current }) => isSameRelease(current, latest)).map(({ previous }) => previous))
+}
+
 /** Equal serials come from commands that could not see each other's hosts. All readers must pick the same one. */
-export function latestOf(releases: readonly (Release | undefined)[]): Release | undefined {
+function latestOf(releases: readonly (Release | undefined)[]): Release | undefined {
   const known = releases.filter((release) => release !== undefined)
   return known.sort((a, b) => b.serial - a.serial || (a.id < b.id ? 1 : -1))[0]
 }
@@ -76,7 +85,7 @@ export function isSameRelease(a: Release | undefined, b: Release | undefined): b
 }
 
 /** By id, or else by name: a root that does not keep its identity comes back with a new id. */
-export function findHost<Host extends HostRef>(hosts: readonly Host[], { id, name }: HostRef): Host | undefined {
+function findHost<Host extends HostRef>(hosts: readonly Host[], { id, name }: HostRef): Host | undefined {
   return hosts.find((host) => host.id === id) ?? hosts.find((host) => host.name === name)
 }
 

@@ -18,8 +18,10 @@ export interface Release {
   readonly entry: string
   /** The project folder that it came from, as a file URL that ends in a slash. */
   readonly project: string
+  /** The sender's versions of greenroom and Node, for errors. */
+  readonly sentWith?: string | undefined
   readonly groups: readonly string[]
-  /** The id of an exposed function that runs as the actor's task. */
+  /** Names an exposed function that runs as the actor's task. */
   readonly main?: string | undefined
   readonly drainMs: number
   readonly stopFirst: boolean
@@ -29,13 +31,27 @@ export interface Release {
   readonly at: number
 }
 
-/** One host's record of a deployment. */
-export interface DeploymentRecord {
+/** What every record and order says. */
+export interface Change {
   readonly name: string
   /** Orders changes without clocks: each one has a serial above all that its command saw. */
   readonly serial: number
   /** All hosts that should run it, as of that change. */
   readonly hosts: readonly HostRef[]
+}
+
+export interface DeployOrder extends Change {
+  readonly release: Omit<Release, 'serial' | 'by' | 'at'>
+  readonly isRollback: boolean
+}
+
+export interface UndeployOrder extends Change {
+  /** `update` changes only the list of hosts. `remember` stops the actor, and keeps the serial for hosts that are away. */
+  readonly action: 'remove' | 'remember' | 'update'
+}
+
+/** One host's record of a deployment. */
+export interface DeploymentRecord extends Change {
   /** Missing after an undeploy that another host has missed. */
   readonly current?: Release | undefined
   readonly previous?: Release | undefined

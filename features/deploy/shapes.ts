@@ -1,38 +1,46 @@
 // Checks deployments that come from a file or a peer.
-import { ProtocolError } from '../../node/errors/errors.ts'
+import { MAX_GROUP_BYTES, MAX_GROUPS } from '../../discovery/records/metadata.ts'
+import { InvalidArgument, ProtocolError } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
 import * as shape from '../../node/input/shapes.ts'
-import { type DeploymentStatus, HOST_STATES } from './deployment.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import { type DeploymentStatus, type DeployOrder, HOST_STATES, type UndeployOrder } from './deployment.ts'
 
 /** Deployments on one host, and hosts of one deployment. More are refused. @limit Shipping, with MAX_DEPLOYMENT_HOSTS */
 export const MAX_DEPLOYMENTS = 256
 export const MAX_DEPLOYMENT_HOSTS = 1_024
 
-const word = shape.text(1, 1_024)
-const release = shape.object({
-  id: word,
-  serial: shape.count,
-  version: shape.pattern('a version id', /^[0-9a-f]{64}$/),
-  entry: shape.matching<string>('a path inside the version', isInnerPath),
-  project: shape.pattern('a file URL that ends in a slash', /^file:\/\/.{0,4096}\/$/),
-  groups: shape.list(word, 64),
-  main: shape.optional(word),
-  drainMs: shape.integer(0, 2 ** 31 - 1),
-  stopFirst: shape.boolean,
-  by: shape.text(0, 1_024),
-  at: shape.count,
-})
+/** A deployment's name. @limit Shipping */
+// Its file name can be three times as long.
+const MAX_DEPLOYMENT_NAME_BYTES = 64
 
-export const RECORD = shape.object({
-  name: word,
+const word = shape.text(1, 512)
+const change = {
+  name: shape.matching<string>('a name', isDeploymentName),
   serial: shape.count,
   hosts: shape.list(shape.object({ name: word, id: word }), MAX_DEPLOYMENT_HOSTS),
-  current: shape.optional(release),
-  previous: shape.optional(release),
+}
+const ordered = shape.object({
+  id: word,
+  version: shape.pattern('a version id', /^[0-9a-f]{64}$/),
+  entry: shape.matching<string>('a path inside the version', isInnerPath),
+  project: shape.pattern('the URL of a folder', /^file:\/\/[!-~]{0,16384}\/$/),
+  sentWith: shape.optional(word),
+  groups: shape.list(shape.utf8(1, MAX_GROUP_BYTES), MAX_GROUPS),
+  main: shape.optional(word),
+  drainMs: shape.integer(0, MAX_TIMEOUT_MS),
+  stopFirst: shape.boolean,
 })
+const release = shape.object({ ...ordered.fields, serial: shape.count, by: shape.text(0, 512), at: shape.count })
 
+export const RECORD = shape.object({ ...change, current: shape.optional(release), previous: shape.optional(release) })
+const DEPLOY_ORDER = shape.object({ ...change, release: ordered, isRollback: shape.boolean })
+const UNDEPLOY_ORDER = shape.object({ ...change, action: shape.oneOf('remove', 'remember', 'update') })
 const STATUSES = shape.list(
   shape.object({
     ...RECORD.fields,
+    // An unreadable record has its file's name.
+    name: word,
     state: shape.oneOf(...HOST_STATES),
     actor: shape.optional(word),
     restarts: shape.count,
@@ -43,6 +51,35 @@ const STATUSES = shape.list(
 /** Checks a host's answer to `deployments`. @throws ProtocolError */
 export function readDeployments(answer: unknown): DeploymentStatus[] {
   return shape.read(STATUSES, answer, (why) => new ProtocolError(`its list of deployments is malformed: ${why}`))
+}
+
+/** @throws InvalidArgument */
+export function readDeployOrder(order: unknown): DeployOrder {
+  return shape.read(DEPLOY_ORDER, order, malformedOrder)
+}
+
+/** @throws InvalidArgument */
+export function readUndeployOrder(order: unknown): UndeployOrder {
+  return shape.read(UNDEPLOY_ORDER, order, malformedOrder)
+}
+
+/** Returns the name in the form in which it is stored. @throws InvalidArgument */
+export function readDeploymentName(given: string): string {
+  const name = given.normalize()
+  if (isDeploymentName(name)) return name
+  throw new InvalidArgument(
+    `${showGiven(given)} cannot name a deployment: give --name with 1 to ${MAX_DEPLOYMENT_NAME_BYTES} bytes of text`,
+  )
+}
+
+function malformedOrder(why: string): InvalidArgument {
+  return new InvalidArgument(`the order is malformed: ${why}`)
+}
+
+function isDeploymentName(name: unknown): boolean {
+  return (
+    typeof name === 'string' && Buffer.byteLength(name) <= MAX_DEPLOYMENT_NAME_BYTES && /^[^\p{Cc}\p{Cs}]+$/u.test(name)
+  )
 }
 
 function isInnerPath(path: unknown): boolean {

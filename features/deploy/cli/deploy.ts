@@ -1,0 +1,152 @@
+import { randomBytes } from 'node:crypto'
+import { statSync } from 'node:fs'
+import { join, resolve, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { badOption, CommandError, EXIT } from '../../../cli/command-error.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { withMesh } from '../../../cli/mesh/with-mesh.ts'
+import type { Output } from '../../../cli/output/output.ts'
+import { showName, visible } from '../../../cli/output/text.ts'
+import { METADATA_OPTIONS } from '../../../discovery/records/metadata.ts'
+import type { Portal } from '../../../index.ts'
+import { operatorName } from '../../../node/actor/operator-name.ts'
+import * as option from '../../../node/input/option-types.ts'
+import { unquote } from '../../../node/input/unquote.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { shortVersion } from '../../code/format/manifest.ts'
+import { progressOf, showUpload } from '../../code/progress.ts'
+import { Project } from '../../code/scan/project.ts'
+import { upload } from '../../code/transfer/upload.ts'
+import { ownVersions } from '../../code/user-paths.ts'
+import { DEPLOY } from '../builtins.ts'
+import type { DeployOrder, HostRef } from '../deployment.ts'
+import { type Deployment, deploymentOf, distinctHosts, isSameRelease, rollbackOf } from '../deployment-rows.ts'
+import { readDeploymentName } from '../shapes.ts'
+import type { DeployOptions } from './declare.ts'
+import { printRows } from './deployments.ts'
+import {
+  chooseHosts,
+  failureOn,
+  findName,
+  type Hosts,
+  hostsOf,
+  nameOfModule,
+  portalTo,
+  readHosts,
+  rowsNow,
+  whyAbsent,
+} from './hosts.ts'
+
+/** Default `--drain`. @limit Option */
+const DEPLOYED_DRAIN_MS = 30_000
+
+type Options = DeployOptions['deploy']
+type Ordered = DeployOrder['release']
+
+interface Rollout {
+  readonly deployment: Deployment
+  readonly targets: readonly HostRef[]
+  readonly isRollback: boolean
+  /** Makes sure that a host has the code. Returns undefined if it cannot get it. */
+  releaseFor(host: HostRef, portal: Portal): Promise<Ordered | undefined> | Ordered | undefined
+}
+
+/** Deploys a module, or rolls a deployment back. Returns the exit code. */
+export async function deploy(given: string | undefined, options: Options): Promise<number> {
+  if (options.rollback === true) return await rollBack(given, options)
+  if (given === undefined) throw badOption('give the module first, as in: greenroom deploy shop.ts --on alpha')
+  const entry = resolve(given)
+  if (statSync(entry, { throwIfNoEntry: false })?.isFile() !== true)
+    throw badOption(`${entry} is not a file: give the module that calls expose(), such as shop.ts`)
+  const name = readDeploymentName(options.name === undefined ? nameOfModule(entry) : unquote(options.name))
+  const changed = changedSettings(options)
+  return await withMesh(options, async (meshView, output) => {
+    const hosts = await readHosts(meshView)
+    const deployment = deploymentOf(name, hosts.answers)
+    const targets = targetsOf(deployment, hosts, options)
+    const { groups = [], main, drainMs = DEPLOYED_DRAIN_MS, stopFirst = false } = deployment.latest ?? {}
+    const shared = { id: randomBytes(8).toString('hex'), groups, main, drainMs, stopFirst, ...changed }
+    const tell = (line: string): void => (output.json ? undefined : output.note(visible(line)))
+    const project = new Project({ warn: (message) => output.note(visible(message)) })
+    const releaseFor = async (host: HostRef, portal: Portal): Promise<Ordered> => {
+      const sent = await upload(portal, (platform) => project.version([entry], platform), progressOf(host.name, tell))
+      if (sent.files > 0) tell(showUpload(host.name, sent))
+      const { id, folder, entries } = sent.version
+      const from = { project: pathToFileURL(join(folder, sep)).href, sentWith: ownVersions() }
+      return { ...shared, ...from, version: id, entry: entries[0]! }
+    }
+    await rollOut({ deployment, targets, isRollback: false, releaseFor }, hosts, meshView, output).finally(() =>
+      project.close(),
+    )
+  })
+}
+
+/** The settings that replace those of the latest release. */
+function changedSettings({ group, main, drain, stopFirst }: Options): Partial<Ordered> {
+  return {
+    ...(group === undefined ? {} : { groups: METADATA_OPTIONS.groups(group || [], '--group') }),
+    ...(main === undefined ? {} : { main: (main && unquote(main)) || undefined }),
+    ...(drain === undefined ? {} : { drainMs: option.milliseconds(0)(drain, '--drain') }),
+    ...(stopFirst === undefined ? {} : { stopFirst }),
+  }
+}
+
+async function rollBack(given: string | undefined, options: Options): Promise<number> {
+  if ((options.group ?? options.main ?? options.drain) !== undefined)
+    throw badOption('--rollback restores the previous settings: leave out --group, --main and --drain')
+  return await withMesh(options, async (meshView, output) => {
+    const hosts = await readHosts(meshView)
+    const deployment = deploymentOf(findName(options.name ?? given, hosts), hosts.answers)
+    const targets = targetsOf(deployment, hosts, options)
+    const records = deployment.records.filter(({ host }) => targets.some(({ id }) => id === host.id))
+    const wanted = rollbackOf(records.map(({ status }) => status))
+    if (wanted === undefined)
+      throw new CommandError('NO_PREVIOUS_VERSION', EXIT.failed, `${deployment.name} has no previous version there`)
+    const releaseFor = ({ id }: HostRef): Ordered | undefined => {
+      const { current, previous } = records.find(({ host }) => host.id === id)?.status ?? {}
+      const release = [current, previous].find((one) => isSameRelease(one, wanted))
+      // If either version needs the other one gone, as for a port, that holds in both directions.
+      const stopFirst = options.stopFirst ?? (wanted.stopFirst || current?.stopFirst === true)
+      return release && { ...release, id: wanted.id, stopFirst }
+    }
+    await rollOut({ deployment, targets, isRollback: true, releaseFor }, hosts, meshView, output)
+  })
+}
+
+function targetsOf(deployment: Deployment, hosts: Hosts, { on }: Options): HostRef[] {
+  const targets = on === undefined ? hostsOf(deployment) : chooseHosts(on, hosts, deployment)
+  if (targets.length > 0) return targets
+  const choice = hosts.members.map(showName).join(', ') || "none; 'greenroom up --allow-code' starts one"
+  throw badOption(`no host that is up has ${deployment.name}, so give --on. Hosts that accept code: ${choice}`)
+}
+
+/** Changes one host after the other, up to the first failure. However it ends, it prints who has which version. */
+async function rollOut(rollout: Rollout, hosts: Hosts, meshView: MeshView, output: Output): Promise<void> {
+  const { deployment, targets, isRollback } = rollout
+  const { name, serial, latest } = deployment
+  const change = { name, serial: serial + 1, hosts: distinctHosts([...deployment.hosts, ...targets]), isRollback }
+  const skipped: string[] = []
+  const update = async (host: HostRef): Promise<unknown> => {
+    const portal = portalTo(meshView, hosts, host, latest?.drainMs ?? 0)
+    if (portal === undefined) return skipped.push(`${showName(host)} ${whyAbsent(hosts, host)}`)
+    const release = await rollout.releaseFor(host, portal)
+    if (release === undefined) return skipped.push(`${showName(host)} does not keep the previous version`)
+    const hasStarted = await ask(portal, DEPLOY, { ...change, release }, operatorName())
+    const what = `${name} ${hasStarted ? 'now runs' : 'already runs'} version ${shortVersion(release.version)}`
+    return output.json || (await output.line(visible(`${host.name}: ${what}`)))
+  }
+  try {
+    // All commands take the same order, so two at once meet on the first host that they share.
+    for (const host of targets)
+      await update(host).catch((error: unknown) => {
+        throw failureOn(host, error)
+      })
+  } finally {
+    const rows = await rowsNow(meshView, name)
+    if (output.json) await output.document(rows)
+    else if (rows.length > 0) await printRows(output, rows)
+  }
+  if (skipped.length === 0) return
+  const cure = `deploy again later, or drop a host with 'greenroom undeploy ${name} --on <host>'`
+  throw new CommandError('DEPLOY_INCOMPLETE', EXIT.failed, `${skipped.join(', and ')}: ${cure}`)
+}

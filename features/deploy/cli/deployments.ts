@@ -1,0 +1,39 @@
+import { EXIT } from '../../../cli/command-error.ts'
+import { withMesh } from '../../../cli/mesh/with-mesh.ts'
+import type { Output } from '../../../cli/output/output.ts'
+import type { Column } from '../../../cli/output/table.ts'
+import { showName, showTime, visible } from '../../../cli/output/text.ts'
+import { shortVersion } from '../../code/format/manifest.ts'
+import { type DeploymentRow, deploymentRows, showState } from '../deployment-rows.ts'
+import type { DeployOptions } from './declare.ts'
+import { readHosts } from './hosts.ts'
+
+const COLUMNS: readonly Column<DeploymentRow>[] = [
+  { title: 'NAME', cell: ({ name }) => visible(name) },
+  { title: 'HOST', cell: ({ host }) => showName(host) },
+  { title: 'VERSION', cell: ({ version }) => (version === null ? '-' : shortVersion(version)) },
+  { title: 'STATE', cell: showState },
+  { title: 'RESTARTS', cell: ({ restarts }) => (restarts === 0 ? '' : String(restarts)), right: true },
+  { title: 'DEPLOYED', cell: ({ at }) => (at === null ? '' : showTime(at).slice(0, -'.000'.length)) },
+  { title: 'BY', cell: ({ by }) => visible(by ?? '') },
+]
+
+/** Lists every deployment on every host. Returns the exit code. */
+export async function deployments(options: DeployOptions['deployments']): Promise<number> {
+  return await withMesh(options, async (meshView, output) => {
+    const { answers, silent } = await readHosts(meshView)
+    const rows = deploymentRows(answers)
+    if (output.json) await output.document(rows)
+    else if (rows.length > 0) await printRows(output, rows)
+    else if (silent.length === 0) output.note("nothing is deployed: 'greenroom deploy <module> --on <host>' deploys")
+    for (const { actor, silent: why } of silent) output.note(`${showName(actor)} has not answered: ${why}`)
+    return silent.length === 0 ? EXIT.done : EXIT.failed
+  })
+}
+
+/** Prints the table, and below it why an actor is not running. */
+export async function printRows(output: Output, rows: readonly DeploymentRow[]): Promise<void> {
+  await output.table(COLUMNS, rows)
+  for (const { name, host, problem } of rows)
+    if (problem !== null) await output.line(`${visible(name)} on ${showName(host)}: ${visible(problem)}`)
+}

@@ -1,0 +1,135 @@
+// What the three commands share: asking the hosts, and finding deployments and hosts by what the user typed.
+import { basename, extname } from 'node:path'
+import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import { holds, readWhere } from '../../../cli/input/where.ts'
+import { findOne } from '../../../cli/mesh/find-one.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { showName, visible } from '../../../cli/output/text.ts'
+import type { MemberSnapshot, Portal } from '../../../index.ts'
+import { InvalidArgument, RemoteActorError } from '../../../node/errors/errors.ts'
+import { splitList, unquote } from '../../../node/input/unquote.ts'
+import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { MAX_TIMEOUT_MS } from '../../../node/scopes/timeouts.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { CODE_GROUP } from '../../code/code-host.ts'
+import { askAll, reasonOf, unanswered, type Unanswered } from '../../observer/ask-all.ts'
+import { DEPLOYMENTS } from '../builtins.ts'
+import type { HostRef } from '../deployment.ts'
+import {
+  type Deployment,
+  type DeploymentRow,
+  deploymentRows,
+  distinctHosts,
+  type HostDeployments,
+} from '../deployment-rows.ts'
+import { readDeployments } from '../shapes.ts'
+
+/** How long a command waits for a host's list of deployments. @limit Shipping */
+const LIST_MS = 5_000
+/** The same after Ctrl-C, which leaves the command little time. */
+const LAST_LIST_MS = 400
+/** How long a command waits for one host's change, besides its drains. @limit Shipping */
+// It may wait for another change, and start both the new and the old version.
+const CHANGE_MS = 600_000
+
+/** The roots that accept code, and what they have deployed. */
+export interface Hosts {
+  readonly members: readonly MemberSnapshot[]
+  readonly answers: readonly HostDeployments[]
+  readonly silent: readonly Unanswered<MemberSnapshot>[]
+}
+
+/** @throws NotGranted if every host refuses */
+export async function readHosts(meshView: MeshView, timeoutMs = LIST_MS): Promise<Hosts> {
+  const members = meshView.members().filter(({ parent, groups }) => parent === null && groups.includes(CODE_GROUP))
+  const list = async (member: MemberSnapshot): Promise<HostDeployments> => ({
+    host: { name: member.name, id: member.id },
+    deployments: readDeployments(await ask(meshView.portal(member), DEPLOYMENTS)),
+  })
+  const all = await askAll(members, list, timeoutMs)
+  const silent = unanswered(all)
+  if (silent.length > 0 && silent.length === all.length && silent.every(({ isRefused }) => isRefused))
+    throw silent[0]!.error
+  return { members, answers: all.flatMap(({ value }) => value ?? []), silent }
+}
+
+/** The hosts that have a deployment or should have it. */
+export function hostsOf({ hosts, records }: Deployment): HostRef[] {
+  const holders = records.filter(({ status }) => status.state !== 'undeployed').map(({ host }) => host)
+  return distinctHosts([...hosts, ...holders])
+}
+
+/**
+ * The hosts that `--on` names, and those that meet all of its conditions. A name may be that of a host that is away.
+ *
+ * @throws CommandError `NO_SUCH_HOST`, `AMBIGUOUS`, `BAD_WHERE`
+ */
+export function chooseHosts(on: readonly string[], { members }: Hosts, deployment: Deployment): HostRef[] {
+  const known = distinctHosts([...members, ...deployment.hosts])
+  const noHost = (what: string): CommandError => {
+    const others = members.length === 0 ? '' : `there are ${members.map(showName).join(', ')}; `
+    const message = `no host that accepts code ${visible(what)}: ${others}'greenroom up --allow-code' starts one`
+    return new CommandError('NO_SUCH_HOST', EXIT.noActor, message)
+  }
+  const isName = (word: string): boolean => known.some(({ name }) => name === word)
+  const wheres = on.filter((word) => word.includes('=') && !isName(word))
+  const names = on.filter((word) => !wheres.includes(word)).flatMap((word) => (isName(word) ? word : splitList(word)))
+  const named = names.map((name) => {
+    try {
+      return findOne(known, name)
+    } catch (error) {
+      throw (error as CommandError).code === 'NO_SUCH_ACTOR' ? noHost(`is called '${name}'`) : error
+    }
+  })
+  const conditions = wheres.flatMap(readWhere)
+  const matching = conditions.length === 0 ? [] : members.filter((member) => holds(conditions, member, member.name))
+  if (matching.length === 0 && (conditions.length > 0 || named.length === 0)) throw noHost(`matches '${wheres.join()}'`)
+  return distinctHosts([...named, ...matching])
+}
+
+/** A portal for a change of a host, or undefined if it is away or silent. */
+export function portalTo(meshView: MeshView, hosts: Hosts, { id }: HostRef, drainMs: number): Portal | undefined {
+  if (!hosts.answers.some(({ host }) => host.id === id)) return undefined
+  // A drain covers the actor and then its children.
+  return meshView.portal(meshView.member(id)).with({ timeoutMs: Math.min(MAX_TIMEOUT_MS, CHANGE_MS + 2 * drainMs) })
+}
+
+/** Why a host was not asked. */
+export function whyAbsent({ silent }: Hosts, { id }: HostRef): string {
+  const why = silent.find(({ actor }) => actor.id === id)?.silent
+  return why === undefined ? 'is away' : `has not answered (${why})`
+}
+
+/** An error that names the host, with the code of the host's own error. @throws Cancelled after Ctrl-C */
+export function failureOn(host: HostRef, error: unknown): CommandError {
+  currentScope().throwIfCancelled()
+  // The project's own errors, such as a secret file, concern no host.
+  if (error instanceof InvalidArgument) throw error
+  const cause = error instanceof RemoteActorError ? error.cause : error
+  const { code } = (cause ?? {}) as { code?: unknown }
+  const message = `${showName(host)}: ${reasonOf(cause)}`
+  return new CommandError(typeof code === 'string' ? code : 'DEPLOY_FAILED', EXIT.failed, message, { host })
+}
+
+/** Reads a deployment's rows again. It also works after Ctrl-C, and never throws. */
+export async function rowsNow(meshView: MeshView, name: string): Promise<DeploymentRow[]> {
+  const timeoutMs = currentScope().cancelled ? LAST_LIST_MS : LIST_MS
+  const hosts = await new CancelScope().run(readHosts, meshView, timeoutMs).catch(() => undefined)
+  return deploymentRows(hosts?.answers ?? []).filter((row) => row.name === name)
+}
+
+/** A module's default name as a deployment. */
+export function nameOfModule(path: string): string {
+  return basename(path, extname(path))
+}
+
+/** Finds a deployment by its name or module. Without either, it must be the only one. @throws CommandError */
+export function findName(given: string | undefined, { answers }: Hosts): string {
+  const names = [...new Set(deploymentRows(answers).map(({ name }) => name))]
+  const wanted = given === undefined ? undefined : unquote(given).normalize()
+  const [found, other] =
+    wanted === undefined ? names : [[wanted, nameOfModule(wanted)].find((one) => names.includes(one))]
+  if (found !== undefined && other === undefined) return found
+  const what = wanted === undefined ? 'name a deployment' : `no host that is up has a deployment '${wanted}'`
+  throw new CommandError('NO_SUCH_DEPLOYMENT', EXIT.noActor, `${what}: there are ${names.join(', ') || 'none'}`)
+}

@@ -1,0 +1,154 @@
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { areaLog } from '../../node/actor/log.ts'
+import { Cancelled, describeDeath } from '../../node/errors/errors.ts'
+import { type ChildRecorder, NurseryRecorder } from '../../nursery/events/report.ts'
+import { actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
+import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
+import { type ChildExit, type Supervised, Supervisor } from '../../nursery/supervision/supervisor.ts'
+import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import { shortVersion } from '../code/format/manifest.ts'
+import type { Shipped } from '../code/shipped.ts'
+import type { CodeStore } from '../code/store/code-store.ts'
+import { treeFolder } from '../code/store/layout.ts'
+import { SET_UP_DEPLOYED } from './builtins.ts'
+import type { Release } from './deployment.ts'
+
+/** The first and the longest delay before a deployed actor is restarted. @limit Shipping, with DEPLOYED_BACKOFF_MAX_MS */
+const DEPLOYED_BACKOFF_MS = 100
+const DEPLOYED_BACKOFF_MAX_MS = 30_000
+/** A deployed actor's import may take this long, and so may a main function block it at first. @limit Shipping */
+export const DEPLOYED_START_MS = 60_000
+
+const RESTARTS = {
+  strategy: 'one-for-one',
+  maxRestarts: Infinity,
+  withinMs: DEPLOYED_BACKOFF_MAX_MS,
+  backoff: { firstMs: DEPLOYED_BACKOFF_MS, maxMs: DEPLOYED_BACKOFF_MAX_MS },
+} as const
+
+/** One release of a deployment, under a supervisor of its own. It ends with the root, and never fails it. */
+export class DeployedActor implements Supervised {
+  readonly name: string
+  readonly restart = 'permanent'
+  readonly recorder: ChildRecorder
+  state: 'starting' | 'running' | 'restarting' = 'starting'
+  /** Why it last ended, until it runs again. */
+  problem: string | undefined
+  readonly #runtime: ActorRuntime
+  readonly #checkTree: () => Promise<void>
+  readonly #nursery: NurseryRecorder
+  readonly #actor: SupervisedActor
+  readonly #supervisor: Supervisor
+  #retriesFirstStart = false
+  #isChecking = false
+  #endedFor: Cancelled | undefined
+  #ended: Promise<unknown> | undefined
+
+  constructor(runtime: ActorRuntime, store: CodeStore, name: string, release: Release) {
+    this.name = name
+    this.#runtime = runtime
+    this.#checkTree = async () => await store.check(release.version)
+    this.#nursery = new NurseryRecorder(runtime.self.name, (fact) => runtime.events.emit(fact))
+    this.recorder = this.#nursery.open('actor', name)
+    const spec = specOf(name, release, store.folder)
+    this.#actor = new SupervisedActor(runtime, spec, 'permanent', this.recorder, () => {})
+    this.#supervisor = new Supervisor({
+      actor: runtime.self.name,
+      settings: RESTARTS,
+      onFailure: (error) => areaLog('nursery').warn(`${name} failed while it stopped: ${describeDeath(error, name)}`),
+    })
+  }
+
+  /** The peer id of its latest process. */
+  get id(): string {
+    return this.#actor.id
+  }
+
+  /**
+   * Resolves after the first start. Call it once.
+   *
+   * @param retries whether a failure of that start is retried like any later one, instead of being thrown
+   */
+  async run(retries: boolean): Promise<void> {
+    const { scope } = this.#runtime
+    this.#retriesFirstStart = retries
+    const adding = this.#supervisor.add(this)
+    const unlink = scope.onCancel((reason) => this.cancel(reason))
+    const done = adding.then(
+      async (added) => await added.done,
+      () => {},
+    )
+    this.#ended = this.#runtime.track({ scope, recorder: this.#nursery }, async () => await done).then(unlink)
+    await adding
+  }
+
+  /** Stops it without a drain. */
+  cancel(reason: Cancelled): void {
+    this.#endedFor ??= reason
+    void this.#supervisor.close(reason)
+  }
+
+  /** Lets it finish its calls, stops it, and waits for its exit. */
+  async retire(why: string): Promise<void> {
+    const reason = (this.#endedFor ??= new Cancelled(this.#runtime.self.name, why))
+    const wasRunning = this.state === 'running'
+    this.state = 'restarting'
+    if (wasRunning) await this.#actor.drain()
+    this.cancel(reason)
+    await this.#ended
+  }
+
+  async start(onExit: (exit: ChildExit) => void): Promise<void> {
+    const exited = (exit: ChildExit): void => {
+      this.#noteEnd(exit.error)
+      // A crash during the last drain needs no restart.
+      if (this.#endedFor === undefined) onExit(exit)
+    }
+    try {
+      // A process of this user can write to the store, so the tree is checked before every start.
+      this.#isChecking = true
+      await this.#checkTree().finally(() => (this.#isChecking = false))
+      if (this.#endedFor !== undefined) throw this.#endedFor
+      await this.#actor.start(exited)
+      if (this.recorder.state === 'running') [this.state, this.problem] = ['running', undefined]
+    } catch (error) {
+      if (!this.#retriesFirstStart && this.state === 'starting') throw error
+      exited({ kind: 'abnormal', error })
+    }
+  }
+
+  async stop(reason: Cancelled): Promise<void> {
+    if (!this.#isChecking) await this.#actor.stop(reason)
+  }
+
+  finished(exit: ChildExit): void {
+    this.#actor.finished(exit)
+  }
+
+  #noteEnd(error: unknown): void {
+    this.state = 'restarting'
+    this.problem = error === undefined ? undefined : describeDeath(error, this.name)
+  }
+}
+
+function specOf(name: string, release: Release, store: string): ActorSpec {
+  const { version, entry, project, sentWith, groups, main, drainMs } = release
+  const settings = nurserySettings({ bootTimeoutMs: DEPLOYED_START_MS }, 0, undefined)
+  const url = pathToFileURL(join(treeFolder(store, version), entry)).href
+  return {
+    ...actorSpec(name, { version: shortVersion(version), drainMs, stdio: 'prefix' }, settings, 'process'),
+    // Without a namespace, the child serves all that the module exposes.
+    modules: [{ url } as ExposedModule],
+    setup: {
+      builtin: SET_UP_DEPLOYED.id,
+      functionId: main ?? entry,
+      groups,
+      args: [main],
+      timeoutMs: DEPLOYED_START_MS,
+    },
+    settings: { shipped: { version, store, project, sentWith } satisfies Shipped },
+  }
+}

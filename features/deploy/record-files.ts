@@ -1,0 +1,83 @@
+// The deployment records of a host: one file for each. docs/deployments.md describes the format.
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { unescape } from 'node:querystring'
+import { GreenroomError } from '../../node/errors/errors.ts'
+import {
+  clearTemporaryFiles,
+  namesIn,
+  openPrivateDirectory,
+  readPrivateFile,
+  replacePrivateFile,
+  syncDirectory,
+} from '../../node/files/private-files.ts'
+import { decodeText } from '../../node/input/decode-text.ts'
+import * as shape from '../../node/input/shapes.ts'
+import type { DeploymentRecord } from './deployment.ts'
+import { RECORD } from './shapes.ts'
+
+const RECORD_FORMAT = 1
+/** One record. A larger one counts as damaged. @limit Internal */
+const MAX_RECORD_BYTES = 4 * 2 ** 20
+const FORMAT = shape.object({ format: shape.count })
+const FILE_NAME = /^((?:[a-z0-9_-]|%[0-9A-F]{2})+)\.json$/
+
+export class RecordFiles {
+  readonly #folder: string
+
+  constructor(folder: string) {
+    this.#folder = folder
+  }
+
+  /** The names of all deployments. Other files, such as backups, are ignored. */
+  async names(): Promise<string[]> {
+    const files = await namesIn(this.#folder)
+    await clearTemporaryFiles(this.#folder, files)
+    return files.flatMap((file) => {
+      const name = unescape(FILE_NAME.exec(file)?.[1] ?? '')
+      return fileOf(name) === file && name !== '' ? name : []
+    })
+  }
+
+  /** Returns undefined if there is no such file. @throws GreenroomError with the path and the cure */
+  async read(name: string): Promise<DeploymentRecord | undefined> {
+    const path = this.#pathOf(name)
+    const refuse = (why: string): Error => new GreenroomError('DEPLOYMENT_UNREADABLE', `${path} ${why}`)
+    const damaged = (why: string): Error => refuse(`is damaged (${why}): restore it, or move it aside and deploy again`)
+    const bytes = await readPrivateFile(path, MAX_RECORD_BYTES)
+    if (bytes === undefined) return undefined
+    let stored: unknown
+    try {
+      stored = JSON.parse(decodeText(bytes, path))
+    } catch {
+      throw damaged('it is not JSON')
+    }
+    const { format } = shape.read(FORMAT, stored, damaged)
+    if (format !== RECORD_FORMAT)
+      throw refuse(`has format ${format}, and this release reads ${RECORD_FORMAT}: upgrade greenroom, or move it aside`)
+    const record = shape.read(RECORD, stored, damaged)
+    if (record.name !== name) throw damaged('it names another deployment')
+    return record
+  }
+
+  async write(record: DeploymentRecord): Promise<void> {
+    await openPrivateDirectory(this.#folder)
+    const text = JSON.stringify({ format: RECORD_FORMAT, ...record }, null, 2)
+    await replacePrivateFile(this.#pathOf(record.name), `${text}\n`)
+  }
+
+  async remove(name: string): Promise<void> {
+    await rm(this.#pathOf(name), { force: true })
+    await syncDirectory(await openPrivateDirectory(this.#folder))
+  }
+
+  #pathOf(name: string): string {
+    return join(this.#folder, fileOf(name))
+  }
+}
+
+/** Capitals are escaped too, because some file systems ignore case. */
+function fileOf(name: string): string {
+  const escape = (letter: string): string => Buffer.from(letter).toString('hex').toUpperCase().replaceAll(/../g, '%$&')
+  return `${name.replaceAll(/[^a-z0-9_-]/gu, escape)}.json`
+}

@@ -1,0 +1,335 @@
+// Each host is a resident root in a process of its own, with its own files. This process is the laptop.
+import { randomBytes } from 'node:crypto'
+import { chmodSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { DEPLOY, SET_UP_DEPLOYED, UNDEPLOY } from '../../../features/deploy/builtins.ts'
+import type { DeploymentRecord } from '../../../features/deploy/deployment.ts'
+import { showState } from '../../../features/deploy/deployment-rows.ts'
+import { findActors, type JoinedMesh, joinMesh, service, waitForActor } from '../../../index.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { startInProcess } from '../../cli/support/greenroom.ts'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { Machine } from '../../support/machine.ts'
+import type { Program } from '../../support/program.ts'
+import { releasedBuild } from '../../support/released.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { command, price, rows, ShopProject } from './support.ts'
+
+const directory = useRuntimeDir()
+expectNothingLeft(10_000)
+vi.setConfig({ testTimeout: 300_000 })
+
+const LISTEN = '/ip4/127.0.0.1/tcp/0'
+let laptop: JoinedMesh
+let project: ShopProject
+
+beforeEach(async () => {
+  const secret = join(directory.path, 'secret')
+  writeFileSync(secret, randomBytes(32).toString('hex'), { mode: 0o600 })
+  vi.stubEnv('GREENROOM_SECRET_FILE', secret)
+  project = new ShopProject(directory.path)
+  laptop = await joinMesh({ mesh: 'studio', name: 'laptop', listen: [LISTEN], profile: 'lan' })
+})
+afterEach(async () => {
+  await laptop.leave()
+  vi.unstubAllEnvs()
+})
+
+class Host implements AsyncDisposable {
+  readonly machine: Machine
+  /** Where its code and its records are. */
+  readonly kept: string
+  program!: Program
+  readonly #name: string
+  readonly #flags: readonly string[]
+
+  constructor(name: string, flags: readonly string[]) {
+    const seed = laptop.actor.addresses.find((address) => address.startsWith('/ip4/'))
+    this.machine = new Machine(join(directory.path, name), { env: { GREENROOM_JOIN: seed } })
+    this.kept = join(this.machine.state, 'studio.kept')
+    this.#name = name
+    this.#flags = flags
+  }
+
+  async start(): Promise<this> {
+    const flags = ['--name', this.#name, '--listen', LISTEN, '--profile', 'lan', '--allow-code', ...this.#flags]
+    this.program = await this.machine.start('up', ...flags)
+    await this.program.waitForLine('is up', 30_000)
+    await eventually('the laptop sees it', () => findActors(this.#name).length > 0, 20_000)
+    return this
+  }
+
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    this.program.kill(signal)
+    await this.program.waitForExit(20_000)
+    await eventually('the laptop misses it', () => findActors(this.#name).length === 0, 60_000)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop()
+  }
+}
+
+async function up(name: string, ...flags: string[]): Promise<Host> {
+  return await new Host(name, flags).start()
+}
+
+async function expectStates(expected: Record<string, string>): Promise<void> {
+  const check = async (): Promise<true> => {
+    const states = (await rows()).map((row) => [`${row.name}@${row.host.name}`, showState(row)])
+    expect(Object.fromEntries(states)).toEqual(expected)
+    return true
+  }
+  await eventually('the states are as expected', check, 40_000)
+}
+
+const edition = async (): Promise<string> => await service('shops').run(price)
+const deploy = async (code: number, ...args: string[]) => await command(code, 'deploy', ...args)
+
+test.each([[['alpha']], [['alpha', 'beta']]])(
+  'ten redeploys under load, one broken, fail no call on %j',
+  async (names) => {
+    await using hosts = new AsyncDisposableStack()
+    for (const name of names) hosts.use(await up(name))
+    await deploy(0, project.write('0'), '--on', ...names, '--group', 'shops')
+    const seen = new Set<string>()
+    const failures: unknown[] = []
+    let isOver = false
+    const load = Array.from({ length: 8 }, async (_, caller) => {
+      // The slowest calls are always in flight when a drain begins.
+      while (!isOver)
+        await service('shops')
+          .run(price, caller * 40)
+          .then(seen.add.bind(seen), failures.push.bind(failures))
+    })
+    try {
+      for (let round = 1; round <= 10; round++) {
+        const top = round === 6 ? "setTimeout(() => { throw new Error('broken') }, 200)" : ''
+        await deploy(round === 6 ? 1 : 0, project.write(String(round), { top }))
+      }
+      await eventually('the last edition answers', () => seen.has('10'))
+    } finally {
+      isOver = true
+      await Promise.all(load)
+    }
+    expect(failures).toEqual([])
+    expect([...seen].map(Number).toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3, 4, 5, 7, 8, 9, 10])
+    await eventually('one shop is left on each', () => findActors('shop').length === names.length)
+  },
+)
+
+test('a host that was away is named, is then behind, and catches up with the next deploy', async () => {
+  await using _alpha = await up('alpha', '--tag', 'eu')
+  await using beta = await up('beta', '--tag', 'eu')
+  await using _gamma = await up('gamma')
+  await deploy(0, project.write('one'), '--on', 'tag=eu', '--group', 'shops')
+  await beta.stop('SIGKILL')
+  await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'away' })
+  expect((await deploy(1, project.write('two'))).stderr).toContain('beta is away')
+  await beta.start()
+  await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
+  expect((await deploy(0, project.file)).stdout).toMatch(/alpha: shop already runs.*\nbeta: shop now runs/)
+  await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running' })
+
+  // A second rollback completes the first, and neither needs the project.
+  rmSync(project.folder, { recursive: true })
+  await beta.stop()
+  await deploy(1, 'shop', '--rollback')
+  await beta.start()
+  await deploy(0, 'shop', '--rollback')
+  await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running' })
+  await eventually('the first edition answers', async () => (await edition()) === 'one')
+
+  await beta.stop()
+  expect((await command(1, 'undeploy', 'shop')).stderr).toContain('beta is away')
+  await beta.start()
+  await expectStates({ 'shop@beta': 'running, behind' })
+  await command(0, 'undeploy', 'shop')
+  await expectStates({})
+})
+
+test('a failure on one host ends the rollout, and a rollback evens the hosts out', async () => {
+  await using _hosts = new AsyncDisposableStack()
+  for (const name of ['alpha', 'beta', 'gamma']) _hosts.use(await up(name))
+  await deploy(0, project.write('one'), '--on', 'alpha,beta,gamma', '--group', 'shops')
+  const top = "if (process.env.XDG_STATE_HOME!.includes('beta')) throw new Error('not on beta')"
+  const { stdout, stderr } = await deploy(1, project.write('two', { top }), '--group', 'stalls')
+  expect(stderr).toMatch(/greenroom: beta: .*not on beta.*\n +at .*caf%C3%A9\/shop\.ts:2/)
+  expect(stdout).toMatch(/alpha .* running .*\n.* beta .* running, behind .*\n.* gamma .* running, behind/)
+  await deploy(0, '--rollback')
+  await command(0, 'undeploy', 'shop', '--on', 'beta')
+  await expectStates({ 'shop@alpha': 'running', 'shop@gamma': 'running' })
+  expect(await rows()).toMatchObject([{ groups: ['shops'] }, { groups: ['shops'] }])
+})
+
+test('--stop-first hands a port over, and restores the old version if the new one fails', async () => {
+  await using _alpha = await up('alpha')
+  const probe = createServer().listen(0, '127.0.0.1')
+  await eventually('it listens', () => probe.listening)
+  const { port } = probe.address() as AddressInfo
+  await probe[Symbol.asyncDispose]()
+  const web = (text: string, before = ''): string =>
+    project.write(text, {
+      top: "import { createServer } from 'node:http'",
+      serve: `${before}; createServer((_, out) => out.setHeader('connection', 'close').end('${text}')).listen(${port}, '127.0.0.1')`,
+    })
+  const page = async (): Promise<string> => await (await fetch(`http://127.0.0.1:${port}`)).text()
+  await deploy(0, web('one'), '--on', 'alpha', '--main', 'shop#serve')
+  expect((await deploy(1, web('two'))).stderr).toContain('EADDRINUSE')
+  expect((await deploy(1, web('two', 'process.exit(3)'), '--stop-first')).stderr).toContain('code 3')
+  expect(await page()).toBe('one')
+  await deploy(0, web('two'), '--stop-first')
+  expect(await page()).toBe('two')
+  await deploy(0, 'shop.ts', '--rollback')
+  expect(await page()).toBe('one')
+})
+
+test('a main function may open a pool, is restarted after a crash, and cleans up when its root stops', async () => {
+  await using alpha = await up('alpha')
+  const work = 'console.log(await pool.run(price)); await sleep(1e9)'
+  const serve = `try { await openPool({ modules: [shop], size: 1 }, async (pool) => { ${work} }) } finally { await new Promise((go) => setTimeout(go, 100)); console.log('tidied') }`
+  expect((await deploy(1, project.write('one', { serve }), '--on', 'alpha', '--main', 'srve')).stderr).toContain(
+    'shop#price, shop#serve',
+  )
+  await deploy(0, project.file, '--on', 'alpha', '--main', 'serve', '--group', 'shops')
+  await alpha.program.waitForLine('[shop] one')
+  for (let restarts = 1; restarts <= 5; restarts++) {
+    await command(0, 'kill', (await rows())[0]!.actor!)
+    const isBack = async (): Promise<boolean> =>
+      (await rows()).some((row) => row.state === 'running' && row.restarts === restarts)
+    await eventually('it runs again', isBack, 30_000)
+  }
+  const slow = service('shops').run(price, 2_000)
+  await edition()
+  await alpha.stop()
+  expect(await slow).toBe('one')
+  expect(alpha.program.stdout).toContain('[shop] tidied')
+})
+
+test('two deploys at once leave the same version on every host', async () => {
+  await using _alpha = await up('alpha')
+  await using _beta = await up('beta')
+  await deploy(0, project.write('one'), '--on', 'alpha', 'beta', '--group', 'shops')
+  const other = join(project.folder, 'other.ts')
+  renameSync(project.write('two'), other)
+  const commands = [other, project.write('three')].map((file) =>
+    startInProcess('deploy', file, '--name', 'shop', '--mesh', 'studio'),
+  )
+  const codes = await Promise.all(commands.map(async (one) => (await one.waitForExit(60_000)).code))
+  expect(new Set(codes)).toEqual(new Set([0, 1]))
+  expect(commands[codes.indexOf(1)]!.stderr.join()).toContain('another command has changed shop')
+  await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running' })
+})
+
+test.each([[[]], [['--stop-first']]])('Ctrl-C during a start leaves the old version, with flags %j', async (flags) => {
+  await using alpha = await up('alpha')
+  await deploy(0, project.write('one'), '--on', 'alpha', '--group', 'shops')
+  const [before] = await rows()
+  const top = "console.log('loading'); await new Promise((go) => setTimeout(go, 1e6))"
+  const running = startInProcess('deploy', project.write('two', { top }), ...flags, '--mesh', 'studio')
+  await alpha.program.waitForLine('loading', 30_000)
+  running.interrupt()
+  expect((await running.waitForExit()).code).toBe(130)
+  await expectStates({ 'shop@alpha': 'running' })
+  expect(await rows()).toMatchObject([{ version: before!.version }])
+  expect(await edition()).toBe('one')
+  await deploy(0, project.write('three'))
+})
+
+test('unreadable records and damaged trees are reported and left, while other deployments start', async () => {
+  await using alpha = await up('alpha')
+  const names = ['corrupt', 'newer', 'damaged', 'missing', 'Café 1']
+  for (const name of names) await deploy(0, project.write(name), '--on', 'alpha', '--name', name)
+  const versions = new Map((await rows()).map(({ name, version }) => [name, version!]))
+  await alpha.stop('SIGKILL')
+  const recordOf = (name: string): string => join(alpha.kept, 'deployments', `${name}.json`)
+  const treeOf = (name: string): string => join(alpha.kept, 'code/trees', versions.get(name)!)
+  const newer = readFileSync(recordOf('newer'), 'utf8').replace('"format": 1', '"format": 2')
+  writeFileSync(recordOf('newer'), newer)
+  writeFileSync(recordOf('corrupt'), '{"format": 1, "na')
+  chmodSync(join(treeOf('damaged'), 'shop.ts'), 0o644)
+  writeFileSync(join(treeOf('damaged'), 'shop.ts'), "console.log('tampered')")
+  rmSync(treeOf('missing'), { recursive: true })
+  await alpha.start()
+  const others = { 'Café 1@alpha': 'running', 'newer@alpha': 'unreadable' }
+  await expectStates({
+    ...others,
+    'corrupt@alpha': 'unreadable',
+    'damaged@alpha': 'restarting',
+    'missing@alpha': 'restarting',
+  })
+  expect((await command(0, 'deployments')).stdout).toMatch(/corrupt.json is damaged[^]*damaged on alpha[^]*format 2/)
+  expect(alpha.program.stdout.join()).not.toContain('tampered')
+  expect((await deploy(1, project.file, '--name', 'newer')).stderr).toContain('upgrade greenroom')
+  await command(1, 'undeploy', 'newer')
+  expect(readFileSync(recordOf('newer'), 'utf8')).toBe(newer)
+  renameSync(recordOf('corrupt'), `${recordOf('corrupt')}.old`)
+  for (const name of ['corrupt', 'damaged', 'missing']) await deploy(0, project.write(name), '--name', name)
+  await expectStates({ ...others, 'corrupt@alpha': 'running', 'damaged@alpha': 'running', 'missing@alpha': 'running' })
+
+  await alpha.machine.run('leave')
+  expect(existsSync(alpha.kept)).toBe(false)
+})
+
+// Security: Deploy or undeploy without the right
+test('deploying needs its right, and a deployment outlasts the grant', async () => {
+  await using alpha = await up('alpha', '--grants', 'required')
+  const [holder] = /12D3\w+/.exec((await command(0, 'can')).stdout)!
+  const grant = async (...rights: string[]): Promise<void> => {
+    const text = await alpha.machine.run('grant', holder, rights.join(','))
+    const accepting = await new Machine(directory.path, {
+      env: { XDG_RUNTIME_DIR: directory.path, XDG_STATE_HOME: process.env.XDG_STATE_HOME },
+    }).run('grant', '--accept', text)
+    expect(accepting).not.toBe('')
+  }
+  expect((await command(1, 'deployments')).stderr).toContain("'see'")
+  await grant('all', 'code')
+  expect((await deploy(1, project.write('one'), '--on', 'alpha')).stderr).toContain("'deploy'")
+  await alpha.machine.run('deploy', project.file, '--on', 'alpha')
+  expect((await command(1, 'undeploy', 'shop')).stderr).toContain("'deploy'")
+  await grant('deploy')
+  await deploy(0, project.write('two'))
+  const [before] = await rows()
+  await alpha.machine.run('revoke', holder)
+  await deploy(1, project.write('three'))
+  expect(JSON.parse(await alpha.machine.run('deployments', '--json'))).toEqual([before])
+})
+
+// Security: Deploy a file outside the shipped version
+test('a host refuses malformed orders, and writes no record outside its folder', async () => {
+  await using alpha = await up('alpha')
+  await deploy(0, project.write('one'), '--on', 'alpha', '--name', '../shop')
+  const folder = join(alpha.kept, 'deployments')
+  expect(readdirSync(folder)).toEqual(['%2E%2E%2Fshop.json'])
+  const stored = readFileSync(join(folder, '%2E%2E%2Fshop.json'), 'utf8')
+  const { current, ...record } = JSON.parse(stored) as DeploymentRecord
+  const portal = await waitForActor('alpha')
+  for (const bad of [
+    { entry: '../other/shop.ts' },
+    { entry: '/shop.ts' },
+    { entry: 'C:\\shop.ts' },
+    { version: '..' },
+  ]) {
+    const order = { ...record, serial: 9, isRollback: false, release: { ...current!, ...bad } }
+    await expect(ask(portal, DEPLOY, order)).rejects.toThrow('the order is malformed')
+  }
+  await expect(ask(portal, UNDEPLOY, { ...record, action: 'remove' })).rejects.toThrow('another command')
+  await expect(ask(await waitForActor('../shop'), SET_UP_DEPLOYED, '', [], 'serve')).rejects.toThrow(/only|own/)
+  await expect(ask(await waitForActor('laptop'), UNDEPLOY, { ...record, action: 'remove' })).rejects.toThrow(
+    '--allow-code',
+  )
+  expect(readFileSync(join(folder, '%2E%2E%2Fshop.json'), 'utf8')).toBe(stored)
+})
+
+test('this release and the last one print the history of deployments', async () => {
+  await using alpha = await up('alpha')
+  await deploy(0, project.write('one'), '--on', 'alpha')
+  await command(0, 'undeploy', 'shop')
+  expect(await alpha.machine.run('history')).toMatch(/@\S+ .*deployed .*shop[^]*undeployed .*shop/)
+  const older = alpha.machine.with({ build: await releasedBuild('0.2.0') })
+  expect(await older.run('history')).toMatch(/recorded deployed shop[^]*recorded undeployed shop/)
+})

@@ -1,0 +1,52 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'vitest'
+import type { DeploymentRow } from '../../../features/deploy/deployment-rows.ts'
+import { expose } from '../../../index.ts'
+import { startInProcess, type Ran } from '../../cli/support/greenroom.ts'
+
+/** Stands for the deployed function in calls. */
+export async function price(_waitMs?: number): Promise<string> {
+  throw new Error('only a deployed shop knows a price')
+}
+expose(import.meta, { price }, 'shop')
+
+/** A project outside the repository, whose `shop#price` returns the edition that was written last. */
+export class ShopProject {
+  readonly folder: string
+  readonly file: string
+
+  constructor(parent: string) {
+    this.folder = join(parent, 'my café')
+    this.file = join(this.folder, 'shop.ts')
+    mkdirSync(this.folder)
+    writeFileSync(join(this.folder, 'package.json'), '{ "name": "my-shop", "type": "module" }')
+  }
+
+  /** @param top runs on line 2, during the import @param serve the body of `serve`, on line 3 */
+  write(edition: string, { top = '', serve = '' } = {}): string {
+    const lines = [
+      // A checkout has no dist/, and a computed import is not shipped.
+      `const { expose, openPool, sleep } = await import(String('${new URL('../../../index.ts', import.meta.url).href}'))`,
+      top,
+      `async function serve(): Promise<void> { ${serve} }`,
+      `async function price(waitMs = 0): Promise<string> { await sleep(waitMs); return '${edition}' }`,
+      "const shop = expose(import.meta, { price, serve }, 'shop')",
+    ]
+    writeFileSync(this.file, lines.join('\n'))
+    return this.file
+  }
+}
+
+/** Runs the command for mesh `studio` in this process, and expects an exit code. */
+export async function command(code: number, ...args: string[]): Promise<Ran> {
+  const running = startInProcess(...args, '--mesh', 'studio')
+  const exit = await running.waitForExit(60_000)
+  const ran = { code: exit.code, stdout: running.stdout.join('\n'), stderr: running.stderr.join('\n') }
+  expect(ran).toEqual({ ...ran, code })
+  return ran
+}
+
+export async function rows(): Promise<DeploymentRow[]> {
+  return JSON.parse((await command(0, 'deployments', '--json')).stdout) as DeploymentRow[]
+}
