@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { basename, dirname, join, sep } from 'node:path'
 import { GreenroomError, InvalidArgument, describeError } from '../../../node/errors/errors.ts'
 import { codeOf, isDiskFull } from '../../../node/files/private-files.ts'
@@ -14,10 +13,11 @@ import {
 } from '../format/manifest.ts'
 import { showPlatform } from '../format/platform.ts'
 import { MAX_MANIFEST_FILES, readManifest } from '../format/read-manifest.ts'
+import { Cache } from './cache.ts'
 import { isCode } from './find-imports.ts'
 import { OwnTrees, tooManyFiles, type OwnTree } from './own-tree.ts'
-import { pace, piecesOf } from './pace.ts'
-import { packageFilesOf, trimCache, type PackageFiles } from './package-files.ts'
+import { pace } from './pace.ts'
+import { packageFilesOf, readPackageFile, type PackageFile, type PackageFiles } from './package-files.ts'
 import { fromHost, isLocalAddon, isOwnPlatform, packageTreeOf, wrongPlatform } from './package-tree.ts'
 import { Resolver, ancestorsOf, isInstalled } from './resolver.ts'
 import { Snapshot, type Pinned } from './snapshot.ts'
@@ -50,8 +50,8 @@ export interface ProjectOptions {
 }
 
 /** A manifest's entries, with absolute paths. */
-interface Tree {
-  readonly files: FileEntry[]
+interface Tree<File = FileEntry> {
+  readonly files: File[]
   readonly links: Map<string, string>
   readonly hostPackages: HostPackage[]
 }
@@ -61,6 +61,7 @@ export class Project {
   readonly #options: ProjectOptions
   readonly #closed = new AbortController()
   readonly #resolver = new Resolver()
+  readonly #cache: Cache
   readonly #snapshot: Snapshot
   readonly #ownTrees: OwnTrees
   readonly #packages = new Map<string, PackageFiles>()
@@ -71,6 +72,7 @@ export class Project {
 
   constructor(options: ProjectOptions) {
     this.#options = options
+    this.#cache = new Cache(options.cacheFolder)
     this.#snapshot = new Snapshot(options.cacheFolder, this.#closed.signal)
     this.#ownTrees = new OwnTrees(this.#resolver, this.#snapshot, this.#warn)
   }
@@ -128,7 +130,7 @@ export class Project {
     ])
     const files = new Map([...own.files, ...(await this.#standInsOf(own, folder))])
     const mine: Tree = {
-      files: [...files].map(([path, { hash, size, executable }]) => ({ path, hash, size, executable })),
+      files: [...files].map(([path, pinned]) => ({ path, ...pinned })),
       // A package that lies in another is reached through that one's link.
       links: new Map(
         [...links].filter(([path]) => !ancestorsOf(dirname(path)).some((above) => direct.folders.has(above))),
@@ -138,13 +140,19 @@ export class Project {
     const only = isBound || addon !== undefined ? platform : undefined
     const ofPackages = packages.size === 0 ? undefined : await encode(installed, folder, only, undefined)
     const ofOwn = await encode(mine, folder, only, ofPackages)
+    if (ofPackages !== undefined && this.#cache.get(ofPackages.id, '') === undefined) {
+      await check(ofPackages, folder)
+      this.#cache.set(ofPackages.id, '', 'checked')
+    }
+    await check(ofOwn, folder, ofPackages)
+    await this.#cache.trim()
     this.#warnOfEdits(own)
 
     const show = (path: string): string => pathIn(folder, path)
     return {
       id: ofOwn.id,
       manifests: ofPackages === undefined ? [ofOwn] : [ofPackages, ofOwn],
-      read: (wanted) => this.#read(folder, wanted),
+      read: (wanted) => this.#read(wanted, installed.files),
       folder,
       entries: own.entries.map(show),
       dataFiles: ofOwn.manifest.files.map(({ path }) => path).filter(isData),
@@ -156,20 +164,16 @@ export class Project {
     }
   }
 
-  async #filesOf(folders: Iterable<string>): Promise<Tree> {
-    const { cacheFolder } = this.#options
-    const { signal } = this.#closed
-    const tree: Tree = { files: [], links: new Map(), hostPackages: [] }
+  async #filesOf(folders: Iterable<string>): Promise<Tree<PackageFile>> {
+    const tree: Tree<PackageFile> = { files: [], links: new Map(), hostPackages: [] }
     for (const folder of folders) {
-      signal.throwIfAborted()
-      const listed =
-        this.#packages.get(folder) ?? (await packageFilesOf(folder, { cacheFolder, signal, warn: this.#warn }))
+      this.#closed.signal.throwIfAborted()
+      const listed = this.#packages.get(folder) ?? (await packageFilesOf(folder, this.#cache, this.#warn))
       this.#packages.set(folder, listed)
       for (const file of listed.files) tree.files.push(file)
       for (const [path, target] of listed.links) tree.links.set(path, target)
       if (tree.files.length > MAX_MANIFEST_FILES) throw tooManyFiles('add large packages to greenroom.hostPackages')
     }
-    if (cacheFolder !== undefined && tree.files.length > 0) await trimCache(cacheFolder)
     return tree
   }
 
@@ -204,39 +208,17 @@ export class Project {
     this.#warn(`${edited[0]![0]}${others} changed after this program started: hosts get the new content, so restart it`)
   }
 
-  async *#read(folder: string, files: readonly FileEntry[]): AsyncGenerator<Uint8Array> {
+  async *#read(files: readonly FileEntry[], installed: readonly PackageFile[]): AsyncGenerator<Uint8Array> {
+    const byHash = new Map<string, PackageFile>()
+    for (const file of installed) byHash.set(file.hash, file)
     for (const file of files) {
       this.#closed.signal.throwIfAborted()
-      yield* this.#snapshot.has(file.hash) ? this.#snapshot.read(file) : readUnchanged(join(folder, file.path), file)
+      yield* this.#snapshot.has(file.hash) ? this.#snapshot.read(file) : readPackageFile(byHash.get(file.hash)!)
     }
   }
 }
 
-/** Reads a package's file. Its last piece is held back until the hash is right, so no host sees a whole wrong file. */
-async function* readUnchanged(path: string, { hash, size }: FileEntry): AsyncGenerator<Uint8Array> {
-  const changed = (cause?: unknown): Error =>
-    new GreenroomError(
-      'CODE_UNAVAILABLE',
-      `${path} has changed since this program first shipped it: restart the program`,
-      { cause },
-    )
-  const hasher = createHash('sha256')
-  let [last, length]: [Buffer | undefined, number] = [undefined, 0]
-  try {
-    for await (const piece of piecesOf(path, size)) {
-      if ((length += piece.length) > size) break
-      if (last !== undefined) yield last
-      last = Buffer.from(piece)
-      hasher.update(last)
-    }
-  } catch (error) {
-    throw codeOf(error) === 'ENOENT' ? changed(error) : error
-  }
-  if (length !== size || hasher.digest('hex') !== hash) throw changed()
-  if (last !== undefined) yield last
-}
-
-/** Sorts the entries, and checks them as a host will. */
+/** Sorts the entries, so that the order of the scan does not matter. */
 async function encode(
   tree: Tree,
   folder: string,
@@ -253,17 +235,21 @@ async function encode(
     inPackages: (packages !== undefined && isInstalled(target)) || undefined,
   }))
   await pace()
-  const encoded = encodeManifest({
+  return encodeManifest({
     format: MANIFEST_FORMAT,
-    files: sorted(tree.files),
+    files: sorted(tree.files.map(({ path, hash, size, executable }) => ({ path, hash, size, executable }))),
     links: sorted(links),
     hostPackages: sorted(tree.hostPackages),
     packages: packages?.id,
     platform: only && { os: only.os, cpu: only.cpu, libc: only.libc },
   })
+}
+
+/** Checks a manifest as a host will. */
+async function check({ bytes }: EncodedManifest, folder: string, packages?: EncodedManifest): Promise<void> {
   await pace()
   try {
-    readManifest(encoded.bytes, packages)
+    readManifest(bytes, packages)
   } catch (cause) {
     const why = (cause as Error).message
     const cure = why.includes('node_modules/')
@@ -271,7 +257,6 @@ async function encode(
       : ''
     throw new InvalidArgument(`${folder} cannot be shipped: ${why}${cure}`, { cause })
   }
-  return encoded
 }
 
 /** The common ancestor of some folders. It is never in `node_modules`, where Node strips no types. */

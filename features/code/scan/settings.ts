@@ -1,8 +1,9 @@
 // The field `greenroom` of a package.json.
-import { lstatSync, realpathSync } from 'node:fs'
+import { readdirSync, realpathSync } from 'node:fs'
 import { glob } from 'node:fs/promises'
-import { basename, isAbsolute, join, relative, sep } from 'node:path'
+import { basename, isAbsolute, join, sep } from 'node:path'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
+import { pace } from './pace.ts'
 import { isRecord, statOf, type PackageJson } from './resolver.ts'
 
 /** What a package.json adds to the files that imports reach. */
@@ -46,7 +47,7 @@ export async function readSettings(folder: string, json: PackageJson, warn: (tex
       packages.push(name)
       continue
     }
-    const matches = await Array.fromAsync(filesOf(folder, pattern, []))
+    const matches = await filesOf(folder, pattern)
     for (const file of matches) files[isRemoval ? 'delete' : 'add'](file)
     if (isRemoval) continue
     if (matches[0] === join(folder, pattern)) named.push(matches[0])
@@ -55,26 +56,26 @@ export async function readSettings(folder: string, json: PackageJson, warn: (tex
   return { files: [...files].toSorted(), named, packages, hostPackages }
 }
 
-/**
- * The files that a pattern matches. A folder stands for its content. Wildcards skip hidden names and `node_modules`.
- *
- * @param above the real folders that are being listed, so that a cycle of links ends
- */
-async function* filesOf(folder: string, pattern: string, above: readonly string[]): AsyncGenerator<string> {
-  // A name such as `[id].ts` is a path, if it exists.
-  const isPath = statOf(join(folder, pattern)) !== undefined && !pattern.includes('*')
-  const matches = isPath
-    ? [pattern]
-    : glob(pattern, { cwd: folder, exclude: (name) => basename(name) === 'node_modules' })
-  for await (const match of matches) {
-    const path = join(folder, match)
-    if (relative(folder, path).split(sep).includes('node_modules')) continue
-    const stat = statOf(path)
-    if (stat?.isFile() === true) yield path
-    if (stat?.isDirectory() !== true) continue
+/** The files that a pattern matches. A folder stands for its content. Wildcards skip hidden names and `node_modules`. */
+async function filesOf(folder: string, pattern: string): Promise<string[]> {
+  const [files, seen] = [[] as string[], new Set<string>()]
+  /** @param above the real folders that are being listed, so that a cycle of links ends */
+  const add = async (path: string, above: readonly string[]): Promise<void> => {
+    await pace()
+    const stat = seen.has(path) ? undefined : statOf(path)
+    seen.add(path)
+    if (stat?.isFile() === true) files.push(path)
+    if (stat?.isDirectory() !== true) return
     const real = realpathSync.native(path)
-    // `**` lists a plain folder by itself, but not a linked one.
-    const isListed = pattern.endsWith('**') && !lstatSync(path).isSymbolicLink()
-    if (!isListed && !above.includes(real)) yield* filesOf(path, '*', [...above, real])
+    if (above.includes(real)) return
+    for (const name of readdirSync(path))
+      if (!name.startsWith('.') && name !== 'node_modules') await add(join(path, name), [...above, real])
   }
+  // Most patterns need no glob, which is slow to load. A name such as `[id].ts` is a path too, if it exists.
+  const path = join(folder, pattern.replace(/(^|\/)\*\*(\/\*)?$/, ''))
+  if (statOf(path) !== undefined) await add(path, [])
+  else
+    for await (const match of glob(pattern, { cwd: folder, exclude: (name) => basename(name) === 'node_modules' }))
+      if (!match.split(sep).includes('node_modules')) await add(join(folder, match), [])
+  return files
 }
