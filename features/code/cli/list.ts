@@ -4,7 +4,7 @@ import { visible } from '../../../node/actor/safe-text.ts'
 import { showBytes } from '../../../node/actor/show-bytes.ts'
 import { shortVersion } from '../format/manifest.ts'
 import { ownPlatform, showPlatform } from '../format/platform.ts'
-import { Project } from '../scan/project.ts'
+import { Project, type ProjectVersion } from '../scan/project.ts'
 import type { CodeOptions } from './declare.ts'
 
 /** `greenroom ship --list`: what a host of this machine's platform would be sent. */
@@ -13,9 +13,13 @@ export async function listShipped(modules: readonly string[], options: CodeOptio
   const platform = ownPlatform()
   const project = new Project({ warn: (message) => out.note(visible(message)) })
   const entries = modules.map((module) => resolve(module))
-  const { id, folder, manifests, packages, unresolved } = await project
-    .version(entries, platform)
-    .finally(() => project.close())
+  let scanned: ProjectVersion
+  try {
+    scanned = await project.version(entries, platform)
+  } finally {
+    await project.close()
+  }
+  const { id, folder, manifests, packages, unresolved } = scanned
   const files = manifests.at(-1)!.manifest.files.map(({ path, size }) => ({ path, bytes: size }))
   const hostPackages = manifests.flatMap(({ manifest }) => manifest.hostPackages)
   const all = manifests.flatMap(({ manifest }) => manifest.files)

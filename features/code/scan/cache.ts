@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { pace } from './pace.ts'
 import { statOf } from './resolver.ts'
 
-/** Entries that are kept between runs, about one for each package. Beyond it, the older half goes. @limit Internal */
-const MAX_SCAN_CACHE_ENTRIES = 8_192
+/** Entries that are kept between runs, one for each package and source file. Beyond it, the older half goes. @limit Internal */
+const MAX_SCAN_CACHE_ENTRIES = 16_384
 export const HASH_LENGTH = 64
 
 /**
@@ -15,10 +15,10 @@ export const HASH_LENGTH = 64
  * miss, and simultaneous programs need no lock.
  */
 export class Cache {
-  readonly #folder: string | undefined
+  readonly #folder: string
   #hasGrown = false
 
-  constructor(folder: string | undefined) {
+  constructor(folder: string) {
     this.#folder = folder
   }
 
@@ -42,7 +42,7 @@ export class Cache {
     const names = (this.#hasGrown && this.#use((folder) => readdirSync(folder))) || []
     this.#hasGrown = false
     if (names.length <= MAX_SCAN_CACHE_ENTRIES) return
-    const files = names.filter((name) => /^[\da-f]{64}$/.test(name)).map((name) => join(this.#folder!, name))
+    const files = names.filter((name) => /^[\da-f]{64}$/.test(name)).map((name) => join(this.#folder, name))
     const aged = files.map((file) => ({ file, at: statOf(file)?.mtimeMs ?? 0 })).toSorted((a, b) => b.at - a.at)
     for (const { file } of aged.slice(MAX_SCAN_CACHE_ENTRIES / 2)) {
       await pace()
@@ -52,7 +52,7 @@ export class Cache {
 
   #use<T>(act: (folder: string) => T): T | undefined {
     try {
-      return this.#folder === undefined ? undefined : act(this.#folder)
+      return act(this.#folder)
     } catch {
       return undefined
     }

@@ -11,7 +11,9 @@ export interface Import {
 export interface References {
   readonly imports: readonly Import[]
   /** The URL in its `sourceMappingURL` comment. */
-  readonly sourceMap: string | undefined
+  readonly sourceMap?: string | undefined
+  /** Whether the search ended early, at a literal or comment of many megabytes. */
+  readonly isPartial: boolean
 }
 
 const SKIPPED = new Set(['WhiteSpace', 'LineTerminatorSequence', 'MultiLineComment', 'HashbangComment'])
@@ -19,10 +21,10 @@ const TOKENS_PER_PAUSE = 4_096
 /** Stands for a string among the recent tokens. */
 const STRING = '"'
 /** These match the recent tokens, joined by spaces, that come before a specifier. */
-const BARE_IMPORT = /(?<!\.) import$/
-const IMPORT_CALL = /(?<!\.| typeof) import( \. meta \. resolve)? \($/
-const REQUIRE_CALL = /((?<!\.| import type \S+ =) require| createRequire \( import \. meta \. url \))( \. resolve)? \($/
-const PROMISE_METHODS = new Set(['then', 'catch', 'finally'])
+const BARE_IMPORT = /(?<! \??\.) import$/
+const IMPORT_CALL = /(?<! \??\.| typeof) import( \. meta \. resolve)? \($/
+const REQUIRE_CALL =
+  /((?<! \??\.| import type \S+ =) require| createRequire \( import \. meta \. url \))( \. resolve)? \($/
 
 /** Whether Node, or a loader, runs this file as JavaScript or TypeScript. */
 export function isCode(file: string): boolean {
@@ -42,8 +44,8 @@ export async function findImports(source: string, file: string): Promise<Referen
     if (call !== undefined && isLoaded(call.found, call.after)) imports.push(call.found)
     call = undefined
   }
-  let count = 0
-  for (const { type, value } of jsTokens(source, { jsx: file.endsWith('x') })) {
+  let [count, isPartial] = [0, false]
+  for (const { type, value } of tokensOf(source, file, () => (isPartial = true))) {
     if (++count % TOKENS_PER_PAUSE === 0) await pace()
     if (SKIPPED.has(type)) continue
     if (type === 'SingleLineComment') {
@@ -69,7 +71,16 @@ export async function findImports(source: string, file: string): Promise<Referen
     recent.push(token)
   }
   endCall()
-  return { imports, sourceMap }
+  return { imports, sourceMap, isPartial }
+}
+
+function* tokensOf(source: string, file: string, onOverflow: () => void): Generator<{ type: string; value: string }> {
+  try {
+    yield* jsTokens(source, { jsx: file.endsWith('x') })
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error
+    onOverflow()
+  }
 }
 
 /** `import { type A } from` still loads its module. In `import type from` and `import type, {`, `type` is a name. */
@@ -81,5 +92,5 @@ function isValueClause([keyword, first, second, third]: readonly string[]): bool
 /** False for a computed specifier, and for a type such as `import('./x.ts').Shape`. */
 function isLoaded({ kind }: Import, [end, dot, member = '']: readonly string[]): boolean {
   if (end !== ')') return end === ','
-  return kind === 'require' || dot !== '.' || PROMISE_METHODS.has(member) || !/^[A-Z]/.test(member)
+  return kind === 'require' || dot !== '.' || !/^[A-Z]/.test(member)
 }

@@ -1,8 +1,10 @@
 import { lstatSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
+import { GREENROOM_VERSION } from '../../../node/system/version.ts'
 import { MAX_MANIFEST_FILES } from '../format/read-manifest.ts'
-import { findImports, isCode, type Import } from './find-imports.ts'
+import type { Cache } from './cache.ts'
+import { findImports, isCode, type Import, type References } from './find-imports.ts'
 import { pace } from './pace.ts'
 import {
   UNREADABLE,
@@ -49,13 +51,15 @@ type Need =
 export class OwnTrees {
   readonly #resolver: Resolver
   readonly #snapshot: Snapshot
+  readonly #cache: Cache
   readonly #warn: (message: string) => void
   readonly #needs = new Map<string, readonly Need[]>()
   readonly #entries = new Map<string, string>()
 
-  constructor(resolver: Resolver, snapshot: Snapshot, warn: (message: string) => void) {
+  constructor(resolver: Resolver, snapshot: Snapshot, cache: Cache, warn: (message: string) => void) {
     this.#resolver = resolver
     this.#snapshot = snapshot
+    this.#cache = cache
     this.#warn = warn
   }
 
@@ -144,7 +148,7 @@ export class OwnTrees {
   }
 
   async #ofCode(file: string, real: string, pinned: Pinned): Promise<Need[]> {
-    const { imports, sourceMap } = await findImports(this.#text(file, pinned), file)
+    const { imports, sourceMap } = await this.#referencesOf(file, pinned)
     const moved = (each: Import): boolean => this.#resolver.fileOf(each, file) !== this.#resolver.fileOf(each, real)
     if (file !== real && imports.some(moved))
       throw new InvalidArgument(
@@ -187,7 +191,7 @@ export class OwnTrees {
     if (file === undefined || needs.length === 0) return []
     const text =
       inline === undefined
-        ? this.#text(file, await this.#snapshot.pin(realpathSync.native(file)))
+        ? this.#text(await this.#snapshot.pin(realpathSync.native(file)))
         : Buffer.from(inline, 'base64').toString()
     const { sources, sourcesContent, sourceRoot } = parseObject(text) ?? {}
     if (!Array.isArray(sources) || Array.isArray(sourcesContent)) return needs
@@ -198,12 +202,21 @@ export class OwnTrees {
     return [...needs, ...paths.flatMap((path) => own(pathOf(path, file)))]
   }
 
-  #text(file: string, pinned: Pinned): string {
-    if (pinned.size <= MAX_SOURCE_BYTES) return this.#snapshot.text(pinned)
-    this.#warn(
-      `${file} is too large to search (limit MAX_SOURCE_BYTES): name the files that it needs in greenroom.include`,
-    )
-    return ''
+  async #referencesOf(file: string, pinned: Pinned): Promise<References> {
+    const input = GREENROOM_VERSION + pinned.hash
+    const cached = this.#cache.get(file, input)
+    if (cached !== undefined) return JSON.parse(cached) as References
+    const found = await findImports(this.#text(pinned), file)
+    const json = JSON.stringify(found)
+    if (found.isPartial || pinned.size > MAX_SOURCE_BYTES)
+      this.#warn(`${file} is too large to search for imports: name the files that it needs in greenroom.include`)
+    else if (json.length < pinned.size / 2) this.#cache.set(file, input, json)
+    // A specifier is a slice, which would keep the file's whole text in memory.
+    return JSON.parse(json) as References
+  }
+
+  #text(pinned: Pinned): string {
+    return pinned.size > MAX_SOURCE_BYTES ? '' : this.#snapshot.text(pinned)
   }
 
   #refuseSecret(file: string, real: string, { holdsKey }: Pinned, named: ReadonlySet<string>): void {
@@ -212,7 +225,7 @@ export class OwnTrees {
     const secret = isHidden ? real : file
     if (named.has(secret) || !(holdsKey || hasSecretName(secret))) return
     const scope = this.#resolver.scopeOf(file) ?? dirname(file)
-    const why = holdsKey ? 'holds a private key' : 'is named like a file of secrets'
+    const why = holdsKey ? 'holds a private key' : 'may hold secrets'
     throw new InvalidArgument(
       `${file} is not shipped, because it ${isHidden ? `links to ${real}, which ` : ''}${why}. Keep secrets on the hosts, ` +
         `or add '${relative(scope, secret).replaceAll(sep, '/')}' to greenroom.include in ${join(scope, 'package.json')} to send it`,

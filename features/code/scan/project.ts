@@ -1,4 +1,5 @@
 import { basename, dirname, join, sep } from 'node:path'
+import { meshStateDirectory } from '../../../discovery/rendezvous/mesh-paths.ts'
 import { GreenroomError, InvalidArgument, describeError } from '../../../node/errors/errors.ts'
 import { codeOf, isDiskFull } from '../../../node/files/private-files.ts'
 import { shortageOf } from '../../../node/system/shortage.ts'
@@ -44,9 +45,9 @@ export interface ShippedPackage {
 }
 
 export interface ProjectOptions {
-  /** Where the hashes of installed packages are kept between runs. */
+  /** Where the hashes of installed packages are kept between runs. Default: a folder in the state directory. */
   readonly cacheFolder?: string | undefined
-  warn(message: string): void
+  readonly warn: (message: string) => void
 }
 
 /** A manifest's entries, with absolute paths. */
@@ -72,9 +73,10 @@ export class Project {
 
   constructor(options: ProjectOptions) {
     this.#options = options
-    this.#cache = new Cache(options.cacheFolder)
-    this.#snapshot = new Snapshot(options.cacheFolder, this.#closed.signal)
-    this.#ownTrees = new OwnTrees(this.#resolver, this.#snapshot, this.#warn)
+    const { cacheFolder = join(meshStateDirectory(), 'code-hashes') } = options
+    this.#cache = new Cache(cacheFolder)
+    this.#snapshot = new Snapshot(cacheFolder, this.#closed.signal)
+    this.#ownTrees = new OwnTrees(this.#resolver, this.#snapshot, this.#cache, this.#warn)
   }
 
   /**

@@ -1,4 +1,5 @@
-import { sep } from 'node:path'
+import { dirname, sep } from 'node:path'
+import { meshStateDirectory } from '../../../discovery/rendezvous/mesh-paths.ts'
 
 const SECRET_NAMES = [
   /\/\.env[^/]*$/,
@@ -14,10 +15,10 @@ const PRIVATE_KEY = /PRIVATE KEY( BLOCK)?-----([\s"'`+,]|\\[rn]){0,64}([\w+/]{32
 /** More than the longest match of {@link PRIVATE_KEY}, in bytes of UTF-16. */
 const OVERLAP = 512
 
-/** Whether a file has a name that secrets usually have. */
+/** Whether a file has a name that secrets usually have, or is one of a mesh's own. */
 export function hasSecretName(file: string): boolean {
   const path = file.replaceAll(sep, '/').toLowerCase()
-  return SECRET_NAMES.some((name) => name.test(path))
+  return dirname(file) === meshStateDirectory() || SECRET_NAMES.some((name) => name.test(path))
 }
 
 /** Looks for a private key in the pieces of one file. */

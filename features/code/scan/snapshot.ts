@@ -19,7 +19,7 @@ export interface Pinned extends Omit<FileEntry, 'path'> {
 
 /** Copies of the own files, in one temporary file. It has no name, so not even a kill leaves it behind. */
 export class Snapshot {
-  readonly #folder: string | undefined
+  readonly #folder: string
   readonly #signal: AbortSignal
   readonly #files = new Map<string, Pinned>()
   /** By hash. */
@@ -28,7 +28,7 @@ export class Snapshot {
   #length = 0
 
   /** @param folder is preferred to the temporary folder, which may be in memory @param signal closes the snapshot */
-  constructor(folder: string | undefined, signal: AbortSignal) {
+  constructor(folder: string, signal: AbortSignal) {
     this.#folder = folder
     this.#signal = signal
     signal.addEventListener('abort', () => this.#descriptor === undefined || closeSync(this.#descriptor))
@@ -92,7 +92,7 @@ export class Snapshot {
   #open(): number {
     this.#signal.throwIfAborted()
     try {
-      return (this.#descriptor ??= openNameless(this.#folder ?? tmpdir()))
+      return (this.#descriptor ??= openNameless(this.#folder))
     } catch {
       return (this.#descriptor = openNameless(tmpdir()))
     }
