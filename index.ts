@@ -39,7 +39,7 @@ export {
 export { expose, type AnyFunction, type ExposedModule, type FunctionKind } from './rpc/functions/exposed.ts'
 export type { Portal } from './rpc/caller/portal.ts'
 export type { CallOptions } from './rpc/caller/call-options.ts'
-export type { DrainOptions, DrainOutcome } from './rpc/caller/drain-options.ts'
+export type { DrainOptions, DrainOutcome } from './rpc/caller/call-options.ts'
 export type { ContextFunction, Invoked, RunResult } from './rpc/caller/call-types.ts'
 export type { FunctionDescription } from './rpc/wire/protocol.ts'
 export type { ActorStats, CallStats, FunctionStats, Latency } from './node/actor/actor-stats.ts'

@@ -2,7 +2,7 @@
 import { InvalidArgument } from '../node/errors/errors.ts'
 import type { OptionType } from '../node/input/read-options.ts'
 import type { Need } from './access/needs.ts'
-import { DRAIN_OPTIONS } from './caller/drain-options.ts'
+import { DRAIN_OPTIONS } from './caller/call-options.ts'
 import { defineBuiltin, orElse, returns, rightTo, unchecked } from './functions/define-builtin.ts'
 import { MAX_FUNCTION_ID } from './functions/exposed.ts'
 

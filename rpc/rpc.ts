@@ -17,8 +17,7 @@ import { Violations } from './wire/violations.ts'
 import { Portal } from './caller/portal.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
 import { type ActiveCalls, type CountedStream, Stats, type StreamOf } from './stats/stats.ts'
-import { WireOwners } from './wire/wire-owners.ts'
-import { libp2pWire, type PeerTraffic, type Wire } from './wire/wire.ts'
+import { libp2pWire, type PeerTraffic, type Wire, WireOwners } from './wire/wire.ts'
 
 export interface RpcOptions {
   readonly network: CallingNetwork

@@ -1,6 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { selectMembers } from '../discovery/lookup/members.ts'
-import { FIND_OPTIONS, type Where } from '../discovery/lookup/selection.ts'
+import { FIND_OPTIONS, selectMembers, type Where } from '../discovery/lookup/selection.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../node/input/read-options.ts'

@@ -1,5 +1,14 @@
+import { generateKeyPair } from '@libp2p/crypto/keys'
+import type { Stream, StreamMuxer, Upgrader } from '@libp2p/interface'
+import { select } from '@libp2p/multistream-select'
+import { noise } from '@libp2p/noise'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { yamux } from '@libp2p/yamux'
 import { ActorDied, type ActorRef } from '../node/errors/errors.ts'
+import { dropLateFrames } from '../node/network/libp2p-internals/late-frames.ts'
 import { silentLogger } from '../node/network/libp2p-logger.ts'
+import { MeshSecrets } from '../node/network/security/mesh-secrets.ts'
+import { secretNoise } from '../node/network/security/secret-noise.ts'
 import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { Lane } from '../rpc/caller/lane.ts'
 import type { CallOpener } from '../rpc/caller/open-call.ts'
@@ -14,7 +23,6 @@ import { type PartWire, startCall } from '../rpc/streams/argument-pumps.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../rpc/wire/protocol.ts'
 import { TREE_KEY_BYTES, TreeAuth } from '../rpc/wire/tree-auth.ts'
 import { libp2pWire, type Wire, type WireOwner } from '../rpc/wire/wire.ts'
-import { handshake, type Muxer, newStream } from './handshake.ts'
 import { Socket } from './socket.ts'
 
 /** Between pings. @limit Pages */
@@ -150,5 +158,45 @@ export class Connection implements CallOpener {
     const { received } = this.#socket
     this.#muxer.ping().catch(() => {})
     this.#pingTimer = setTimeout(() => this.#ping(this.#socket.received === received ? silent + 1 : 0), PAGE_PING_MS)
+  }
+}
+
+// libp2p's own handshake and multiplexer, without its node: the peer store and dial queue would not fit a page's size.
+
+interface Muxer extends StreamMuxer {
+  ping(): Promise<number>
+}
+
+/** Authenticates the gateway and encrypts the socket. The page has a new peer id on each connection. */
+async function handshake(
+  socket: Socket,
+  invitation: GuestInvitation,
+  signal: AbortSignal,
+): Promise<{ readonly muxer: Muxer; readonly peerId: string }> {
+  await socket.opened
+  const privateKey = await generateKeyPair('Ed25519')
+  const peerId = peerIdFromPrivateKey(privateKey)
+  const factory = dropLateFrames(yamux({ enableKeepAlive: false, maxInboundStreams: 0 }))()
+  // Noise agrees on the multiplexer, and needs nothing else from an upgrader.
+  const upgrader = { getStreamMuxers: () => new Map([[factory.protocol, factory]]) } as Upgrader
+  const makeEncrypter = secretNoise(new MeshSecrets(invitation.key), (prologueBytes) => noise({ prologueBytes }))
+  const encrypter = makeEncrypter({ peerId, privateKey, upgrader, logger: { forComponent: () => socket.log } })
+  await select(socket, encrypter.protocol, { signal })
+  const { connection, remotePeer } = await encrypter.secureOutbound(socket, { signal })
+  // Every guest knows the key, so only the peer id proves that this is the gateway.
+  if (remotePeer.toString() !== gatewayIdOf(invitation))
+    throw new Error('the peer at this address is not the gateway that the invitation names')
+  return { muxer: factory.createStreamMuxer(connection) as Muxer, peerId: peerId.toString() }
+}
+
+/** Opens a stream and agrees on its protocol. */
+async function newStream(muxer: Muxer, protocol: string, signal: AbortSignal): Promise<Stream> {
+  const stream = await muxer.createStream()
+  try {
+    await select(stream, protocol, { signal })
+    return stream
+  } catch (error) {
+    stream.abort(error as Error)
+    throw error
   }
 }

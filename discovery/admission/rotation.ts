@@ -3,9 +3,8 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import * as v from '../../node/input/shapes.ts'
-import { type Envelope, openSigned, signFields } from '../records/envelope.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
-import { peerIdShape } from '../records/signing.ts'
+import { type Envelope, openSigned, peerIdShape, signFields } from '../records/signing.ts'
 
 /** Most recently seen members that a rotation includes. @limit Membership */
 export const MAX_ROSTER = 4_096

@@ -1,9 +1,13 @@
+import { Ring } from '../../node/async/ring.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import { type ActorInfo, infoOf } from '../records/actor-info.ts'
 import { changesOf } from './changes.ts'
 import type { Gone } from '../core/registry/change.ts'
 import type { CoreState } from '../core/state/state.ts'
 import { currentDiscovery, type Discovery, type Observation } from '../shell/discovery.ts'
+
+/** Discovery events kept per root. @limit Observing */
+export const MAX_KEPT_NEWS = 128
 
 /** A change in the mesh as seen by this actor; plain data. An `ActorRef` has an empty name if its record is unknown. */
 export type DiscoveryEvent = {
@@ -164,4 +168,31 @@ function eventOf(observed: Observation, { registry, election }: CoreState): Disc
     default:
       return undefined
   }
+}
+
+/** Mesh-wide events only. Events of child actors are kept by their parents, in more detail. */
+const KEPT_TYPES: ReadonlySet<Observation['type']> = new Set<Observation['type']>([
+  'up',
+  'down',
+  'joined',
+  'arbiter',
+  'stands',
+  'suspected',
+  'refuted',
+  'accused',
+  'banned',
+  'unbanned',
+  'rotated',
+  'conflict',
+])
+
+/** Keeps the latest events about roots, elections and suspicions for observers that connect later. */
+export function keepRecentEvents(discovery: Discovery): { recent(): readonly DiscoveryEvent[] } {
+  const kept = new Ring<DiscoveryEvent>({ maxItems: MAX_KEPT_NEWS })
+  onDiscoveryEvent(
+    discovery,
+    (event) => kept.push(event),
+    (observed) => KEPT_TYPES.has(observed.type) && !('record' in observed && observed.record?.parent !== undefined),
+  )
+  return { recent: () => kept.toArray() }
 }

@@ -10,6 +10,7 @@ import type { Directory } from '../shell/discovery.ts'
 import { compareAge } from '../core/registry/version.ts'
 import { checkGroup, checkTags, MAX_GROUPS } from '../records/metadata.ts'
 import { type ActorRecord, recordLimits } from '../records/record.ts'
+import type { MemberSnapshot } from '../shell/snapshot.ts'
 
 /** Conditions on an actor. All given conditions must hold. @options */
 export interface Conditions {
@@ -165,4 +166,31 @@ function idOf(path: string, whose: string | { readonly id: string }): string {
 function checkList(path: string, list: readonly unknown[], most: number): void {
   if (!Array.isArray(list)) throw new InvalidArgument(`${path} must be a list, got ${showGiven(list)}`)
   if (list.length > most) throw new InvalidArgument(`${path} has ${list.length} entries, at most ${most} are allowed`)
+}
+
+/** Filters a snapshot's members by `where`. @throws InvalidArgument naming the invalid option */
+export function selectMembers(members: readonly MemberSnapshot[], options: FindOptions): MemberSnapshot[] {
+  const { where } = readOptions('a look-up', options, FIND_OPTIONS)
+  if (where === undefined) return [...members]
+  const { matches } = selectionOf(options)
+  return members.filter((member) => matches(recordOf(member)))
+}
+
+function recordOf(member: MemberSnapshot): ActorRecord {
+  const { name, id, parent, root, incarnation, refutations, changes, addresses, modules, tags, groups, version } =
+    member
+  return {
+    mesh: '',
+    peerId: id,
+    name,
+    ...(parent === null ? {} : { parent }),
+    root,
+    inc: incarnation,
+    rev: refutations,
+    seq: changes,
+    addrs: addresses,
+    status: member.status === 'leaving' ? 'leaving' : 'up',
+    modules,
+    meta: { tags, groups, ...(version === null ? {} : { version }) },
+  }
 }

@@ -1,8 +1,7 @@
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import type { Identity } from '../../node/network/security/identity.ts'
 import * as v from '../../node/input/shapes.ts'
-import { type Envelope, openSigned, signFields } from './envelope.ts'
-import { peerIdShape } from './signing.ts'
+import { type Envelope, openSigned, peerIdShape, signFields } from './signing.ts'
 
 /** Per mesh. The oldest lifted ban is dropped first. @limit Membership */
 export const MAX_BANS = 1_024

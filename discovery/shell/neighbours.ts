@@ -5,6 +5,7 @@ import { LoopTimer, withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
 import { negotiate } from '../../rpc/caller/open-stream.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
+import type { Registry } from '../core/registry/registry.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 import { withClock } from './message-clock.ts'
 
@@ -203,5 +204,37 @@ export class Neighbours {
     this.#streams.set(peer, streams)
     this.#events.onConnected(peer)
     return streams
+  }
+}
+
+/** Registers neighbours with gossipsub once they are known to be roots. Only roots gossip. */
+export class GossipNeighbours {
+  readonly #network: Network
+  readonly #registry: Registry
+  /** Neighbours whose records have not arrived yet. */
+  readonly #waiting = new Set<string>()
+
+  constructor(network: Network, registry: Registry) {
+    this.#network = network
+    this.#registry = registry
+  }
+
+  /** Call when a connection or stream to the neighbour opens. */
+  expect(peerId: string): void {
+    this.#waiting.add(peerId)
+    this.check(peerId)
+  }
+
+  /** Call when the neighbour's record may have arrived. */
+  check(peerId: string): void {
+    if (!this.#waiting.has(peerId)) return
+    const known = this.#registry.stored(peerId)
+    if (known === undefined) return
+    this.#waiting.delete(peerId)
+    if (known.record.parent === undefined) this.#network.introduce(peerId)
+  }
+
+  forget(peerId: string): void {
+    this.#waiting.delete(peerId)
   }
 }

@@ -15,8 +15,7 @@ import { isBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction } from '../../rpc/functions/exposed.ts'
 import { GATEWAY_FUNCTIONS, readRouted } from '../../rpc/guest/guest-protocol.ts'
 import type { CallKind } from '../../rpc/wire/protocol.ts'
-import { offHeap } from './off-heap.ts'
-import { type GuestRequest, type GuestSession, type Plan, planRequest, screenRequest } from './plan-request.ts'
+import { type GuestRequest, type GuestSession, offHeap, type Plan, planRequest, screenRequest } from './plan-request.ts'
 import type { Usage } from './upstream.ts'
 
 /** Fits the longest function id and the longest escaped actor name. */

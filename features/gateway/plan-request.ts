@@ -2,22 +2,22 @@ import type { SnapshotOptions } from '../../discovery/shell/snapshot.ts'
 import { ActorDied, type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
 import { FRAME_NEEDS, type Need } from '../../rpc/access/needs.ts'
 import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
-import { decode } from '../../rpc/codec/codec.ts'
-import { type HeapMeter, MAX_UNCHECKED_BYTES } from '../../rpc/codec/heap-budget.ts'
+import { decode, encode } from '../../rpc/codec/codec.ts'
+import { type HeapMeter, MAX_UNCHECKED_BYTES, SMALL_VALUE_BYTES } from '../../rpc/codec/heap-budget.ts'
 import { splitList } from '../../rpc/codec/skip-value.ts'
+import { transferable } from '../../rpc/codec/transferable.ts'
+import { Encoded } from '../../rpc/codec/value-writer.ts'
 import { isBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { isInvoke, PING } from '../../rpc/builtins.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import { USE_SERVICE } from '../../nursery/runtime/builtins.ts'
 import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
-import type { Context } from '../../rpc/streams/context.ts'
+import { type Context, forwardContext } from '../../rpc/streams/context.ts'
 import { type CallKind, CANCEL_ACTOR, DESCRIBE, STATS } from '../../rpc/wire/protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { readReason } from '../../nursery/runtime/requester.ts'
-import { forwardContext } from '../../rpc/streams/forward-context.ts'
 import type { GuestAccount } from './guest-account.ts'
 import type { GuestView } from './guest-view.ts'
-import { offHeapItems } from './off-heap.ts'
 import type { Upstream, Upstreams } from './upstream.ts'
 
 /** One admitted connection. */
@@ -177,4 +177,37 @@ function plainCall(portal: Portal, functionId: string, kind: CallKind): Plan['ru
 function ofKind(asked: CallKind, kind: CallKind, run: Plan['run']): Plan['run'] {
   if (asked === kind) return run
   throw new InvalidArgument(`this built-in function returns a ${kind}, not a ${asked}`)
+}
+
+// A guest may never read its results and items. They wait encoded, outside the gateway's heap.
+
+/** Encodes a value, unless it takes little heap as it is. */
+export function offHeap(value: unknown): unknown {
+  const isHeavy =
+    typeof value === 'string'
+      ? value.length > SMALL_VALUE_BYTES
+      : typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)
+  return isHeavy ? new Encoded(encode(transferable(value, 'a forwarded value'))) : value
+}
+
+/** Applies {@link offHeap} to each item. A generator would keep the decoded item while it is suspended. */
+function offHeapItems(items: AsyncIterable<unknown>): AsyncIterableIterator<unknown> {
+  const source = items[Symbol.asyncIterator]()
+  const leave = async (): Promise<IteratorResult<unknown>> =>
+    (await source.return?.()) ?? { done: true, value: undefined }
+  return {
+    next: async () => {
+      const item = await source.next()
+      try {
+        return item.done === true ? item : { done: false, value: offHeap(item.value) }
+      } catch (error) {
+        await leave()
+        throw error
+      }
+    },
+    return: leave,
+    [Symbol.asyncIterator]() {
+      return this
+    },
+  }
 }

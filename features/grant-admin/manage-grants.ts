@@ -17,8 +17,16 @@ import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-in
 import { refOf } from '../../nursery/events/observed.ts'
 import { unanswered, type Unanswered } from '../observer/ask-all.ts'
 import { listWork } from '../../nursery/runtime/unfinished-work.ts'
-import { type Chain, LATEST_EXPIRY, readChain, signLink, type Terms } from '../grants/format/chain.ts'
-import { GRANT_PREFIX, grantText, readGrantText } from '../grants/format/grant-text.ts'
+import {
+  type Chain,
+  GRANT_PREFIX,
+  grantText,
+  LATEST_EXPIRY,
+  readChain,
+  readGrantText,
+  signLink,
+  type Terms,
+} from '../grants/format/chain.ts'
 import { MAX_REVOKE_REASON, readRevocation, signRevocation } from '../grants/format/revocation.ts'
 import { badGrant } from '../grants/format/signed.ts'
 import type { GrantInfo } from '../grants/grant-info.ts'

@@ -1,6 +1,5 @@
 import type { BannedMember } from '../../discovery/records/ban.ts'
-import { selectMembers } from '../../discovery/lookup/members.ts'
-import { FIND_OPTIONS, type FindOptions } from '../../discovery/lookup/selection.ts'
+import { FIND_OPTIONS, type FindOptions, selectMembers } from '../../discovery/lookup/selection.ts'
 import {
   type DiscoverySnapshot,
   type MemberSnapshot,
@@ -13,11 +12,11 @@ import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { checkLogLevel, LOG_LEVELS, type LogLevel } from '../../node/actor/log.ts'
 import type { LogLine } from '../../node/actor/log-buffer.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from '../../rpc/caller/call-options.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { BANS } from '../../discovery/admission/builtins.ts'
 import { END_CHILD, KILL } from '../../nursery/runtime/builtins.ts'
 import { SET_LOG_LEVEL } from '../../nursery/events/builtins.ts'
-import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from '../../rpc/caller/drain-options.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { MAX_REASON } from '../../nursery/runtime/requester.ts'

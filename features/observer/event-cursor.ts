@@ -1,5 +1,4 @@
-import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
-import { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
+import { type DiscoveryEvent, MAX_KEPT_NEWS } from '../../discovery/lookup/events.ts'
 import { type EndedSnapshot, type MemberSnapshot, SNAPSHOT_ENDED } from '../../discovery/shell/snapshot.ts'
 import type { ActorInfo } from '../../discovery/records/actor-info.ts'
 

@@ -14,10 +14,10 @@ import {
   type ObserveRequest,
   refOf,
   sizeOf,
+  timeOf,
 } from '../../nursery/events/observed.ts'
 import { OBSERVER_ACK_MS, reasonOf } from './ask-all.ts'
 import { DISCOVERY_REQUEST, GateFollower } from './gate-follower.ts'
-import { type DiscoveryHistory, mergeEvents } from './merge-events.ts'
 import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'
 import { SeenItems, TreeFollower, type TreeFollowerOptions } from './tree-follower.ts'
@@ -270,4 +270,33 @@ class MeshFollower {
 /** Removes duplicates. The audit event for stopping a root is stored by that root and by others. */
 function withoutCopies(items: readonly Observed[]): Observed[] {
   return [...new Map(items.map((item) => [keyOf(item) ?? item, item])).values()]
+}
+
+/** One root's discovery history, in order of arrival. */
+export interface DiscoveryHistory {
+  readonly from: Target
+  readonly items: readonly Observed[]
+}
+
+/**
+ * Merges the discovery histories of several roots, given oldest root first. Maps each event to its source.
+ *
+ * The oldest root that was never declared dead is preferred, because a frozen or partitioned root sees events late or
+ * never. Events from before the preferred root's history come from the oldest root.
+ */
+export function mergeEvents(histories: readonly DiscoveryHistory[]): Map<Observed, Target> {
+  const [oldest] = histories
+  if (oldest === undefined) return new Map()
+  const preferred = histories.find(({ items }) => !items.some(isAccusation)) ?? oldest
+  const [first] = preferred.items
+  const before = first === undefined ? oldest.items : oldest.items.filter((item) => timeOf(item) < timeOf(first))
+  return new Map([
+    ...before.map((item) => [item, oldest.from] as const),
+    ...preferred.items.map((item) => [item, preferred.from] as const),
+  ])
+}
+
+/** Whether the item says that its own root was declared dead. */
+function isAccusation(item: Observed): boolean {
+  return 'discovery' in item && item.discovery.type === 'accused'
 }

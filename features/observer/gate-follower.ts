@@ -1,6 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { DiscoveryEvent } from '../../discovery/lookup/events.ts'
-import { MAX_KEPT_NEWS } from '../../discovery/lookup/recent-events.ts'
+import { type DiscoveryEvent, MAX_KEPT_NEWS } from '../../discovery/lookup/events.ts'
 import { raceTasks } from '../../node/async/race-tasks.ts'
 import { ActorDied, showActor } from '../../node/errors/errors.ts'
 import { currentScope, currentSignal } from '../../node/scopes/cancel-scope.ts'

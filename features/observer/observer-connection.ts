@@ -11,9 +11,8 @@ import { isStopping } from '../../rpc/caller/refusals.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
-import { askWithin, isSilence } from './ask-all.ts'
+import { askWithin, firstToAnswer, isSilence, withRootsTried } from './ask-all.ts'
 import type { GateView } from './event-cursor.ts'
-import { firstToAnswer, withRootsTried } from './first-to-answer.ts'
 
 /** How long to wait for the gate before switching to another root. @limit Other */
 export const GATE_TIMEOUT_MS = 5_000

@@ -10,7 +10,6 @@ import { BlockedPeers } from './connections/blocked-peers.ts'
 import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
 import { abortUnresponsive } from './connections/unresponsive-connections.ts'
-import { renewConnections, type RenewalOptions } from './connections/connection-renewal.ts'
 import { Dialling } from './connections/dialling.ts'
 import type { DialBackClient } from './nat/dial-back.ts'
 import { DirectUpgrade } from './nat/direct-upgrade.ts'
@@ -31,7 +30,12 @@ import type { Liveness } from './connections/liveness.ts'
 import { MeshSecrets } from './security/mesh-secrets.ts'
 import type { PortMapper } from './nat/port-mapper.ts'
 import { StreamHandlers } from './stream-handlers.ts'
-import { bestOf, DuplicateConnections } from './connections/duplicate-connections.ts'
+import {
+  bestOf,
+  DuplicateConnections,
+  type RenewalOptions,
+  renewConnections,
+} from './connections/duplicate-connections.ts'
 import { nearbyAddresses, announcedAddresses } from './connections/announced-addresses.ts'
 import { skipProtocolWrites } from './libp2p-internals/skip-protocol-writes.ts'
 import { upgradeSocket } from './libp2p-internals/tcp-sockets.ts'

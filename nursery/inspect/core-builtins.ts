@@ -6,9 +6,8 @@ import { type ActorRef, Cancelled, GreenroomError, InvalidArgument } from '../..
 import { setLogLevel } from '../../node/actor/log.ts'
 import { because } from '../../node/history/causes.ts'
 import { bannedMemberOf } from '../../discovery/records/ban.ts'
-import { onDiscoveryEvent } from '../../discovery/lookup/events.ts'
+import { keepRecentEvents, onDiscoveryEvent } from '../../discovery/lookup/events.ts'
 import { takeSnapshot } from '../../discovery/lookup/inspect.ts'
-import { keepRecentEvents } from '../../discovery/lookup/recent-events.ts'
 import type { SnapshotOptions } from '../../discovery/shell/snapshot.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
 import { CHECK_CALL, DRAIN, INVOKE, INVOKE_STREAM } from '../../rpc/builtins.ts'
@@ -18,14 +17,21 @@ import { DRAIN_TREE, END_CHILD, KILL, MEMBER_DRAINING, USE_SERVICE, WITNESS } fr
 import { OBSERVE, SET_LOG_LEVEL, TREE, VITALS } from '../events/builtins.ts'
 import type { FunctionKind } from '../../rpc/functions/exposed.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { readAuditCopy, sendAuditCopies } from '../runtime/cancel-requests.ts'
 import type { Feature } from '../runtime/feature.ts'
 import { MAX_TREE_CHILDREN } from '../events/actor-tree.ts'
 import { requesterOf, EVENT_FLUSH_MS, readReason, showRequester } from '../runtime/requester.ts'
 import { describeActor } from './describe-tree.ts'
-import { isWanted, keyOf, latestOf, type Observed, type ObserveRequest, type RecallBounds } from '../events/observed.ts'
-import { encodeAct } from '../events/wire-acts.ts'
+import {
+  encodeAct,
+  isWanted,
+  keyOf,
+  latestOf,
+  type Observed,
+  type ObserveRequest,
+  type RecallBounds,
+} from '../events/observed.ts'
 import { readVitalsOf } from './read-vitals.ts'
-import { readAuditCopy, sendAuditCopies } from '../runtime/audit-copies.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
 import { DRAINED } from '../process/planned-stop.ts'
 import { setupBuiltin } from '../spawn/serve-setup.ts'

@@ -1,4 +1,6 @@
+import type { ProfileName } from '../../discovery/records/profile.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
+import type { StackPolicy } from '../../rpc/wire/tree-auth.ts'
 import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
 import type { InitialSync } from '../../discovery/shell/initial-sync.ts'
@@ -7,9 +9,9 @@ import type { Metadata } from '../../discovery/records/metadata.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { EncodedFailure } from '../../rpc/codec/error-codec.ts'
 import type { ActorTree, TreeBounds } from '../events/actor-tree.ts'
+import type { StartMethod } from '../events/start-method.ts'
 import type { ActorLimits } from './limits.ts'
 import type { EnvironmentMessage } from './environment.ts'
-import type { TreeSettings } from './tree-settings.ts'
 
 /** A module that a child imports. */
 export interface BootModule {
@@ -144,3 +146,26 @@ export type ChildMessage =
   | { readonly type: 'crashed'; readonly failure: EncodedFailure }
   /** The child is exiting on request. */
   | { readonly type: 'cancelled'; readonly by: string; readonly why: string }
+
+/** The settings that every actor passes on to its children, apart from those of features. */
+export interface TreeSettings {
+  readonly profile: ProfileName
+  /** The declared electors of the mesh. */
+  readonly quorum?: readonly string[] | number | undefined
+  /** URLs of modules that an actor imports before it starts. */
+  readonly preload: readonly string[]
+  readonly stacks: StackPolicy
+  /** The default start method of children. */
+  readonly startMethod: StartMethod
+  readonly warmActors: number
+}
+
+/** An actor on another host takes these from its owner, and the others from that host's root. */
+export type OwnerSettings = Pick<TreeSettings, 'stacks' | 'startMethod' | 'warmActors'>
+
+/** A child's settings. */
+export function treeSettingsOf(parent: TreeSettings, owner: Partial<OwnerSettings>): TreeSettings {
+  const { profile, quorum, preload } = parent
+  const { stacks = parent.stacks, startMethod = parent.startMethod, warmActors = parent.warmActors } = owner
+  return { profile, quorum, preload, stacks, startMethod, warmActors }
+}

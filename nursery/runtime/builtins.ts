@@ -1,6 +1,6 @@
 // The built-ins that stop and drain actors.
 import type { ActorEvent } from '../../node/actor/actor-events.ts'
-import { DRAIN_OPTIONS } from '../../rpc/caller/drain-options.ts'
+import { DRAIN_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { defineBuiltin, isTrue, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
 import { readReason } from './requester.ts'
 

@@ -1,18 +1,25 @@
 import { targetOf } from '../../discovery/records/actor-info.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
-import { eventText } from '../../node/actor/actor-events.ts'
+import { type ActorEvent, eventText } from '../../node/actor/actor-events.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { Cancelled, describeError } from '../../node/errors/errors.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { Cancelled, describeError, InvalidArgument } from '../../node/errors/errors.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { END_CHILD } from './builtins.ts'
+import { encodeAct, isRef, readObserved } from '../events/observed.ts'
+import { END_CHILD, WITNESS } from './builtins.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
-import { sendAuditCopies } from './audit-copies.ts'
 import { requesterOf, EVENT_FLUSH_MS } from './requester.ts'
 import { holdableWait } from './teardown.ts'
 
 /** Milliseconds to wait for a connection to the parent of an unresponsive actor. */
 const REACH_PARENT_MS = 200
+/** Roots that receive a copy of the event when another root is cancelled, drained or killed. @limit Internal */
+const MAX_WITNESSES = 3
+/** Milliseconds that the stopping root waits for them, at most. @limit Internal */
+const WITNESS_MS = 200
 
 type CancelTarget = Pick<ActorRuntime, 'options' | 'scope' | 'self' | 'events' | 'observation'>
 
@@ -64,4 +71,41 @@ export function escalateUnacknowledgedCancels({ rpc, children, discovery, actor,
     if (child === undefined) await scope.run(notifyParent, id, why).catch(logFailure)
     else void child.end(new Cancelled(actor.name, why))
   })
+}
+
+/** Copies the event that stops this root to other roots. A root has no parent to remember it. */
+export async function sendAuditCopies(rpc: Rpc, discovery: Discovery, act: ActorEvent): Promise<void> {
+  // The oldest roots are likely to stay the longest.
+  const others = discovery.state.registry.oldestRoots().filter(({ peerId }) => peerId !== discovery.self.id)
+  const tell = async (root: ActorRecord): Promise<unknown> =>
+    await ask(rpc.portal(targetOf(root)), WITNESS, encodeAct({ event: act }).event)
+  const send = async (): Promise<unknown> => await Promise.allSettled(others.slice(0, MAX_WITNESSES).map(tell))
+  // The actor's own scope is about to be cancelled.
+  await waitAtMost(WITNESS_MS, CancelScope.beside(currentScope()).run(send))
+}
+
+/**
+ * Validates a received copy and drops unknown fields.
+ *
+ * @throws InvalidArgument unless it reports that the sender itself was cancelled, drained or killed
+ */
+export function readAuditCopy(peer: string, received: unknown): ActorEvent {
+  const item = readObserved({ event: received })
+  const event = item !== undefined && 'event' in item ? item.event : undefined
+  const isEnd = event?.type === 'act' && ['cancel', 'drain', 'kill'].includes(event.act) && isRef(event.by)
+  if (!isEnd || event.actor.id !== peer || event.target.id !== peer)
+    throw new InvalidArgument('a root may only report that it was cancelled or killed itself')
+  const { at, seq, act, by, why } = event
+  const target = { name: event.actor.name, id: peer }
+  const { name, id, observer } = by
+  return {
+    at,
+    actor: target,
+    seq,
+    type: 'act',
+    act,
+    by: { name, id, observer: observer === true },
+    target,
+    ...(why === undefined ? {} : { why }),
+  }
 }

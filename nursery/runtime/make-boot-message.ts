@@ -1,9 +1,8 @@
 import { encode } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
-import type { BootMessage } from '../process/boot-message.ts'
+import { type BootMessage, type OwnerSettings, treeSettingsOf } from '../process/boot-message.ts'
 import { fromFeatures } from './feature.ts'
-import { type OwnerSettings, treeSettingsOf } from '../process/tree-settings.ts'
 
 /** The settings of one child. The rest of its boot message comes from the parent. */
 export type BootRequest = Pick<

@@ -15,7 +15,7 @@ import {
 import { MAX_TOPIC_REQUEST_BYTES } from './call-window.ts'
 import { Condition } from '../../node/async/condition.ts'
 import type { Publication } from './messages.ts'
-import { TurnBudget } from './turn-budget.ts'
+import { TurnBudget } from './read-turns.ts'
 
 /** Published by one actor without awaiting `publish()`. @limit Topics */
 const MAX_UNSENT_TOPIC_BYTES = 64 * 1024 * 1024

@@ -1,8 +1,9 @@
 import { Fifo } from '../../node/async/fifo.ts'
-import { TurnBudget } from './turn-budget.ts'
 
 /** Waiting readers that are woken in one turn of the event loop. */
 const WAKES_PER_TURN = 256
+/** Milliseconds that a loop may publish or read before the event loop has a turn. @limit Internal */
+const TOPIC_TURN_MS = 20
 
 interface Reader {
   wake(): void
@@ -30,5 +31,25 @@ export class ReadTurns {
         if (this.#budget.check() === undefined) this.#waiting.shift()?.wake()
         this.#schedule()
       })
+  }
+}
+
+/** Tells a loop when to yield. Awaiting only settled promises would starve sockets and the failure detector. */
+export class TurnBudget {
+  #turn: Promise<void> | undefined
+  #since = 0
+
+  /** Returns a promise of the next turn if this turn's time is used up. */
+  check(): Promise<void> | undefined {
+    const now = performance.now()
+    if (this.#turn !== undefined) return now - this.#since > TOPIC_TURN_MS ? this.#turn : undefined
+    this.#since = now
+    this.#turn = new Promise((resolve) => {
+      setImmediate(() => {
+        this.#turn = undefined
+        resolve()
+      })
+    })
+    return undefined
   }
 }

@@ -1,7 +1,8 @@
-import { type CallRef, CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { type CallRef, CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { type ClockTimer, now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { type ActorRef, Cancelled, DeadlineExceeded } from '../../node/errors/errors.ts'
 import type { TraceSpan } from '../../node/scopes/tracing.ts'
+import type { AnyFunction, ExposedFunction } from '../functions/exposed.ts'
 import type { CallCounter, BatchTime } from '../stats/stats.ts'
 import type { HeapAccount } from '../codec/heap-budget.ts'
 import type { Need } from '../access/needs.ts'
@@ -59,4 +60,27 @@ export class Task extends CancelScope {
     this.heap?.close()
     super.close()
   }
+}
+
+/** Wraps an exposed function, so that its calls wait for `released`. Each can be cancelled meanwhile. */
+export function heldUntil(released: Promise<void>, exposed: ExposedFunction): ExposedFunction {
+  const call: AnyFunction =
+    exposed.kind === 'stream'
+      ? async function* (...args: unknown[]): AsyncGenerator<unknown, unknown> {
+          await wait(released)
+          return yield* exposed.call(...args) as AsyncIterable<unknown>
+        }
+      : async (...args: unknown[]): Promise<unknown> => {
+          await wait(released)
+          return await exposed.call(...args)
+        }
+  return { ...exposed, call }
+}
+
+/** A call that ends while it waits has not started, so its caller may send it elsewhere. */
+async function wait(released: Promise<void>): Promise<void> {
+  const task = currentScope()
+  if (task instanceof Task) task.started = false
+  await untilCancelled(task, released)
+  if (task instanceof Task) task.started = true
 }

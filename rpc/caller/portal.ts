@@ -28,6 +28,9 @@ import {
   assertNoRetry,
   CALL_OPTIONS,
   type CallOptions,
+  DRAIN_OPTIONS,
+  type DrainOptions,
+  type DrainOutcome,
   type Layered,
   layerOptions,
   NO_OPTIONS,
@@ -40,7 +43,6 @@ import type { Caller } from './caller.ts'
 import type { Target } from './target.ts'
 import type { ChannelEvents } from '../streams/channel.ts'
 import { type AnyFunction, checkFunctionId, exposedFunction, type KnownFunction } from '../functions/exposed.ts'
-import { DRAIN_OPTIONS, type DrainOptions, type DrainOutcome } from './drain-options.ts'
 import { openCall, type OpenedCall } from './open-call.ts'
 import { type CallLimits, PendingCall } from './pending-call.ts'
 import type { CallKind, FunctionDescription } from '../wire/protocol.ts'

@@ -1,8 +1,8 @@
 import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import { isObject } from '../../node/errors/is-error.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
 import { describeUnsupported } from './unsupported-values.ts'
-import { type Place, ValuePath } from './value-path.ts'
 
 /** Array holes in a value. @limit Values */
 // Holes are free to send but expensive to iterate.
@@ -243,4 +243,63 @@ function unboxed(object: object): unknown {
   if (types.isStringObject(object)) return String.prototype.valueOf.call(object)
   if (types.isBooleanObject(object)) return Boolean.prototype.valueOf.call(object)
   return types.isBigIntObject(object) ? BigInt.prototype.valueOf.call(object) : Symbol.prototype.valueOf.call(object)
+}
+
+/** One step into a value. */
+type Step =
+  | { readonly index: number }
+  | { readonly property: string }
+  /** The value of a map's key. */
+  | { readonly itemOf: unknown }
+  /** A map key or set member, which a path cannot identify further. */
+  | { readonly among: 'keys' | 'values' }
+
+/** Characters of a key that a path shows. */
+const MAX_KEY_SHOWN = 60
+/** Steps that a path shows at its beginning, and at its end. */
+const STEPS_SHOWN = 10
+
+/** A position in a value, as a linked list of steps. */
+type Place = { readonly step: Step; readonly parent: Place } | undefined
+
+/** The current position of a walk, shown as code: `args[0].options["a b"].get("key")`. */
+class ValuePath {
+  readonly #root: string
+  place: Place
+
+  constructor(root: string) {
+    this.#root = root
+  }
+
+  enter(step: Step): void {
+    this.place = { step, parent: this.place }
+  }
+
+  leave(): void {
+    this.place = this.place?.parent
+  }
+
+  show(): string {
+    const steps: string[] = []
+    for (let at = this.place; at !== undefined; at = at.parent) steps.push(showStep(at.step))
+    steps.reverse()
+    if (steps.length > 2 * STEPS_SHOWN) steps.splice(STEPS_SHOWN, steps.length - 2 * STEPS_SHOWN, '…')
+    return this.#root + steps.join('')
+  }
+}
+
+function showStep(step: Step): string {
+  if ('index' in step) return `[${step.index}]`
+  if ('itemOf' in step) return `.get(${showKey(step.itemOf)})`
+  if ('among' in step) return `.${step.among}()`
+  return /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u.test(step.property) && step.property.length <= MAX_KEY_SHOWN
+    ? `.${step.property}`
+    : `[${showKey(step.property)}]`
+}
+
+function showKey(key: unknown): string {
+  if (typeof key === 'string')
+    return JSON.stringify(key.length > MAX_KEY_SHOWN ? `${key.slice(0, MAX_KEY_SHOWN)}…` : key)
+  if (isObject(key)) return 'an object'
+  return typeof key === 'bigint' ? `${key}n` : String(key)
 }

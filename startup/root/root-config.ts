@@ -5,6 +5,7 @@ import { setLogLevel } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import { guestInvitationOf, type JoinTarget, readJoinTarget } from '../../features/joining/find-seeds.ts'
+import type { TreeSettings } from '../../nursery/process/boot-message.ts'
 import { WARM_ACTORS } from '../../nursery/process/warm-pool.ts'
 import type { NetworkSettings, privateMesh, RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import type { MeshOptions } from './mesh-options.ts'
@@ -12,7 +13,6 @@ import { onlyAGuest } from '../../discovery/admission/stored-mesh.ts'
 import type { GuestSettings } from '../../features/guest/feature.ts'
 import type { Feature, RootFacts } from '../../nursery/runtime/feature.ts'
 import { FEATURES } from '../features.ts'
-import type { TreeSettings } from '../../nursery/process/tree-settings.ts'
 
 /** The settings of a root: checked, with defaults and environment variables filled in. See {@link MeshOptions}. */
 export interface RootConfig extends JoinTarget {

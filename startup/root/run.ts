@@ -6,11 +6,10 @@ import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { ownProcess } from '../../node/system/process-tuning.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { ProcessSignals } from './process-signals.ts'
+import { ignoreUnhandledCancellations, ProcessSignals } from './process-signals.ts'
 import { MESH_OPTIONS, type MeshOptions } from './mesh-options.ts'
 import { loadRootConfig } from './root-config.ts'
 import { startRoot } from './start-root.ts'
-import { ignoreUnhandledCancellations } from './unhandled-cancellations.ts'
 import { MAIN_FUNCTION, unfinishedWork, warnIfCancelIgnored } from '../../nursery/runtime/unfinished-work.ts'
 import { asCause, because } from '../../node/history/causes.ts'
 

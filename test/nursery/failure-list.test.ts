@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ActorDied, TooManyRestarts } from '../../index.ts'
-import { FailureList } from '../../nursery/failure-list.ts'
+import { FailureList } from '../../nursery/task-group.ts'
 
 const actor = { name: 'donny', id: '12D3KooWQxabcdefgh' }
 const death = new ActorDied(actor, 'it was killed')

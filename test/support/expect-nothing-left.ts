@@ -1,5 +1,5 @@
 import { afterEach, beforeEach } from 'vitest'
-import { watchLeftovers as watchHeld } from '../../testing/leftovers.ts'
+import { watchLeftovers as watchHeld } from '../../testing/process-watcher.ts'
 import { eventually } from './eventually.ts'
 import { deadline } from './headroom.ts'
 import { rootsLeft } from './runtime-dir.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { expose, readVitals, type RemoteStream, sleep } from '../../index.ts'
 import { MAX_VITAL_ENTRIES } from '../../nursery/events/actor-vitals.ts'
-import { treeTraffic } from '../../nursery/inspect/tree-traffic.ts'
+import { treeTraffic } from '../../nursery/inspect/read-vitals.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { METRICS } from '../../telemetry/metrics.ts'
 import { MAX_MEASURED_PATTERNS, PatternRegistry, type TopicStats } from '../../telemetry/pattern-stats.ts'

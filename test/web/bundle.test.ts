@@ -1,6 +1,6 @@
 import { gzipSync } from 'node:zlib'
 import { expect, expectTypeOf, test } from 'vitest'
-import { gatewayUrls } from '../../web/gateway-urls.ts'
+import { gatewayUrls } from '../../web/dial.ts'
 import { named, type RemoteStream, type WebPortal } from '../../web/index.ts'
 import type * as Shop from './fixtures/shop.ts'
 import { buildBundle } from './support/site.ts'

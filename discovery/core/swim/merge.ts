@@ -1,11 +1,10 @@
-import { isBanned } from './banned.ts'
 import type { EndNotice, Fact, VerifiedRecord } from '../registry/fact.ts'
 import { pages, enqueue } from '../state/outbox.ts'
 import { followParent, outbid, refute } from './refutation.ts'
 import type { Merge } from '../registry/change.ts'
 import { isOwnChild, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
 import { suspectInstead, mergeAccusation } from './suspicion.ts'
-import { applyChanges, declareDead } from './verdict.ts'
+import { applyChanges, declareDead, isBanned } from './verdict.ts'
 import { compareGenerations, compareVersions, type Generation } from '../registry/version.ts'
 
 /** How a fact arrived: in a neighbour's message, in a page of a pull, or by gossip. */

@@ -5,7 +5,7 @@ import { keepAddresses } from './lost-roots.ts'
 import { enqueue, type Audience } from '../state/outbox.ts'
 import { noteOlderRoot } from '../state/peer-profiles.ts'
 import { noteRoot } from '../election/partition-weight.ts'
-import { emit, ownRecord, type Turn } from '../state/state.ts'
+import { type CoreState, emit, ownRecord, type Turn } from '../state/state.ts'
 import { compareGenerations } from '../registry/version.ts'
 
 /** Declares an actor dead on local evidence and publishes the notice. */
@@ -56,4 +56,26 @@ function clearSuspicion(turn: Turn, { peerId, inc, rev }: ActorRecord, ended: bo
   if (!ended && inc === suspicion.inc) emit(turn, { type: 'refuted', peerId })
   const mine = suspicion.accusers.has(ownRecord(state).peerId)
   if (!ended && mine && inc === suspicion.inc) state.counters.falseSuspicions++
+}
+
+/**
+ * Declares banned peers dead, which also hides their descendants. Their records are ignored while the ban lasts.
+ * Afterwards they refute the death notice as usual.
+ */
+export function onBanned(turn: Turn, peerIds: readonly string[]): void {
+  const { state } = turn
+  const self = ownRecord(state).peerId
+  state.banned = new Set(peerIds.filter((peerId) => peerId !== self))
+  for (const peerId of state.banned) {
+    state.dials.delete(peerId)
+    state.hints.delete(peerId)
+    const known = state.registry.stored(peerId)
+    if (known !== undefined) declareDead(turn, known.record)
+  }
+  turn.review = true
+}
+
+/** Whether an actor or its root is banned. */
+export function isBanned({ banned }: CoreState, { peerId, root }: ActorRecord): boolean {
+  return banned.size > 0 && (banned.has(peerId) || banned.has(root))
 }

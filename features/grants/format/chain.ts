@@ -1,5 +1,6 @@
 // A grant is a chain of signed links, each from the holder of the one before. docs/grant-format.md has the bytes.
 import { createHash, randomBytes } from 'node:crypto'
+import { findInvitation, INVITATION_PREFIX, invitationLine } from '../../../node/input/find-invitation.ts'
 import * as v from '../../../node/input/shapes.ts'
 import { peerIdShape } from '../../../discovery/records/signing.ts'
 import { isRights, isSubset, type Right } from '../../../rpc/access/rights.ts'
@@ -15,6 +16,7 @@ const SHOWN_BYTES = 4 * MAX_GRANT_BYTES
 export const LATEST_EXPIRY = 8.64e15
 
 const DOMAIN = 'greenroom/grant'
+export const GRANT_PREFIX = 'greenroom-grant:'
 
 export interface Terms {
   readonly mesh: string
@@ -115,4 +117,18 @@ function parseLink(signed: Signed): ChainLink {
   const { mesh, by, to, at, can, expires, parent } = v.read(linkShape, signed.fields, () => badGrant('it is damaged'))
   const hash = createHash('sha256').update(signed.body).digest('hex')
   return { id: hash.slice(0, 24), mesh, by, to, at, can, expires, parent, hash, signed }
+}
+
+/** One line with a checksum, like an invitation. */
+export function grantText({ bytes }: Chain): string {
+  return invitationLine(bytes).replace(INVITATION_PREFIX, GRANT_PREFIX)
+}
+
+/** Finds a grant in a text, where it may be quoted or wrapped. @throws GreenroomError `BAD_GRANT` */
+export function readGrantText(text: string, mesh?: string): Chain {
+  for (const candidate of text.split(GRANT_PREFIX).slice(1)) {
+    const bytes = findInvitation(INVITATION_PREFIX + candidate)
+    if (bytes !== undefined) return readChain(bytes, mesh)
+  }
+  throw badGrant(`it is incomplete; copy the whole line that begins with '${GRANT_PREFIX}'`)
 }

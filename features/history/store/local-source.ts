@@ -10,9 +10,8 @@ import { type EntryFilter, matches, mayMatch } from './entry-filter.ts'
 import { logsIn, ownLogIn } from './history-files.ts'
 import type { HistorySource, Listing, Page, Segment, SegmentRef } from './history-source.ts'
 import { parseEntry } from './parse-entry.ts'
-import { readSpool } from './read-spool.ts'
 import { damagedEntries, scanSegment } from './scan-segment.ts'
-import { DAMAGED_RECORDS, LOST_ENTRIES } from './seal-spool.ts'
+import { DAMAGED_RECORDS, LOST_ENTRIES, readSpool } from './seal-spool.ts'
 import { SegmentLog } from './segment-log.ts'
 
 /** Reads a store on this machine. It takes no lock and changes nothing. */

@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { renameOver, unlessMissing } from '../../../node/files/private-files.ts'
 import type { HistoryWriter } from '../../../node/history/history-writer.ts'
-import { appendToSpool, LOST_FILE, SEALING_FILE, SPOOL_FILE } from '../../../node/history/spool.ts'
+import { appendToSpool, LOST_FILE, SEALING_FILE, SPOOL_FILE, spoolChecksum } from '../../../node/history/spool.ts'
 import type { Identity } from '../../../node/network/security/identity.ts'
 import { headOf, openBatch, sealBatch } from './batch.ts'
+import { withLineFeeds } from './history-files.ts'
 import { SegmentLog, withLogLock } from './segment-log.ts'
-import { readSpool } from './read-spool.ts'
 import { syncSpool } from './sync-spool.ts'
 
 /** A host's own log, per mesh. The oldest segments are deleted. @limit History */
@@ -17,6 +18,8 @@ const MAX_BATCH_CHARACTERS = 64 * 1024
 
 export const LOST_ENTRIES = 'entries could not be written, because the disk or the spool was full'
 export const DAMAGED_RECORDS = 'records were torn or damaged before they were sealed'
+/** Milliseconds for a writer to finish a record that was read half-written. */
+const WRITE_MS = 50
 
 export interface Sealer {
   readonly writer: HistoryWriter
@@ -77,4 +80,23 @@ function* inGroups(lines: readonly string[]): Generator<string[]> {
     characters = 0
   }
   if (group.length > 0) yield group
+}
+
+/** Returns the JSON of the intact entries in a spool file, and the number of damaged records. */
+export async function readSpool(path: string): Promise<{ lines: string[]; damaged: number }> {
+  let text = await readText(path)
+  if (text !== '' && !text.endsWith('\n')) {
+    await delay(WRITE_MS)
+    text = await readText(path)
+  }
+  const records = text.split('\n').filter((record) => record !== '')
+  const lines = records.flatMap((record) => {
+    const json = record.slice(record.indexOf(' ') + 1)
+    return record === `${spoolChecksum(json)} ${json}` ? [json] : []
+  })
+  return { lines, damaged: records.length - lines.length }
+}
+
+async function readText(path: string): Promise<string> {
+  return withLineFeeds((await unlessMissing(readFile(path))) ?? Buffer.alloc(0)).toString()
 }

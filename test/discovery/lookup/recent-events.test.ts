@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { keepRecentEvents, MAX_KEPT_NEWS } from '../../../discovery/lookup/events.ts'
 import type { Discovery, Observation } from '../../../discovery/shell/discovery.ts'
-import { keepRecentEvents, MAX_KEPT_NEWS } from '../../../discovery/lookup/recent-events.ts'
 
 test('a root keeps recent mesh-wide events, but not events of its own links', () => {
   let tell: (observed: Observation) => void = () => {}

@@ -1,10 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
-import {
-  LAN_ANNOUNCEMENT_BYTES,
-  openAnnouncement,
-  sealAnnouncement,
-} from '../../../discovery/seeds/lan-announcement.ts'
+import { LAN_ANNOUNCEMENT_BYTES, openAnnouncement, sealAnnouncement } from '../../../discovery/seeds/lan-watch.ts'
 
 const secret = randomBytes(32)
 const announcement = { peerId: '12D3KooWSelf', addrs: ['/ip4/192.0.2.1/tcp/4001', '/ip4/192.0.2.2/tcp/4001'] }

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Discovery } from '../../../discovery/shell/discovery.ts'
-import { onAbsenceTimeout } from '../../../discovery/shell/absence-timeout.ts'
+import { onAbsenceTimeout } from '../../../discovery/shell/follow-liveness.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MIN_SLEEP_MS, ShellClock } from '../../../discovery/shell/shell-clock.ts'
+import { MIN_SLEEP_MS, ShellClock } from '../../../discovery/shell/core-loop.ts'
 
 /** A clock whose two sources the test moves; gives what it shows after that. */
 function clockAt(steady = 0, wall = 1_700_000_000_000) {

@@ -5,14 +5,15 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   type Chain,
+  grantText,
   MAX_GRANT_LINKS,
   parseChain,
   passOn,
   readChain,
+  readGrantText,
   signLink,
   type Terms,
 } from '../../../features/grants/format/chain.ts'
-import { grantText, readGrantText } from '../../../features/grants/format/grant-text.ts'
 import { readRevocation, signRevocation } from '../../../features/grants/format/revocation.ts'
 import { verifyShown } from '../../../features/grants/format/shown-grants.ts'
 import { type Signer, unlessBad, writeSigned } from '../../../features/grants/format/signed.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MAX_KEPT_NEWS } from '../../../discovery/lookup/recent-events.ts'
+import { MAX_KEPT_NEWS } from '../../../discovery/lookup/events.ts'
 import type { DiscoveryEvent, MemberSnapshot } from '../../../index.ts'
 import { EventCursor, type GateView } from '../../../features/observer/event-cursor.ts'
 

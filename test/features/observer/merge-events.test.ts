@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type DiscoveryHistory, mergeEvents } from '../../../features/observer/merge-events.ts'
+import { type DiscoveryHistory, mergeEvents } from '../../../features/observer/follow-mesh.ts'
 
 /** What a root remembers, as words and when it learnt of them. */
 function newsOf(name: string, told: Readonly<Record<string, number>>): DiscoveryHistory {

@@ -8,7 +8,7 @@ import { Lane } from '../../../rpc/caller/lane.ts'
 import { Violations } from '../../../rpc/wire/violations.ts'
 import { CALL, DESCRIBE, RESULT } from '../../../rpc/wire/protocol.ts'
 import { Stats } from '../../../rpc/stats/stats.ts'
-import { MAX_PEERS_IN_TRAFFIC, WireOwners } from '../../../rpc/wire/wire-owners.ts'
+import { MAX_PEERS_IN_TRAFFIC, WireOwners } from '../../../rpc/wire/wire.ts'
 import { framed } from '../fixtures/frames.ts'
 import { RecordingWire } from '../fixtures/recording-wire.ts'
 

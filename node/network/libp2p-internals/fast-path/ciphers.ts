@@ -1,7 +1,7 @@
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import type { ICryptoInterface } from '@libp2p/noise'
 import { defaultCrypto } from '@libp2p/noise/crypto'
-import type { ByteList, Bytes } from './private-fields.ts'
+import type { ByteList, Bytes, NoiseConnection } from './private-fields.ts'
 
 /**
  * Frames of at least this many bytes use OpenSSL. Noise's WASM cipher is faster for smaller ones: it costs a third as
@@ -56,4 +56,26 @@ export const fastCrypto: ICryptoInterface = {
 
 export function partsOf(bytes: Bytes): Uint8Array[] {
   return bytes instanceof Uint8Array ? [bytes] : [...(bytes as ByteList)]
+}
+
+/** Returns a connection's ciphers. With metrics on, they update the packet counters that the fast path bypasses. */
+export function countingPackets({ handshake, metrics }: NoiseConnection): NoiseConnection['handshake'] {
+  if (metrics === undefined) return handshake
+  return {
+    encrypt: (plaintext) => {
+      const ciphertext = handshake.encrypt(plaintext)
+      metrics.encryptedPackets.increment()
+      return ciphertext
+    },
+    decrypt: (ciphertext, target) => {
+      try {
+        const plaintext = handshake.decrypt(ciphertext, target)
+        metrics.decryptedPackets.increment()
+        return plaintext
+      } catch (error) {
+        metrics.decryptErrors.increment()
+        throw error
+      }
+    },
+  }
 }

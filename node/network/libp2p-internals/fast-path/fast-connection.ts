@@ -1,6 +1,5 @@
 import { BusyPoll } from './busy-poll.ts'
-import { partsOf } from './ciphers.ts'
-import { countingPackets } from './count-packets.ts'
+import { countingPackets, partsOf } from './ciphers.ts'
 import { DATA, HEADER_BYTES, MuxDecoder, WINDOW_UPDATE, writeHeader } from './mux-decoder.ts'
 import { NoiseDecoder } from './noise-decoder.ts'
 import { type BytesListener, SENDS_PARTS, TAKES_BYTES } from './on-bytes.ts'
@@ -16,13 +15,17 @@ import {
 } from './private-fields.ts'
 import { release } from './release.ts'
 import { seal } from './sealer.ts'
-import { ESTABLISHED, PAUSED, updateWindowByHalves } from './window-policy.ts'
 
 /** The socket's high-water mark: two stream chunks plus framing. */
 const SOCKET_BYTES = 132 * 1024
 const SYN = 1
 const SESSION = 0
 const YAMUX_PROTOCOL_ERROR = 1
+/** Yamux stream states. In the first two, the stream has yet to send its SYN or ACK. */
+const INIT = 0
+const SYN_RECEIVED = 2
+const ESTABLISHED = 3
+const PAUSED = 5
 
 /** A yamux violation that the stock decoder would detect only after buffering the whole frame. */
 class FrameTooLarge extends Error {
@@ -287,4 +290,23 @@ function drain(buffer: ByteList): Uint8Array | undefined {
 
 function fill(buffer: ByteList, bytes: Uint8Array): void {
   if (bytes.byteLength > 0) buffer.append(bytes)
+}
+
+/**
+ * Sends a window update only when half the window is used. Stock yamux sends one per received frame, at the cost of a
+ * cipher call and a socket write each.
+ *
+ * A sender blocks only when the whole window is used, so it never waits for a withheld update.
+ */
+function updateWindowByHalves(stream: MuxedStream): void {
+  const stock = stream.sendWindowUpdate.bind(stream)
+  stream.sendWindowUpdate = () => {
+    const { state } = stream
+    // The first update carries the SYN or ACK. The stock method handles paused streams itself.
+    if (state === INIT || state === SYN_RECEIVED || state === PAUSED || usedHalf(stream)) stock()
+  }
+}
+
+function usedHalf(stream: MuxedStream): boolean {
+  return stream.recvWindowCapacity * 2 <= stream.recvWindow
 }

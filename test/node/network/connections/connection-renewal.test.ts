@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Connection } from '@libp2p/interface'
 import { beforeEach, expect, test } from 'vitest'
-import { RENEW_AFTER_BYTES } from '../../../../node/network/connections/connection-renewal.ts'
+import { RENEW_AFTER_BYTES } from '../../../../node/network/connections/duplicate-connections.ts'
 import type { NetworkOptions } from '../../../../node/network/network-options.ts'
 import { MAX_NONCE } from '../../../../node_modules/@libp2p/noise/dist/src/nonce.js'
 import { ledger, note, noteEach, order, resetLedger } from '../../../rpc/fixtures/ledger.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { recordLimits } from '../../../../discovery/records/record.ts'
+import { MAX_ADVERTISED_ADDRESSES, selectAddresses } from '../../../../node/network/connections/announced-addresses.ts'
 import { inDialOrder, outwardIps } from '../../../../node/network/connections/local-interfaces.ts'
-import { MAX_ADVERTISED_ADDRESSES, selectAddresses } from '../../../../node/network/connections/select-addresses.ts'
 
 const many = (ip: (n: number) => string): string[] => Array.from({ length: 80 }, (_, n) => ip(n))
 const BRIDGES = many((n) => `172.18.${n}.1`)
