@@ -24,7 +24,7 @@ type StaleFile = OwnFile & Pick<Difference, 'mark'>
 interface HostState {
   /** The mark of each file that a warning has named, by path, until the file is the same again. */
   readonly warned: Map<string, string>
-  readonly pending: Set<Promise<void>>
+  readonly pending: Set<Promise<unknown>>
   /** Why the last comparison failed. */
   failure?: string | undefined
   hasWarnedOfFailure?: boolean
@@ -54,8 +54,8 @@ export class OwnerCheck {
   /** Compares while the actor boots. */
   begin(attempt: PlacementAttempt): void {
     const state = this.#stateOf(attempt.host)
-    const done: Promise<void> = this.#compare(attempt, state).then(() => void state.pending.delete(done))
-    state.pending.add(done)
+    const compared: Promise<unknown> = this.#compare(attempt, state).finally(() => state.pending.delete(compared))
+    state.pending.add(compared)
   }
 
   /** Lets the warning come before the actor's first result. A host that starts nothing needs no word of a failure. */

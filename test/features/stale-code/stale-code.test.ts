@@ -1,9 +1,10 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
 import { COMPARE_CODE } from '../../../features/stale-code/builtins.ts'
 import { readSource } from '../../../features/stale-code/read-source.ts'
-import { type ExposedModule, openNursery, openPool, readVitals } from '../../../index.ts'
+import { type ExposedModule, issueGrant, machineId, openNursery, openPool, readVitals } from '../../../index.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -129,7 +130,7 @@ test("a host's vitals list a difference until the files are the same and the old
   await using mesh = await openTestMesh()
   const alpha = await host(mesh, 'alpha', there)
   const lists = async (stale: unknown): Promise<boolean> =>
-    await eventually('the vitals follow', async () => expect(await staleCodeOf(mesh, alpha)).toEqual(stale) ?? true)
+    await eventually('the vitals follow', async () => isDeepStrictEqual(await staleCodeOf(mesh, alpha), stale))
   const owner = await mesh.startActor('laptop')
   const stale = {
     owner: { name: 'laptop', id: owner.id },
@@ -156,6 +157,20 @@ test("a host's vitals list a difference until the files are the same and the old
   await lists([{ ...stale, needsRestart: false }])
   write(there, { 'lib/tax.js': 'export const tax = 3' })
   await lists(undefined)
+})
+
+test('a root compares with its own hosting directory, and with a host that has granted it only spawn', async () => {
+  const [files, log] = [shopFiles(), captureLog()]
+  const { shop } = await importShop(checkOut(files))
+  const allowSpawn = { directory: checkOut({ ...files, ...OLD_TAX }) }
+  await using mesh = await openTestMesh({ mesh: 'shop', allowSpawn })
+  const alpha = await mesh.startActor('alpha', { allowSpawn, grants: 'required' })
+  const to = await mesh.act(machineId)
+  await alpha.act(() => issueGrant({ to, can: 'spawn' }))
+  for (const name of ['test', 'alpha']) {
+    await place(mesh, shop, name)
+    expect(log.splice(0)).toEqual([expect.stringMatching(`host ${name} .*differs`)])
+  }
 })
 
 // Security: Read or probe a host's files through the code comparison
