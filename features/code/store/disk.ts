@@ -39,7 +39,7 @@ interface Upload {
   readonly trees: readonly EncodedManifest[]
   /** All files of these trees, which must not be removed meanwhile. */
   readonly keys: ReadonlySet<string>
-  /** The files that have not begun, last first. */
+  /** The files that are not complete, last first. */
   readonly awaited: FileEntry[]
   partial?: PartialFile | undefined
   /** The room that it still needs. */
@@ -160,22 +160,28 @@ export class Disk {
   /** Takes the next bytes of the awaited files. */
   write(id: number, bytes: Uint8Array): void {
     const upload = this.#upload(id)
-    for (let at = 0; at < bytes.length || (upload.partial === undefined && upload.awaited.at(-1)?.size === 0);) {
-      if (upload.partial === undefined && upload.awaited.length === 0)
-        throw refusal('the upload has more bytes than its manifest declares')
-      const file = (upload.partial ??= this.#files.begin(upload.awaited.pop()!))
-      this.#files.append(file, bytes.subarray(at, (at += Math.min(file.left, bytes.length - at))))
-      if (file.left > 0) return
-      upload.partial = undefined
-      upload.bytes -= onDisk(file.entry.size)
+    let at = 0
+    for (let file; (file = upload.awaited.at(-1)); upload.awaited.pop()) {
+      const piece = bytes.subarray(at, at + (upload.partial?.left ?? file.size))
+      at += piece.length
+      if (upload.partial === undefined && piece.length === file.size) this.#files.add(file, piece)
+      else {
+        const partial = (upload.partial ??= this.#files.begin(file))
+        this.#files.append(partial, piece)
+        if (partial.left > 0) return
+        upload.partial = undefined
+        this.#files.discard(partial)
+      }
+      upload.bytes -= onDisk(file.size)
     }
+    if (at < bytes.length) throw refusal('the upload has more bytes than its manifest declares')
   }
 
   /** Builds the trees of an upload that has ended. */
   commit(id: number): StoredTree[] {
     const upload = this.#upload(id)
     this.write(id, new Uint8Array())
-    const lacking = upload.partial?.entry ?? upload.awaited.at(-1)
+    const lacking = upload.awaited.at(-1)
     if (lacking !== undefined) throw refusal(`the upload ended before the end of '${lacking.path}'`)
     const built: string[] = []
     try {

@@ -1,5 +1,5 @@
 // The store's files, by content. Only the store's thread runs this, because it blocks.
-import { createHash, type Hash, randomUUID } from 'node:crypto'
+import { createHash, type Hash, hash, randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import { join, sep } from 'node:path'
 import { codeOf } from '../../../node/files/private-files.ts'
@@ -16,13 +16,13 @@ export interface PartialFile {
   readonly entry: FileEntry
   readonly path: string
   readonly hash: Hash
-  fd: number | undefined
+  readonly fd: number
   left: number
 }
 
 /** A file's name in the store. Hard links share their mode, so an executable is stored apart. */
-export function keyOf({ hash, executable }: FileEntry): string {
-  return executable ? `${hash}x` : hash
+export function keyOf(entry: FileEntry): string {
+  return entry.executable ? `${entry.hash}x` : entry.hash
 }
 
 export function onDisk(bytes: number): number {
@@ -60,35 +60,48 @@ export class StoredFiles {
     return true
   }
 
+  /** Stores a file whose bytes came at once. That needs no rename, which would take a third of the time. */
+  add(entry: FileEntry, bytes: Uint8Array): void {
+    checkHash(entry, hash('sha256', bytes))
+    const stored = this.#folder + keyOf(entry)
+    let fd: number
+    try {
+      fd = fs.openSync(stored, 'wx', modeOf(entry))
+    } catch (error) {
+      if (codeOf(error) !== 'EEXIST') throw error
+      if (this.#vacate(entry)) this.add(entry, bytes)
+      return
+    }
+    this.bytes += onDisk(entry.size)
+    try {
+      writeAll(fd, bytes)
+      this.#seal(entry, fd)
+    } finally {
+      fs.closeSync(fd)
+    }
+  }
+
   begin(entry: FileEntry): PartialFile {
     const path = this.aside()
     return { entry, path, hash: createHash('sha256'), fd: fs.openSync(path, 'wx', modeOf(entry)), left: entry.size }
   }
 
-  /** Stores the file after its last byte. @throws GreenroomError `CODE_REFUSED` if its hash is wrong */
+  /** After the last byte it stores the file, which must still be discarded. */
   append(file: PartialFile, bytes: Uint8Array): void {
     const { entry, fd, path } = file
-    for (let at = 0; at < bytes.length;) at += fs.writeSync(fd!, bytes, at)
+    writeAll(fd, bytes)
     file.hash.update(bytes)
     file.left -= bytes.length
     if (file.left > 0) return
-    if (file.hash.digest('hex') !== entry.hash)
-      throw refusal(`'${entry.path}' does not have the hash in its manifest: if it was edited, run the program again`)
-    // Another upload may have brought it, and linked it.
-    if (this.isIntact(entry)) return this.discard(file)
-    fs.futimesSync(fd!, mtimeOf(entry), mtimeOf(entry))
-    this.#trust(fs.fstatSync(fd!).ino)
-    file.fd = undefined
-    fs.closeSync(fd!)
-    const stored = this.#folder + keyOf(entry)
-    if (statOf(stored) === undefined) this.bytes += onDisk(entry.size)
-    else fs.rmSync(stored, { recursive: true })
-    fs.renameSync(path, stored)
+    checkHash(entry, file.hash.digest('hex'))
+    if (!this.#vacate(entry)) return
+    this.#seal(entry, fd)
+    fs.renameSync(path, this.#folder + keyOf(entry))
+    this.bytes += onDisk(entry.size)
   }
 
   discard(file: PartialFile): void {
-    if (file.fd !== undefined) fs.closeSync(file.fd)
-    file.fd = undefined
+    fs.closeSync(file.fd)
     fs.rmSync(file.path, { force: true })
   }
 
@@ -120,20 +133,36 @@ export class StoredFiles {
     }
   }
 
+  /** Removes a damaged stored file. Returns false for an intact one, which another upload has brought meanwhile. */
+  #vacate(entry: FileEntry): boolean {
+    const stored = this.#folder + keyOf(entry)
+    if (statOf(stored) === undefined) return true
+    if (this.isIntact(entry)) return false
+    fs.rmSync(stored, { recursive: true })
+    this.bytes -= onDisk(entry.size)
+    return true
+  }
+
+  /** Only its time marks a file as complete. */
+  #seal(entry: FileEntry, fd: number): void {
+    fs.futimesSync(fd, mtimeOf(entry), mtimeOf(entry))
+    this.#trust(fs.fstatSync(fd).ino)
+  }
+
   #trust(inode: number): void {
     if (this.#verified.size >= MAX_VERIFIED_FILES) this.#verified.clear()
     this.#verified.add(inode)
   }
 
   #hashOf(path: string): string {
-    const hash = createHash('sha256')
+    const content = createHash('sha256')
     const fd = fs.openSync(path, 'r')
     try {
-      for (let got; (got = fs.readSync(fd, this.#buffer)) > 0;) hash.update(this.#buffer.subarray(0, got))
+      for (let got; (got = fs.readSync(fd, this.#buffer)) > 0;) content.update(this.#buffer.subarray(0, got))
     } finally {
       fs.closeSync(fd)
     }
-    return hash.digest('hex')
+    return content.digest('hex')
   }
 }
 
@@ -151,10 +180,19 @@ export function statOf(path: string): fs.Stats | undefined {
  * A time between 2001 and 2010, in seconds, which any write changes. It depends on the content, because web servers and
  * caches take files of equal size and time to be equal.
  */
-function mtimeOf({ hash }: FileEntry): number {
-  return 1_000_000_000 + Number.parseInt(hash.slice(0, 7), 16)
+function mtimeOf(entry: FileEntry): number {
+  return 1_000_000_000 + Number.parseInt(entry.hash.slice(0, 7), 16)
 }
 
 function modeOf({ executable }: FileEntry): number {
   return executable ? 0o555 : 0o444
+}
+
+function checkHash(entry: FileEntry, found: string): void {
+  if (found !== entry.hash)
+    throw refusal(`'${entry.path}' does not have the hash in its manifest: if it was edited, run the program again`)
+}
+
+function writeAll(fd: number, bytes: Uint8Array): void {
+  for (let at = 0; at < bytes.length; ) at += fs.writeSync(fd, bytes, at)
 }
