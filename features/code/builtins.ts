@@ -42,7 +42,7 @@ export const CODE_OFFER = defineBuiltin({
   result: returns<CodeOffer>(),
 })
 
-/** Takes the missing manifests, compressed, and reserves room for the version. Returns the files that the host lacks. */
+/** Takes the missing manifests, compressed, and checks them. Returns the files that the host lacks. */
 export const CODE_PLAN = defineBuiltin({
   name: 'codePlan',
   needs: 'code',
@@ -54,7 +54,7 @@ export const CODE_PLAN = defineBuiltin({
   result: returns<CodePlan>(),
 })
 
-/** Takes a plan's files as one zstd stream, and stores the version. Meanwhile it yields the bytes unpacked so far. */
+/** Reserves room, takes a plan's files as one zstd stream, and stores the version. Yields the bytes unpacked so far. */
 export const CODE_PUT = defineBuiltin({
   name: 'codePut',
   kind: 'stream',

@@ -35,14 +35,21 @@ export interface CodeStoreSettings {
   readonly directory: string
 }
 
-/** A version that has room in the store, and awaits its files. It must be ended. */
+/** A version whose manifests were accepted. It must be ended. */
 export interface StoreUpload extends Needed {
   readonly id: number
+  /**
+   * Reserves its room. If need be, it evicts other versions, and waits for other uploads.
+   *
+   * @param onWait is told when such a wait begins and ends
+   * @throws GreenroomError `CODE_STORE_FULL`
+   */
+  reserve(onWait: (isWaiting: boolean) => void): Promise<void>
   /** Takes the next bytes of the missing files. */
   write(bytes: Uint8Array): Promise<void>
   commit(): Promise<void>
-  /** Frees the reservation. Unless `keepFiles` is false, complete files stay for a retry until their room is needed. */
-  end(keepFiles?: boolean): Promise<void>
+  /** Frees the reservation. */
+  end(): Promise<void>
 }
 
 /** The shipped code on a host. This class decides what stays; its thread does the work on the disk. */
@@ -54,6 +61,8 @@ export class CodeStore {
   readonly #disk: DiskThread
   readonly #trees = new Map<string, StoredTree>()
   readonly #holds = new Set<readonly string[]>()
+  /** The ends of the uploads that have a reservation. */
+  readonly #reserved = new Set<Promise<void>>()
   #uploads = 0
   #closing: Promise<void> | undefined
 
@@ -141,31 +150,32 @@ export class CodeStore {
     return { missing, known }
   }
 
-  /**
-   * Checks a version's manifests and reserves its room, evicting others if need be.
-   *
-   * @throws GreenroomError `CODE_REFUSED`, `CODE_STORE_FULL`
-   */
+  /** Checks a version's manifests. @throws GreenroomError `CODE_REFUSED` */
   async begin(ids: readonly string[], packed: readonly (Uint8Array | null)[], base?: string): Promise<StoreUpload> {
     const id = ++this.#uploads
     const held = [...ids]
+    const ended = Promise.withResolvers<void>()
     this.#holds.add(held)
-    const end = async (keepFiles = true): Promise<void> => {
-      // If the thread has ended, the next start cleans up.
-      await this.#disk.run('drop', id, keepFiles).catch(() => {})
+    const needed = await this.#disk.run('plan', id, ids, packed, base).catch((error: unknown) => {
       this.#holds.delete(held)
-    }
-    try {
-      const needed = await this.#disk.run('plan', id, ids, packed, base)
-      await this.#reserve(id)
-      const commit = async (): Promise<void> => {
+      throw error
+    })
+    return {
+      ...needed,
+      id,
+      reserve: async (onWait) => await this.#reserve(id, ended.promise, onWait),
+      write: async (bytes) => await this.#disk.run('write', id, bytes),
+      commit: async () => {
         for (const tree of await this.#disk.run('commit', id)) this.#trees.set(tree.id, tree)
         this.#touch(ids)
-      }
-      return { ...needed, id, write: async (bytes) => await this.#disk.run('write', id, bytes), commit, end }
-    } catch (error) {
-      await end()
-      throw error
+      },
+      end: async () => {
+        // If the thread has ended, the next start cleans up.
+        await this.#disk.run('drop', id).catch(() => {})
+        this.#holds.delete(held)
+        this.#reserved.delete(ended.promise)
+        ended.resolve()
+      },
     }
   }
 
@@ -173,10 +183,19 @@ export class CodeStore {
     return (this.#closing ??= this.#disk.close().finally(async () => await this.#lock.release()))
   }
 
-  async #reserve(upload: number): Promise<void> {
+  async #reserve(upload: number, ended: Promise<void>, onWait: (isWaiting: boolean) => void): Promise<void> {
     while (this.#trees.size >= MAX_STORED_TREES && (await this.#evict()));
-    for (let shortage; (shortage = await this.#disk.run('reserve', upload, this.#maxBytes));)
-      if (shortage.needed > this.#maxBytes || !(await this.#evict())) throw this.#full(shortage)
+    for (;;) {
+      const shortage = await this.#disk.run('reserve', upload, this.#maxBytes)
+      if (shortage === undefined) return void this.#reserved.add(ended)
+      if (shortage.needed > this.#maxBytes) throw this.#full(shortage)
+      if (await this.#evict()) continue
+      if (this.#reserved.size === 0) throw this.#full(shortage)
+      // Another upload may bring the same files, or fail.
+      onWait(true)
+      await Promise.race([ended, ...this.#reserved])
+      onWait(false)
+    }
   }
 
   /** Removes the least recently used tree that may go. Returns false if there is none. */

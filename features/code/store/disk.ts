@@ -42,8 +42,8 @@ interface Upload {
   /** The files that are not complete, last first. */
   readonly awaited: FileEntry[]
   partial?: PartialFile | undefined
-  /** The room that it still needs. */
-  bytes: number
+  /** The sizes of those that no other upload has brought either, by key. */
+  readonly owed: Map<string, number>
   isReserved: boolean
 }
 
@@ -137,29 +137,39 @@ export class Disk {
       missing[index >> 3]! |= 1 << (index & 7)
       return true
     })
-    const bytes = sum(awaited.map(({ size }) => onDisk(size))) + sum(trees.map(treeBytes))
-    this.#uploads.set(upload, { trees, keys, awaited: awaited.toReversed(), bytes, isReserved: false })
-    return { missing, files: awaited.length, bytes: sum(awaited.map(({ size }) => size)) }
+    const owed = new Map(awaited.map((file) => [keyOf(file), file.size]))
+    this.#uploads.set(upload, { trees, keys, awaited: awaited.toReversed(), owed, isReserved: false })
+    return { missing, files: awaited.length, bytes: sum([...owed.values()]) }
   }
 
   /** Reserves an upload's room, or says why it cannot. */
   reserve(id: number, maxBytes: number): Shortage | undefined {
     const upload = this.#upload(id)
-    const reserved = sum([...this.#uploads.values()].map((other) => (other.isReserved ? other.bytes : 0)))
+    const needed = this.#roomFor(upload)
+    const reserved = sum([...this.#uploads.values()].map((other) => (other.isReserved ? this.#roomFor(other) : 0)))
     const { bavail, blocks, bsize } = fs.statfsSync(this.#place.folder)
     const inStore = maxBytes - this.#files.bytes - sum([...this.#treeBytes.values()]) - reserved
     // Some file systems report no size.
     const free = Math.min(inStore, blocks === 0 ? Infinity : bavail * bsize - reserved)
-    upload.isReserved = upload.bytes <= free
+    upload.isReserved = needed <= Math.max(0, free)
     if (upload.isReserved) return undefined
-    if (!this.#hasLeftovers) return { of: free === inStore ? 'store' : 'disk', needed: upload.bytes, free }
+    if (!this.#hasLeftovers) return { of: free === inStore ? 'store' : 'disk', needed, free }
     this.#sweep()
     return this.reserve(id, maxBytes)
   }
 
-  /** Takes the next bytes of the awaited files. */
+  /** Takes the next bytes of the awaited files. A failure ends the upload, and frees its room on the disk. */
   write(id: number, bytes: Uint8Array): void {
     const upload = this.#upload(id)
+    try {
+      this.#write(upload, bytes)
+    } catch (error) {
+      this.drop(id, false)
+      throw error
+    }
+  }
+
+  #write(upload: Upload, bytes: Uint8Array): void {
     let at = 0
     for (let file; (file = upload.awaited.at(-1)); upload.awaited.pop()) {
       const piece = bytes.subarray(at, at + (upload.partial?.left ?? file.size))
@@ -172,7 +182,7 @@ export class Disk {
         upload.partial = undefined
         this.#files.discard(partial)
       }
-      upload.bytes -= onDisk(file.size)
+      for (const other of this.#uploads.values()) other.owed.delete(keyOf(file))
     }
     if (at < bytes.length) throw refusal('the upload has more bytes than its manifest declares')
   }
@@ -193,20 +203,21 @@ export class Disk {
       }
     } catch (error) {
       for (const tree of built) this.remove(tree)
+      this.drop(id, false)
       throw error
     }
     this.#uploads.delete(id)
     return upload.trees.map((tree) => this.#count(tree, Date.now()))
   }
 
-  /** Ends an upload, unless it was committed. @param keepFiles false frees the room of the files that it has brought */
-  drop(id: number, keepFiles: boolean): void {
+  /** Ends an upload, unless it was committed. @param keepFiles false removes the files that it has brought */
+  drop(id: number, keepFiles = true): void {
     const upload = this.#uploads.get(id)
     if (upload === undefined) return
     this.#uploads.delete(id)
     this.#hasLeftovers = true
     if (upload.partial !== undefined) this.#files.discard(upload.partial)
-    if (!keepFiles) this.#sweep(upload.keys)
+    if (!keepFiles) this.#sweep()
   }
 
   /** Removes a tree, and the files that only it had. */
@@ -227,6 +238,11 @@ export class Disk {
     const manifest = storedManifest(folder, id)?.manifest
     const paths = manifest === undefined ? [] : [...manifest.files.map((file) => file.path), ...foldersOf(manifest)]
     return [...paths.map((path) => join(treeFolder(folder, id), path)), manifestFile(folder, id)]
+  }
+
+  #roomFor({ owed, trees }: Upload): number {
+    const unbuilt = trees.filter(({ id }) => !this.#treeBytes.has(id))
+    return sum([...owed.values()].map(onDisk)) + sum(unbuilt.map(treeBytes))
   }
 
   #count(tree: EncodedManifest, usedAt: number): StoredTree {

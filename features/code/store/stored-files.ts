@@ -16,7 +16,8 @@ export interface PartialFile {
   readonly entry: FileEntry
   readonly path: string
   readonly hash: Hash
-  readonly fd: number
+  /** Undefined if another upload has brought the file. */
+  readonly fd: number | undefined
   left: number
 }
 
@@ -48,14 +49,15 @@ export class StoredFiles {
     return this.#temporary + randomUUID()
   }
 
-  /** Whether the stored file, or the link to it at `path`, has this content. */
+  /** Whether the stored file, or the link to it at `path`, has this content. It is hashed if its time has changed. */
   isIntact(entry: FileEntry, path = this.#folder + keyOf(entry)): boolean {
     const stat = statOf(path)
-    if (stat?.isFile() !== true || stat.size !== entry.size || stat.mtimeMs !== mtimeOf(entry) * 1_000) return false
-    if (stat.mode & 0o222 || (process.platform !== 'win32' && (stat.mode & 0o100) !== (modeOf(entry) & 0o100)))
-      return false
-    if (this.#verified.has(stat.ino)) return true
+    if (stat?.isFile() !== true || stat.size !== entry.size) return false
+    if (entry.executable && process.platform !== 'win32' && (stat.mode & 0o100) === 0) return false
+    const isUntouched = stat.mtimeMs === mtimeOf(entry) * 1_000
+    if (isUntouched && this.#verified.has(stat.ino)) return true
     if (this.#hashOf(path) !== entry.hash) return false
+    if (!isUntouched) fs.utimesSync(path, mtimeOf(entry), mtimeOf(entry))
     this.#trust(stat.ino)
     return true
   }
@@ -72,36 +74,37 @@ export class StoredFiles {
       if (this.#vacate(entry)) this.add(entry, bytes)
       return
     }
-    this.bytes += onDisk(entry.size)
     try {
       writeAll(fd, bytes)
       this.#seal(entry, fd)
     } finally {
       fs.closeSync(fd)
     }
+    this.bytes += onDisk(entry.size)
   }
 
   begin(entry: FileEntry): PartialFile {
     const path = this.aside()
-    return { entry, path, hash: createHash('sha256'), fd: fs.openSync(path, 'wx', modeOf(entry)), left: entry.size }
+    const fd = this.isIntact(entry) ? undefined : fs.openSync(path, 'wx', modeOf(entry))
+    return { entry, path, hash: createHash('sha256'), fd, left: entry.size }
   }
 
   /** After the last byte it stores the file, which must still be discarded. */
   append(file: PartialFile, bytes: Uint8Array): void {
     const { entry, fd, path } = file
-    writeAll(fd, bytes)
+    if (fd !== undefined) writeAll(fd, bytes)
     file.hash.update(bytes)
     file.left -= bytes.length
     if (file.left > 0) return
     checkHash(entry, file.hash.digest('hex'))
-    if (!this.#vacate(entry)) return
+    if (fd === undefined || !this.#vacate(entry)) return
     this.#seal(entry, fd)
     fs.renameSync(path, this.#folder + keyOf(entry))
     this.bytes += onDisk(entry.size)
   }
 
   discard(file: PartialFile): void {
-    fs.closeSync(file.fd)
+    if (file.fd !== undefined) fs.closeSync(file.fd)
     fs.rmSync(file.path, { force: true })
   }
 
@@ -143,7 +146,6 @@ export class StoredFiles {
     return true
   }
 
-  /** Only its time marks a file as complete. */
   #seal(entry: FileEntry, fd: number): void {
     fs.futimesSync(fd, mtimeOf(entry), mtimeOf(entry))
     this.#trust(fs.fstatSync(fd).ino)
@@ -194,5 +196,5 @@ function checkHash(entry: FileEntry, found: string): void {
 }
 
 function writeAll(fd: number, bytes: Uint8Array): void {
-  for (let at = 0; at < bytes.length; ) at += fs.writeSync(fd, bytes, at)
+  for (let at = 0; at < bytes.length;) at += fs.writeSync(fd, bytes, at)
 }

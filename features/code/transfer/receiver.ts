@@ -1,7 +1,7 @@
 import { pipeline } from 'node:stream/promises'
 import { createZstdDecompress } from 'node:zlib'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
-import { GreenroomError, LimitExceeded } from '../../../node/errors/errors.ts'
+import { LimitExceeded } from '../../../node/errors/errors.ts'
 import { codeOf } from '../../../node/files/private-files.ts'
 import * as v from '../../../node/input/shapes.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
@@ -76,26 +76,27 @@ export class CodeReceiver {
   async *put(peer: string, id: number, stream: unknown): AsyncGenerator<number> {
     const { upload, version } = this.#take(peer, id)
     const stop = new AbortController()
-    const progress = { bytes: 0, hasMoved: false }
-    let keepFiles = true
+    const progress = { bytes: 0, hasMoved: false, isWaiting: false }
+    const store = async (): Promise<true> => {
+      await upload.reserve((isWaiting) => (progress.isWaiting = isWaiting))
+      await unpack(stream, upload, progress, stop.signal)
+      await upload.commit()
+      this.#onReceived({ peer, version, files: upload.files, bytes: upload.bytes })
+      return true
+    }
     try {
-      const done = unpack(stream, upload, progress, stop.signal).then(async () => {
-        await upload.commit()
-        this.#onReceived({ peer, version, files: upload.files, bytes: upload.bytes })
-        return true
-      })
+      const done = store()
       for (let idleMs = 0; !(await waitAtMost(PROGRESS_MS, done, { scopes: [currentScope()] }));) {
-        idleMs = progress.hasMoved ? 0 : idleMs + PROGRESS_MS
+        idleMs = progress.hasMoved || progress.isWaiting ? 0 : idleMs + PROGRESS_MS
         progress.hasMoved = false
         if (idleMs >= UPLOAD_STALL_MS) throw stalled(`the upload made no progress for ${UPLOAD_STALL_MS} ms`)
         if (idleMs === 0) yield progress.bytes
       }
     } catch (error) {
-      keepFiles = !(error instanceof GreenroomError && ['CODE_STORE_FULL', 'CODE_REFUSED'].includes(error.code))
-      throw codeOf(error)?.startsWith('ZSTD_') ? refusal(`the upload is not valid zstd (${codeOf(error)})`) : error
+      throw /^Z(STD)?_/.test(codeOf(error) ?? '') ? refusal(`the upload is not valid zstd (${codeOf(error)})`) : error
     } finally {
       stop.abort()
-      await this.#end(upload, keepFiles)
+      await this.#end(upload)
     }
   }
 
@@ -107,9 +108,9 @@ export class CodeReceiver {
     return planned
   }
 
-  async #end(upload: StoreUpload, keepFiles?: boolean): Promise<void> {
+  async #end(upload: StoreUpload): Promise<void> {
     this.#uploads -= 1
-    await upload.end(keepFiles)
+    await upload.end()
   }
 }
 
@@ -121,6 +122,7 @@ async function unpack(
   signal: AbortSignal,
 ): Promise<void> {
   if (!(Symbol.asyncIterator in Object(stream))) throw refusal('the upload is not a stream')
+  const zstd = createZstdDecompress({ chunkSize: UNPACKED_BYTES, params: ZSTD_LIMITS })
   async function* receive(): AsyncGenerator<Uint8Array> {
     // Input that unpacks to nothing must end too. zstd adds far less than this to data that does not compress.
     let left = upload.bytes * 1.1 + 65_536
@@ -132,11 +134,18 @@ async function unpack(
     }
   }
   async function write(pieces: AsyncIterable<Uint8Array>): Promise<void> {
+    let writing: Promise<void> | undefined
     for await (const piece of pieces) {
-      await upload.write(piece)
-      progress.bytes += piece.length
-      progress.hasMoved = true
+      // One piece waits in the store's thread, so that it is never idle.
+      const before = writing
+      writing = upload.write(piece).then(() => {
+        progress.bytes += piece.length
+        progress.hasMoved = true
+      })
+      writing.catch((error: Error) => zstd.destroy(error))
+      await before
     }
+    await writing
   }
-  await pipeline(receive, createZstdDecompress({ chunkSize: UNPACKED_BYTES, params: ZSTD_LIMITS }), write, { signal })
+  await pipeline(receive, zstd, write, { signal })
 }

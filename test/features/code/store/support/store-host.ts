@@ -138,3 +138,18 @@ export class StoreHost implements AsyncDisposable {
     rmSync(this.directory, { recursive: true })
   }
 }
+
+/** A version whose files stop coming after `bytes`, until `resume` is called. */
+export function pausedAfter(bytes: number, version: CodeVersion): CodeVersion & { resume(): void } {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  return {
+    ...version,
+    resume: resolve,
+    async *read(files) {
+      const all = Buffer.concat(await Array.fromAsync(version.read(files)))
+      yield all.subarray(0, bytes)
+      await promise
+      yield all.subarray(bytes)
+    },
+  }
+}
