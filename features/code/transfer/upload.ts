@@ -78,12 +78,12 @@ export async function upload<V extends CodeVersion>(
   const totalBytes = files.reduce((sum, { size }) => sum + size, 0)
 
   async function* compressed(): AsyncGenerator<Uint8Array> {
-    const zstd = createZstdCompress({ chunkSize: ITEM_BYTES })
+    const zstd = createZstdCompress({ chunkSize: BATCH_BYTES })
     // An error ends the loop below, too.
     pipeline(inBatches(version.read(files)), zstd).catch(() => {})
     for await (const piece of zstd as AsyncIterable<Uint8Array>) {
       sentBytes += piece.length
-      yield piece
+      for (let at = 0; at < piece.length; at += ITEM_BYTES) yield piece.subarray(at, at + ITEM_BYTES)
     }
   }
   await unlessStalled(0, async (moved) => {

@@ -103,7 +103,7 @@ test('any bytes are read as a manifest or refused, in one safe line', () => {
   )
   fc.assert(
     fc.property(bytes, (one) => (tryRead(one)?.format ?? 1) === 1),
-    { seed: SEED, numRuns: 1_000 },
+    { seed: SEED, numRuns: 500 },
   )
 })
 

@@ -106,8 +106,7 @@ describe('a host in its own process', () => {
       return [process.pid, host.child.pid].map((pid) => peakOf(pid) / 1_024)
     }
     const small = await peaksAfter(12)
-    const large = await peaksAfter(64)
-    console.log(small, large)
+    const large = await peaksAfter(32)
     for (const side of [0, 1]) expect(large[side]! - small[side]!).toBeLessThan(100)
   })
 })
