@@ -36,7 +36,7 @@ export interface ProjectVersion extends CodeVersion {
   readonly unresolved: OwnTree['unresolved']
 }
 
-export interface ShippedPackage {
+interface ShippedPackage {
   readonly name: string
   readonly version: string
   readonly path: string

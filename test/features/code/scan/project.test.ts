@@ -202,7 +202,6 @@ describe('greenroom.include', () => {
 })
 
 describe('secrets', () => {
-  // Security: Get a secret file shipped by accident
   it.each<[string, Files]>([
     ['a wildcard', { ...including('.env*'), '.env.local': '' }],
     ['a folder', { ...including('tls'), 'tls/Server.PEM': '' }],
@@ -216,7 +215,8 @@ describe('secrets', () => {
     await expect(layoutOf(files).scan()).rejects.toMatchObject(refusal('is not shipped, because it'))
   })
 
-  it('one is sent if include names it, as the error says', async () => {
+  // Security: Get a secret file shipped by accident
+  it('one is sent only if include names it, as the error says', async () => {
     const layout = layoutOf({ ...including('tls/*'), 'tls/a.key': KEY })
     await expect(layout.scan()).rejects.toMatchObject(refusal("add 'tls/a.key' to greenroom.include"))
     layout.write(including('tls/*', './tls/a.key'))

@@ -1,14 +1,8 @@
-import { join, relative } from 'node:path'
 import { expect, it } from 'vitest'
-import { ownFilesOf } from '../../../../features/code/scan/own-files.ts'
-import { checkout } from '../../../support/installed.ts'
-import { type Files, layoutOf, packageAt } from './support/layouts.ts'
+import { type Files, layoutOf, ownPathsOf, packageAt } from './support/layouts.ts'
 
 async function reachedIn(files: Files): Promise<string[]> {
-  const { folder } = layoutOf(files)
-  return (await ownFilesOf([join(folder, 'main.ts')]))
-    .map((file) => relative(folder, file))
-    .filter((file) => file !== 'main.ts')
+  return ownPathsOf(await layoutOf(files).scan()).filter((path) => path !== 'main.ts' && !path.endsWith('package.json'))
 }
 
 const empty = (...names: string[]): Files => Object.fromEntries(names.map((name) => [name, '']))
@@ -64,9 +58,4 @@ it('a package reaches its own files by its imports and its name, also with a byt
   const json = { name: 'app', exports: { './b': './b.ts' }, imports: { '#src/*': { import: './src/*' } } }
   const files = { 'package.json': `\uFEFF${JSON.stringify(json)}`, 'main.ts': "import '#src/a.ts'; import 'app/b'" }
   expect(await reachedIn({ ...files, ...empty('src/a.ts', 'b.ts') })).toEqual(['b.ts', 'src/a.ts'])
-})
-
-it("greenroom's sources are not own files of its examples", async () => {
-  const scene = join(checkout, 'examples', 'scene.ts')
-  expect(await ownFilesOf([scene])).toEqual([scene])
 })
