@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, test } from 'vitest'
 import { greenroom } from '../../../cli/support/greenroom.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { layoutOf, packageAt } from '../scan/support/layouts.ts'
@@ -8,7 +8,7 @@ useRuntimeDir()
 
 const files = { 'main.ts': "import 'zod'; import './gone\u001b.ts'", ...packageAt('node_modules/zod', '4.1.0') }
 
-it('ship --list prints files, packages, missing imports and the total', async () => {
+test('ship --list prints files, packages, missing imports and the total', async () => {
   const { code, stdout } = await greenroom('ship', '--list', join(layoutOf(files).folder, 'main.ts'))
   expect(code).toBe(0)
   expect(stdout).toMatch(/\d+ B {2}main\.ts\n/)
@@ -17,7 +17,7 @@ it('ship --list prints files, packages, missing imports and the total', async ()
   expect(stdout).toMatch(/Version [\da-f]{12} of .*my café for .*: 4 files/)
 })
 
-it('ship --list --json names the version that a program ships', async () => {
+test('ship --list --json names the version that a program ships', async () => {
   const layout = layoutOf(files)
   const { stdout } = await greenroom('ship', '--list', '--json', join(layout.folder, 'main.ts'))
   expect(JSON.parse(stdout)).toMatchObject({
@@ -28,7 +28,7 @@ it('ship --list --json names the version that a program ships', async () => {
   })
 })
 
-it('ship is a usage error without --list or with a missing file', async () => {
+test('ship is a usage error without --list or with a missing file', async () => {
   expect(await greenroom('ship', 'main.ts')).toMatchObject({ code: 2, stderr: expect.stringContaining('--list') })
   expect(await greenroom('ship', '--list', 'none.ts')).toMatchObject({
     code: 2,

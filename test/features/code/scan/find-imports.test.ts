@@ -1,10 +1,10 @@
-import { expect, it } from 'vitest'
+import { expect, test } from 'vitest'
 import { findImports } from '../../../../features/code/scan/find-imports.ts'
 
 const specifiersIn = async (source: string): Promise<string[]> =>
   (await findImports(source, 'a.ts')).imports.map(({ kind, specifier }) => `${kind} ${specifier}`)
 
-it.each([
+test.each([
   "import 'x'",
   '\uFEFF#!/usr/bin/env node\r\nimport a, * as b from "x"\r\n',
   "import { type A } from /* why */ 'x' with { type: 'json' }",
@@ -20,7 +20,7 @@ it.each([
   expect(await specifiersIn(source)).toEqual(['import x'])
 })
 
-it.each([
+test.each([
   "const { A } = require('x')",
   "require('x').Class",
   "module.exports = { ...require('x') }",
@@ -31,7 +31,7 @@ it.each([
   expect(await specifiersIn(source)).toEqual(['require x'])
 })
 
-it.each([
+test.each([
   "import type A from 'x'",
   "import type { A, B } from 'x'",
   "export type * from 'x'",

@@ -1,7 +1,7 @@
 import { chmodSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { ownPlatform } from '../../../../features/code/format/platform.ts'
 import { eventually } from '../../../support/eventually.ts'
 import {
@@ -34,7 +34,7 @@ describe('layouts', () => {
     'lib/dist/index.js': "module.exports = require('b')",
   }
 
-  it("a workspace runs from npm's layout, with nested versions and an alias", async () => {
+  test("a workspace runs from npm's layout, with nested versions and an alias", async () => {
     const layout = layoutOf({
       ...workspace,
       'node_modules/@my/lib': '-> ../../lib',
@@ -59,15 +59,15 @@ describe('layouts', () => {
     ...packageAt('node_modules/.pnpm/b@2/node_modules/b', 'b2'),
   }
 
-  it("a workspace runs from pnpm's layout", async () => {
+  test("a workspace runs from pnpm's layout", async () => {
     expect(await resultOf(layoutOf(pnpm), 'app/main.js')).toEqual(['a1>b2', 'b2', 'b2'])
   })
 
-  it('an entry may lie in a package', async () => {
+  test('an entry may lie in a package', async () => {
     expect(await resultOf(layoutOf(pnpm), 'app/node_modules/a/index.js')).toBe('a1>b2')
   })
 
-  it('imports lead through linked folders, linked files and relative paths into packages', async () => {
+  test('imports lead through linked folders, linked files and relative paths into packages', async () => {
     const layout = layoutOf({
       ...pnpm,
       'app/main.js':
@@ -80,7 +80,7 @@ describe('layouts', () => {
     expect(await resultOf(layout, 'app/main.js')).toEqual([1, 2, 'a1>b2'])
   })
 
-  it('peer and optional dependencies are sent if they are installed, and greenroom never', async () => {
+  test('peer and optional dependencies are sent if they are installed, and greenroom never', async () => {
     const version = await layoutOf({
       'main.ts': "import 'a'; import 'greenroom'; import 'greenroom/testing'",
       ...packageAt('node_modules/a', '1', {
@@ -96,7 +96,7 @@ describe('layouts', () => {
     expect(ownPathsOf(version)).toEqual(['main.ts', 'package.json'])
   })
 
-  it("a relative import of greenroom's sources reaches the host's copy", async () => {
+  test("a relative import of greenroom's sources reaches the host's copy", async () => {
     const layout = layoutOf({
       'package.json': { name: 'greenroom', type: 'module' },
       'index.ts': "export { copy } from './node/copy.ts'",
@@ -108,7 +108,7 @@ describe('layouts', () => {
     expect(await resultOf(layout, 'test/main.js')).toMatchObject({ copy: 'host' })
   })
 
-  it('a source map is sent with the sources that it does not hold', async () => {
+  test('a source map is sent with the sources that it does not hold', async () => {
     const version = await layoutOf({
       'dist/a.js': "import './b.js'\r\n//# sourceMappingURL=a.js.map\r\n",
       'dist/a.js.map': { sources: ['../src/a.ts'] },
@@ -128,7 +128,7 @@ describe('layouts', () => {
     expect(version.dataFiles).toEqual([])
   })
 
-  it.each<[string, Files, string]>([
+  test.each<[string, Files, string]>([
     ['a missing entry', {}, 'there is no such file'],
     ['a colon in a name', { ...including('data'), 'data/12:00.csv': '' }, "'data/12:00.csv' has a"],
     ['names that differ by case', { ...including('data'), 'data/a': '', 'data/A': '' }, 'rename one'],
@@ -169,7 +169,7 @@ describe('greenroom.include', () => {
     'data/node_modules/x/c.csv': '',
   }
 
-  it.each([
+  test.each([
     [['data/**'], ['data/[id].csv', 'data/a.csv', 'data/raw/b.bin']],
     [
       ['.\\data\\', '!data/raw'],
@@ -184,7 +184,7 @@ describe('greenroom.include', () => {
     expect((await layoutOf({ ...files, ...including(...include) }).scan()).dataFiles).toEqual(sent)
   })
 
-  it('sends what an included file imports, a named package, and linked folders once', async () => {
+  test('sends what an included file imports, a named package, and linked folders once', async () => {
     const layout = layoutOf({
       ...including('worker.ts', 'node_modules/plugin', 'data', 'typo/*'),
       'worker.ts': "import './helper.ts'",
@@ -202,7 +202,7 @@ describe('greenroom.include', () => {
 })
 
 describe('secrets', () => {
-  it.each<[string, Files]>([
+  test.each<[string, Files]>([
     ['a wildcard', { ...including('.env*'), '.env.local': '' }],
     ['a folder', { ...including('tls'), 'tls/Server.PEM': '' }],
     ['an import', { 'main.ts': "import './account.json'", 'account.json': { key: KEY } }],
@@ -216,14 +216,14 @@ describe('secrets', () => {
   })
 
   // Security: Get a secret file shipped by accident
-  it('one is sent only if include names it, as the error says', async () => {
+  test('one is sent only if include names it, as the error says', async () => {
     const layout = layoutOf({ ...including('tls/*'), 'tls/a.key': KEY })
     await expect(layout.scan()).rejects.toMatchObject(refusal("add 'tls/a.key' to greenroom.include"))
     layout.write(including('tls/*', './tls/a.key'))
     expect((await layout.scan()).dataFiles).toEqual(['tls/a.key'])
   })
 
-  it('reading .env or parsing keys is no reason to send or to refuse', async () => {
+  test('reading .env or parsing keys is no reason to send or to refuse', async () => {
     const main = "readFileSync(new URL('.env', import.meta.url), 'utf8').startsWith('-----BEGIN PRIVATE KEY-----')"
     expect(ownPathsOf(await layoutOf({ 'main.ts': main, '.env': '' }).scan())).toEqual(['main.ts', 'package.json'])
   })
@@ -239,7 +239,7 @@ describe('platforms', () => {
     ...packageAt(`node_modules/${here}`, '1', { os: [os], cpu: [cpu] }),
   }
 
-  it('a missing build is refused with the command that installs it, and then only that build is sent', async () => {
+  test('a missing build is refused with the command that installs it, and then only that build is sent', async () => {
     const layout = layoutOf(native)
     const project = layout.open()
     const version = (): ReturnType<Layout['scan']> => project.version([join(layout.folder, 'main.ts')], OTHER)
@@ -252,13 +252,13 @@ describe('platforms', () => {
     expect((await version()).manifests.map(({ manifest }) => manifest.platform)).toEqual([OTHER, OTHER])
   })
 
-  it('a platform without any build is refused', async () => {
+  test('a platform without any build is refused', async () => {
     await expect(layoutOf(native).scan({ os: 'aix', cpu: 'ppc64' })).rejects.toMatchObject(
       refusal("'img' has no build", 'WRONG_PLATFORM'),
     )
   })
 
-  it('an optional extra for this platform is left out', async () => {
+  test('an optional extra for this platform is left out', async () => {
     const version = await layoutOf({
       'main.ts': "import 'watch'",
       ...packageAt('node_modules/watch', '1', { optionalDependencies: { events: '1' } }),
@@ -268,7 +268,7 @@ describe('platforms', () => {
     expect(version.manifests[0]!.manifest.platform).toBeUndefined()
   })
 
-  it('a locally compiled addon goes only to this platform, unless it is taken from the host', async () => {
+  test('a locally compiled addon goes only to this platform, unless it is taken from the host', async () => {
     const layout = layoutOf({
       'main.ts': "import 'orm'; import 'sql'",
       ...packageAt('node_modules/orm', '1', { dependencies: { sql: '2' } }),
@@ -288,7 +288,7 @@ describe('platforms', () => {
 describe('versions', () => {
   const files = { 'main.ts': "import 'a'; import './b.ts'", 'b.ts': 'old', ...packageAt('node_modules/a', '1') }
 
-  it('equal projects have one version, and an edit leaves the packages alone', async () => {
+  test('equal projects have one version, and an edit leaves the packages alone', async () => {
     const layout = layoutOf(files)
     const first = await layout.scan()
     expect((await layoutOf(Object.fromEntries(Object.entries(files).toReversed())).scan()).id).toBe(first.id)
@@ -298,7 +298,7 @@ describe('versions', () => {
     expect(second.manifests[0]!.id).toBe(first.manifests[0]!.id)
   })
 
-  it('an executable file stays executable', async () => {
+  test('an executable file stays executable', async () => {
     const layout = layoutOf(files)
     for (const file of ['b.ts', 'node_modules/a/index.js']) chmodSync(join(layout.folder, file), 0o755)
     const all = (await layout.scan()).manifests.flatMap(({ manifest }) => manifest.files)
@@ -308,7 +308,7 @@ describe('versions', () => {
     ])
   })
 
-  it('own files keep the content of their first use, also for other entries and platforms', async () => {
+  test('own files keep the content of their first use, also for other entries and platforms', async () => {
     const large = Buffer.alloc(700_000, 'abcdefg')
     const layout = layoutOf({ ...files, 'large.json': large, 'other.ts': "import './b.ts'; import './large.json'" })
     const project = layout.open()
@@ -323,7 +323,7 @@ describe('versions', () => {
     expect((await contentOf(other!, 'large.json')).equals(large)).toBe(true)
   })
 
-  it('a file that is newer than the process gives one warning', async () => {
+  test('a file that is newer than the process gives one warning', async () => {
     const layout = layoutOf(files)
     writeFileSync(join(layout.folder, 'b.ts'), 'new')
     const project = layout.open()
@@ -331,7 +331,7 @@ describe('versions', () => {
     expect(layout.warnings).toEqual([expect.stringContaining('b.ts changed after this program started')])
   })
 
-  it('reading a package fails once its content has changed, but not after the same was installed again', async () => {
+  test('reading a package fails once its content has changed, but not after the same was installed again', async () => {
     const layout = layoutOf(files)
     const version = await layout.scan()
     layout.write(packageAt('node_modules/a', '1'))
@@ -342,7 +342,7 @@ describe('versions', () => {
     )
   })
 
-  it('the cache is reused, and a stale, damaged or unusable one changes no version', async () => {
+  test('the cache is reused, and a stale, damaged or unusable one changes no version', async () => {
     const layout = layoutOf(files)
     const cached = (): string[] => readdirSync(layout.cacheFolder).map((name) => join(layout.cacheFolder, name))
     const { id, manifests } = await layout.scan()
@@ -366,7 +366,7 @@ describe('versions', () => {
     expect((await layout.scan()).id).toBe(changed)
   })
 
-  it('closing ends a scan and later reads, and leaves no copy', async () => {
+  test('closing ends a scan and later reads, and leaves no copy', async () => {
     const layout = layoutOf(files)
     const project = layout.open()
     const version = await project.version([join(layout.folder, 'main.ts')], ownPlatform())
