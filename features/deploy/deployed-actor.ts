@@ -102,8 +102,11 @@ export class DeployedActor implements Supervised {
   }
 
   async start(onExit: (exit: ChildExit) => void): Promise<void> {
+    let hasExited = false
     const exited = (exit: ChildExit): void => {
-      this.#noteEnd(exit.error)
+      hasExited = true
+      this.state = 'restarting'
+      this.problem = exit.error === undefined ? undefined : describeDeath(exit.error, this.name)
       // A crash during the last drain needs no restart.
       if (this.#endedFor === undefined) onExit(exit)
     }
@@ -113,7 +116,7 @@ export class DeployedActor implements Supervised {
       await this.#checkTree().finally(() => (this.#isChecking = false))
       if (this.#endedFor !== undefined) throw this.#endedFor
       await this.#actor.start(exited)
-      if (this.recorder.state === 'running') [this.state, this.problem] = ['running', undefined]
+      if (!hasExited) [this.state, this.problem] = ['running', undefined]
     } catch (error) {
       if (!this.#retriesFirstStart && this.state === 'starting') throw error
       exited({ kind: 'abnormal', error })
@@ -126,11 +129,6 @@ export class DeployedActor implements Supervised {
 
   finished(exit: ChildExit): void {
     this.#actor.finished(exit)
-  }
-
-  #noteEnd(error: unknown): void {
-    this.state = 'restarting'
-    this.problem = error === undefined ? undefined : describeDeath(error, this.name)
   }
 }
 

@@ -2,7 +2,8 @@ import { dirname, join } from 'node:path'
 import type { Operator } from '../../node/actor/actor-events.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
-import { BootFailed, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
+import { mapConcurrently } from '../../node/async/map-concurrently.ts'
+import { type ActorRef, BootFailed, describeError, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
@@ -17,6 +18,9 @@ import { MAX_DEPLOYMENTS, readDeployOrder, readUndeployOrder } from './shapes.ts
 
 /** Characters that a host reports of a deployment's error. @limit Internal */
 const MAX_PROBLEM_TEXT = 4_000
+/** Recorded deployments that a root starts at a time. @limit Internal */
+// Many boots at once would starve the root.
+const MAX_DEPLOYED_BOOTS = 8
 
 interface Entry {
   readonly record: DeploymentRecord
@@ -46,13 +50,21 @@ export class Deployer {
   }
 
   async load(): Promise<void> {
-    for (const name of await this.#files.names()) await this.#read(name)
+    try {
+      for (const name of await this.#files.names()) await this.#read(name)
+    } catch (error) {
+      log.error(`no deployment is started, because their folder cannot be read: ${describeError(error)}`)
+    }
     for (const [name, problem] of this.#unreadable) log.warn(`deployment ${name} is not started: ${problem}`)
   }
 
   /** Starts the recorded deployments in the background. */
   startAll(): void {
-    for (const name of this.#entries.keys()) this.#inRoot(() => void this.#restore(name))
+    const start = async (name: string): Promise<void> =>
+      await this.#inTurn(name, async () => {
+        if (!this.#actors.has(name)) await this.#restore(name)
+      })
+    void mapConcurrently([...this.#entries.keys()], MAX_DEPLOYED_BOOTS, start)
   }
 
   list(): DeploymentStatus[] {
@@ -93,21 +105,20 @@ export class Deployer {
       if (action === 'remember') await this.#write(change)
       else await this.#files.remove(name).then(() => this.#keep(name, undefined))
       const actor = this.#actors.get(name)
-      if (actor === undefined) return
       this.#actors.delete(name)
-      this.#note('undeployed', actor, by, { version: before?.current?.version })
-      await actor.retire(`it was undeployed by ${showRequester(by)}`)
+      if (before?.current !== undefined)
+        this.#note('undeployed', actor ?? { name, id: '' }, by, { version: before.current.version })
+      await actor?.retire(`it was undeployed by ${showRequester(by)}`)
     })
   }
 
-  /** Runs the changes of a deployment one at a time. One that has begun goes on to a consistent state without its caller. */
+  /** Checks an order and applies it. A change that has begun goes on to a consistent state without its caller. */
   async #change<T>(
     { name, serial }: Change,
     apply: (before: DeploymentRecord | undefined, caller: CancelScope) => Promise<T>,
   ): Promise<T> {
     const caller = currentScope()
-    const run = async (earlier: Promise<unknown> | undefined): Promise<T> => {
-      await earlier
+    const changing = this.#inTurn(name, async () => {
       caller.throwIfCancelled()
       this.#refuseWhileLeaving()
       // The operator may have repaired the file, or moved it aside.
@@ -120,13 +131,20 @@ export class Deployer {
       if (before === undefined && new Set([...this.#entries.keys(), ...this.#changes.keys()]).size > MAX_DEPLOYMENTS)
         throw new LimitExceeded('MAX_DEPLOYMENTS', `it has ${MAX_DEPLOYMENTS} deployments: undeploy one`)
       return await apply(before, caller)
-    }
-    const changing = this.#inRoot(async () => await run(this.#changes.get(name)))
+    })
+    return await untilCancelled(caller, changing)
+  }
+
+  /** Runs the changes of one deployment one after the other. */
+  #inTurn<T>(name: string, change: () => Promise<T>): Promise<T> {
+    const earlier = this.#changes.get(name) ?? Promise.resolve()
+    // A deployed actor must not inherit the scope or the trace of the call that started it.
+    const changing = outsideScopes(() => this.#runtime.scope.run(async () => await earlier.then(change)))
     const ended: Promise<unknown> = changing
       .catch(() => {})
       .then(() => this.#changes.get(name) === ended && this.#changes.delete(name))
     this.#changes.set(name, ended)
-    return await untilCancelled(caller, changing)
+    return changing
   }
 
   async #replace(
@@ -149,6 +167,7 @@ export class Deployer {
       const starting = next.run(false)
       await starting.finally(caller.onCancel((reason) => next.cancel(reason)))
       this.#refuseWhileLeaving()
+      if (next.state !== 'running') throw new BootFailed(name, next.problem ?? 'it has ended')
       await this.#write(record)
     } catch (error) {
       await next.retire('its deployment has failed')
@@ -203,12 +222,7 @@ export class Deployer {
     else this.#entries.set(name, { record, holds })
   }
 
-  #note(
-    type: 'deployed' | 'undeployed',
-    { name, id }: DeployedActor,
-    by: Operator,
-    data: Record<string, unknown>,
-  ): void {
+  #note(type: 'deployed' | 'undeployed', { name, id }: ActorRef, by: Operator, data: Record<string, unknown>): void {
     log.info(`${showRequester(by)} ${type} ${name}`)
     // Older releases print `what`, but not the subject, of a type that they do not know.
     this.#runtime.history?.record({ type, subject: { name, id }, by, what: name, data })
@@ -217,11 +231,6 @@ export class Deployer {
   #refuseWhileLeaving(): void {
     const { scope, drain } = this.#runtime
     if (scope.cancelled || drain.hasBegun) throw new GreenroomError('DEPLOY_FAILED', 'it is leaving the mesh')
-  }
-
-  /** A deployed actor must not inherit the scope or the trace of the call that started it. */
-  #inRoot<T>(body: () => T): T {
-    return outsideScopes(() => this.#runtime.scope.run(body))
   }
 }
 

@@ -66,11 +66,11 @@ export async function deploy(given: string | undefined, options: Options): Promi
     const targets = targetsOf(deployment, hosts, options)
     const { groups = [], main, drainMs = DEPLOYED_DRAIN_MS, stopFirst = false } = deployment.latest ?? {}
     const shared = { id: randomBytes(8).toString('hex'), groups, main, drainMs, stopFirst, ...changed }
-    const tell = (line: string): void => (output.json ? undefined : output.note(visible(line)))
     const project = new Project({ warn: (message) => output.note(visible(message)) })
     const releaseFor = async (host: HostRef, portal: Portal): Promise<Ordered> => {
-      const sent = await upload(portal, (platform) => project.version([entry], platform), progressOf(host.name, tell))
-      if (sent.files > 0) tell(showUpload(host.name, sent))
+      const onProgress = progressOf(host.name, (line) => tell(output, line))
+      const sent = await upload(portal, (platform) => project.version([entry], platform), onProgress)
+      if (sent.files > 0) tell(output, showUpload(host.name, sent))
       const { id, folder, entries } = sent.version
       const from = { project: pathToFileURL(join(folder, sep)).href, sentWith: ownVersions() }
       return { ...shared, ...from, version: id, entry: entries[0]! }
@@ -131,6 +131,7 @@ async function rollOut(rollout: Rollout, hosts: Hosts, meshView: MeshView, outpu
     if (portal === undefined) return skipped.push(`${showName(host)} ${whyAbsent(hosts, host)}`)
     const release = await rollout.releaseFor(host, portal)
     if (release === undefined) return skipped.push(`${showName(host)} does not keep the previous version`)
+    tell(output, `deploying version ${shortVersion(release.version)} to ${host.name}`)
     const hasStarted = await ask(portal, DEPLOY, { ...change, release }, operatorName())
     const what = `${name} ${hasStarted ? 'now runs' : 'already runs'} version ${shortVersion(release.version)}`
     return output.json || (await output.line(visible(`${host.name}: ${what}`)))
@@ -149,4 +150,8 @@ async function rollOut(rollout: Rollout, hosts: Hosts, meshView: MeshView, outpu
   if (skipped.length === 0) return
   const cure = `deploy again later, or drop a host with 'greenroom undeploy ${name} --on <host>'`
   throw new CommandError('DEPLOY_INCOMPLETE', EXIT.failed, `${skipped.join(', and ')}: ${cure}`)
+}
+
+function tell(output: Output, progress: string): void {
+  if (!output.json) output.note(visible(progress))
 }

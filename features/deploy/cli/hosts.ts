@@ -39,7 +39,7 @@ export interface Hosts {
   readonly silent: readonly Unanswered<MemberSnapshot>[]
 }
 
-/** @throws NotGranted if every host refuses */
+/** @throws CommandError `NOT_GRANTED` if every host refuses */
 export async function readHosts(meshView: MeshView, timeoutMs = LIST_MS): Promise<Hosts> {
   const members = meshView.members().filter(({ parent, groups }) => parent === null && groups.includes(CODE_GROUP))
   const list = async (member: MemberSnapshot): Promise<HostDeployments> => ({
@@ -49,7 +49,7 @@ export async function readHosts(meshView: MeshView, timeoutMs = LIST_MS): Promis
   const all = await askAll(members, list, timeoutMs)
   const silent = unanswered(all)
   if (silent.length > 0 && silent.length === all.length && silent.every(({ isRefused }) => isRefused))
-    throw silent[0]!.error
+    throw failureOn(silent[0]!.actor, silent[0]!.error)
   return { members, answers: all.flatMap(({ value }) => value ?? []), silent }
 }
 
@@ -108,7 +108,9 @@ export function failureOn(host: HostRef, error: unknown): CommandError {
   const cause = error instanceof RemoteActorError ? error.cause : error
   const { code } = (cause ?? {}) as { code?: unknown }
   const message = `${showName(host)}: ${reasonOf(cause)}`
-  return new CommandError(typeof code === 'string' ? code : 'DEPLOY_FAILED', EXIT.failed, message, { host })
+  return new CommandError(typeof code === 'string' ? code : 'DEPLOY_FAILED', EXIT.failed, message, {
+    host: { name: host.name, id: host.id },
+  })
 }
 
 /** Reads a deployment's rows again. It also works after Ctrl-C, and never throws. */
