@@ -24,7 +24,7 @@ export function fitShown(grants: readonly Uint8Array[]): Uint8Array[] {
   return grants.slice(0, MAX_SHOWN_GRANTS).filter(({ length }) => (left -= length) >= 0)
 }
 
-/** Gives every right to a process that has the key itself. The link ends with that process's identity. */
-export function selfGrant(key: Signer, mesh: string, to: string): Uint8Array {
-  return signLink(key, { mesh, to, at: null, can: parseRights('all'), expires: LATEST_EXPIRY })
+/** Gives rights to a process that has the key itself. The link ends with that process's identity. */
+export function selfGrant(key: Signer, mesh: string, to: string, can = 'all'): Uint8Array {
+  return signLink(key, { mesh, to, at: null, can: parseRights(can), expires: LATEST_EXPIRY })
 }
