@@ -180,7 +180,7 @@ export class CodeStore {
   }
 
   close(): Promise<void> {
-    return (this.#closing ??= this.#disk.close().finally(async () => await this.#lock.release()))
+    return (this.#closing ??= this.#disk.close().then(async () => await this.#lock.release()))
   }
 
   async #reserve(upload: number, ended: Promise<void>, onWait: (isWaiting: boolean) => void): Promise<void> {

@@ -84,6 +84,6 @@ function explain(error: unknown, folder: string): Reply {
   if (error instanceof GreenroomError) return { code: error.code, message: error.message }
   if (isDiskFull(error))
     return { code: 'CODE_STORE_FULL', message: `the disk of ${folder} is full: free some space on it` }
-  const message = `the code store cannot be used (${describeError(error)}): check ${folder} and its permissions`
+  const message = `the code store cannot be used (${describeError(error)}): check ${folder}, and restart its root`
   return { code: 'CODE_STORE_UNUSABLE', message: visible(message) }
 }

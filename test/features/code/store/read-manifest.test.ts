@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { digestsOf, findParts, packManifest, unpackManifest } from '../../../../features/code/format/manifest-delta.ts'
 import { encodeManifest, type FileEntry, type Manifest } from '../../../../features/code/format/manifest.ts'
 import { MAX_MANIFEST_BYTES, MAX_MANIFEST_FILES, readManifest } from '../../../../features/code/format/read-manifest.ts'
+import { GreenroomError } from '../../../../node/errors/errors.ts'
 
 const SEED = 39
 const file = (path: string, content = path): FileEntry => ({
@@ -22,8 +23,9 @@ function tryRead(bytes: Uint8Array): Manifest | undefined {
   try {
     return readManifest(bytes).manifest
   } catch (error) {
-    expect(error).toMatchObject({ code: 'CODE_REFUSED', message: expect.not.stringMatching(/\p{Cc}/u) as string })
-    return undefined
+    if (error instanceof GreenroomError && error.code === 'CODE_REFUSED' && !/\p{Cc}/u.test(error.message))
+      return undefined
+    throw error
   }
 }
 
@@ -70,7 +72,7 @@ test('a manifest may have accents, spaces, unknown fields, and links to its root
   expect(readManifest(own.bytes, packages)).toMatchObject({ id: own.id, manifest: { links } })
 })
 
-test('an accepted manifest has distinct paths inside its tree, and links only to its folders', () => {
+test('an accepted manifest has distinct paths inside its tree, and links only to its folders', async () => {
   const odd = fc.constantFrom('A', '\u00E9', 'e\u0301', '..', '.', '', 'c:', '..\\a', '\0', '...')
   const name = fc.oneof({ arbitrary: fc.constantFrom('a', 'b', 'c', '\u00E9'), weight: 8 }, odd)
   const path = fc.array(name, { minLength: 1, maxLength: 3 }).map((names) => names.join('/'))
@@ -88,11 +90,11 @@ test('an accepted manifest has distinct paths inside its tree, and links only to
     for (const one of folded) expect(folded.filter((other) => other.startsWith(one))).toHaveLength(1)
     for (const { target } of sent) expect(target === '' || all.some((one) => one.startsWith(`${target}/`))).toBe(true)
   })
-  fc.assert(property, { seed: SEED, numRuns: 2_000 })
+  await fc.assert(property, { seed: SEED, numRuns: 2_000 })
   expect(accepted).toBeGreaterThan(200)
 })
 
-test('any bytes are read as a manifest or refused, in one safe line', () => {
+test('any bytes are read as a manifest or refused, in one safe line', async () => {
   const valid = encode({ ...files('a/b', 'c'), links: [{ path: 'd', target: 'a' }] })
   const field = fc.constantFrom('format', 'files', 'links', 'hostPackages', 'packages', 'platform')
   const bytes = fc.oneof(
@@ -101,7 +103,7 @@ test('any bytes are read as a manifest or refused, in one safe line', () => {
     fc.tuple(field, fc.jsonValue()).map(([key, value]) => encode({ ...valid.manifest, [key]: value }).bytes),
     fc.tuple(fc.nat(valid.bytes.length - 1), fc.nat(255)).map(([at, byte]) => valid.bytes.with(at, byte)),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (one) => (tryRead(one)?.format ?? 1) === 1),
     { seed: SEED, numRuns: 500 },
   )

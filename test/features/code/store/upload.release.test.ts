@@ -4,10 +4,14 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { CODE_PLAN } from '../../../../features/code/builtins.ts'
+import { packManifest } from '../../../../features/code/format/manifest-delta.ts'
 import { type CodeVersion, encodeManifest } from '../../../../features/code/format/manifest.ts'
+import { MAX_UPLOADS } from '../../../../features/code/transfer/receiver.ts'
 import { UPLOAD_STALL_MS } from '../../../../features/code/transfer/stall.ts'
 import { upload } from '../../../../features/code/transfer/upload.ts'
 import type { Target } from '../../../../rpc/caller/target.ts'
+import { ask } from '../../../../rpc/functions/define-builtin.ts'
 import { canMount, mountSmallDisk } from '../../../discovery/rendezvous/support/small-disk.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
@@ -140,6 +144,15 @@ describe.concurrent('the stall timeout', { timeout: 3 * UPLOAD_STALL_MS }, () =>
     expect(await host.send(versionOf({ data: randomBytes(3 * MB) }))).toMatchObject({ files: 1 })
     expect(await stopped).toMatch(/no progress/)
     expect(host.list('tmp')).toEqual([])
+  })
+
+  test('frees the places of uploads that were planned and never sent', async () => {
+    await using host = await StoreHost.start()
+    const version = versionOf({ a: 'a' })
+    const packed = await packManifest(version.manifests[0]!.bytes)
+    for (let at = 0; at < MAX_UPLOADS; at++) await ask(host.portal, CODE_PLAN, [version.id], [packed])
+    await expect(host.send(version)).rejects.toThrow(/MAX_UPLOADS/)
+    await eventually('there is a place', async () => await host.send(version), 2 * UPLOAD_STALL_MS)
   })
 
   test.skipIf(process.platform === 'win32')('ends the wait for a frozen host', async () => {
