@@ -1,7 +1,7 @@
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { areaLog, logProgress } from '../../node/actor/log.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { InvalidArgument, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { moduleName } from '../../nursery/placement/module-name.ts'
@@ -91,7 +91,10 @@ export class Shipper {
       this.#runtime.rpc.portal(host),
       async (platform) => await this.#version(entries, platform),
       progressOf(host.name, report),
-    )
+    ).catch((error: unknown) => {
+      // The placement names the host already. A host's refusal must not read as the fault of the request.
+      throw error instanceof RemoteActorError ? new Error((error.cause as Error).message, { cause: error }) : error
+    })
     if (sent.files > 0) report(showUpload(host.name, sent))
     return sent.version
   }

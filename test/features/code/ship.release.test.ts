@@ -80,10 +80,10 @@ describe('placement', () => {
   })
 
   test('fails at once for a secret file, and sends nothing', async () => {
-    const shop = await newShop(directory.path, { 'data/.env': 'TOKEN=1' })
+    const shop = await newShop(directory.path, { 'data/server.pem': 'secret' })
     await using alpha = await startHost(directory.path, 'alpha')
     await using _laptop = await joinAsLaptop(directory.path, [alpha])
-    expect(await bootFailure(shop)).toMatch(/data\/\.env.*greenroom\.include/)
+    expect(await bootFailure(shop)).toMatch(/data\/server\.pem.*greenroom\.include/)
     expect(globSync('alpha/**/shop.ts', { cwd: directory.path })).toEqual([])
   })
 })
@@ -148,7 +148,7 @@ describe('a shipped actor', () => {
     await using alpha = await startHost(directory.path, 'alpha', { grants: 'required' })
     await using _laptop = await joinAsLaptop(directory.path, [alpha])
     await alpha.ask('issueGrant', { to: await machineId(), can: 'all' })
-    expect(await bootFailure(shop)).toMatch(/greenroom grant \S+ code/)
+    expect(await bootFailure(shop)).toMatch(/alpha \(\w+\): the right 'code' is missing/)
     const { id } = await alpha.ask('issueGrant', { to: await machineId(), can: 'code' })
     const error = await failureOf(
       openNursery(async (nursery) => {
