@@ -1,9 +1,4 @@
-import { failAfter, run, waitForActor } from '../../index.ts'
+import { run, service } from 'greenroom'
 import { count } from './words.ts'
 
-async function ask(): Promise<void> {
-  const worker = await waitForActor('worker')
-  console.log(`${await worker.run(count, 'the show must go on')} words`)
-}
-
-await run(() => failAfter(10_000, ask), { mesh: 'tutorial', name: 'client', listen: [':4003'], profile: 'lan' })
+await run(async () => console.log(`${await service('counters').run(count, 'the show must go on')} words`))

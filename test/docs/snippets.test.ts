@@ -19,6 +19,7 @@ const GUIDES = [
   'operators',
   'pools',
   'services',
+  'shipping',
   'streams',
   'supervision',
   'telemetry',

@@ -15,6 +15,9 @@ const page = readFileSync(new URL('../../docs/tutorial.md', import.meta.url), 'u
 const reason = whyNoNetwork()
 const CALL = `greenroom call --mesh tutorial worker 'words#count' '"one two three"'`
 const TREE = 'greenroom tree --mesh tutorial service'
+const SHIP = 'greenroom run --ship --mesh tutorial cluster.ts'
+const DEPLOYMENTS = 'greenroom deployments --mesh tutorial'
+const CLIENT = 'greenroom run --mesh tutorial client.ts'
 const LEAVE = 'greenroom leave --mesh tutorial'
 const STEP_MS = 30_000
 let project: string
@@ -25,24 +28,25 @@ beforeAll(async () => {
 }, INSTALL_MS)
 afterAll(async () => await rm(project, { recursive: true, force: true }))
 
-function shownOutput(file: string): string | undefined {
-  return page.split(`$ node ${file}\n`)[1]?.split('```')[0]
+function shownOutput(command: string): string | undefined {
+  return page.split(`$ ${command}\n`)[1]?.split('```')[0]
 }
 
 test.each(['one-actor.ts', 'calls.ts'])('%s prints what the tutorial shows', async (file) => {
-  expect(await execute(process.execPath, [file], project, { timeout: STEP_MS })).toBe(shownOutput(file))
+  expect(await execute(process.execPath, [file], project, { timeout: STEP_MS })).toBe(shownOutput(`node ${file}`))
 })
 
 describe.skipIf(reason !== undefined)(`the tutorial's service${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft(10_000)
 
-  test('restarts a killed worker, then runs on two hosts and survives the loss of one', async () => {
+  test('restarts a killed worker, then ships and deploys to two hosts, and survives the loss of one', async () => {
     using machines = startMachines(2)
     const [alpha, beta] = machines.hosts as [Host, Host]
     const shell = async (host: Host, line: string, env: NodeJS.ProcessEnv = {}): Promise<string> => {
       expect(page).toContain(line)
-      const [command, ...args] = [...host.command, 'sh', '-c', `PATH="$PWD/node_modules/.bin:$PATH" ${line}`]
-      return await execute(command, args, project, { timeout: STEP_MS, env: { ...machines.env(host), ...env } })
+      const [command, ...args] = [...host.command, 'sh', '-c', `PATH="${project}/node_modules/.bin:$PATH" ${line}`]
+      // Beta has only the command.
+      return await execute(command, args, host === beta ? '/' : project, { timeout: STEP_MS, env: { ...machines.env(host), ...env } })
     }
     const start = async (file: string): Promise<Program> => {
       const options = { cwd: project, command: alpha.command, env: machines.env(alpha), fromModules: true }
@@ -54,11 +58,6 @@ describe.skipIf(reason !== undefined)(`the tutorial's service${reason === undefi
       program.kill('SIGINT')
       expect(await program.waitForExit()).toEqual({ code: 130, signal: null })
     }
-    const workerHosts = async (): Promise<string> =>
-      [...(await shell(alpha, TREE)).matchAll(/actor worker .*? on (alpha|beta)/g)]
-        .map(([, host = '']) => host)
-        .toSorted()
-        .join()
 
     const service = await start('service.ts')
     expect(await shell(alpha, CALL)).toBe('3\n')
@@ -67,19 +66,17 @@ describe.skipIf(reason !== undefined)(`the tutorial's service${reason === undefi
     expect(await shell(alpha, TREE)).toContain('1 restart')
     await interrupt(service)
 
-    await shell(alpha, 'greenroom up --mesh tutorial --name alpha --allow-spawn --detach')
+    await shell(alpha, 'greenroom up --mesh tutorial --name alpha --allow-code --detach')
     const INVITATION = (await shell(alpha, 'greenroom invite --mesh tutorial --uses 1')).trim()
-    await shell(beta, 'greenroom up --join "$INVITATION" --name beta --allow-spawn --detach', { INVITATION })
+    await shell(beta, 'greenroom up --join "$INVITATION" --name beta --allow-code --detach', { INVITATION })
     expect(await shell(beta, 'greenroom members --mesh tutorial')).toMatch(/alpha[^]*beta/)
+    expect(await shell(alpha, SHIP)).toBe(shownOutput(SHIP))
 
-    const cluster = await start('cluster.ts')
-    expect(await workerHosts()).toBe('alpha,beta')
-    expect(await shell(beta, 'node client.ts')).toBe(shownOutput('client.ts'))
-
+    await shell(alpha, 'greenroom deploy words.ts --mesh tutorial --on alpha beta --group counters')
+    expect(await shell(alpha, DEPLOYMENTS)).toMatch(/alpha.*running[^]*beta.*running/)
     await shell(beta, LEAVE)
-    await eventually('both workers run on alpha', async () => (await workerHosts()) === 'alpha,alpha', STEP_MS)
-    expect(await shell(alpha, 'node client.ts')).toBe(shownOutput('client.ts'))
-    await interrupt(cluster)
+    expect(await shell(alpha, CLIENT)).toBe(shownOutput(CLIENT))
+    expect(await shell(alpha, DEPLOYMENTS)).toMatch(/beta.*away/)
     await shell(alpha, LEAVE)
   }, 180_000)
 })
