@@ -1,6 +1,7 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { TimedSecret } from '../../node/network/security/mesh-secrets.ts'
 import type { Target } from '../../rpc/caller/target.ts'
+import type { Shipped } from '../code/shipped.ts'
 import type { ChainTerms } from '../grants/grant-guard.ts'
 
 /*
@@ -129,6 +130,8 @@ export interface AgentConfig {
   readonly relay: string | undefined
   /** Folders with greenroom's own code, whose frames are hidden. */
   readonly hidden: readonly string[]
+  /** Set if the actor runs shipped code. */
+  readonly shipped?: Shipped | undefined
   /** Set if the parent has started the agent, because the actor does not answer. There are no {@link ActorCalls} then. */
   readonly byParent?: { readonly parent: Target; readonly viewer: string; readonly grants: ViewerGrants | undefined }
 }

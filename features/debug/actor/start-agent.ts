@@ -13,9 +13,12 @@ import type { Target } from '../../../rpc/caller/target.ts'
 import type { ActorProcess } from '../../../nursery/process/actor-process.ts'
 import { childEntry } from '../../../nursery/process/child-entry.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { settingsOf } from '../../../nursery/runtime/feature.ts'
 import { AGENT_START_MS } from '../limits.ts'
 import type { AgentConfig } from '../protocol.ts'
 import { grantsOf } from './access.ts'
+
+type CodeSettings = Pick<AgentConfig, 'shipped'>
 
 const LAYERS = ['node', 'rpc', 'discovery', 'telemetry', 'nursery', 'features', 'patterns', 'startup']
 const AGENT_CODE = `
@@ -26,7 +29,8 @@ import(url).then(({ runAgent }) => runAgent(require('node:v8').deserialize(Buffe
 /** Starts the agent of the current actor. */
 export function startAgent(runtime: ActorRuntime): Worker {
   const { name, id } = runtime.self
-  return startWorker(workerOptions(runtime, { actor: { name, id }, threadId }))
+  const { shipped } = settingsOf<CodeSettings>(runtime)
+  return startWorker(workerOptions(runtime, { actor: { name, id }, threadId, shipped }))
 }
 
 /** Starts an agent for a child without the help of the child's thread. Returns the agent's address. */
@@ -36,6 +40,7 @@ export async function startChildAgent(runtime: ActorRuntime, child: ActorProcess
   const options = workerOptions(runtime, {
     actor: { name, id },
     threadId: carrier.threadId ?? 0,
+    shipped: (child.bootSettings as CodeSettings).shipped,
     byParent: { parent, viewer, grants: grantsOf(runtime, viewer) },
   })
   try {
@@ -78,7 +83,7 @@ function startWorker(options: WorkerOptions): Worker {
 
 function workerOptions(
   runtime: ActorRuntime,
-  own: Pick<AgentConfig, 'actor' | 'threadId' | 'byParent'>,
+  own: Pick<AgentConfig, 'actor' | 'threadId' | 'shipped' | 'byParent'>,
 ): WorkerOptions {
   checkInspector(runtime)
   const entry = childEntry()

@@ -1,7 +1,8 @@
-import type { Debugger } from 'node:inspector'
+import type { Debugger, Profiler } from 'node:inspector'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import { sleep } from '../../../node/scopes/timeouts.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { userPaths } from '../../code/user-paths.ts'
 import { INTERRUPT_MS } from '../limits.ts'
 import type { FrameView, StuckReport } from '../protocol.ts'
 import { localsOf } from './expressions.ts'
@@ -9,19 +10,19 @@ import { type Inspector, InspectorSession } from './inspector-session.ts'
 import { Outbox } from './outbox.ts'
 import { type AgentContext, PauseHold } from './pause-hold.ts'
 import { PausedFrames } from './paused-frames.ts'
-import { Sources } from './sources.ts'
+import { type CodePlaces, Sources } from './sources.ts'
 
 const STUCK_RADIUS = 2
 const STEP_MS = 1_000
 
 export async function captureStack({ config }: AgentContext): Promise<StuckReport> {
   const session = new InspectorSession(config.threadId)
-  return await readStack(session, config.actor.name, config.hidden).finally(() => session.close())
+  return await readStack(session, config.actor.name, config).finally(() => session.close())
 }
 
-/** Pauses an actor for a moment, and reads its stack. @param hidden the folders whose frames are left out */
-export async function readStack(session: Inspector, actor: string, hidden: readonly string[]): Promise<StuckReport> {
-  const sources = new Sources(hidden)
+/** Pauses an actor for a moment, and reads its stack. */
+export async function readStack(session: Inspector, actor: string, places: CodePlaces): Promise<StuckReport> {
+  const sources = new Sources(places)
   const paused = Promise.withResolvers<Debugger.PausedEventDataType>()
   let isPaused = false
   let isOwnPause = false
@@ -66,7 +67,11 @@ export async function* captureProfile({ config }: AgentContext, ms: number): Asy
     await session.post('Profiler.enable')
     await session.post('Profiler.start')
     await sleep(ms)
-    const { profile } = await session.post<{ profile: unknown }>('Profiler.stop')
+    const { profile } = await session.post<Profiler.StopReturnType>('Profiler.stop')
+    if (config.shipped !== undefined) {
+      const show = userPaths(config.shipped)
+      for (const { callFrame } of profile.nodes) callFrame.url = show(callFrame.url)
+    }
     // In pieces, because a long profile exceeds the size of one value. The flag keeps surrogate pairs together.
     for (const [piece] of JSON.stringify(profile).matchAll(/.{1,65536}/gsu)) yield piece
   } finally {

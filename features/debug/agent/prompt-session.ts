@@ -34,7 +34,7 @@ export class PromptSession {
   constructor(context: AgentContext, events: SessionEvents) {
     this.#context = context
     this.#events = events
-    this.sources = new Sources(context.config.hidden)
+    this.sources = new Sources(context.config)
     const session = (this.#session = new InspectorSession(context.config.threadId))
     session.onEvent = ({ method, params }) => {
       if (method === 'Debugger.scriptParsed') this.sources.add(params as Debugger.ScriptParsedEventDataType)

@@ -4,7 +4,8 @@ import { SourceMap, type SourceMapPayload } from 'node:module'
 import { isAbsolute, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { MAX_DEBUG_FRAMES } from '../limits.ts'
-import type { Frame, FrameView, RawStack } from '../protocol.ts'
+import type { AgentConfig, Frame, FrameView, RawStack } from '../protocol.ts'
+import { ShippedPaths } from './shipped-paths.ts'
 
 const PACKAGES = `${sep}node_modules${sep}`
 const STACK_LINE = /^\s+at (?:async )?(?:(.*?) \()?(.+?):(\d+):(\d+)\)?$/gm
@@ -17,22 +18,30 @@ interface LoadedMap {
   readonly files: ReadonlyMap<string, string>
 }
 
-/** Maps the actor's scripts to the user's source files. */
+/** Where an actor's code lies. */
+export type CodePlaces = Pick<AgentConfig, 'hidden' | 'shipped'>
+
+/** Maps the actor's scripts to the user's source files. Frames of shipped code have the user's own paths. */
 export class Sources {
   readonly #hidden: readonly string[]
+  readonly #shipped: ShippedPaths | undefined
   readonly #fileOfScript = new Map<string, string>()
   readonly #mapUrls = new Map<string, string>()
   readonly #maps = new Map<string, LoadedMap | undefined>()
+  /** By the file of a frame. */
   readonly #texts = new Map<string, string>()
 
-  constructor(hidden: readonly string[]) {
+  constructor({ hidden, shipped }: CodePlaces) {
     this.#hidden = hidden
+    this.#shipped = shipped && new ShippedPaths(shipped)
   }
 
   add({ scriptId, url, sourceMapURL }: Debugger.ScriptParsedEventDataType): void {
     if (url === '') return
-    this.#fileOfScript.set(scriptId, pathOf(url))
-    if (sourceMapURL) this.#mapUrls.set(pathOf(url), sourceMapURL)
+    const file = pathOf(url)
+    this.#fileOfScript.set(scriptId, file)
+    if (sourceMapURL) this.#mapUrls.set(file, sourceMapURL)
+    if (isAbsolute(file)) this.#shipped?.addLoaded(file)
   }
 
   fileOf({ location }: Debugger.CallFrame): string {
@@ -54,7 +63,7 @@ export class Sources {
   /** Patterns of the scripts that a step from this file passes through. */
   skippedFrom(file: string): string[] {
     const folders = this.#hidden.flatMap((folder) => [folder, pathToFileURL(folder).href])
-    const own = folders.map((folder) => `^${folder.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')}`)
+    const own = folders.map((folder) => `^${escapeRegExp(folder)}`)
     return ['^node:', ...own, ...(file.includes(PACKAGES) ? [] : ['node_modules'])]
   }
 
@@ -64,11 +73,11 @@ export class Sources {
   }
 
   framesIn({ text, isMapped }: RawStack): Frame[] {
-    return this.select([...text.matchAll(STACK_LINE)], (match) => pathOf(match[2]!)).map(
+    return this.select([...text.matchAll(STACK_LINE)], (match) => this.#storedFile(match[2]!)).map(
       ([, name = '', url, line, column]) =>
         isMapped
-          ? { name, file: pathOf(url!), line: Number(line) }
-          : this.#original(name, pathOf(url!), Number(line) - 1, Number(column) - 1),
+          ? { name, file: this.#shownFile(this.#storedFile(url!)), line: Number(line) }
+          : this.#original(name, this.#storedFile(url!), Number(line) - 1, Number(column) - 1),
     )
   }
 
@@ -76,7 +85,7 @@ export class Sources {
   excerpt({ file, line }: Frame, radius: number): Pick<FrameView, 'source' | 'firstLine'> {
     const firstLine = Math.max(1, line - radius)
     try {
-      const text = this.#texts.get(file) ?? readFileSync(file, 'utf8')
+      const text = this.#texts.get(file) ?? readFileSync(this.#storedFile(file), 'utf8')
       this.#texts.set(file, text)
       const lines = text.trimEnd().split(/\r\n|[\r\n\u2028\u2029]/)
       return {
@@ -94,8 +103,21 @@ export class Sources {
     const loaded = this.#maps.get(file)
     const entry = loaded?.map.findEntry(line, column)
     if (entry === undefined || !('originalSource' in entry) || entry.originalSource === undefined)
-      return { name, file, line: line + 1 }
-    return { name, file: loaded?.files.get(entry.originalSource) ?? file, line: entry.originalLine + 1 }
+      return { name, file: this.#shownFile(file), line: line + 1 }
+    return {
+      name,
+      file: loaded?.files.get(entry.originalSource) ?? this.#shownFile(file),
+      line: entry.originalLine + 1,
+    }
+  }
+
+  #shownFile(file: string): string {
+    return this.#shipped?.show(file) ?? file
+  }
+
+  /** @param shown a path or a URL, from a frame or from `error.stack` */
+  #storedFile(shown: string): string {
+    return pathOf(this.#shipped?.stored(shown) ?? shown)
   }
 
   #loadMap(file: string): LoadedMap | undefined {
@@ -110,7 +132,7 @@ export class Sources {
       const root = payload.sourceRoot ? payload.sourceRoot.replace(/\/?$/, '/') : ''
       const files = new Map<string, string>()
       for (const [index, source] of payload.sources.entries()) {
-        const path = isAbsolute(source) ? source : pathOf(new URL(root + source, base).href)
+        const path = this.#shownFile(isAbsolute(source) ? source : pathOf(new URL(root + source, base).href))
         files.set(source, path)
         const text = payload.sourcesContent?.[index]
         if (typeof text === 'string') this.#texts.set(path, text)
@@ -121,6 +143,10 @@ export class Sources {
       return undefined
     }
   }
+}
+
+export function escapeRegExp(text: string): string {
+  return text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')
 }
 
 function decodeData(type: string, data: string): string {

@@ -42,7 +42,7 @@ export async function readStuckRoot(mesh: string, given: string): Promise<(Actor
   await prepareChildEntry()
   const report = await withSignalledInspector(pid, async (inspector) => {
     recordAttach(mesh, node.target(), root)
-    return await readStack(inspector, name, libraryFolders())
+    return await readStack(inspector, name, { hidden: libraryFolders() })
   }).catch((error: Error) => {
     throw new CommandError(
       'DEBUG_FAILED',
