@@ -2,6 +2,7 @@ import { EXIT } from '../command-error.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { type ActorDescription, readActor } from '../mesh/read-actor.ts'
 import type { ActorStats, FunctionStats, StreamVitals } from '../../index.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
@@ -66,6 +67,7 @@ async function advise({ id, parent }: ActorDescription, output: Output): Promise
 function factsOf(vitals: Vitals): readonly (readonly [string, string])[] {
   return [
     ['process', showProcess(vitals)],
+    ['shipped code', visible(shortVersion(vitals.code ?? ''))],
     ['processor', `${showShare(vitals.cpu.share)}, event loop busy ${showShare(vitals.eventLoop.utilization)}`],
     ['timers late', showDelay(vitals.eventLoop.delayMs)],
     ['memory', showMemory(vitals.memory)],

@@ -1,5 +1,6 @@
 // Turns the model's actors into the rows that a page shows. Control characters are escaped here.
 import type { ActorRef, ActorVitals, FunctionDescription } from '../../index.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { type ActorView, healthOf, type MeshModel } from '../model/mesh-model.ts'
 import type { ShownLine } from '../model/log-follower.ts'
@@ -107,6 +108,7 @@ export function actorDetail(
     Machine: `${vitals.host} (${vitals.platform}, ${vitals.arch})`,
     Process: `${vitals.pid}${vitals.startMethod === 'thread' ? ', as a thread' : ''}`,
     Version: versions.program,
+    'Shipped code': vitals.code === undefined ? null : shortVersion(vitals.code),
     Runtime: `greenroom ${greenroomVersionOf(vitals)}, Node ${versions.node}`,
     'Loop delay': eventLoop.delayMs && `${showMs(eventLoop.delayMs.p99)} (p99)`,
     'Round trip': rttMs === undefined ? null : showMs(rttMs),

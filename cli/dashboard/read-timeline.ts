@@ -3,7 +3,7 @@ import { Ring } from '../../node/async/ring.ts'
 import { MAX_MODEL_EVENTS } from '../model/mesh-model.ts'
 import { showHistoryGap } from '../output/show-entry.ts'
 import type { Timeline, TimelineQuery, TimelineRow } from './messages.ts'
-import { entryRow, refersTo } from './timeline-rows.ts'
+import { ACT_TYPES, entryRow, refersTo } from './timeline-rows.ts'
 
 /** Rows on one page of the timeline. */
 const PAGE_ROWS = 100
@@ -104,7 +104,8 @@ class Collector {
 
   #matches({ tone, type, parts }: TimelineRow): boolean {
     const { only } = this.#query
-    if (only && !{ failures: tone === 'bad', elections: tone === 'arbiter', acts: type === 'act' }[only]) return false
+    if (only && !{ failures: tone === 'bad', elections: tone === 'arbiter', acts: ACT_TYPES.has(type) }[only])
+      return false
     if (this.#words.length === 0) return true
     const sentence = parts.map((part) => (typeof part === 'string' ? part : part.name)).join('')
     const text = `${type} ${sentence}`.normalize().toLowerCase()

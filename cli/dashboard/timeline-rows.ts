@@ -40,7 +40,8 @@ const ENDINGS = new Set([
   'act cancel',
   'act drain',
 ])
-const BY_OPERATOR = new Set(['act', 'deployed', 'undeployed'])
+/** The types of an operator's acts. */
+export const ACT_TYPES: ReadonlySet<string> = new Set(['act', 'code', 'deployed', 'undeployed'])
 
 const rows = new WeakMap<MeshEvent, TimelineRow>()
 let serial = 0
@@ -106,7 +107,7 @@ function withLinks(sentence: string, source: MeshEvent | HistoryEntry): Timeline
   for (const [field, ref] of Object.entries(source)) {
     if (!isRef(ref) || ref.id === '') continue
     // An operator is no member, and so has no page.
-    const link = BY_OPERATOR.has(source.type) && field === 'by' ? refOf(ref).name : refOf(ref)
+    const link = ACT_TYPES.has(source.type) && field === 'by' ? refOf(ref).name : refOf(ref)
     parts = parts.flatMap((part) =>
       typeof part === 'string'
         ? part.split(showRef(ref)).flatMap((text, i) => (i === 0 ? [text] : [link, text]))

@@ -1,12 +1,17 @@
 import type { ActorRef } from '../../index.ts'
+import { CODE_GROUP } from '../../features/code/code-host.ts'
 import { DEPLOYMENTS } from '../../features/deploy/builtins.ts'
-import { type DeploymentRow, deploymentRows, type HostDeployments } from '../../features/deploy/deployment-rows.ts'
+import {
+  type DeploymentRow,
+  deploymentRows,
+  findHost,
+  type HostDeployments,
+} from '../../features/deploy/deployment-rows.ts'
 import { readDeployments } from '../../features/deploy/shapes.ts'
 import { askAll, unanswered } from '../../features/observer/ask-all.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 
-const CODE_GROUP = 'greenroom:code'
 /** Time between two requests of a live view for the deployments of a root with `allowCode`. @limit Observing */
 export const DEPLOYMENTS_POLL_MS = 2_000
 /** Departed hosts whose deployments are still shown. The oldest is dropped first. */
@@ -22,7 +27,7 @@ export interface DeploymentsView {
 /** Polls the roots that accept code. It sends nothing in a mesh without any. */
 export class DeploymentReader {
   readonly #meshView: MeshView
-  /** The last answer of each host, so that a deployment stays listed when all its hosts are away. */
+  /** Includes old answers about deployments that no present host knows, so that those stay listed as away. */
   #answers: readonly HostDeployments[] = []
 
   constructor(meshView: MeshView) {
@@ -37,8 +42,16 @@ export class DeploymentReader {
     const fresh = answers.flatMap(({ actor: { name, id }, value }) =>
       value === undefined ? [] : [{ host: { name, id }, deployments: value }],
     )
-    // A root that does not keep its identity comes back with a new id.
-    const old = this.#answers.filter(({ host }) => !fresh.some((one) => isSameHost(one.host, host)))
+    const listed = new Set(fresh.flatMap(({ deployments }) => deployments.map(({ name }) => name)))
+    const old = this.#answers
+      .filter(
+        ({ host }) =>
+          findHost(
+            fresh.map((one) => one.host),
+            host,
+          ) === undefined,
+      )
+      .map(({ host, deployments }) => ({ host, deployments: deployments.filter(({ name }) => !listed.has(name)) }))
     this.#answers = [...old.filter(({ deployments }) => deployments.length > 0).slice(-MAX_DEPARTED_HOSTS), ...fresh]
     const silent = unanswered(answers).map(({ actor: { name, id }, silent: why }) => ({ host: { name, id }, why }))
     const rows = deploymentRows(this.#answers).map((row): DeploymentRow => {
@@ -53,8 +66,4 @@ export class DeploymentReader {
 export function deploymentTone({ state, behind }: DeploymentRow): 'good' | 'warn' | 'bad' {
   if (state === 'restarting' || state === 'unreadable') return 'bad'
   return state === 'running' && !behind ? 'good' : 'warn'
-}
-
-function isSameHost(a: ActorRef, b: ActorRef): boolean {
-  return a.id === b.id || a.name === b.name
 }

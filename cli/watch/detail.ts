@@ -1,4 +1,5 @@
 import type { ActorTree, ActorVitals, ChildTree, FunctionStats } from '../../index.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
 import { type ActorView, healthOf } from '../model/mesh-model.ts'
 import {
   labelsOf,
@@ -69,6 +70,7 @@ function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
     ['round trip', rttMs === undefined ? '' : showMs(rttMs)],
     ['does not answer', silent === undefined ? '' : visible(silent)],
     ['version', visible(member.version ?? '')],
+    ['shipped code', visible(shortVersion(vitals?.code ?? ''))],
     ['tags', visible(labelsOf(member).join(' '))],
     ['serves', visible(member.modules.join(', '))],
   ]

@@ -94,6 +94,10 @@ export const code: Feature<CodeFeatureOptions, CodeSettings, { readonly shipped?
     if (shipped !== undefined) (await import('./user-paths.ts')).showUserPathsInStacks(shipped)
     return codeCacheMb !== undefined && (await (await import('./accept-code.ts')).acceptCode(codeCacheMb, actor))
   },
+  vitals(runtime) {
+    const { shipped } = settingsOf<CodeSettings>(runtime)
+    return shipped && Promise.resolve({ code: shipped.version })
+  },
   spawned: ({ shipped }) => shipped && { code: shipped.version },
   bootFailed: async ({ shipped }, failure) =>
     shipped === undefined ? failure : (await import('./user-paths.ts')).explainBootFailure(shipped, failure),

@@ -85,7 +85,7 @@ export function isSameRelease(a: Release | undefined, b: Release | undefined): b
 }
 
 /** By id, or else by name: a root that does not keep its identity comes back with a new id. */
-function findHost<Host extends HostRef>(hosts: readonly Host[], { id, name }: HostRef): Host | undefined {
+export function findHost<Host extends HostRef>(hosts: readonly Host[], { id, name }: HostRef): Host | undefined {
   return hosts.find((host) => host.id === id) ?? hosts.find((host) => host.name === name)
 }
 

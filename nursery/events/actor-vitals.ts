@@ -43,6 +43,8 @@ export interface ActorVitals extends ActorReading {
   readonly leftOut: number
   /** Traffic with other trees, at most 256. Older builds omit the field. */
   readonly traffic?: readonly TrafficVitals[]
+  /** The id of the version of shipped code that it runs, if any. */
+  readonly code?: string
   /** A hosting root's modules that differ from an owner's copy, at most 32. Absent if there are none. */
   readonly staleCode?: readonly StaleCodeVitals[]
   readonly discovery: ActorReading['discovery'] & {
