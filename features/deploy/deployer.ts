@@ -236,8 +236,12 @@ export class Deployer {
 
 /** A stack does not leave its tree with an error, so the frames in the user's code go into the message. */
 function explain({ message, cause }: BootFailed, { project }: Release): GreenroomError {
-  const lines = cause instanceof Error ? (cause.stack ?? '').split('\n') : []
+  const stack = cause instanceof Error ? (cause.stack ?? '') : ''
   const folders = [project, projectPath(project)]
-  const frames = lines.filter((line) => line.startsWith('    at ') && folders.some((folder) => line.includes(folder)))
-  return new GreenroomError('DEPLOY_FAILED', truncate([message, ...frames].join('\n'), MAX_PROBLEM_TEXT))
+  // Node puts the place of a syntax error, with the line, before the message.
+  const place = folders.some((folder) => stack.startsWith(folder)) ? stack.split(/\n+\w*Error\b/, 1) : []
+  const isOwnFrame = (line: string): boolean =>
+    line.startsWith('    at ') && folders.some((folder) => line.includes(folder))
+  const lines = [message, ...place, ...stack.split('\n').filter(isOwnFrame)]
+  return new GreenroomError('DEPLOY_FAILED', truncate(lines.join('\n'), MAX_PROBLEM_TEXT))
 }

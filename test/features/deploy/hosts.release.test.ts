@@ -24,6 +24,7 @@ expectNothingLeft(10_000)
 vi.setConfig({ testTimeout: 300_000 })
 
 const LISTEN = '/ip4/127.0.0.1/tcp/0'
+const NEVER_LOADS = "console.log('loading'); await new Promise((go) => setTimeout(go, 1e6))"
 let laptop: JoinedMesh
 let project: ShopProject
 
@@ -153,8 +154,8 @@ test('a host that was away is named, is then behind, and catches up with the nex
 })
 
 test('a failure on one host ends the rollout, and a rollback evens the hosts out', async () => {
-  await using _hosts = new AsyncDisposableStack()
-  for (const name of ['alpha', 'beta', 'gamma']) _hosts.use(await up(name))
+  await using hosts = new AsyncDisposableStack()
+  for (const name of ['alpha', 'beta', 'gamma']) hosts.use(await up(name))
   await deploy(0, project.write('one'), '--on', 'alpha,beta,gamma', '--group', 'shops')
   const top = "if (process.env.XDG_STATE_HOME!.includes('beta')) throw new Error('not on beta')"
   const { stdout, stderr } = await deploy(1, project.write('two', { top }), '--group', 'stalls')
@@ -164,6 +165,24 @@ test('a failure on one host ends the rollout, and a rollback evens the hosts out
   await command(0, 'undeploy', 'shop', '--on', 'beta')
   await expectStates({ 'shop@alpha': 'running', 'shop@gamma': 'running' })
   expect(await rows()).toMatchObject([{ groups: ['shops'] }, { groups: ['shops'] }])
+})
+
+test('a syntax error in an imported file is shown with its line, and a failed first deploy leaves nothing', async () => {
+  await using alpha = await up('alpha')
+  writeFileSync(join(project.folder, 'till.ts'), '// The till\nconst total: = 3\n')
+  const { stderr } = await deploy(1, project.write('one', { top: "import './till.ts'" }), '--on', 'alpha')
+  expect(stderr).toMatch(/caf%C3%A9\/till\.ts:2\n[^]*const total: = 3/)
+  expect(await rows()).toEqual([])
+  expect(existsSync(join(alpha.kept, 'deployments'))).toBe(false)
+})
+
+test('a record that cannot be written leaves the old version serving', async () => {
+  await using alpha = await up('alpha')
+  await deploy(0, project.write('one'), '--on', 'alpha', '--group', 'shops')
+  chmodSync(join(alpha.kept, 'deployments'), 0o755)
+  expect((await deploy(1, project.write('two'))).stderr).toContain('chmod 700')
+  await eventually('one shop is left', () => findActors('shop').length === 1)
+  expect(await edition()).toBe('one')
 })
 
 test('--stop-first hands a port over, and restores the old version if the new one fails', async () => {
@@ -229,8 +248,7 @@ test.each([[[]], [['--stop-first']]])('Ctrl-C during a start leaves the old vers
   await using alpha = await up('alpha')
   await deploy(0, project.write('one'), '--on', 'alpha', '--group', 'shops')
   const [before] = await rows()
-  const top = "console.log('loading'); await new Promise((go) => setTimeout(go, 1e6))"
-  const running = startInProcess('deploy', project.write('two', { top }), ...flags, '--mesh', 'studio')
+  const running = startInProcess('deploy', project.write('two', { top: NEVER_LOADS }), ...flags, '--mesh', 'studio')
   await alpha.program.waitForLine('loading', 30_000)
   running.interrupt()
   expect((await running.waitForExit()).code).toBe(130)
@@ -294,8 +312,10 @@ test('deploying needs its right, and a deployment outlasts the grant', async () 
   await grant('deploy')
   await deploy(0, project.write('two'))
   const [before] = await rows()
+  const starting = deploy(1, project.write('three', { top: NEVER_LOADS }))
+  await alpha.program.waitForLine('loading', 30_000)
   await alpha.machine.run('revoke', holder)
-  await deploy(1, project.write('three'))
+  expect((await starting).stderr).toContain('was revoked')
   expect(JSON.parse(await alpha.machine.run('deployments', '--json'))).toEqual([before])
 })
 
