@@ -4,6 +4,8 @@ import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { BootFailed, moveOnAfter, openNursery, openPool, run, waitForActor } from '../../../index.ts'
 import { greenroom, greenroomWith } from '../../cli/support/greenroom.ts'
+import { openTerminal } from '../../cli/support/terminal.ts'
+import { shows } from '../../cli/support/watched.ts'
 import { hosted } from '../../nursery/spawn/fixtures/released-host.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -67,7 +69,7 @@ test('a local pool that opens with fewer workers says why', async () => {
   )
 })
 
-test('doctor shows a difference until it is fixed', async () => {
+test('doctor and watch show a difference until it is fixed', async () => {
   const files = shopFiles()
   captureLog()
   const { price } = await importShop(checkOut(files))
@@ -78,7 +80,12 @@ test('doctor shows a difference until it is fixed', async () => {
     expect((await greenroom('doctor', ...MESH)).stdout).toMatch(
       /warning +stale code: on alpha .*differs from that of laptop .* in shop\/lib\/tax.js\n.*--ship/,
     )
+    using terminal = openTerminal(runtime.path, 140, 40, ['watch', ...MESH])
+    await shows(terminal, 'alpha is stale', /alpha +stale/, 30_000)
+    terminal.press('/', ...Array.from('alpha'), 'Enter', 'Enter')
+    await shows(terminal, 'the file is named', /stale code +the code differs .* shop\/lib\/tax.js/)
     write(there, files)
+    await shows(terminal, 'the note is gone', (screen) => !screen.includes('stale'))
     expect((await greenroom('doctor', ...MESH)).stdout).not.toContain('stale code')
   }, OWNER)
 })

@@ -21,7 +21,7 @@ export function write(folder: string, files: Files): void {
 }
 
 /** A folder that is removed after the test. */
-export function folderWith(files: Files): string {
+function folderWith(files: Files): string {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'greenroom stalé ')))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
   write(folder, files)
