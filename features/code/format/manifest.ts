@@ -64,7 +64,7 @@ export interface CodeVersion {
   readonly id: string
   /** The manifest of packages, if there is one, and then that of own files. */
   readonly manifests: readonly EncodedManifest[]
-  /** The contents of these files, one after the other, in pieces of bounded size. */
+  /** The contents of these files, one after the other, in pieces of bounded size. A piece may be overwritten by the next. */
   read(files: readonly FileEntry[]): AsyncIterable<Uint8Array>
 }
 

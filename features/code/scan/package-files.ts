@@ -75,7 +75,7 @@ export async function* readPackageFile({ path, hash, size, changedAt }: PackageF
   let length = 0
   for await (const piece of piecesOf(path, size)) {
     if ((length += piece.length) > size) break
-    yield Buffer.from(piece)
+    yield piece
   }
   if (length !== size) throw changed()
 }

@@ -1,5 +1,5 @@
-import { pipeline } from 'node:stream/promises'
-import { createZstdCompress } from 'node:zlib'
+import type { Writable } from 'node:stream'
+import { constants, createZstdCompress } from 'node:zlib'
 import { ProtocolError } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
 import { LoopTimer } from '../../../node/scopes/loop-timer.ts'
@@ -16,6 +16,8 @@ import { stalled, UPLOAD_STALL_MS } from './stall.ts'
 const BATCH_BYTES = 512 * 1024
 /** Compressed bytes in one item of the stream. @limit Internal */
 const ITEM_BYTES = 64 * 1024
+/** zstd's default level sends a tenth less, and takes several times the CPU time. */
+const LEVEL = 1
 
 const release = v.pattern('a version', /^[\w.+-]{1,64}$/)
 const run = v.map(v.tuple({ first: v.count, parts: v.count, offset: v.count }), (one) => {
@@ -78,9 +80,9 @@ export async function upload<V extends CodeVersion>(
   const totalBytes = files.reduce((sum, { size }) => sum + size, 0)
 
   async function* compressed(): AsyncGenerator<Uint8Array> {
-    const zstd = createZstdCompress({ chunkSize: BATCH_BYTES })
+    const zstd = createZstdCompress({ chunkSize: BATCH_BYTES, params: { [constants.ZSTD_c_compressionLevel]: LEVEL } })
     // An error ends the loop below, too.
-    pipeline(inBatches(version.read(files)), zstd).catch(() => {})
+    feed(zstd, version.read(files)).catch((error: unknown) => zstd.destroy(error as Error))
     for await (const piece of zstd as AsyncIterable<Uint8Array>) {
       sentBytes += piece.length
       for (let at = 0; at < piece.length; at += ITEM_BYTES) yield piece.subarray(at, at + ITEM_BYTES)
@@ -120,17 +122,30 @@ async function unlessStalled<T>(requestBytes: number, body: (moved: () => void) 
   return result.value
 }
 
-async function* inBatches(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let batch: Uint8Array[] = []
-  let bytes = 0
-  for await (const piece of pieces) {
-    batch.push(piece)
-    if ((bytes += piece.length) < BATCH_BYTES) continue
-    yield batch.length === 1 ? piece : Buffer.concat(batch)
-    batch = []
-    bytes = 0
-  }
-  if (bytes > 0) yield Buffer.concat(batch)
+/** Fills one batch while zstd works on the other. New buffers would pile up until the next garbage collection. */
+async function feed(zstd: Writable, pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  let [batch, other] = [Buffer.allocUnsafe(BATCH_BYTES), Buffer.allocUnsafe(BATCH_BYTES)]
+  let filled = 0
+  let written: Promise<unknown> | undefined
+  for await (const piece of pieces)
+    for (let at = 0; at < piece.length;) {
+      const part = piece.subarray(at, (at += BATCH_BYTES - filled))
+      batch.set(part, filled)
+      if ((filled += part.length) < BATCH_BYTES) break
+      await written
+      if (zstd.destroyed) return
+      written = write(zstd, batch)
+      ;[batch, other, filled] = [other, batch, 0]
+    }
+  zstd.end(batch.subarray(0, filled))
+}
+
+/** Resolves when the stream is done with the bytes, or has closed. */
+async function write(stream: Writable, bytes: Uint8Array): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<unknown>()
+  stream.once('close', resolve).write(bytes, resolve)
+  await promise
+  stream.off('close', resolve)
 }
 
 function readReply<T>(shape: v.Shape<T>, reply: unknown): T {

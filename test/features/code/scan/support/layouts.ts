@@ -74,7 +74,7 @@ export function packagePathsOf({ packages }: ProjectVersion): string[] {
 
 export async function contentOf(version: ProjectVersion, path: string): Promise<Buffer> {
   const file = version.manifests.flatMap(({ manifest }) => manifest.files).find((each) => each.path === path)!
-  return Buffer.concat(await Array.fromAsync(version.read([file])))
+  return Buffer.concat(await Array.fromAsync(version.read([file]), (piece) => Buffer.from(piece)))
 }
 
 /** Writes a version's trees as a host does, removes the project, and returns the path of the first entry. */
