@@ -1,0 +1,136 @@
+// Deploying with the installed package, to hosts that have only greenroom, no registry and no view of the project.
+import { rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import type { DeploymentRow } from '../../features/deploy/deployment-rows.ts'
+import { whyNoNetwork } from '../hosts/support/network.ts'
+import { eventually } from '../support/eventually.ts'
+import { INSTALL_MS, newProject } from '../support/installed.ts'
+import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
+import { newWorkspace, writeFiles } from './support/workspace.ts'
+
+const reason = whyNoNetwork()
+const BROKEN = 5
+
+/** Calls take a while, so that each drain meets some. */
+const shop = (edition: number): string => `import { expose, sleep } from 'greenroom'
+import { logo } from './images.ts'
+
+${edition === BROKEN ? "throw new Error('the shop is on fire')" : ''}
+export async function serve() {
+  await sleep(100)
+  const { host, size } = await logo(8, '')
+  return 'edition ${edition} on ' + host + ': ' + size
+}
+export const shop = expose(import.meta, { serve }, 'shop')
+`
+
+/** Eight callers without retries. Prints each new answer and every failure, until its input ends. */
+const LOAD = `import { run, service } from 'greenroom'
+
+let isOver = false
+process.stdin.on('end', () => (isOver = true)).resume()
+const seen = new Set()
+async function keepCalling() {
+  while (!isOver) {
+    const answer = await service('shops').call('shop#serve').catch((error) => console.log('failed: ' + error))
+    if (answer !== undefined && !seen.has(answer)) console.log(answer)
+    seen.add(answer)
+  }
+}
+await run(() => Promise.all(Array.from({ length: 8 }, keepCalling)))
+`
+
+describe.skipIf(reason !== undefined)(
+  `deploying${reason === undefined ? '' : `: ${reason}`}`,
+  { timeout: 2 * INSTALL_MS },
+  () => {
+    let bare: string
+    let workspace: string
+
+    beforeAll(async () => {
+      bare = await newProject()
+      workspace = await newWorkspace('npm')
+      await writeFiles(workspace, { 'app/load.ts': LOAD })
+    }, INSTALL_MS)
+    afterAll(async () => {
+      for (const folder of [bare, dirname(workspace)]) await rm(folder, { recursive: true, force: true })
+    })
+
+    async function deploy(
+      hosts: CodeHosts,
+      edition: number,
+      ...on: string[]
+    ): Promise<{ code: number | null; output: string }> {
+      await writeFiles(workspace, { 'app/shop.ts': shop(edition) })
+      const command = await hosts.start('deploy', 'shop.ts', '--group', 'shops', '--on', ...on)
+      const { code } = await command.waitForExit(2 * STEP_MS)
+      return { code, output: [...command.stdout, ...command.stderr].join('\n') }
+    }
+
+    async function deployments(hosts: CodeHosts): Promise<DeploymentRow[]> {
+      return JSON.parse(await hosts.greenroom('deployments', '--json')) as DeploymentRow[]
+    }
+
+    test('ten redeploys under load, one of them broken, fail no call', async () => {
+      const hosts = new CodeHosts(['alpha', 'beta'], { workspace, bare })
+      const peers = { alpha: await hosts.up('alpha'), beta: await hosts.up('beta') }
+      expect(await deploy(hosts, 0, 'alpha', 'beta')).toMatchObject({ code: 0 })
+      const load = await hosts.start('run', 'load.ts')
+      const bothServe = async (edition: number): Promise<void> => {
+        for (const name of Object.keys(peers)) await load.waitForLine(`edition ${edition} on ${name}: 8x4`, STEP_MS)
+      }
+      await bothServe(0)
+
+      const redeploy = async (...editions: number[]): Promise<void> => {
+        for (const edition of editions) {
+          const { code, output } = await deploy(hosts, edition, 'alpha', 'beta')
+          expect(code, `output: ${output}`).toBe(0)
+          await bothServe(edition)
+        }
+      }
+      await redeploy(1, 2, 3, 4)
+      const before = await deployments(hosts)
+      const broken = await deploy(hosts, BROKEN, 'alpha', 'beta')
+      expect(broken.output).toContain('the shop is on fire')
+      expect(broken.code).toBe(1)
+      expect(await deployments(hosts)).toMatchObject(
+        before.map(({ version, actor }) => ({ version, actor, state: 'running' })),
+      )
+      await redeploy(6, 7, 8, 9, 10)
+
+      load.endInput()
+      expect((await load.waitForExit(STEP_MS)).code).toBe(0)
+      expect(load.stdout.filter((line) => line.startsWith('failed'))).toEqual([])
+
+      await hosts.greenroom('undeploy', 'shop', '--on', 'alpha', 'beta')
+      expect(await deployments(hosts)).toEqual([])
+      for (const [name, { pid }] of Object.entries(peers))
+        await eventually(
+          `only the peer is left on ${name}`,
+          () => hosts.machines.network.pidsOn(hosts.host(name)).join() === String(pid),
+        )
+    })
+
+    test('a host that is killed and started again runs its deployment, and is behind if it missed one', async () => {
+      const hosts = new CodeHosts(['alpha', 'beta'], { workspace, bare })
+      for (const name of ['alpha', 'beta']) await hosts.up(name)
+      const states = async (): Promise<string> =>
+        (await deployments(hosts))
+          .map(({ host, state, behind }) => `${host.name} ${state}${behind ? ' behind' : ''}`)
+          .join(', ')
+      const until = async (expected: string): Promise<unknown> =>
+        await eventually(expected, async () => (expect(await states()).toBe(expected), true), STEP_MS)
+      expect(await deploy(hosts, 1, 'alpha', 'beta')).toMatchObject({ code: 0 })
+
+      hosts.machines.network.killProcesses(hosts.host('beta'))
+      await until('alpha running, beta away')
+      expect(await deploy(hosts, 2, 'alpha')).toMatchObject({ code: 0 })
+      await hosts.up('beta')
+      await until('alpha running, beta running behind')
+
+      const load = await hosts.start('run', 'load.ts')
+      for (const answer of ['edition 2 on alpha', 'edition 1 on beta']) await load.waitForLine(answer, STEP_MS)
+    })
+  },
+)

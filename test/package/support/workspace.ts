@@ -1,0 +1,84 @@
+// A workspace with zod, sharp, a TypeScript sibling and a data file, as npm and pnpm install it.
+import { mkdir, mkdtemp, realpath, rename, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { execute, installTools, newProject, npm, packedTarball } from '../../support/installed.ts'
+
+const IMAGES = `import { existsSync, readFileSync } from 'node:fs'
+import { scaled } from '@studio/sizes'
+import { expose } from 'greenroom'
+import sharp from 'sharp'
+import { z } from 'zod'
+
+export async function logo(width: unknown, project: string) {
+  const picture = sharp(readFileSync(new URL('data/logo.svg', import.meta.url)))
+  const { info } = await picture.resize(scaled(z.number().parse(width))).png().toBuffer({ resolveWithObject: true })
+  const where = { host: process.env.TEST_HOST, node: process.versions.node, seesProject: existsSync(project) }
+  return { size: info.width + 'x' + info.height, ...where }
+}
+export const images = expose(import.meta, { logo })
+`
+
+/** Keeps a pool on the host that it is given, and prints the outcome for each width that it reads. */
+const MAIN = `import { createInterface } from 'node:readline'
+import { inspect } from 'node:util'
+import { openPool, run } from 'greenroom'
+import { images, logo } from './images.ts'
+
+const [on, waitMs = '30000'] = process.argv.slice(2)
+await run(() => openPool({ modules: [images], on: on.split(','), size: 2, waitMs: Number(waitMs) }, async (pool) => {
+  for await (const line of createInterface({ input: process.stdin })) {
+    const [id, width] = JSON.parse(line)
+    const failed = (error) => ({ error: inspect(error) })
+    console.log(JSON.stringify({ id, ...(await pool.run(logo, width, import.meta.filename).catch(failed)) }))
+  }
+}))
+`
+
+/** The sibling's source. It throws at line 2, column 24. */
+export const sizes = (factor: number): string => `export function scaled(width: number): number {
+  if (width < 1) throw new RangeError('too narrow')
+  return width * ${factor}
+}
+`
+
+export const SOURCES = {
+  'sizes/index.ts': sizes(1),
+  'app/images.ts': IMAGES,
+  'app/main.ts': MAIN,
+  'app/data/logo.svg': '<svg xmlns="http://www.w3.org/2000/svg" width="40" height="20"><circle r="9"/></svg>',
+  'app/.env': 'TOKEN=private\n',
+}
+
+export async function writeFiles(folder: string, files: Record<string, string | Uint8Array>): Promise<void> {
+  for (const [path, content] of Object.entries(files)) {
+    await mkdir(dirname(join(folder, path)), { recursive: true })
+    await writeFile(join(folder, path), content)
+  }
+}
+
+/** Returns the workspace's folder, whose name has a space and an accent. The caller removes the folder above it. */
+export async function newWorkspace(tool: 'npm' | 'pnpm'): Promise<string> {
+  const folder = join(await realpath(await mkdtemp(join(tmpdir(), 'greenroom-workspace-'))), 'my café')
+  const dependencies = {
+    '@studio/sizes': tool === 'npm' ? '*' : 'workspace:*',
+    greenroom: `file:${await packedTarball()}`,
+    sharp: '0.35.6',
+    zod: '4.6.7',
+  }
+  const member = { version: '1.0.0', type: 'module' }
+  // For its lockfile.
+  if (tool === 'npm') await rename(await newProject(), folder)
+  await writeFiles(folder, {
+    ...SOURCES,
+    'package.json': JSON.stringify({ private: true, ...(tool === 'npm' && { workspaces: ['app', 'sizes'] }) }),
+    'sizes/package.json': JSON.stringify({ name: '@studio/sizes', ...member, exports: './index.ts' }),
+    'app/package.json': JSON.stringify({ name: 'app', ...member, dependencies, greenroom: { include: ['data/**'] } }),
+  })
+  if (tool === 'npm') await npm(['install'], folder)
+  else {
+    await writeFile(join(folder, 'pnpm-workspace.yaml'), 'packages: [app, sizes]\n')
+    await execute(join(await installTools('pnpm@12.30.1'), 'node_modules/.bin/pnpm'), ['install'], folder)
+  }
+  return folder
+}
