@@ -35,6 +35,7 @@ export type Command =
       readonly windowMs: number
     }
   | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query' }
+  | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
@@ -100,6 +101,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair has no service')
     case 'history':
       throw new Error('this pair keeps no history')
+    case 'ship':
+      throw new Error('this pair ships no code')
     case 'step':
       return { us: coreStep(command.windowMs) }
     case 'profile':

@@ -7,6 +7,7 @@ import { GRANT_MEASURES } from './grants/grant-measures.ts'
 import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 import { HISTORY_MEASURES } from './history/history-measures.ts'
+import { SHIP_MEASURES } from './ship/ship-measures.ts'
 import { TRANSPORT_MEASURES } from './transport/transport-measures.ts'
 import { GUEST_MEASURES } from './guest/guest-measures.ts'
 
@@ -142,6 +143,7 @@ export const MEASURES: readonly Measure[] = [
   ...TRANSPORT_MEASURES,
   ...HOSTS_MEASURES,
   ...HISTORY_MEASURES,
+  ...SHIP_MEASURES,
   {
     id: 'allocation',
     pairs: ['greenroom', ...FLOORS],

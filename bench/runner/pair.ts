@@ -17,6 +17,7 @@ export const PAIRS = {
   service: { file: '../service/service.ts', env: {} },
   guest: { file: '../guest/guest.ts', env: {} },
   history: { file: '../history/history.ts', env: {} },
+  ship: { file: '../ship/ship.ts', env: {} },
   'roots-tcp': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'tcp' } },
   'bare-tcp': { file: '../floors/tcp.ts', env: {} },
   'roots-ws': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'ws' } },
@@ -31,8 +32,8 @@ export const PAIRS = {
 
 export type PairName = keyof typeof PAIRS
 
-/** Timeout for a pair's start and for each command. */
-const TIMEOUT_MS = 60_000
+/** Timeout for a pair's start and for each command. `ship` builds and installs the package as it starts. */
+const TIMEOUT_MS = 240_000
 /** Time that a disconnected pair has to exit before it is killed. */
 const END_MS = 5_000
 

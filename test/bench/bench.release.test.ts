@@ -29,7 +29,7 @@ const SPAWNING = ['cold', 'spawn']
 const LIVES = ['warm', 'thread', 'many', 'threads', 'cancel', 'reap', 'idle']
 const MESH = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('discovery-'))
 const HOSTS = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('hosts-'))
-const FAMILIES = ['network', 'values', 'pool', 'service', 'guest', 'grants', 'topic', 'transport', 'history']
+const FAMILIES = ['network', 'values', 'pool', 'service', 'guest', 'grants', 'topic', 'transport', 'history', 'ship']
   .map((family) =>
     MEASURES.filter((one) => one.id.startsWith(family) && one.whyNot?.() === undefined).map(({ id }) => id),
   )
@@ -53,6 +53,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
             .map((pair) =>
               pair === 'mesh' ||
               pair === 'history' ||
+              pair === 'ship' ||
               pair === 'metrics' ||
               pair === 'pool' ||
               pair === 'topic' ||
@@ -87,6 +88,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
       id.startsWith('grants-') ||
       id.startsWith('discovery-') ||
       id.startsWith('history-') ||
+      id.startsWith('ship-') ||
       id.startsWith('hosts-')
         ? []
         : [{ id, number: ratio }]),

@@ -46,7 +46,10 @@ describe.skipIf(reason !== undefined)(`the tutorial's service${reason === undefi
       expect(page).toContain(line)
       const [command, ...args] = [...host.command, 'sh', '-c', `PATH="${project}/node_modules/.bin:$PATH" ${line}`]
       // Beta has only the command.
-      return await execute(command, args, host === beta ? '/' : project, { timeout: STEP_MS, env: { ...machines.env(host), ...env } })
+      return await execute(command, args, host === beta ? '/' : project, {
+        timeout: STEP_MS,
+        env: { ...machines.env(host), ...env },
+      })
     }
     const start = async (file: string): Promise<Program> => {
       const options = { cwd: project, command: alpha.command, env: machines.env(alpha), fromModules: true }
