@@ -20,7 +20,7 @@ import type { Release } from './deployment.ts'
 const DEPLOYED_BACKOFF_MS = 100
 const DEPLOYED_BACKOFF_MAX_MS = 30_000
 /** A deployed actor's import may take this long, and so may a main function block it at first. @limit Shipping */
-export const DEPLOYED_START_MS = 60_000
+const DEPLOYED_START_MS = 60_000
 
 const RESTARTS = {
   strategy: 'one-for-one',

@@ -8,7 +8,7 @@ import { type DeploymentStatus, type DeployOrder, HOST_STATES, type UndeployOrde
 
 /** Deployments on one host, and hosts of one deployment. More are refused. @limit Shipping, with MAX_DEPLOYMENT_HOSTS */
 export const MAX_DEPLOYMENTS = 256
-export const MAX_DEPLOYMENT_HOSTS = 1_024
+const MAX_DEPLOYMENT_HOSTS = 1_024
 
 /** A deployment's name. @limit Shipping */
 // Its file name can be three times as long.

@@ -75,9 +75,11 @@ export async function deploy(given: string | undefined, options: Options): Promi
       const from = { project: pathToFileURL(join(folder, sep)).href, sentWith: ownVersions() }
       return { ...shared, ...from, version: id, entry: entries[0]! }
     }
-    await rollOut({ deployment, targets, isRollback: false, releaseFor }, hosts, meshView, output).finally(() =>
-      project.close(),
-    )
+    try {
+      await rollOut({ deployment, targets, isRollback: false, releaseFor }, hosts, meshView, output)
+    } finally {
+      await project.close()
+    }
   })
 }
 
