@@ -1,4 +1,4 @@
-import { openPool, run } from 'greenroom'
+import { openPool, run } from '../../index.ts'
 import { count, words } from './words.ts'
 
 await run(() =>

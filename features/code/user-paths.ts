@@ -34,19 +34,21 @@ export function ownVersions(): string {
 /** Puts the user's paths into the failure, and adds what may differ from the user's machine. */
 export function explainBootFailure(shipped: Shipped, { error, module }: BootFailure): BootFailure {
   const show = userPaths(shipped)
-  if (error instanceof Error) {
-    const isMissing = /^(?:ENOENT|(?:ERR_)?MODULE_NOT_FOUND)$/.test(String((error as NodeJS.ErrnoException).code))
-    const cure = isMissing ? '; a file that no literal import names needs greenroom.include in package.json' : ''
-    const sender = shipped.sentWith === undefined ? '' : `, the sender ${shipped.sentWith}`
-    // Some errors have read-only fields.
-    Reflect.set(error, 'stack', show(error.stack ?? ''))
-    Reflect.set(
-      error,
-      'message',
-      `${show(error.message)} (shipped code; the host has ${ownVersions()}${sender}${cure})`,
-    )
-  }
-  return { error, module: module && show(module) }
+  // Some errors have read-only fields.
+  if (error instanceof Error)
+    for (const field of ['stack', 'message'] as const) Reflect.set(error, field, show(error[field] ?? ''))
+  const sender = shipped.sentWith === undefined ? '' : `, the sender ${shipped.sentWith}`
+  const advice = ` (shipped code; the host has ${ownVersions()}${sender})${cureFor(error)}`
+  return { error, module: module && show(module), advice }
+}
+
+function cureFor(error: unknown): string {
+  const code = String((error as NodeJS.ErrnoException | undefined)?.code)
+  if (/^(?:ENOENT|(?:ERR_)?MODULE_NOT_FOUND)$/.test(code))
+    return '. If the project has it, but no literal import names it, add it to greenroom.include in package.json. Path aliases need a compiler: ship its output'
+  return /^ERR_(?:UNSUPPORTED_TYPESCRIPT_SYNTAX|UNKNOWN_FILE_EXTENSION)$/.test(code)
+    ? '. Hosts load TypeScript with plain Node: compile it, and ship the output'
+    : ''
 }
 
 function anyTreeIn(trees: string): RegExp {

@@ -109,10 +109,13 @@ const event: v.Shape<PlacementEvent> = v.variant('type', [
     type: v.oneOf('ready'),
     target: v.object({ name: text, id: text, addresses: v.list(text, MAX_PLACED_ADDRESSES) }),
   }),
-  v.map(v.object({ type: v.oneOf('bootFailed'), failure, module: v.optional(text) }), (read) => ({
-    ...read,
-    module: read.module,
-  })),
+  v.map(
+    v.object({ type: v.oneOf('bootFailed'), failure, module: v.optional(text), advice: v.lenient(text) }),
+    (read) => ({
+      ...read,
+      module: read.module,
+    }),
+  ),
   v.object({ type: v.oneOf('crashed'), failure }),
   v.object({ type: v.oneOf('cancelled'), by: text, why: text }),
   v.object({ type: v.oneOf('step'), step: v.oneOf('cancel', 'SIGTERM', 'SIGKILL'), why: text }),

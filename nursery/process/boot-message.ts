@@ -141,7 +141,12 @@ export type ChildMessage =
   /** Events and log lines of the child and its descendants. */
   | { readonly type: 'observed'; readonly items: readonly Observed[] }
   | { readonly type: 'recalled'; readonly request: number; readonly items: readonly Observed[] }
-  | { readonly type: 'bootFailed'; readonly failure: EncodedFailure; readonly module?: string | undefined }
+  | {
+      readonly type: 'bootFailed'
+      readonly failure: EncodedFailure
+      readonly module?: string | undefined
+      readonly advice?: string | undefined
+    }
   /** The child is exiting because of an uncaught error. */
   | { readonly type: 'crashed'; readonly failure: EncodedFailure }
   /** The child is exiting on request. */

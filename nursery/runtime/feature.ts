@@ -87,6 +87,8 @@ export interface BootFailure {
   readonly error: unknown
   /** The URL of the module that was being imported. */
   readonly module: string | undefined
+  /** Follows the error's message, in place of the usual advice. */
+  readonly advice?: string | undefined
 }
 
 /** An actor that is about to be placed on one host. */

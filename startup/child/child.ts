@@ -138,7 +138,8 @@ async function boot(message: BootMessage): Promise<void> {
     let failed: BootFailure = { error, module }
     // The cause may be a shortage that also keeps the feature's code from loading.
     for (const feature of FEATURES) failed = (await feature.bootFailed?.(message, failed).catch(() => {})) ?? failed
-    await parent.send({ type: 'bootFailed', failure: encodeFailure(failed.error, self, stacks), module: failed.module })
+    const { error: cause, ...details } = failed
+    await parent.send({ type: 'bootFailed', failure: encodeFailure(cause, self, stacks), ...details })
     await parent.exit(1)
   }
 }

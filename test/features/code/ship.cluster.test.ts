@@ -24,6 +24,7 @@ test("a pool runs the program's pinned code from the host's store, after one upl
     async (nursery) => await (await nursery.runInActor({ name: 'till', on: 'alpha' }, shop.price)).result(),
   )
   expect(later).toBe(20)
+  expect(laptop.logged.join('\n')).not.toMatch(/differ|compare/)
   const uploads = laptop.logged.filter((line) => line.includes('shipped version'))
   expect(uploads).toEqual([expect.stringMatching(/to alpha: \d+ files.*data\/hours\.txt/)])
 })
