@@ -28,6 +28,7 @@ const exited = once(demo, 'exit')
 try {
   await using browser = await launchBrowser()
   const page = await browser.newPage({ viewport: { width: 1_440, height: 850 }, colorScheme: 'dark' })
+  page.setDefaultTimeout(120_000)
   await page.goto(await printedAddress())
   const whole = page.getByRole('region', { name: 'Actors' }).getByText('15', { exact: true })
   await whole.waitFor()
