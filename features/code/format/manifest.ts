@@ -22,7 +22,7 @@ export interface FileEntry {
 }
 
 /** A symbolic link to a folder. */
-export interface LinkEntry {
+interface LinkEntry {
   readonly path: string
   /** The folder's path, which is empty for the project folder. It is never another link. */
   readonly target: string

@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto'
 import { globSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import {
   ActorDied,
