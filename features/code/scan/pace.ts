@@ -9,6 +9,8 @@ const SLICE_MS = 10
 export const PIECE_BYTES = 256 * 1_024
 
 let due = 0
+/** The buffer of the last read. One for each file would pile up until the next garbage collection. */
+let spare: Buffer | undefined
 
 /** Lets the event loop turn if the scan has used its slice. */
 export async function pace(): Promise<void> {
@@ -17,13 +19,15 @@ export async function pace(): Promise<void> {
   due = performance.now() + SLICE_MS
 }
 
-/** Reads a file to its end, with pauses. Each piece is overwritten by the next. @param size the expected bytes */
-export async function* piecesOf(file: string, size: number): AsyncGenerator<Buffer> {
+/** Reads a file to its end, with pauses. A piece is valid only until the next step of the loop. */
+export async function* piecesOf(file: string): AsyncGenerator<Buffer> {
   const descriptor = openSync(file, 'r')
+  const buffer = spare ?? Buffer.allocUnsafe(PIECE_BYTES)
+  spare = undefined
   try {
-    const buffer = Buffer.allocUnsafe(Math.min(size + 1, PIECE_BYTES))
     for (let length; (length = readSync(descriptor, buffer)) > 0; await pace()) yield buffer.subarray(0, length)
   } finally {
+    spare = buffer
     closeSync(descriptor)
   }
 }

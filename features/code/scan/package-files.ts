@@ -53,7 +53,7 @@ export async function packageFilesOf(
   let hashes = cache.get(folder, identity)
   if (hashes === undefined) {
     hashes = ''
-    for (const { path, size } of found) hashes += await hashOf(path, size)
+    for (const { path } of found) hashes += await hashOf(path)
     if (found.every(({ changedAt }) => changedAt !== undefined)) cache.set(folder, identity, hashes)
   }
   const files = found.map(({ path, size, executable, changedAt }, at) => {
@@ -71,18 +71,18 @@ export async function* readPackageFile({ path, hash, size, changedAt }: PackageF
     )
   const stat = statOf(path)
   // An install may write the same bytes again. The host checks the hash too, which covers a write from here on.
-  if (stat?.size !== size || (stat.ctimeMs !== changedAt && (await hashOf(path, size)) !== hash)) throw changed()
+  if (stat?.size !== size || (stat.ctimeMs !== changedAt && (await hashOf(path)) !== hash)) throw changed()
   let length = 0
-  for await (const piece of piecesOf(path, size)) {
+  for await (const piece of piecesOf(path)) {
     if ((length += piece.length) > size) break
     yield piece
   }
   if (length !== size) throw changed()
 }
 
-async function hashOf(path: string, size: number): Promise<string> {
+async function hashOf(path: string): Promise<string> {
   const hasher = createHash('sha256')
-  for await (const piece of piecesOf(path, size)) hasher.update(piece)
+  for await (const piece of piecesOf(path)) hasher.update(piece)
   return hasher.digest('hex')
 }
 

@@ -44,7 +44,7 @@ export class Snapshot {
         `with ${file}, the files to ship exceed ${showBytes(MAX_OWN_BYTES)} (limit MAX_OWN_BYTES): ` +
           'narrow greenroom.include, and put large data on the hosts',
       )
-    const pinned = { ...(await this.append(piecesOf(file, size))), executable: isExecutable(mode), mtimeMs }
+    const pinned = { ...(await this.append(piecesOf(file))), executable: isExecutable(mode), mtimeMs }
     this.#files.set(file, pinned)
     return pinned
   }

@@ -160,11 +160,20 @@ export class CodeStore {
       this.#holds.delete(held)
       throw error
     })
+    // The thread reads from these. A copy for each write would pile up until the thread's next garbage collection.
+    const spares: Uint8Array[] = []
     return {
       ...needed,
       id,
       reserve: async (onWait) => await this.#reserve(id, ended.promise, onWait),
-      write: async (bytes) => await this.#disk.run('write', id, bytes),
+      write: async (bytes) => {
+        let shared = spares.pop()
+        if (shared === undefined || shared.length < bytes.length)
+          shared = new Uint8Array(new SharedArrayBuffer(2 * bytes.length))
+        shared.set(bytes)
+        await this.#disk.run('write', id, shared.subarray(0, bytes.length))
+        spares.push(shared)
+      },
       commit: async () => {
         for (const tree of await this.#disk.run('commit', id)) this.#trees.set(tree.id, tree)
         this.#touch(ids)

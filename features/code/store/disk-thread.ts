@@ -45,10 +45,7 @@ export class DiskThread {
     ...args: Parameters<Disk[Method]>
   ): Promise<ReturnType<Disk[Method]>> {
     if (this.#ended !== undefined) throw this.#ended
-    // A view would be cloned with its whole buffer.
-    const sent = args.map((arg) => (arg instanceof Uint8Array ? new Uint8Array(arg) : arg))
-    const buffers = sent.flatMap((arg) => (arg instanceof Uint8Array ? [arg.buffer as ArrayBuffer] : []))
-    this.#worker.postMessage([method, sent], buffers)
+    this.#worker.postMessage([method, args], [])
     this.#worker.ref()
     this.#waiting.push(Promise.withResolvers())
     return (await this.#waiting.at(-1)!.promise) as ReturnType<Disk[Method]>
