@@ -34,8 +34,8 @@ export type PairName = keyof typeof PAIRS
 
 /** Timeout for a pair's start and for each command. `ship` builds and installs the package as it starts. */
 const TIMEOUT_MS = 240_000
-/** Time that a disconnected pair has to exit before it is killed. */
-const END_MS = 5_000
+/** Time that a disconnected pair has to exit before it is killed. `ship` has many files to remove. */
+const END_MS = 60_000
 
 /** A caller and a callee process under test, controlled through the caller's IPC channel. */
 export class Pair implements AsyncDisposable {
