@@ -42,7 +42,7 @@ export const sizes = (factor: number): string => `export function scaled(width: 
 }
 `
 
-export const SOURCES = {
+const SOURCES = {
   'sizes/index.ts': sizes(1),
   'app/images.ts': IMAGES,
   'app/main.ts': MAIN,
