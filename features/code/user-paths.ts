@@ -5,6 +5,8 @@ import type { BootFailure } from '../../nursery/runtime/feature.ts'
 import type { Shipped } from './shipped.ts'
 import { treeFolder } from './store/layout.ts'
 
+const LEFT_OUT = '. If the project has that file, add it to greenroom.include in package.json'
+
 /** Returns a function that replaces the store's trees by the project folder, in file URLs and in paths. */
 export function userPaths({ store, project }: Shipped): (text: string) => string {
   const trees = `${treeFolder(store, '')}${sep}`
@@ -23,7 +25,13 @@ export function projectPath(project: string): string {
 export function showUserPathsInStacks(shipped: Shipped): void {
   const show = userPaths(shipped)
   const prepare = Error.prepareStackTrace.bind(Error)
-  Error.prepareStackTrace = (error, frames) => show(prepare(error, frames) as string)
+  Error.prepareStackTrace = (error, frames) => {
+    const stack = prepare(error, frames) as string
+    // The message keeps the store's path: a file that is missing there may well exist in the project.
+    const message = stack.split('\n    at ', 1)[0]!
+    const isLeftOut = message.includes('ENOENT') && show(message) !== message
+    return `${message}${isLeftOut ? LEFT_OUT : ''}${show(stack.slice(message.length))}`
+  }
 }
 
 /** Such as `greenroom 0.3.0 on Node 24.2.0`. */
@@ -43,9 +51,12 @@ export function explainBootFailure(shipped: Shipped, { error, module }: BootFail
 }
 
 function cureFor(error: unknown): string {
-  const code = String((error as NodeJS.ErrnoException | undefined)?.code)
-  if (/^(?:ENOENT|(?:ERR_)?MODULE_NOT_FOUND)$/.test(code))
-    return '. If the project has it, but no literal import names it, add it to greenroom.include in package.json. Path aliases need a compiler: ship its output'
+  const { code = '', message = '' } = (error ?? {}) as Partial<NodeJS.ErrnoException>
+  if (code === 'ENOENT') return LEFT_OUT
+  if (/^(?:ERR_)?MODULE_NOT_FOUND$/.test(code))
+    return /^Cannot find (?:package|module '[^./])/.test(message)
+      ? ". Install it in the project; 'greenroom ship --list' shows what is sent. Path aliases need a compiler"
+      : LEFT_OUT
   return /^ERR_(?:UNSUPPORTED_TYPESCRIPT_SYNTAX|UNKNOWN_FILE_EXTENSION)$/.test(code)
     ? '. Hosts load TypeScript with plain Node: compile it, and ship the output'
     : ''

@@ -34,6 +34,7 @@ import { grantsOfActor } from '../grants/lazy-grants.ts'
 const SPAWN_WAIT_MS = 5_000
 /** Maximum streams, across all peers, that have not sent a first frame. Further streams are refused. @limit Protocol */
 const MAX_SILENT_SPAWNS = 256
+const SHIP_ADVICE = "This host accepts code: set ship: true, or use 'greenroom run --ship <file>'"
 
 /**
  * Joins the group of hosting roots, so that no peer finds this root without it. Requests wait for {@link openHosting}.
@@ -165,14 +166,15 @@ class Hosting {
       return refuseHere('full', `it already hosts ${ofPeer} actors for this owner (maxActorsPerPeer)`)
     let code: RefusalCode = 'invalid'
     let release: (() => void) | undefined
+    let isShipped = false
     try {
       const order = checkOrder(wire, this.#runtime)
       const codeDenial = order.shipped && grantsOfActor(this.#runtime).check(peer, 'code')
       if (codeDenial !== undefined) return refuseHere('denied', codeDenial.message)
       code = 'module'
+      isShipped = order.shipped !== undefined
       const store = order.shipped && codeStoreOf(this.#runtime)
-      if (order.shipped !== undefined && store === undefined)
-        return refuseHere(code, 'it accepts no code: start it with --allow-code')
+      if (isShipped && store === undefined) return refuseHere(code, 'it accepts no code: start it with --allow-code')
       release = store?.hold(order.shipped!.version)
       const urls = order.modules.map(({ name }) => resolveModule(name, directory, store?.folder))
       code = 'invalid'
@@ -180,7 +182,9 @@ class Hosting {
     } catch (error) {
       release?.()
       if (shortageOf(error) !== undefined) return refuseHere('full', whyNotStarted('process', error))
-      return refuseHere(code, `${actor.name}: ${describeError(error).replace(/^InvalidArgument: /, '')}`)
+      const why = `${actor.name}: ${describeError(error).replace(/^InvalidArgument: /, '')}`
+      const couldShip = code === 'module' && !isShipped && codeStoreOf(this.#runtime) !== undefined
+      return refuseHere(code, couldShip ? `${why}. ${SHIP_ADVICE}` : why)
     }
   }
 

@@ -70,11 +70,11 @@ describe('placement', () => {
     expect(await once('laptop', shop.file)).toContain('/code/trees/')
   })
 
-  test('sends nothing without ship', async () => {
+  test('sends nothing without ship, and advises it', async () => {
     const shop = await newShop(directory.path)
     await using alpha = await startHost(directory.path, 'alpha')
     await using _laptop = await joinAsLaptop(directory.path, [alpha], { ship: false })
-    expect(await bootFailure(shop)).toContain('was not found')
+    expect(await bootFailure(shop)).toMatch(/was not found.*greenroom run --ship/)
     expect(globSync('alpha/**/shop.ts', { cwd: directory.path })).toEqual([])
   })
 
@@ -121,6 +121,26 @@ describe('a shipped actor', () => {
     expect(message).toContain(`${shop.folder}/price.txt`)
     expect(message).toMatch(/the host has greenroom \S+ on Node \S+ the sender greenroom.*greenroom\.include/)
     expect(message).not.toContain('/trees/')
+  })
+
+  test('that reads a file which was not sent names the cure', async () => {
+    const shop = await newShop(directory.path, { 'hours.txt': '9 to 5' })
+    await using alpha = await startHost(directory.path, 'alpha')
+    await using _laptop = await joinAsLaptop(directory.path, [alpha])
+    await openPool({ modules: shop.modules, on: 'alpha', size: 1 }, async (pool) => {
+      const { cause } = (await failureOf(pool.run(shop.read, 'hours.txt'))) as Error
+      expect((cause as Error).stack).toMatch(/ENOENT.*\/trees\/.*greenroom\.include/)
+    })
+  })
+
+  test('that imports a package which is not installed advises to install it', async () => {
+    const shop = await newShop(directory.path)
+    shop.write('price.ts', "import 'left-pad'\nexport const PRICE = 1")
+    await using alpha = await startHost(directory.path, 'alpha')
+    await using _laptop = await joinAsLaptop(directory.path, [alpha])
+    const message = await bootFailure(shop)
+    expect(message).toMatch(/left-pad.*Install it in the project/)
+    expect(message).not.toContain('tsx')
   })
 
   test('is in the history with its version', async () => {
