@@ -12,7 +12,14 @@ import { shortVersion } from '../code/format/manifest.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
 import { projectPath } from '../code/user-paths.ts'
 import { DeployedActor } from './deployed-actor.ts'
-import { type Change, type DeploymentRecord, type DeploymentStatus, type Release, runsAlike } from './deployment.ts'
+import {
+  type Change,
+  type DeploymentRecord,
+  type DeploymentStatus,
+  previousAfter,
+  type Release,
+  runsAlike,
+} from './deployment.ts'
 import { RecordFiles } from './record-files.ts'
 import { MAX_DEPLOYMENTS, readDeployOrder, readUndeployOrder } from './shapes.ts'
 
@@ -80,18 +87,18 @@ export class Deployer {
   }
 
   async deploy(peer: string, given: unknown, as: unknown): Promise<boolean> {
-    const { release: ordered, isRollback, ...change } = readDeployOrder(given)
-    const { name, serial } = change
+    const { release: ordered, ...change } = readDeployOrder(given)
+    const { name } = change
     const by = requesterOf(this.#runtime.discovery, peer, as)
     return await this.#change(change, async (before, caller) => {
-      const release: Release = { ...ordered, serial, by: by.name, at: Date.now() }
+      const release: Release = { ...ordered, by: by.name, at: Date.now() }
       const isSame = before?.current !== undefined && runsAlike(before.current, release)
-      const record = { ...change, current: release, previous: isSame ? before.previous : before?.current }
+      const record = { ...change, current: release, previous: previousAfter(before, release) }
       if (isSame && this.#actors.get(name)?.state === 'running') {
         await this.#write({ ...record, current: { ...release, by: before.current.by, at: before.current.at } })
         return false
       }
-      await this.#replace(record, by, isRollback, caller)
+      await this.#replace(record, by, caller)
       return true
     })
   }
@@ -150,10 +157,10 @@ export class Deployer {
   async #replace(
     record: DeploymentRecord & { readonly current: Release },
     by: Operator,
-    isRollback: boolean,
     caller: CancelScope,
   ): Promise<void> {
-    const { name, current, previous } = record
+    const { name, current } = record
+    const replaced = this.#entries.get(name)?.record.current
     const old = this.#actors.get(name)
     const why = `it is replaced by version ${shortVersion(current.version)}`
     // Before the old actor is touched.
@@ -179,8 +186,8 @@ export class Deployer {
     this.#actors.set(name, next)
     this.#note('deployed', next, by, {
       version: current.version,
-      previous: previous?.version,
-      rollback: isRollback || undefined,
+      previous: replaced?.version,
+      rollback: current.origin !== undefined || undefined,
     })
     await old?.retire(why)
   }

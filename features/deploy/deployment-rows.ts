@@ -65,13 +65,35 @@ export function deploymentOf(name: string, answers: readonly HostDeployments[]):
   return { name, serial, hosts, latest: latestOf(records.map(({ status }) => status.current)), records }
 }
 
-/** The release that a rollback of these hosts returns to. */
-export function rollbackOf(records: readonly DeploymentRecord[]): Release | undefined {
+/** A rollback of some hosts. */
+export interface Rollback {
+  /** Whether the latest change was a rollback, which this one only completes. */
+  readonly isRepeated: boolean
+  readonly target: Release
+  /** The target, or else the host's newest release from before it. Undefined if the host keeps neither. */
+  releaseFor(record: DeploymentRecord): Release | undefined
+}
+
+/** Undefined if there is no version to return to. @param serial that of this change */
+export function rollbackOf(records: readonly DeploymentRecord[], serial: number): Rollback | undefined {
   const latest = latestOf(records.map(({ current }) => current))
-  // Only a rollback reuses an id. One that has missed a host is completed, not undone.
-  const isUnfinished = records.some(({ current, previous }) => previous?.id === latest?.id && current !== undefined)
-  if (isUnfinished) return latest
-  return latestOf(records.filter(({ current }) => isSameRelease(current, latest)).map(({ previous }) => previous))
+  const isRepeated = latest?.origin !== undefined
+  const isUndone = (release: Release | undefined): boolean => !isRepeated && isSameRelease(release, latest)
+  const target = isRepeated
+    ? latest
+    : latestOf(records.filter(({ current }) => isUndone(current)).map(({ previous }) => previous))
+  if (target === undefined) return undefined
+  const originOf = (release: Release): number => release.origin ?? release.serial
+  const releaseFor = ({ current, previous }: DeploymentRecord): Release | undefined => {
+    const kept = [current, previous].filter((one) => one !== undefined).filter((one) => !isUndone(one))
+    const same = kept.find((one) => isSameRelease(one, target))
+    if (same !== undefined) return { ...same, id: target.id, serial, origin: originOf(target) }
+    // A release from after the target was undone by this rollback or an earlier one, unless a rollback chose it.
+    const older = kept.find((one) => one.origin !== undefined || one.serial < originOf(target))
+    // It keeps its serial, so its host is behind.
+    return older && { ...older, origin: originOf(older) }
+  }
+  return { isRepeated, target, releaseFor }
 }
 
 /** Equal serials come from commands that could not see each other's hosts. All readers must pick the same one. */
@@ -80,7 +102,7 @@ function latestOf(releases: readonly (Release | undefined)[]): Release | undefin
   return known.sort((a, b) => b.serial - a.serial || (a.id < b.id ? 1 : -1))[0]
 }
 
-export function isSameRelease(a: Release | undefined, b: Release | undefined): boolean {
+function isSameRelease(a: Release | undefined, b: Release | undefined): boolean {
   return a !== undefined && b !== undefined && (a.id === b.id || runsAlike(a, b))
 }
 

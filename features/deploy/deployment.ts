@@ -10,8 +10,10 @@ export interface HostRef {
 export interface Release {
   /** Random, and the same on all hosts of one rollout. Their versions differ if their platforms do. */
   readonly id: string
-  /** The serial of the rollout that made it current. */
+  /** The serial of the rollout that made it current. A rollback raises it only for its target. */
   readonly serial: number
+  /** Set by a rollback: the serial of the deploy that the release came from. */
+  readonly origin?: number | undefined
   /** The id of the version in the host's store. */
   readonly version: string
   /** The module's path below the version's tree. */
@@ -41,8 +43,7 @@ export interface Change {
 }
 
 export interface DeployOrder extends Change {
-  readonly release: Omit<Release, 'serial' | 'by' | 'at'>
-  readonly isRollback: boolean
+  readonly release: Omit<Release, 'by' | 'at'>
 }
 
 export interface UndeployOrder extends Change {
@@ -69,6 +70,12 @@ export interface DeploymentStatus extends DeploymentRecord {
   readonly restarts: number
   /** Why it is not running. */
   readonly problem?: string | undefined
+}
+
+/** The release that a host keeps as the previous one. A rollback keeps none, so no repetition can undo it. */
+export function previousAfter(before: DeploymentRecord | undefined, next: Release): Release | undefined {
+  if (next.origin !== undefined || before?.current === undefined) return undefined
+  return runsAlike(before.current, next) ? before.previous : before.current
 }
 
 /** Whether two releases run the same code in the same way. */

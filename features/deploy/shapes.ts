@@ -22,6 +22,8 @@ const change = {
 }
 const ordered = shape.object({
   id: word,
+  serial: shape.count,
+  origin: shape.optional(shape.count),
   version: shape.pattern('a version id', /^[0-9a-f]{64}$/),
   entry: shape.matching<string>('a path inside the version', isInnerPath),
   project: shape.pattern('the URL of a folder', /^file:\/\/[!-~]{0,16384}\/$/),
@@ -31,10 +33,10 @@ const ordered = shape.object({
   drainMs: shape.integer(0, MAX_TIMEOUT_MS),
   stopFirst: shape.boolean,
 })
-const release = shape.object({ ...ordered.fields, serial: shape.count, by: shape.text(0, 512), at: shape.count })
+const release = shape.object({ ...ordered.fields, by: shape.text(0, 512), at: shape.count })
 
 export const RECORD = shape.object({ ...change, current: shape.optional(release), previous: shape.optional(release) })
-const DEPLOY_ORDER = shape.object({ ...change, release: ordered, isRollback: shape.boolean })
+const DEPLOY_ORDER = shape.object({ ...change, release: ordered })
 const UNDEPLOY_ORDER = shape.object({ ...change, action: shape.oneOf('remove', 'remember', 'update') })
 const STATUSES = shape.list(
   shape.object({

@@ -20,7 +20,7 @@ import { upload } from '../../code/transfer/upload.ts'
 import { ownVersions } from '../../code/user-paths.ts'
 import { DEPLOY } from '../builtins.ts'
 import type { DeployOrder, HostRef } from '../deployment.ts'
-import { type Deployment, deploymentOf, distinctHosts, isSameRelease, rollbackOf } from '../deployment-rows.ts'
+import { type Deployment, deploymentOf, distinctHosts, rollbackOf } from '../deployment-rows.ts'
 import { readDeploymentName } from '../shapes.ts'
 import type { DeployOptions } from './declare.ts'
 import { printRows } from './deployments.ts'
@@ -46,7 +46,6 @@ type Ordered = DeployOrder['release']
 interface Rollout {
   readonly deployment: Deployment
   readonly targets: readonly HostRef[]
-  readonly isRollback: boolean
   /** Makes sure that a host has the code. Returns undefined if it cannot get it. */
   releaseFor(host: HostRef, portal: Portal): Promise<Ordered | undefined> | Ordered | undefined
 }
@@ -73,10 +72,10 @@ export async function deploy(given: string | undefined, options: Options): Promi
       if (sent.files > 0) tell(output, showUpload(host.name, sent))
       const { id, folder, entries } = sent.version
       const from = { project: pathToFileURL(join(folder, sep)).href, sentWith: ownVersions() }
-      return { ...shared, ...from, version: id, entry: entries[0]! }
+      return { ...shared, ...from, serial: deployment.serial + 1, version: id, entry: entries[0]! }
     }
     try {
-      await rollOut({ deployment, targets, isRollback: false, releaseFor }, hosts, meshView, output)
+      await rollOut({ deployment, targets, releaseFor }, hosts, meshView, output)
     } finally {
       await project.close()
     }
@@ -101,18 +100,35 @@ async function rollBack(given: string | undefined, options: Options): Promise<nu
     const deployment = deploymentOf(findName(options.name ?? given, hosts), hosts.answers)
     const targets = targetsOf(deployment, hosts, options)
     const records = deployment.records.filter(({ host }) => targets.some(({ id }) => id === host.id))
-    const wanted = rollbackOf(records.map(({ status }) => status))
-    if (wanted === undefined)
-      throw new CommandError('NO_PREVIOUS_VERSION', EXIT.failed, `${deployment.name} has no previous version there`)
-    const releaseFor = ({ id }: HostRef): Ordered | undefined => {
-      const { current, previous } = records.find(({ host }) => host.id === id)?.status ?? {}
-      const release = [current, previous].find((one) => isSameRelease(one, wanted))
-      // If either version needs the other one gone, as for a port, that holds in both directions.
-      const stopFirst = options.stopFirst ?? (wanted.stopFirst || current?.stopFirst === true)
-      return release && { ...release, id: wanted.id, stopFirst }
+    const { name, serial } = deployment
+    const rollback = rollbackOf(
+      records.map(({ status }) => status),
+      serial + 1,
+    )
+    if (rollback === undefined) throw noPrevious(`${name} has no previous version there: deploy the older source`)
+    const releases = new Map(records.map(({ host, status }) => [host.id, rollback.releaseFor(status)]))
+    const stuck = records.filter(({ host, status }) => status.current && releases.get(host.id) === undefined)
+    if (stuck.length > 0) {
+      const names = stuck.map(({ host }) => showName(host)).join(' ')
+      const cure = `deploy the older source, or first run 'greenroom undeploy ${name} --on ${names}'`
+      throw noPrevious(`nothing was changed, because ${name} has no version to return to on ${names}: ${cure}`)
     }
-    await rollOut({ deployment, targets, isRollback: true, releaseFor }, hosts, meshView, output)
+    if (rollback.isRepeated) tell(output, `${name} was rolled back before, and goes no further back or forward`)
+    const releaseFor = (host: HostRef): Ordered | undefined => {
+      const release = releases.get(host.id)
+      if (release === undefined) return undefined
+      if (release.id !== rollback.target.id)
+        tell(output, `${host.name} lacks the previous version, so it runs an earlier one until you deploy again`)
+      const { current } = records.find((record) => record.host.id === host.id)!.status
+      // If either version needs the other one gone, as for a port, that holds in both directions.
+      return { ...release, stopFirst: options.stopFirst ?? (release.stopFirst || current?.stopFirst === true) }
+    }
+    await rollOut({ deployment, targets, releaseFor }, hosts, meshView, output)
   })
+}
+
+function noPrevious(message: string): CommandError {
+  return new CommandError('NO_PREVIOUS_VERSION', EXIT.failed, message)
 }
 
 function targetsOf(deployment: Deployment, hosts: Hosts, { on }: Options): HostRef[] {
@@ -124,15 +140,15 @@ function targetsOf(deployment: Deployment, hosts: Hosts, { on }: Options): HostR
 
 /** Changes one host after the other, up to the first failure. However it ends, it prints who has which version. */
 async function rollOut(rollout: Rollout, hosts: Hosts, meshView: MeshView, output: Output): Promise<void> {
-  const { deployment, targets, isRollback } = rollout
+  const { deployment, targets } = rollout
   const { name, serial, latest } = deployment
-  const change = { name, serial: serial + 1, hosts: distinctHosts([...deployment.hosts, ...targets]), isRollback }
+  const change = { name, serial: serial + 1, hosts: distinctHosts([...deployment.hosts, ...targets]) }
   const skipped: string[] = []
   const update = async (host: HostRef): Promise<unknown> => {
     const portal = portalTo(meshView, hosts, host, latest?.drainMs ?? 0)
     if (portal === undefined) return skipped.push(`${showName(host)} ${whyAbsent(hosts, host)}`)
     const release = await rollout.releaseFor(host, portal)
-    if (release === undefined) return skipped.push(`${showName(host)} does not keep the previous version`)
+    if (release === undefined) return skipped.push(`${showName(host)} has no version of it`)
     tell(output, `deploying version ${shortVersion(release.version)} to ${host.name}`)
     const hasStarted = await ask(portal, DEPLOY, { ...change, release }, operatorName())
     const what = `${name} ${hasStarted ? 'now runs' : 'already runs'} version ${shortVersion(release.version)}`

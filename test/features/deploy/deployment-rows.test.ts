@@ -63,10 +63,10 @@ test('a host that returns with a new id is known by its name', () => {
   expect(deploymentRows(answers)).toMatchObject([{ host: { id: 'new' }, behind: false }])
 })
 
-test('a rollback undoes the latest rollout, unless that is an unfinished rollback', () => {
-  expect(rollbackOf([status(1, [], one)])).toBeUndefined()
-  expect(rollbackOf([status(2, [], two, one), status(1, [], one, release('zero', 0))])?.id).toBe('one')
-  const back = status(3, [], release('one', 3), two)
-  expect(rollbackOf([back, status(2, [], two, one)])?.id).toBe('one')
-  expect(rollbackOf([back, back])?.id).toBe('two')
+test('a rollback undoes the latest rollout, unless that is a rollback', () => {
+  expect(rollbackOf([status(1, [], one)], 2)).toBeUndefined()
+  expect(rollbackOf([status(2, [], two, one), status(1, [], one, release('zero', 0))], 3)?.target.id).toBe('one')
+  const back = status(3, [], { ...release('one', 3), origin: 1 })
+  expect(rollbackOf([back, status(2, [], two, one)], 4)?.target.id).toBe('one')
+  expect(rollbackOf([back, status(1, [], one, release('zero', 0))], 4)?.target.id).toBe('one')
 })

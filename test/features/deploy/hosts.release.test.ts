@@ -153,6 +153,28 @@ test('a host that was away is named, is then behind, and catches up with the nex
   await expectStates({})
 })
 
+test('a rollback takes every host off the bad version or changes none, and repeating it changes nothing', async () => {
+  await using _alpha = await up('alpha')
+  await using beta = await up('beta')
+  await using _gamma = await up('gamma')
+  const versions = async (): Promise<(string | null)[]> => (await rows()).map(({ version }) => version)
+  await deploy(0, project.write('seven'), '--on', 'alpha', 'beta')
+  await beta.stop()
+  await deploy(1, project.write('eight'))
+  await beta.start()
+  const good = await versions()
+  await deploy(0, project.write('nine'), '--on', 'alpha', 'beta', 'gamma')
+  const bad = await versions()
+  expect((await deploy(1, 'shop', '--rollback')).stderr).toContain('greenroom undeploy shop --on gamma')
+  expect(await versions()).toEqual(bad)
+  await command(0, 'undeploy', 'shop', '--on', 'gamma')
+  for (let round = 0; round < 2; round++) {
+    expect((await deploy(0, 'shop', '--rollback')).stderr).toContain('beta lacks the previous version')
+    expect(await versions()).toEqual(good)
+    await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
+  }
+})
+
 test('a failure on one host ends the rollout, and a rollback evens the hosts out', async () => {
   await using hosts = new AsyncDisposableStack()
   for (const name of ['alpha', 'beta', 'gamma']) hosts.use(await up(name))
@@ -334,7 +356,7 @@ test('a host refuses malformed orders, and writes no record outside its folder',
     { entry: 'C:\\shop.ts' },
     { version: '..' },
   ]) {
-    const order = { ...record, serial: 9, isRollback: false, release: { ...current!, ...bad } }
+    const order = { ...record, serial: 9, release: { ...current!, ...bad } }
     await expect(ask(portal, DEPLOY, order)).rejects.toThrow('the order is malformed')
   }
   await expect(ask(portal, UNDEPLOY, { ...record, action: 'remove' })).rejects.toThrow('another command')
