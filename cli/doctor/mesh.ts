@@ -1,4 +1,5 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
+import { REACH_ADVICE } from '../../discovery/lookup/warn-unreachable.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import { showStaleCode } from '../output/show-stale-code.ts'
 import { showMs, visible, showRef } from '../output/text.ts'
@@ -17,6 +18,8 @@ export const MANY_CONNECTIONS = 800
 
 export interface RootFacts {
   readonly member: MemberSnapshot
+  /** Whether it is among this machine's running programs. */
+  readonly isHere: boolean
   readonly vitals: ActorVitals | undefined
   readonly silent: string | undefined
   readonly rttMs: number | undefined
@@ -80,6 +83,14 @@ function judgeIsolation({ roots, host, joined, programs }: MeshFacts): Finding |
 
 function judgeRoot(root: RootFacts, facts: MeshFacts): (Finding | undefined)[] {
   const who = showRef(root.member)
+  if (root.vitals === undefined && isUndialable(root))
+    return [
+      note(
+        'reachability',
+        `${who} was not examined: it runs on another host, and has no address that other hosts can dial`,
+        `it can call others and place actors. If others must call it or its children, ${REACH_ADVICE}`,
+      ),
+    ]
   if (root.vitals === undefined)
     return [
       problem(
@@ -108,6 +119,11 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): (Finding | undefined)[] {
       ),
     ),
   ]
+}
+
+/** Such a root keeps its own connections to its neighbours, which suspect it if it stops answering. */
+function isUndialable({ member, isHere }: RootFacts): boolean {
+  return !isHere && member.status !== 'suspect' && !member.addresses.some(isOutward)
 }
 
 function judgeSkew({ skew, member, vitals }: RootFacts): Finding | undefined {
@@ -161,7 +177,7 @@ function judgeAddresses({ member, vitals }: RootFacts, { roots }: MeshFacts): Fi
   return warning(
     'addresses',
     `${showRef(member)} listens on ${visible(vitals.host)} alone, and the mesh has ${hosts.size} hosts`,
-    "other hosts reach it only while it has connected to them: give run() or joinMesh() a 'listen' address, or run 'greenroom up' on that host",
+    `other hosts reach it only while it has connected to them. If they must call it or its children, ${REACH_ADVICE}`,
   )
 }
 

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os'
 import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
+import { readMesh as readMeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { askAll } from '../../features/observer/ask-all.ts'
 import { dialFailure } from '../mesh/dial-failure.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
@@ -17,12 +18,22 @@ export async function readMesh(meshView: MeshView, timeoutMs: number): Promise<O
     .filter(({ parent }) => parent === null)
     .slice(0, MAX_EXAMINED)
   const answers = await askAll(roots, async (root) => await examine(meshView.portal(root)), timeoutMs)
+  const local = new Set((await readMeshFiles(meshView.mesh)).roots.map(({ peerId }) => peerId))
   const facts = await Promise.all(
     roots.map(async (member, i): Promise<RootFacts> => {
       const { value, silent } = answers[i]!
-      const isHere = value?.vitals.host === hostname()
+      // Two machines may have one host name.
+      const isHere = local.has(member.id)
       const { vitals, rttMs, skew } = value ?? {}
-      return { member, vitals, rttMs, skew, silent, dials: await dialAll(member, isHere) }
+      return {
+        member,
+        isHere,
+        vitals,
+        rttMs,
+        skew,
+        silent,
+        dials: await dialAll(member, isHere && vitals !== undefined),
+      }
     }),
   )
   return { snapshot: meshView.snapshot(), roots: facts, host: hostname() }

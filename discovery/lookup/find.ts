@@ -7,13 +7,17 @@ import { withNamedWait } from '../../node/scopes/waits.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { targetOf } from '../records/actor-info.ts'
+import type { ActorRecord } from '../records/record.ts'
 import { currentDiscovery, type Discovery } from '../shell/discovery.ts'
 import { type FindOptions, select, type Selection, selectionOf } from './selection.ts'
+import { lacksExternalAddress, warnUnreachable } from './warn-unreachable.ts'
 
 /** Milliseconds before `waitForActor` retries actors that are registered but unreachable. */
 const RETRY_MS = 500
 /** Milliseconds after which a look-up returns a child that is connected but too busy to answer. */
 const BUSY_MS = 1_000
+/** Milliseconds for which `waitForActor` retries an unreachable actor before it warns. It may just have died. */
+const WARN_AFTER_MS = 10_000
 
 /**
  * Returns a portal to the oldest live actor that matches a name and `where`, or `undefined`. A name never matches a
@@ -76,19 +80,20 @@ export async function waitForActor(nameOrOptions: string | FindOptions, options?
   const scope = currentScope()
   const discovery = currentDiscovery()
   return await withNamedWait(`waiting for ${selection.description}`, async () => {
+    let failing: { readonly peerId: string; readonly since: number } | undefined
     for (;;) {
-      const portal = await lookUpOrWait(discovery, scope, selection)
+      const { portal, unreachable } = await lookUpOrWait(discovery, scope, selection)
       if (portal !== undefined) return portal
+      if (unreachable === undefined) failing = undefined
+      else if (failing?.peerId !== unreachable.peerId)
+        failing = { peerId: unreachable.peerId, since: performance.now() }
+      else if (performance.now() - failing.since >= WARN_AFTER_MS) warnUnreachable(discovery, unreachable)
     }
   })
 }
 
-/** Returns undefined when the look-up should be repeated. */
-async function lookUpOrWait(
-  discovery: Discovery,
-  scope: CancelScope,
-  selection: Selection,
-): Promise<Portal | undefined> {
+/** Returns no portal when the look-up should be repeated. */
+async function lookUpOrWait(discovery: Discovery, scope: CancelScope, selection: Selection): Promise<LookUp> {
   if (scope.cancelled) await scope.checkpoint()
   const change = Promise.withResolvers<void>()
   // Subscribe before the look-up, so that an actor that appears in between is not missed.
@@ -103,11 +108,11 @@ async function lookUpOrWait(
   // It may be rejected during the look-up, before anything awaits it.
   change.promise.catch(() => {})
   try {
-    const { portal, unreachable } = await lookUp(discovery, selection)
-    if (portal !== undefined) return portal
+    const found = await lookUp(discovery, selection)
+    if (found.portal !== undefined) return found
     const scopes = [discovery.life, scope]
-    await waitAtMost(unreachable ? RETRY_MS : Infinity, change.promise, { timer: startRealTimer, scopes })
-    return undefined
+    await waitAtMost(found.unreachable ? RETRY_MS : Infinity, change.promise, { timer: startRealTimer, scopes })
+    return found
   } finally {
     unlisten()
   }
@@ -115,8 +120,8 @@ async function lookUpOrWait(
 
 interface LookUp {
   readonly portal?: Portal
-  /** Whether matching actors are still registered but could not be reached. */
-  readonly unreachable: boolean
+  /** The oldest matching actor that is still registered but could not be reached. */
+  readonly unreachable?: ActorRecord | undefined
 }
 
 /** Tries each actor only once, because an unreachable neighbour stays registered. */
@@ -126,10 +131,14 @@ async function lookUp(discovery: Discovery, selection: Selection): Promise<LookU
     discovery.life.throwIfCancelled()
     const found = select(discovery.directory, selection)
     const record = found.find(({ peerId }) => !tried.has(peerId))
-    if (record === undefined) return { unreachable: found.length > 0 }
+    if (record === undefined) {
+      const [unreachable] = found
+      if (unreachable && lacksExternalAddress(discovery, unreachable)) warnUnreachable(discovery, unreachable)
+      return { unreachable }
+    }
     tried.add(record.peerId)
     const target = targetOf(record)
-    if (await isReachable(discovery, target)) return { portal: discovery.rpc.portal(target), unreachable: false }
+    if (await isReachable(discovery, target)) return { portal: discovery.rpc.portal(target) }
   }
 }
 
