@@ -1,6 +1,7 @@
 import {
   type ArbiterSnapshot,
   type DiscoverySnapshot,
+  knownMeshes,
   type MemberSnapshot,
   type MeshObserver,
   observeMesh,
@@ -9,6 +10,9 @@ import {
 import { guestInvitationOf, readJoinTarget } from '../../features/joining/find-seeds.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { findOne } from './find-one.ts'
+
+/** Maximum meshes listed in a message. */
+const MAX_SHOWN_MESHES = 8
 
 /** An observer connection, with the snapshot and member list that it last fetched. */
 export class MeshView implements AsyncDisposable {
@@ -83,11 +87,28 @@ async function connect(mesh: string): Promise<MeshObserver> {
   } catch (error) {
     if (!(error instanceof Error) || (error as { code?: unknown }).code !== 'MESH_UNREACHABLE') throw error
     const isGuest = (await guestInvitationOf(readJoinTarget(mesh))) !== undefined
-    const advice =
-      `\n'greenroom up --mesh ${mesh}' runs a peer here, 'greenroom join <invitation>' joins a mesh of other machines, ` +
-      "'greenroom context list' shows the meshes that you named"
-    throw new CommandError('NOBODY_THERE', EXIT.unreachable, error.message + (isGuest ? '' : advice), { mesh })
+    const lines = [error.message, ...(isGuest ? [] : await adviceFor(mesh))]
+    throw new CommandError('NOBODY_THERE', EXIT.unreachable, lines.join('\n'), { mesh })
   }
+}
+
+/** What to do about a mesh that does not answer, as lines. */
+async function adviceFor(mesh: string): Promise<string[]> {
+  const known = await knownMeshes()
+  if (known.some(({ name, joined }) => name === mesh && joined))
+    return [
+      `check that 'greenroom up --mesh ${mesh}' runs on another host of the mesh, and that this machine can reach its port`,
+    ]
+  const others = known
+    .filter(({ name, joined, founded, programs }) => name !== mesh && (joined || founded === true || programs > 0))
+    .toSorted((a, b) => Number(b.joined) - Number(a.joined))
+    .map(({ name }) => `'${name}'`)
+  const shown = others.slice(0, MAX_SHOWN_MESHES).join(', ') + (others.length > MAX_SHOWN_MESHES ? ' and others' : '')
+  return [
+    ...(others.length === 0 ? [] : [`this machine knows ${shown}: choose a mesh with --mesh`]),
+    `'greenroom up --mesh ${mesh}' runs a peer here, 'greenroom join <invitation>' joins a mesh of other machines, ` +
+      "'greenroom context list' shows the meshes that you named",
+  ]
 }
 
 /** A fingerprint of the member list, which is large and rarely changes. */

@@ -76,6 +76,10 @@ export const code: Feature<CodeFeatureOptions, CodeSettings, { readonly shipped?
       return {
         matches: (record) => record.meta.groups?.includes(CODE_GROUP) === true && hosts.matches(record),
         words: `${hosts.words} that accepts shipped code (greenroom up --allow-code)`,
+        narrowed: {
+          from: hosts.narrowed?.from ?? hosts,
+          lack: "accepts no shipped code: start it with 'greenroom up --allow-code'",
+        },
       }
     },
     prepare: (attempt, runtime) =>

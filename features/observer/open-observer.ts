@@ -6,9 +6,11 @@ import { type MeshFiles, readMesh } from '../../discovery/admission/mesh-files.t
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
-import { type ActorRef, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { type CallingNetwork, startCallingNetwork } from '../../node/network/network.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
+import { isExternalAddress, withoutPeer } from '../../node/network/connections/multiaddrs.ts'
+import { visible } from '../../node/actor/safe-text.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { openClient } from '../../rpc/open-client.ts'
@@ -23,6 +25,9 @@ import { ConnectedObserver } from './connected-observer.ts'
 import type { GatewayLink } from '../guest/gateway-link.ts'
 import { gatewayLinkOf } from '../guest/feature.ts'
 import type { ObserveOptions } from './observe-mesh.ts'
+
+/** Maximum addresses listed in an error message. */
+const MAX_SHOWN_ADDRESSES = 8
 
 /** Implements `observeMesh`. @param runtime the actor whose connections the observer uses, if any */
 export async function openObserver(options: ObserveOptions, runtime: ActorRuntime | undefined): Promise<MeshObserver> {
@@ -73,7 +78,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   if (entries.length + remote.length === 0)
     throw unreachable(
       mesh,
-      places.map((place) => ({ name: place, id: '' })),
+      places.map((place) => ({ name: place, id: '', addresses: [place] })),
     )
   // The inviter may be retired.
   const remembered = join === undefined && hints.length > 0 ? await readAddressBook(files.addresses) : []
@@ -149,8 +154,15 @@ async function findGate(rpc: Rpc, roots: readonly Target[], mesh: string): Promi
   throw withRootsTried(new GreenroomError('SECRET_CHANGED', message, { cause: failures.find(isSecretRefused) }), roots)
 }
 
-function unreachable(mesh: string, roots: readonly ActorRef[], cause?: unknown): GreenroomError {
-  const what = roots.length === 0 ? 'this machine knows of no running member' : `none of ${roots.length} roots answers`
+function unreachable(mesh: string, roots: readonly Target[], cause?: unknown): GreenroomError {
+  const tried = [
+    ...new Set(
+      roots.flatMap(({ addresses }) => addresses.find(isExternalAddress) ?? addresses[0] ?? []).map(withoutPeer),
+    ),
+  ]
+  const shown = visible(tried.slice(0, MAX_SHOWN_ADDRESSES).join(', '))
+  const more = tried.length > MAX_SHOWN_ADDRESSES ? ` and ${tried.length - MAX_SHOWN_ADDRESSES} more` : ''
+  const what = roots.length === 0 ? 'this machine knows of no running member' : `no root answers at ${shown}${more}`
   const message = `mesh '${mesh}' cannot be reached from here: ${what}`
   return withRootsTried(new GreenroomError('MESH_UNREACHABLE', message, { cause }), roots)
 }

@@ -1,12 +1,14 @@
 import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
 import type { Registry } from '../../discovery/core/registry/registry.ts'
 import { FIND_OPTIONS, type FindOptions, selectionOf, type Where } from '../../discovery/lookup/selection.ts'
+import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { InvalidArgument, showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { featuresOf } from '../runtime/feature.ts'
+import { isPrivateMesh } from '../runtime/runtime-options.ts'
 
 /** The group of all roots with `allowSpawn`. */
 export const HOSTS_GROUP = 'greenroom:hosts'
@@ -83,15 +85,42 @@ export function rankHosts(
     .map(({ record }) => record)
 }
 
-/** The error text for when no hosting root matches. It lists the available hosting roots. */
-export function noHost(registry: Registry, { words }: HostSelection): string {
+/** The error text for when no hosting root matches. It names the likely cause, and lists the available hosting roots. */
+export function noHost({ state: { registry }, mesh, root }: Discovery, on: HostSelection): string {
+  const chosen = on.narrowed?.from ?? on
+  const missing = `there is no ${chosen.words.slice(2)}`
   const there = hosts(registry)
-  const shown = there.slice(0, MAX_SHOWN_HOSTS).map(showHost)
-  const more = there.length > shown.length ? ` and ${there.length - shown.length} more` : ''
-  const roots = `${registry.rootCount} root${registry.rootCount === 1 ? ' is' : 's are'} known`
+  // The program's own root is a candidate only if it is a hosting root.
+  const isUnfit = (record: ActorRecord): boolean =>
+    there.includes(record) ? !on.matches(record) : record.peerId !== root
+  const unfit = [...registry.roots()].filter(
+    (record) => record.status === 'up' && isChosen(chosen, record) && isUnfit(record),
+  )
+  if (unfit.length > 0) {
+    const lack = on.narrowed?.lack ?? "is no hosting root: start it with 'greenroom up --allow-spawn' or allowSpawn"
+    return `${unfit.length > 1 ? 'each of ' : ''}${showHosts(unfit)} is up, but ${lack}`
+  }
+  if (registry.rootCount === 1 && there.length === 0)
+    return isPrivateMesh(mesh)
+      ? `${missing}: this program is alone in a private mesh. Name the hosts' mesh with the option 'mesh' or 'greenroom run --mesh'`
+      : `${missing}: no other member of mesh '${mesh}' has answered. Check the mesh's name (the option 'mesh', or --mesh), and run 'greenroom doctor --mesh ${mesh}'`
   return there.length === 0
-    ? `there is no ${words.slice(2)}: ${roots}, and none starts actors for others (allowSpawn)`
-    : `there is no ${words.slice(2)} among those that start actors for others: ${shown.join(', ')}${more}`
+    ? `there is no ${on.words.slice(2)}: ${registry.rootCount} roots are known, and none starts actors for others (allowSpawn)`
+    : `${missing} among those that start actors for others: ${showHosts(there)}`
+}
+
+/** A user's predicate may throw for a root that is no hosting root. */
+function isChosen({ matches }: HostSelection, record: ActorRecord): boolean {
+  try {
+    return matches(record)
+  } catch {
+    return false
+  }
+}
+
+function showHosts(records: readonly ActorRecord[]): string {
+  const more = records.length - MAX_SHOWN_HOSTS
+  return records.slice(0, MAX_SHOWN_HOSTS).map(showHost).join(', ') + (more > 0 ? ` and ${more} more` : '')
 }
 
 function hosts(registry: Registry): ActorRecord[] {

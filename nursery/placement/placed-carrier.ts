@@ -173,7 +173,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
       tried.push(`${showActor({ name: host.name, id: host.peerId })}: ${attempt.failed}`)
       if (attempt.final) break
     }
-    this.#fail(tried.length === 0 ? noHost(registry, on) : `no hosting root accepted it: ${tried.join('; ')}`)
+    this.#fail(tried.length === 0 ? noHost(runtime.discovery, on) : `no hosting root accepted it: ${tried.join('; ')}`)
   }
 
   #fail(why: string, cause?: unknown): void {

@@ -35,4 +35,6 @@ export interface HostSelection {
   readonly matches: (record: ActorRecord) => boolean
   /** A description for messages, such as `a hosting root named 'alpha'`. */
   readonly words: string
+  /** Set if a feature has narrowed the user's choice. `lack` describes a root that it left out, after the root's name. */
+  readonly narrowed?: { readonly from: HostSelection; readonly lack: string }
 }

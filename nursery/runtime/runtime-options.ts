@@ -69,3 +69,8 @@ export function privateMesh(): Pick<RuntimeOptions, 'mesh' | 'secrets' | 'banned
   const secrets = new MeshSecrets(new Uint8Array(randomBytes(32)))
   return { mesh: `private-${randomBytes(8).toString('hex')}`, secrets, banned: [] }
 }
+
+/** Whether {@link privateMesh} made this name. */
+export function isPrivateMesh(mesh: string): boolean {
+  return /^private-[0-9a-f]{16}$/.test(mesh)
+}

@@ -274,7 +274,7 @@ export class WorkerSet {
   }
 
   #whyNoWorker(): string {
-    if (this.#hosts.all.length === 0) return noHost(this.#runtime.discovery.state.registry, this.#settings.on!)
+    if (this.#hosts.all.length === 0) return noHost(this.#runtime.discovery, this.#settings.on!)
     return this.#bootError === undefined ? 'its workers end right after their start' : describeError(this.#bootError)
   }
 

@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Registry } from '../../../discovery/core/registry/registry.ts'
 import type { ActorRecord } from '../../../discovery/records/record.ts'
+import type { Discovery } from '../../../discovery/shell/discovery.ts'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { HostedOutput, MAX_HELD_OUTPUT } from '../../../features/hosting/hosted-output.ts'
 import { hostSelection, MAX_HOST_CHOICES, noHost, rankHosts } from '../../../nursery/placement/host-choice.ts'
@@ -25,8 +26,10 @@ function registryOf(...roots: [id: string, name: string, tags?: string[]][]): Re
         modules: [],
       }) as unknown as ActorRecord,
   )
-  return { members: () => records, rootCount: 9 } as unknown as Registry
+  return { members: () => records, roots: () => records, rootCount: 9 } as unknown as Registry
 }
+
+const discoveryOf = (registry: Registry) => ({ state: { registry }, mesh: 'studio', root: 'own' }) as Discovery
 
 const ids = (records: readonly ActorRecord[]): string[] => records.map(({ peerId }) => peerId)
 
@@ -52,10 +55,10 @@ describe('host choice', () => {
   })
 
   test('lists the available hosts when none matches', () => {
-    expect(noHost(registry, hostSelection('nobody'))).toMatch(
+    expect(noHost(discoveryOf(registry), hostSelection('nobody'))).toMatch(
       /no hosting root named 'nobody' among .*gamma \(c\) \[gpu\], alpha/,
     )
-    expect(noHost(registryOf(), hostSelection(['x', { id: 'y' }]))).toMatch(
+    expect(noHost(discoveryOf(registryOf()), hostSelection(['x', { id: 'y' }]))).toMatch(
       /no hosting root named 'x' or a hosting root with the peer id …y: 9 roots are known, and none starts actors/,
     )
   })

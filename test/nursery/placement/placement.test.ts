@@ -97,9 +97,8 @@ describe('a host', () => {
           expect(error).toBeInstanceOf(BootFailed)
           return (error as Error).message
         }
-        expect(await refused({ on: 'closed' })).toMatch(
-          /no hosting root named 'closed' among .*: open \(\w+\) \[disk\]/,
-        )
+        expect(await refused({ on: 'closed' })).toMatch(/closed \(\w+\) is up, but is no hosting root: .*--allow-spawn/)
+        expect(await refused({ on: 'opne' })).toMatch(/no hosting root named 'opne' among .*: open \(\w+\) \[disk\]/)
         expect(await refused({ on: { where: { tags: ['gpu'] } } })).toMatch(/no hosting root where .*gpu.* open/)
         // oxlint-disable-next-line typescript/no-explicit-any
         await expect(nursery.startActor('walter', { on: 7 as any })).rejects.toThrow(
