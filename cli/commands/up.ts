@@ -12,6 +12,8 @@ import {
 } from '../../index.ts'
 import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
+import { describeNotStarted } from '../../features/deploy/cli/not-started.ts'
+import { alreadyUp } from '../../startup/root/resident-root-lock.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { badOption, CommandError, EXIT, type ExitCode } from '../command-error.ts'
@@ -58,8 +60,9 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, logFile, hasSecret } = await residentRootOf(mesh)
-  if (pid !== undefined)
-    throw new GreenroomError('ALREADY_UP', `process ${pid} is the resident root of this host in mesh '${mesh}' already`)
+  if (pid !== undefined) throw alreadyUp(pid, mesh)
+  const notStarted = options.allowCode === true ? undefined : await describeNotStarted(mesh)
+  if (notStarted !== undefined) openOutput(false).note(notStarted)
   if (options.detach === true) await upInBackground(mesh, logFile, invitation, options.json === true)
   else await upHere(mesh, !hasSecret, options)
 }

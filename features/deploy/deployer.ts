@@ -1,4 +1,4 @@
-import { dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import type { Operator } from '../../node/actor/actor-events.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
@@ -52,7 +52,7 @@ export class Deployer {
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
     this.#store = codeStoreOf(runtime)!
-    this.#files = new RecordFiles(join(dirname(this.#store.folder), 'deployments'))
+    this.#files = new RecordFiles(dirname(this.#store.folder))
     runtime.atEnd(async () => await Promise.all(this.#changes.values()))
   }
 

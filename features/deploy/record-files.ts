@@ -25,8 +25,9 @@ const FILE_NAME = /^((?:[a-z0-9_-]|%[0-9A-F]{2})+)\.json$/
 export class RecordFiles {
   readonly #folder: string
 
-  constructor(folder: string) {
-    this.#folder = folder
+  /** @param kept the mesh's folder of kept files */
+  constructor(kept: string) {
+    this.#folder = join(kept, 'deployments')
   }
 
   /** The names of all deployments. Other files, such as backups, are ignored. */

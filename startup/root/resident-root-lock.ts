@@ -27,11 +27,7 @@ export async function lockResidentRoot(mesh: string, folders: readonly string[])
         if (!isDenied(error)) throw error
         return undefined
       })
-      if (typeof lock === 'number')
-        throw new GreenroomError(
-          'ALREADY_UP',
-          `process ${lock} is the resident root of this host in mesh '${mesh}' already`,
-        )
+      if (typeof lock === 'number') throw alreadyUp(lock, mesh)
       if (lock !== undefined) locks.set(folder, lock)
     }
   }
@@ -57,6 +53,12 @@ export async function lockResidentRoot(mesh: string, folders: readonly string[])
     await renewing
     await release()
   }
+}
+
+export function alreadyUp(pid: number, mesh: string): GreenroomError {
+  const cure = `to change its options, first stop it with 'kill ${pid}', or through its service manager`
+  const what = `process ${pid} is the resident root of this host in mesh '${mesh}' already`
+  return new GreenroomError('ALREADY_UP', `${what}: ${cure}`)
 }
 
 /** Returns the resident root's process, if one is running. */

@@ -315,6 +315,23 @@ test('unreadable records and damaged trees are reported and left, while other de
   expect(existsSync(alpha.kept)).toBe(false)
 })
 
+test('up without --allow-code names the deployments that it does not start', async () => {
+  await using alpha = await up('alpha')
+  for (const name of ['shop', 'till']) await deploy(0, project.write('one'), '--on', 'alpha', '--name', name)
+  const flags = ['up', '--name', 'alpha', '--listen', LISTEN, '--profile', 'lan']
+  expect(await alpha.machine.fail(...flags)).toContain(`stop it with 'kill ${alpha.program.pid}'`)
+  await alpha.stop()
+  const said = '2 deployments are not started, because --allow-code is not given: shop, till'
+  alpha.program = await alpha.machine.start(...flags)
+  await alpha.program.waitForLine('is up', 30_000)
+  expect(alpha.program.stderr).toContain(said)
+  await alpha.stop()
+  const detaching = await alpha.machine.start(...flags, '--detach')
+  await detaching.waitForExit(30_000)
+  await alpha.machine.run('leave')
+  expect(detaching.stderr).toContain(said)
+})
+
 // Security: Deploy or undeploy without the right
 test('deploying needs its right, and a deployment outlasts the grant', async () => {
   await using alpha = await up('alpha', '--grants', 'required')
