@@ -179,7 +179,7 @@ export class Deployer {
     } catch (error) {
       await next.retire('its deployment has failed')
       if (current.stopFirst) await this.#restore(name)
-      throw error instanceof BootFailed ? explain(error, current) : error
+      throw error instanceof BootFailed ? explain(error, current, old?.state === 'running') : error
     } finally {
       unhold()
     }
@@ -242,7 +242,7 @@ export class Deployer {
 }
 
 /** A stack does not leave its tree with an error, so the frames in the user's code go into the message. */
-function explain({ message, cause }: BootFailed, { project }: Release): GreenroomError {
+function explain({ message, cause }: BootFailed, { project }: Release, isBesideOld: boolean): GreenroomError {
   const stack = cause instanceof Error ? (cause.stack ?? '') : ''
   const folders = [project, projectPath(project)]
   // Node puts the place of a syntax error, with the line, before the message.
@@ -250,5 +250,7 @@ function explain({ message, cause }: BootFailed, { project }: Release): Greenroo
   const isOwnFrame = (line: string): boolean =>
     line.startsWith('    at ') && folders.some((folder) => line.includes(folder))
   const lines = [message, ...place, ...stack.split('\n').filter(isOwnFrame)]
-  return new GreenroomError('DEPLOY_FAILED', truncate(lines.join('\n'), MAX_PROBLEM_TEXT))
+  const mayHoldPort = isBesideOld && message.includes('EADDRINUSE')
+  const advice = mayHoldPort ? '\nthe old version still runs: if it holds that address, add --stop-first' : ''
+  return new GreenroomError('DEPLOY_FAILED', truncate(lines.join('\n'), MAX_PROBLEM_TEXT) + advice)
 }

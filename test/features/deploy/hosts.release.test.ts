@@ -220,7 +220,7 @@ test('--stop-first hands a port over, and restores the old version if the new on
     })
   const page = async (): Promise<string> => await (await fetch(`http://127.0.0.1:${port}`)).text()
   await deploy(0, web('one'), '--on', 'alpha', '--main', 'shop#serve')
-  expect((await deploy(1, web('two'))).stderr).toContain('EADDRINUSE')
+  expect((await deploy(1, web('two'))).stderr).toMatch(/EADDRINUSE[^]*add --stop-first/)
   expect((await deploy(1, web('two', 'process.exit(3)'), '--stop-first')).stderr).toContain('code 3')
   expect(await page()).toBe('one')
   await deploy(0, web('two'), '--stop-first')
