@@ -18,6 +18,8 @@ export interface Release {
   readonly version: string
   /** The module's path below the version's tree. */
   readonly entry: string
+  /** The module's package name and its path in that package, which all checkouts share. */
+  readonly source?: string | undefined
   /** The project folder that it came from, as a file URL that ends in a slash. */
   readonly project: string
   /** The sender's versions of greenroom and Node, for errors. */

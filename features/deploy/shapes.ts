@@ -26,6 +26,7 @@ const ordered = shape.object({
   origin: shape.optional(shape.count),
   version: shape.pattern('a version id', /^[0-9a-f]{64}$/),
   entry: shape.matching<string>('a path inside the version', isInnerPath),
+  source: shape.optional(shape.text(1, 8_192)),
   project: shape.pattern('the URL of a folder', /^file:\/\/[!-~]{0,16384}\/$/),
   sentWith: shape.optional(word),
   groups: shape.list(shape.utf8(1, MAX_GROUP_BYTES), MAX_GROUPS),

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { statSync } from 'node:fs'
-import { join, resolve, sep } from 'node:path'
+import { realpathSync, statSync } from 'node:fs'
+import { dirname, join, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { badOption, CommandError, EXIT } from '../../../cli/command-error.ts'
 import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
@@ -16,6 +16,7 @@ import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
 import { progressOf, showUpload } from '../../code/progress.ts'
 import { Project } from '../../code/scan/project.ts'
+import { Resolver } from '../../code/scan/resolver.ts'
 import { upload } from '../../code/transfer/upload.ts'
 import { ownVersions } from '../../code/user-paths.ts'
 import { DEPLOY } from '../builtins.ts'
@@ -59,12 +60,18 @@ export async function deploy(given: string | undefined, options: Options): Promi
     throw badOption(`${entry} is not a file: give the module that calls expose(), such as shop.ts`)
   const name = readDeploymentName(options.name === undefined ? nameOfModule(entry) : unquote(options.name))
   const changed = changedSettings(options)
+  const source = sourceOf(entry)
   return await withMesh(options, async (meshView, output) => {
     const hosts = await readHosts(meshView)
     const deployment = deploymentOf(name, hosts.answers)
+    const recorded = deployment.latest?.source ?? source
+    if (options.name === undefined && recorded !== source) {
+      const cure = `give --name with another name, or --name ${name} to replace it`
+      throw badOption(visible(`the deployment ${name} runs ${recorded}, and this is ${source}: ${cure}`))
+    }
     const targets = targetsOf(deployment, hosts, options)
     const { groups = [], main, drainMs = DEPLOYED_DRAIN_MS, stopFirst = false } = deployment.latest ?? {}
-    const shared = { id: randomBytes(8).toString('hex'), groups, main, drainMs, stopFirst, ...changed }
+    const shared = { id: randomBytes(8).toString('hex'), source, groups, main, drainMs, stopFirst, ...changed }
     const project = new Project({ warn: (message) => output.note(visible(message)) })
     const releaseFor = async (host: HostRef, portal: Portal): Promise<Ordered> => {
       const onProgress = progressOf(host.name, (line) => tell(output, line))
@@ -80,6 +87,15 @@ export async function deploy(given: string | undefined, options: Options): Promi
       await project.close()
     }
   })
+}
+
+/** Such as `my-shop/src/index.ts`. Outside a package, only the file's name. */
+function sourceOf(entry: string): string {
+  const file = realpathSync.native(entry)
+  const resolver = new Resolver()
+  const folder = resolver.scopeOf(file) ?? dirname(file)
+  const name = resolver.packageIn(folder)?.name
+  return [...(typeof name === 'string' ? [name] : []), ...relative(folder, file).split(sep)].join('/').normalize()
 }
 
 /** The settings that replace those of the latest release. */

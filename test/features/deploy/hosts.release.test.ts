@@ -1,6 +1,6 @@
 // Each host is a resident root in a process of its own, with its own files. This process is the laptop.
 import { randomBytes } from 'node:crypto'
-import { chmodSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -330,6 +330,24 @@ test('up without --allow-code names the deployments that it does not start', asy
   await detaching.waitForExit(30_000)
   await alpha.machine.run('leave')
   expect(detaching.stderr).toContain(said)
+})
+
+test('a file replaces the deployment of its name from any checkout, but from another package only with --name', async () => {
+  await using _alpha = await up('alpha')
+  await deploy(0, project.write('one'), '--on', 'alpha', '--group', 'shops')
+  const checkout = join(directory.path, 'checkout')
+  const copy = (text: string, to = 'shop.ts'): string => {
+    cpSync(project.write(text), join(checkout, to))
+    return join(checkout, to)
+  }
+  cpSync(project.folder, checkout, { recursive: true })
+  await deploy(0, copy('two'))
+  expect((await deploy(2, copy('three', 'src/shop.ts'))).stderr).toContain('this is my-shop/src/shop.ts')
+  writeFileSync(join(checkout, 'package.json'), '{ "name": "other", "type": "module" }')
+  expect((await deploy(2, copy('three'))).stderr).toMatch(/runs my-shop\/shop.ts.*--name shop/)
+  expect(await edition()).toBe('two')
+  await deploy(0, copy('three'), '--name', 'shop')
+  await deploy(0, copy('four'))
 })
 
 // Security: Deploy or undeploy without the right
