@@ -25,6 +25,8 @@ export function shortId(id: string): string {
 
 /** Formats an actor as `name (abcd1234)`, or as its id suffix if the name is unknown. */
 export function showRef({ name, id }: ActorRef): string {
+  // An actor that never started has no id.
+  if (id === '') return visible(name)
   return name === '' ? shortId(id) : `${visible(name)} (${shortId(id)})`
 }
 

@@ -35,7 +35,7 @@ export class DeployedActor implements Supervised {
   readonly restart = 'permanent'
   readonly recorder: ChildRecorder
   state: 'starting' | 'running' | 'restarting' = 'starting'
-  /** Why it last ended, until it runs again. */
+  /** Why it last failed. It stays after a restart. */
   problem: string | undefined
   readonly #runtime: ActorRuntime
   readonly #checkTree: () => Promise<void>
@@ -106,7 +106,7 @@ export class DeployedActor implements Supervised {
     const exited = (exit: ChildExit): void => {
       hasExited = true
       this.state = 'restarting'
-      this.problem = exit.error === undefined ? undefined : describeDeath(exit.error, this.name)
+      if (exit.error !== undefined) this.problem = describeDeath(exit.error, this.name)
       // A crash during the last drain needs no restart.
       if (this.#endedFor === undefined) onExit(exit)
     }
@@ -116,7 +116,7 @@ export class DeployedActor implements Supervised {
       await this.#checkTree().finally(() => (this.#isChecking = false))
       if (this.#endedFor !== undefined) throw this.#endedFor
       await this.#actor.start(exited)
-      if (!hasExited) [this.state, this.problem] = ['running', undefined]
+      if (!hasExited) this.state = 'running'
     } catch (error) {
       if (!this.#retriesFirstStart && this.state === 'starting') throw error
       exited({ kind: 'abnormal', error })

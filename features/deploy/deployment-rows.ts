@@ -26,7 +26,7 @@ export interface DeploymentRow {
   /** The actor's peer id, while it runs. */
   readonly actor: string | null
   readonly restarts: number
-  /** Why it is not running. It may have several lines. */
+  /** The last error, also if it runs again. It may have several lines. */
   readonly problem: string | null
 }
 

@@ -70,7 +70,7 @@ export interface DeploymentStatus extends DeploymentRecord {
   readonly actor?: string | undefined
   /** Since this release was last started by a deploy or by the root. */
   readonly restarts: number
-  /** Why it is not running. */
+  /** Why it last failed, also if it runs again, or why its record is unreadable. */
   readonly problem?: string | undefined
 }
 

@@ -72,12 +72,18 @@ export async function deploy(given: string | undefined, options: Options): Promi
     const targets = targetsOf(deployment, hosts, options)
     const { groups = [], main, drainMs = DEPLOYED_DRAIN_MS, stopFirst = false } = deployment.latest ?? {}
     const shared = { id: randomBytes(8).toString('hex'), source, groups, main, drainMs, stopFirst, ...changed }
-    const project = new Project({ warn: (message) => output.note(visible(message)) })
+    const warned = new Set<string>()
+    const warn = (message: string): void => {
+      if (!warned.has(message)) output.note(visible(message))
+      warned.add(message)
+    }
+    const project = new Project({ warn })
     const releaseFor = async (host: HostRef, portal: Portal): Promise<Ordered> => {
       const onProgress = progressOf(host.name, (line) => tell(output, line))
       const sent = await upload(portal, (platform) => project.version([entry], platform), onProgress)
       if (sent.files > 0) tell(output, showUpload(host.name, sent))
-      const { id, folder, entries } = sent.version
+      const { id, folder, entries, unresolved } = sent.version
+      for (const { file, specifier } of unresolved) warn(`not found: '${specifier}', which ${file} imports`)
       const from = { project: pathToFileURL(join(folder, sep)).href, sentWith: ownVersions() }
       return { ...shared, ...from, serial: deployment.serial + 1, version: id, entry: entries[0]! }
     }

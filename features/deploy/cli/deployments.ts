@@ -31,9 +31,11 @@ export async function deployments(options: DeployOptions['deployments']): Promis
   })
 }
 
-/** Prints the table, and below it why an actor is not running. */
+/** Prints the table, and below it each actor's last error. */
 export async function printRows(output: Output, rows: readonly DeploymentRow[]): Promise<void> {
   await output.table(COLUMNS, rows)
-  for (const { name, host, problem } of rows)
-    if (problem !== null) await output.line(`${visible(name)} on ${showName(host)}: ${visible(problem)}`)
+  for (const { name, host, state, problem } of rows) {
+    const label = state === 'running' ? ', last error' : ''
+    if (problem !== null) await output.line(`${visible(name)} on ${showName(host)}${label}: ${visible(problem)}`)
+  }
 }

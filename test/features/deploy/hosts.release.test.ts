@@ -350,6 +350,13 @@ test('a file replaces the deployment of its name from any checkout, but from ano
   await deploy(0, copy('four'))
 })
 
+test('a deploy warns once of an import that leads nowhere', async () => {
+  await using _alpha = await up('alpha')
+  await using _beta = await up('beta')
+  const { stderr } = await deploy(0, project.write('one', { serve: "await import('./gone.ts')" }), '--on', 'alpha,beta')
+  expect(stderr.match(/not found.*/g)).toEqual(["not found: './gone.ts', which shop.ts imports"])
+})
+
 // Security: Deploy or undeploy without the right
 test('deploying needs its right, and a deployment outlasts the grant', async () => {
   await using alpha = await up('alpha', '--grants', 'required')

@@ -85,7 +85,7 @@ function OnHost({ host, state, tone, version, previous, actor, at, by, restarts,
           {rate(running.reading?.served)} calls/s
         </a>
       )}
-      {problem && <p class={`${tone} toned`}>{problem}</p>}
+      {problem && <p class={`${tone === 'good' ? 'warn' : tone} toned`}>{problem}</p>}
     </li>
   )
 }
