@@ -2,6 +2,7 @@ import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { describeFailure, EXIT, exitCodeOf } from '../command-error.ts'
 import { judgeBoot, judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeIdentity, readIdentities, readRestarts } from '../doctor/clones.ts'
+import { checkDeployments } from '../doctor/deployments.ts'
 import { type Finding, ok, problem, SEVERITIES, type Severity } from '../doctor/finding.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
 import { readMesh } from '../doctor/read-mesh.ts'
@@ -34,9 +35,13 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
         // A guest cannot dial the roots.
         if (machine.mesh?.guest === true) return void findings.push(ok('gateway', 'the gateway admits this guest'))
         const { timeout = EXAMINE_MS } = options
-        const [facts, restarts] = await Promise.all([readMesh(meshView, timeout), readRestarts(meshView, timeout)])
+        const [facts, restarts, deployments] = await Promise.all([
+          readMesh(meshView, timeout),
+          readRestarts(meshView, timeout),
+          checkDeployments(meshView, timeout),
+        ])
         const { joined = false, programs = 0 } = machine.mesh ?? {}
-        findings.push(...judgeMesh({ ...facts, joined, programs }))
+        findings.push(...judgeMesh({ ...facts, joined, programs }), ...deployments)
         findings.push(...(await readIdentities(mesh, facts.roots, restarts, timeout)).flatMap(judgeIdentity))
       })
     } catch (error) {

@@ -5,6 +5,7 @@ import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import type { DoctorReport } from '../../../cli/commands/doctor.ts'
 import { DEPLOY, SET_UP_DEPLOYED, UNDEPLOY } from '../../../features/deploy/builtins.ts'
 import type { DeploymentRecord } from '../../../features/deploy/deployment.ts'
 import { showState } from '../../../features/deploy/deployment-rows.ts'
@@ -88,6 +89,13 @@ async function expectStates(expected: Record<string, string>): Promise<void> {
   await eventually('the states are as expected', check, 40_000)
 }
 
+async function diagnose(): Promise<string[]> {
+  const doctor = startInProcess('doctor', '--json', '--mesh', 'studio')
+  await doctor.waitForExit(60_000)
+  const { findings } = JSON.parse(doctor.stdout.join('\n')) as DoctorReport
+  return findings.filter(({ check }) => check === 'deployments').map(({ severity, what }) => `${severity} ${what}`)
+}
+
 const edition = async (): Promise<string> => await service('shops').run(price)
 const deploy = async (code: number, ...args: string[]) => await command(code, 'deploy', ...args)
 
@@ -161,7 +169,10 @@ test('a rollback takes every host off the bad version or changes none, and repea
   await deploy(0, project.write('seven'), '--on', 'alpha', 'beta')
   await beta.stop()
   await deploy(1, project.write('eight'))
+  expect(await diagnose()).toEqual(['ok shop on alpha is running', 'warning shop on beta is away'])
   await beta.start()
+  await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
+  expect(await diagnose()).toContain('warning shop on beta is running, behind')
   const good = await versions()
   await deploy(0, project.write('nine'), '--on', 'alpha', 'beta', 'gamma')
   const bad = await versions()
@@ -303,6 +314,9 @@ test('unreadable records and damaged trees are reported and left, while other de
     'missing@alpha': 'restarting',
   })
   expect((await command(0, 'deployments')).stdout).toMatch(/corrupt.json is damaged[^]*damaged on alpha[^]*format 2/)
+  expect((await diagnose()).join('\n')).toMatch(
+    /problem corrupt on alpha is unreadable: .*\nproblem damaged .* restarting: /,
+  )
   expect(alpha.program.stdout.join()).not.toContain('tampered')
   expect((await deploy(1, project.file, '--name', 'newer')).stderr).toContain('upgrade greenroom')
   await command(1, 'undeploy', 'newer')

@@ -1,0 +1,35 @@
+import { readHosts } from '../../features/deploy/cli/hosts.ts'
+import { type DeploymentRow, deploymentRows, showState } from '../../features/deploy/deployment-rows.ts'
+import { CommandError } from '../command-error.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
+import { showName, visible } from '../output/text.ts'
+import { type Finding, note, ok, problem, warning } from './finding.ts'
+
+const CHECK = 'deployments'
+
+/** One finding for each deployment on each host. Another check reports the hosts that do not answer. */
+export async function checkDeployments(meshView: MeshView, timeoutMs: number): Promise<Finding[]> {
+  try {
+    return deploymentRows((await readHosts(meshView, timeoutMs)).answers).map(judge)
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error
+    return [note(CHECK, `the deployments cannot be listed: ${error.message}`)]
+  }
+}
+
+function judge(row: DeploymentRow): Finding {
+  const [name, host] = [visible(row.name), showName(row.host)]
+  const what = `${name} on ${host} is ${showState(row)}`
+  const why = row.problem === null ? '' : `: ${visible(row.problem)}`
+  const logs = `'greenroom logs ${name}' shows its output`
+  if (row.state === 'unreadable')
+    return problem(CHECK, what + why, 'it does not run until you repair the record on that host and deploy again')
+  if (row.state === 'restarting')
+    return problem(CHECK, what + why, `${logs}: deploy a fix, or run 'greenroom deploy ${name} --rollback'`)
+  if (row.state === 'away') {
+    const drop = `'greenroom undeploy ${name} --on ${host}'`
+    return warning(CHECK, what, `run 'greenroom up --allow-code' on that host, or drop it with ${drop}`)
+  }
+  if (row.behind) return warning(CHECK, what, 'the host has missed a change: deploy again, or repeat the undeploy')
+  return row.problem === null ? ok(CHECK, what) : note(CHECK, `${what}, and has failed before${why}`, logs)
+}
