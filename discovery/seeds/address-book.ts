@@ -119,6 +119,16 @@ export class AddressBook {
   }
 }
 
+/** Fills an empty address book, so that a machine that has just joined does not depend on its inviter. */
+export async function seedAddressBook(path: string, roots: readonly KeptRoot[]): Promise<void> {
+  const kept = roots
+    .filter(({ addrs }) => hasOwnPort(addrs))
+    .toSorted((a, b) => Number(b.addrs.some(isExternalAddress)) - Number(a.addrs.some(isExternalAddress)))
+    .slice(0, MAX_KEPT_SEEDS)
+  if (kept.length > 0 && (await readAddressBook(path)).length === 0)
+    await replacePrivateFile(path, JSON.stringify(kept))
+}
+
 /** A root that other machines reach only through a relay is no way into the mesh. Its relay is. */
 function hasOwnPort(addrs: readonly string[]): boolean {
   const external = addrs.filter(isExternalAddress)

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, describe, expect, test } from 'vitest'
+import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { Machine } from '../../support/machine.ts'
 import { startProgram } from '../../support/program.ts'
@@ -31,6 +32,18 @@ describe('a machine that has only joined', () => {
     const failure = await laptop.fail('members')
     expect(failure).toContain(`no root answers at ${alpha.addresses[0]!.split('/p2p/')[0]}\n`)
     expect(failure).not.toContain('greenroom join')
+  }, 90_000)
+
+  test('reaches the mesh through another root while its inviter is down', async () => {
+    const [first, second, laptop] = [newMachine(), newMachine(), newMachine()]
+    const alpha = await first.up('alpha')
+    await second.run('join', await first.invite(alpha))
+    const beta = await second.up('beta')
+    await eventually('alpha knows beta', async () => (await first.members()).includes('beta'))
+    await laptop.run('join', await first.invite(alpha))
+    await alpha.stop()
+    expect(await laptop.members()).toContain('beta')
+    await beta.stop()
   }, 90_000)
 
   test('is told its meshes when it forgets to name one', async () => {
