@@ -12,6 +12,7 @@ import type { Portal } from '../../../index.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import * as option from '../../../node/input/option-types.ts'
 import { unquote } from '../../../node/input/unquote.ts'
+import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
 import { progressOf, showUpload } from '../../code/progress.ts'
@@ -166,14 +167,27 @@ async function rollOut(rollout: Rollout, hosts: Hosts, meshView: MeshView, outpu
   const { name, serial, latest } = deployment
   const change = { name, serial: serial + 1, hosts: distinctHosts([...deployment.hosts, ...targets]) }
   const skipped: string[] = []
+  const known = new Map(
+    hosts.answers.map(({ host, deployments }) => [
+      host.id,
+      showVersion(deployments.find((one) => one.name === name)?.current),
+    ]),
+  )
+  // At once, because the hosts may not answer in time, and npx repeats the signal, which ends the process.
+  const unlink = currentScope().onCancel(() => {
+    const versions = targets.map(({ name: host, id }) => `${host}: ${known.get(id) ?? 'away'}`)
+    tell(output, `interrupted, with ${name} on ${versions.join('; ')}`)
+  })
   const update = async (host: HostRef): Promise<unknown> => {
     const portal = portalTo(meshView, hosts, host, latest?.drainMs ?? 0)
     if (portal === undefined) return skipped.push(`${showName(host)} ${whyAbsent(hosts, host)}`)
     const release = await rollout.releaseFor(host, portal)
     if (release === undefined) return skipped.push(`${showName(host)} has no version of it`)
-    tell(output, `deploying version ${shortVersion(release.version)} to ${host.name}`)
+    tell(output, `deploying ${showVersion(release)} to ${host.name}`)
+    known.set(host.id, `${known.get(host.id)}, or ${showVersion(release)} if that was ready`)
     const hasStarted = await ask(portal, DEPLOY, { ...change, release }, operatorName())
-    const what = `${name} ${hasStarted ? 'now runs' : 'already runs'} version ${shortVersion(release.version)}`
+    known.set(host.id, showVersion(release))
+    const what = `${name} ${hasStarted ? 'now runs' : 'already runs'} ${showVersion(release)}`
     return output.json || (await output.line(visible(`${host.name}: ${what}`)))
   }
   try {
@@ -183,6 +197,7 @@ async function rollOut(rollout: Rollout, hosts: Hosts, meshView: MeshView, outpu
         throw failureOn(host, error)
       })
   } finally {
+    unlink()
     const rows = await rowsNow(meshView, name)
     if (output.json) await output.document(rows)
     else if (rows.length > 0) await printRows(output, rows)
@@ -190,6 +205,10 @@ async function rollOut(rollout: Rollout, hosts: Hosts, meshView: MeshView, outpu
   if (skipped.length === 0) return
   const cure = `deploy again later, or drop a host with 'greenroom undeploy ${name} --on <host>'`
   throw new CommandError('DEPLOY_INCOMPLETE', EXIT.failed, `${skipped.join(', and ')}: ${cure}`)
+}
+
+function showVersion(release: Ordered | undefined): string {
+  return release === undefined ? 'no version' : `version ${shortVersion(release.version)}`
 }
 
 function tell(output: Output, progress: string): void {

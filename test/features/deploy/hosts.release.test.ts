@@ -371,6 +371,21 @@ test('a deploy warns once of an import that leads nowhere', async () => {
   expect(stderr.match(/not found.*/g)).toEqual(["not found: './gone.ts', which shop.ts imports"])
 })
 
+test.each([
+  ['the first', []],
+  ['a later', ['one']],
+])('Ctrl-C in %s rollout prints what each host runs', async (_, earlier) => {
+  await using alpha = await up('alpha')
+  for (const text of earlier) await deploy(0, project.write(text), '--on', 'alpha')
+  const running = await alpha.machine.start('deploy', project.write('two', { top: NEVER_LOADS }), '--on', 'alpha')
+  await alpha.program.waitForLine('loading', 30_000)
+  running.kill('SIGINT')
+  expect((await running.waitForExit()).code).toBe(130)
+  const before = earlier.length > 0 ? 'version \\w{12}' : 'no version'
+  expect(running.stderr.join('\n')).toMatch(new RegExp(`interrupted, with shop on alpha: ${before}, or version`))
+  if (earlier.length > 0) expect(running.stdout.join('\n')).toMatch(/shop +alpha +[\da-f]{12} +running/)
+})
+
 // Security: Deploy or undeploy without the right
 test('deploying needs its right, and a deployment outlasts the grant', async () => {
   await using alpha = await up('alpha', '--grants', 'required')
