@@ -1,5 +1,7 @@
 import { styleText } from 'node:util'
 import type { FindOptions, LogLine, LogLevel } from '../../index.ts'
+import { readHosts } from '../../features/deploy/cli/hosts.ts'
+import { ANSWER_MS } from '../../features/observer/ask-all.ts'
 import { escapeLogText } from '../../node/actor/safe-text.ts'
 import { includesName } from '../../node/input/names.ts'
 import { EXIT } from '../command-error.ts'
@@ -24,7 +26,7 @@ export async function logs(given: readonly string[], options: InspectOptions['lo
       recent,
       follow,
       ...(timeout === undefined ? {} : { timeoutMs: timeout }),
-      ...namesOf(meshView, given),
+      ...(await namesOf(meshView, given)),
     })
     let isSilent = true
     let hasLines = false
@@ -73,9 +75,14 @@ function chosen(meshView: MeshView, given: readonly string[]): FindOptions {
 }
 
 /** Keeps names, so that they also match actors that start later. Resolves id suffixes to full ids. */
-function namesOf(meshView: MeshView, given: readonly string[]): { readonly actors?: readonly string[] } {
+async function namesOf(meshView: MeshView, given: readonly string[]): Promise<{ readonly actors?: readonly string[] }> {
   if (given.length === 0) return {}
   const names = meshView.members().map(({ name }) => name)
+  if (!given.every((one) => includesName(names, one))) {
+    // A deployment has output also while it has no actor.
+    const hosts = await readHosts(meshView, ANSWER_MS).catch(() => undefined)
+    for (const { deployments } of hosts?.answers ?? []) names.push(...deployments.map(({ name }) => name))
+  }
   return { actors: given.map((one) => (includesName(names, one) ? one : meshView.member(one).id)) }
 }
 

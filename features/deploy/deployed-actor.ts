@@ -4,6 +4,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { Cancelled, describeDeath } from '../../node/errors/errors.ts'
 import { type ChildRecorder, NurseryRecorder } from '../../nursery/events/report.ts'
 import { actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
+import type { OutputListener } from '../../nursery/process/actor-output.ts'
 import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
@@ -47,13 +48,13 @@ export class DeployedActor implements Supervised {
   #endedFor: Cancelled | undefined
   #ended: Promise<unknown> | undefined
 
-  constructor(runtime: ActorRuntime, store: CodeStore, name: string, release: Release) {
+  constructor(runtime: ActorRuntime, store: CodeStore, name: string, release: Release, onOutput: OutputListener) {
     this.name = name
     this.#runtime = runtime
     this.#checkTree = async () => await store.check(release.version)
     this.#nursery = new NurseryRecorder(runtime.self.name, (fact) => runtime.events.emit(fact))
     this.recorder = this.#nursery.open('actor', name)
-    const spec = specOf(name, release, store.folder)
+    const spec = { ...specOf(name, release, store.folder), onOutput }
     this.#actor = new SupervisedActor(runtime, spec, 'permanent', this.recorder, () => {})
     this.#supervisor = new Supervisor({
       actor: runtime.self.name,

@@ -12,6 +12,7 @@ import { shortVersion } from '../code/format/manifest.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
 import { projectPath } from '../code/user-paths.ts'
 import { DeployedActor } from './deployed-actor.ts'
+import { DeployedOutput } from './deployed-output.ts'
 import {
   type Change,
   type DeploymentRecord,
@@ -46,6 +47,7 @@ export class Deployer {
   readonly #entries = new Map<string, Entry>()
   readonly #unreadable = new Map<string, string>()
   readonly #actors = new Map<string, DeployedActor>()
+  readonly #outputs = new Map<string, DeployedOutput>()
   /** The end of the latest change. Each belongs to a call, so the limit on calls bounds them. */
   readonly #changes = new Map<string, Promise<unknown>>()
 
@@ -137,7 +139,11 @@ export class Deployer {
         throw new GreenroomError('DEPLOY_CONFLICT', `another command has changed ${name} meanwhile: try again`)
       if (before === undefined && new Set([...this.#entries.keys(), ...this.#changes.keys()]).size > MAX_DEPLOYMENTS)
         throw new LimitExceeded('MAX_DEPLOYMENTS', `it has ${MAX_DEPLOYMENTS} deployments: undeploy one`)
-      return await apply(before, caller)
+      return await apply(before, caller).finally(() => {
+        if (this.#actors.has(name)) return
+        this.#outputs.get(name)?.close()
+        this.#outputs.delete(name)
+      })
     })
     return await untilCancelled(caller, changing)
   }
@@ -167,7 +173,7 @@ export class Deployer {
     await this.#store.check(current.version)
     await this.#store.flush(current.version)
     const unhold = this.#store.hold(current.version)
-    const next = new DeployedActor(this.#runtime, this.#store, name, current)
+    const next = this.#newActor(name, current)
     try {
       if (current.stopFirst) await old?.retire(why)
       caller.throwIfCancelled()
@@ -196,9 +202,15 @@ export class Deployer {
   async #restore(name: string): Promise<void> {
     const release = this.#entries.get(name)?.record.current
     if (release === undefined || this.#runtime.scope.cancelled) return
-    const actor = new DeployedActor(this.#runtime, this.#store, name, release)
+    const actor = this.#newActor(name, release)
     this.#actors.set(name, actor)
     await actor.run(true)
+  }
+
+  #newActor(name: string, release: Release): DeployedActor {
+    const output = this.#outputs.get(name) ?? new DeployedOutput(this.#runtime, name)
+    this.#outputs.set(name, output)
+    return new DeployedActor(this.#runtime, this.#store, name, release, output.write)
   }
 
   async #read(name: string): Promise<void> {

@@ -28,12 +28,16 @@ export function checkStdio(stdio: ActorStdio, method: StartMethod): void {
     )
 }
 
+/** Gets a copy of the lines that an actor writes to stdout (1) or stderr (2). */
+export type OutputListener = (fd: 1 | 2, lines: readonly string[]) => void
+
 /** Forwards an actor's output line by line, with backpressure. Resolves when all of it is written. */
 export async function passOutput(
   name: string,
   stdio: 'prefix' | 'log',
   stdout: Readable,
   stderr: Readable,
+  onOutput?: OutputListener,
 ): Promise<void> {
   const log = areaLog('output')
   const prefix = `[${visible(name)}]`
@@ -45,7 +49,13 @@ export async function passOutput(
     stdio === 'log'
       ? [each((line) => log.info(`${name}: ${line}`)), each((line) => log.warn(`${name}: ${line}`))]
       : [to(process.stdout), to(process.stderr)]
-  await Promise.all([passLines(stdout, pass), passLines(stderr, passError)])
+  const copying =
+    (fd: 1 | 2, next: Pass): Pass =>
+    async (lines) => {
+      onOutput?.(fd, lines)
+      await next(lines)
+    }
+  await Promise.all([passLines(stdout, copying(1, pass)), passLines(stderr, copying(2, passError))])
 }
 
 type Pass = (lines: string[]) => Promise<void>

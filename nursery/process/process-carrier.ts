@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { setPriority } from 'node:os'
 import type { Readable } from 'node:stream'
-import { type ActorStdio, OUTPUT_REST_MS, passOutput } from './actor-output.ts'
+import { type ActorStdio, OUTPUT_REST_MS, type OutputListener, passOutput } from './actor-output.ts'
 import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import { type Carrier, type CarrierEvents, failedCarrier } from './carrier.ts'
 import { childEntry } from './child-entry.ts'
@@ -18,6 +18,7 @@ export interface CarrierOptions {
   readonly name: string
   /** A mode, or a function that reads the output itself. */
   readonly stdio: ActorStdio | OutputReader
+  readonly onOutput?: OutputListener | undefined
   readonly limits: ActorLimits
 }
 
@@ -46,7 +47,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
     return failedCarrier('process', new Promise((resolve) => child.on('error', resolve)), events)
   let passed: Promise<void> | undefined
   if (typeof stdio === 'function') stdio(child.stdout!, child.stderr!)
-  else if (stdio !== 'inherit') passed = passOutput(name, stdio, child.stdout!, child.stderr!)
+  else if (stdio !== 'inherit') passed = passOutput(name, stdio, child.stdout!, child.stderr!, options.onOutput)
   const carrier = carrierOf(child, limits, events, passed)
   const directory = workingDirectory()
   if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'environment', directory, variables: {} })

@@ -65,7 +65,7 @@ export function spawnActor(
 
 function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace }: Spawn): ActorProcess {
   const { self, options: own, carriers } = runtime
-  const { name, startMethod, stdio, limits } = spec
+  const { name, startMethod, stdio, onOutput, limits } = spec
   if (own.depth + 1 > MAX_DEPTH)
     throw new InvalidArgument(
       `'${name}' would be ${own.depth + 1} levels below its root, but the limit is ${MAX_DEPTH}`,
@@ -76,7 +76,7 @@ function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace }: 
       `'${name}' cannot be a process, because its parent is a thread: use startMethod 'thread', or start ${self.name} as a process`,
     )
   const process = new ActorProcess(
-    (events) => carriers.start(startMethod, { name, stdio, limits }, events),
+    (events) => carriers.start(startMethod, { name, stdio, onOutput, limits }, events),
     makeBootMessage(
       runtime,
       {

@@ -386,6 +386,37 @@ test.each([
   if (earlier.length > 0) expect(running.stdout.join('\n')).toMatch(/shop +alpha +[\da-f]{12} +running/)
 })
 
+test('output is read from the laptop, also live and after a crash, and the last error stays in view', async () => {
+  await using alpha = await up('alpha')
+  const flag = JSON.stringify(join(directory.path, 'broken'))
+  const top = `if ((await import('node:fs')).existsSync(${flag})) { console.error('no stock'); throw new Error('closed') }`
+  const log = `(await import(String('${new URL('../../../index.ts', import.meta.url).href}'))).currentActor().log`
+  const serve = `console.log('open'); console.error('x'.repeat(1e4)); ${log}.warn('low\\non change')`
+  await deploy(0, project.write('one', { top, serve }), '--on', 'alpha', '--main', 'serve')
+  const { stdout } = await command(0, 'logs', 'shop')
+  expect(stdout).toMatch(/INFO +shop \(\w{8}\) stdout: open/)
+  expect(stdout).toMatch(/WARN +shop \(\w{8}\) stderr: x{8000}/)
+  expect(stdout.match(/low|on change/g)).toEqual(['low', 'on change'])
+  await alpha.program.waitForLine('[shop] open')
+
+  const following = startInProcess('logs', 'shop', '--follow', '--mesh', 'studio')
+  await following.waitForLine('open')
+  writeFileSync(JSON.parse(flag) as string, '')
+  await command(0, 'kill', 'shop')
+  await following.waitForLine('stderr: no stock', 30_000)
+  following.interrupt()
+  await following.waitForExit()
+  await eventually('no actor has its name', () => findActors('shop').length === 0)
+  expect((await command(0, 'logs', 'shop')).stdout).toMatch(/stdout: open[^]*stderr: no stock/)
+
+  rmSync(JSON.parse(flag) as string)
+  await expectStates({ 'shop@alpha': 'running' })
+  expect((await command(0, 'deployments')).stdout).toMatch(/shop on alpha, last error: .*closed/)
+  expect(await diagnose()).toEqual([expect.stringMatching(/^note .*closed/)])
+  await command(0, 'undeploy', 'shop')
+  expect((await command(0, 'logs')).stdout).not.toContain('no stock')
+})
+
 // Security: Deploy or undeploy without the right
 test('deploying needs its right, and a deployment outlasts the grant', async () => {
   await using alpha = await up('alpha', '--grants', 'required')
