@@ -30,7 +30,7 @@ function declare(declaration: Declaration) {
       .option('--drain <time>', 'how long its calls may take when it stops; default as before, or 30s', readDuration)
       .option('--stop-first', 'stops the old version before the new one starts, as for a fixed port; default as before')
       .option('--no-stop-first', 'starts the new version first again')
-      .option('--rollback', 'returns to the previous version and its settings'),
+      .option('--rollback', 'returns to the previous version, with its groups, --main and --drain'),
     deployments: declaration.ofMesh('deployments', 'lists the deployments, with the version and state on each host', [
       'greenroom deployments',
     ]),
