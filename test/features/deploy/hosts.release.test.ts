@@ -383,7 +383,7 @@ test.each([
   expect((await running.waitForExit()).code).toBe(130)
   const before = earlier.length > 0 ? 'version \\w{12}' : 'no version'
   expect(running.stderr.join('\n')).toMatch(new RegExp(`interrupted, with shop on alpha: ${before}, or version`))
-  if (earlier.length > 0) expect(running.stdout.join('\n')).toMatch(/shop +alpha +[\da-f]{12} +running/)
+  expect(running.stdout.filter((line) => /shop +alpha +[\da-f]{12} +running/.test(line))).toHaveLength(earlier.length)
 })
 
 test('output is read from the laptop, also live and after a crash, and the last error stays in view', async () => {

@@ -12,7 +12,7 @@ const step = fc.record({
   reach: fc.integer({ min: 1, max: 8 }),
 })
 
-test('whichever commands hosts miss, a rollback leaves the bad version and brings no undone version back', () => {
+test('whichever commands hosts miss, a rollback leaves the bad version and brings no undone version back', async () => {
   const holds = fc.property(fc.array(step, { maxLength: 12, size: 'max' }), (steps) => {
     const records = new Map<number, DeploymentRecord>()
     let bad: string | undefined
@@ -42,10 +42,10 @@ test('whichever commands hosts miss, a rollback leaves the bad version and bring
         const [before, after] = [seen[at]!.current!, releases[at]!]
         expect(after.version).not.toBe(bad)
         expect(Number(after.version.slice(1))).toBeLessThanOrEqual(Number(before.version.slice(1)))
-        if (before.origin !== undefined) expect(after.version).toBe(before.version)
+        expect(before.origin === undefined || after.version === before.version).toBe(true)
         apply(host, after)
       }
     }
   })
-  fc.assert(holds, { seed: 39, numRuns: 20_000 })
+  await fc.assert(holds, { seed: 39, numRuns: 20_000 })
 })
