@@ -4,7 +4,7 @@ import type { LogLevel } from '../../node/actor/log.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import type { StartMethod } from '../events/start-method.ts'
 import type { Setup } from './setup-options.ts'
-import type { ActorStdio } from './actor-output.ts'
+import type { ActorStdio, OutputListener } from './actor-output.ts'
 import type { ActorLimits } from './limits.ts'
 
 /** A child's validated options, with defaults filled in. Every restart uses the same spec. */
@@ -23,6 +23,8 @@ export interface ActorSpec {
   readonly bootTimeoutMs: number
   readonly startMethod: StartMethod
   readonly stdio: ActorStdio
+  /** Applies only to a local process whose `stdio` is not `inherit`. */
+  readonly onOutput?: OutputListener | undefined
   readonly limits: ActorLimits
   /** The hosting roots that it may run on, or `undefined` for a child of this process. */
   readonly on: HostSelection | undefined

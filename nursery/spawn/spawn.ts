@@ -11,7 +11,6 @@ import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { MAX_DEPTH } from '../process/orphan-guard.ts'
 import { checkSpareFiles } from '../process/spare-files.ts'
 import { type BootRequest, inheritedSettings, makeBootMessage } from '../runtime/make-boot-message.ts'
-import type { OutputListener } from '../process/actor-output.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 import type { PlacedCarrier } from '../placement/placed-carrier.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
@@ -22,8 +21,7 @@ import { featuresOf, spawnedData } from '../runtime/feature.ts'
 
 /** One start of a child. */
 interface Spawn {
-  /** `onOutput` applies only to a local process whose `stdio` is not `inherit`. */
-  readonly spec: ActorSpec & { readonly onOutput?: OutputListener }
+  readonly spec: ActorSpec
   readonly recorder: ChildRecorder
   /** The settings that it inherits from features. */
   readonly settings: object
