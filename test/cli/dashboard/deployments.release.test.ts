@@ -5,6 +5,7 @@ import { serveDashboard } from '../../../cli/dashboard/server.ts'
 import { joinAsLaptop, startHost } from '../../features/code/support/shipping.ts'
 import { ShopProject } from '../../features/deploy/support.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
+import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { startInProcess } from '../support/greenroom.ts'
@@ -52,7 +53,11 @@ describe.skipIf(!hasChromium)('deployments in the dashboard', { timeout: deadlin
     const fault = join(directory.path, 'fault')
     const top = `if ((await import('node:fs')).existsSync('${fault}')) throw new Error('${MARKUP}')`
     await command('deploy', project.write('two', { top }), '--on', 'alpha')
-    expect(await command('describe', 'shop')).toMatch(/shipped code +[\da-f]{12}\n/)
+    // The name is ambiguous until the laptop has heard of the old actor's end.
+    await eventually('describe shows the version', async () => {
+      expect(await command('describe', 'shop')).toMatch(/shipped code +[\da-f]{12}\n/)
+      return true
+    })
     writeFileSync(fault, '')
     await command('kill', 'shop')
     await shows(on('alpha'), MARKUP)
