@@ -9,6 +9,7 @@ import { serveWith } from '../../rpc/functions/define-builtin.ts'
 import { CODE_OFFER, CODE_PLAN, CODE_PUT } from './builtins.ts'
 import { CODE_GROUP, codeHosts, codeStoreOf } from './code-host.ts'
 import type { Shipper } from './shipper.ts'
+import { projectShape, versionShape } from './shipped-shapes.ts'
 import type { Shipped, ShippedOrder } from './shipped.ts'
 import type { CodeReceiver } from './transfer/receiver.ts'
 
@@ -47,8 +48,8 @@ interface CodeSettings {
 const codeOptions = option.nested<CodeOptions>({ cacheMb: option.integer(1, CODE_CACHE_BOUND_MB) })
 
 const shippedOrder: v.Shape<ShippedOrder> = v.object({
-  version: v.pattern('the id of a version', /^[0-9a-f]{64}$/),
-  project: v.pattern('the URL of a folder', /^file:\/\/[!-~]{0,16384}\/$/),
+  version: versionShape,
+  project: projectShape,
   sentWith: v.optional(v.pattern('versions', /^[ -~]{1,100}$/)),
 })
 

@@ -4,6 +4,7 @@ import { InvalidArgument, ProtocolError } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import * as shape from '../../node/input/shapes.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import { projectShape, versionShape } from '../code/shipped-shapes.ts'
 import { type DeploymentStatus, type DeployOrder, HOST_STATES, type UndeployOrder } from './deployment.ts'
 
 /** Deployments on one host, and hosts of one deployment. More are refused. @limit Shipping, with MAX_DEPLOYMENT_HOSTS */
@@ -24,10 +25,10 @@ const ordered = shape.object({
   id: word,
   serial: shape.count,
   origin: shape.optional(shape.count),
-  version: shape.pattern('a version id', /^[0-9a-f]{64}$/),
+  version: versionShape,
   entry: shape.matching<string>('a path inside the version', isInnerPath),
   source: shape.optional(shape.text(1, 8_192)),
-  project: shape.pattern('the URL of a folder', /^file:\/\/[!-~]{0,16384}\/$/),
+  project: projectShape,
   sentWith: shape.optional(word),
   groups: shape.list(shape.utf8(1, MAX_GROUP_BYTES), MAX_GROUPS),
   main: shape.optional(word),
