@@ -1,6 +1,7 @@
 import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
 import type { ProcessReading } from '../node/actor/process-meter.ts'
+import type { EntityStats } from './entity-stats.ts'
 import type { PatternStats } from './pattern-stats.ts'
 
 /** The part of an actor's vitals from which metrics are computed. Times are milliseconds since the epoch. */
@@ -27,6 +28,8 @@ export interface ActorReading extends ActorRef, ProcessReading {
   }[]
   /** The actor's pools, services and topics: at most 256, the oldest first. Older builds omit the field. */
   readonly patterns?: readonly PatternStats[]
+  /** The kinds of entities that the actor serves. Absent if there are none. */
+  readonly entities?: readonly EntityStats[]
   /** Sums that the limits of the lists above do not affect. Brief vitals and older builds omit the field. */
   readonly totals?: ActorTotals
   readonly discovery: {

@@ -1,0 +1,27 @@
+/** One member's part of a kind of entity. The counts of calls, commits and timers are totals since it started. */
+export interface EntityStats {
+  readonly kind: string
+  /** Names the store, without a password. */
+  readonly store: string
+  /** Keys that have a call now. */
+  readonly active: number
+  /** Calls that were answered with a result. Timers and sends are not among them. */
+  readonly succeeded: number
+  /** Calls that ended in an error or a cancel. */
+  readonly failed: number
+  /** Calls that were sent back to be repeated, because the store refused or failed. */
+  readonly repeated: number
+  /** Timers and sends that have taken effect. */
+  readonly timersFired: number
+  /** Timers and sends of this member's keys that wait for another attempt. At most 1,000 are counted. */
+  readonly failingTimers: number
+  /** At most 5 of those. `name` is undefined for a send. */
+  readonly failures: readonly {
+    readonly key: string
+    readonly name: string | undefined
+    readonly attempts: number
+    readonly error: string
+  }[]
+  /** The busiest keys of the last 10 to 20 seconds, at most 5, the busiest first. The rates are lower bounds. */
+  readonly hotKeys: readonly { readonly key: string; readonly callsPerSecond: number }[]
+}
