@@ -125,6 +125,11 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
   readonly on?: PlacementTarget | readonly PlacementTarget[]
   /** Memory, CPU and priority limits. Default: none. */
   readonly limits?: ActorLimits
+  /**
+   * Where it and its descendants keep entities, as for `run`. It cannot be combined with `on`: such an actor uses its
+   * hosting root's store. Default: the parent's store.
+   */
+  readonly store?: string
 }
 
 /** Options for `nursery.runInActor`: the actor's name, plus options as for `startActor`. */
@@ -167,6 +172,8 @@ const CHILD_OPTIONS: OptionTypes<Omit<OneShotOptions, 'name'>> = {
   drainMs: option.milliseconds(0),
   graceMs: graceType,
   shutdownMs: renamedTo('graceMs', graceType),
+  // Its feature checks it, in `configureChild`.
+  store: (value) => value as string,
 }
 export const TASK_OPTIONS: OptionTypes<TaskOptions> = { restart: option.oneOf(RESTARTS) }
 export const ACTOR_OPTIONS: OptionTypes<ActorOptions> = {

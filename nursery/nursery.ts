@@ -15,6 +15,7 @@ import { transferable } from '../rpc/codec/transferable.ts'
 import type { ActorExit, ActorProcess } from './process/actor-process.ts'
 import type { ActorSpec } from './process/actor-spec.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from './runtime/actor-runtime.ts'
+import { childSettings } from './runtime/feature.ts'
 import { TaskGroup, waitForResult } from './task-group.ts'
 import { MainTasks } from './main-tasks.ts'
 import {
@@ -255,7 +256,7 @@ class NurseryBlock implements Nursery, LiveNursery {
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#group.assertOpen()
     checkRestart(options.restart, this.#settings.strategy)
-    const spec = actorSpec(name, options, this.#settings, this.#runtime.options.startMethod)
+    const spec = this.#specOf(name, options)
     const recorder = this.recorder.open('actor', name)
     if (this.#supervisor !== undefined) {
       const actor = new SupervisedActor(this.#runtime, spec, options.restart ?? 'permanent', recorder, (id, exit) =>
@@ -290,7 +291,7 @@ class NurseryBlock implements Nursery, LiveNursery {
     if (options.on !== undefined) await loadPlacement(this.#runtime)
     if (this.scope.cancelled) await this.scope.checkpoint()
     this.#group.assertOpen()
-    const spec = actorSpec(name, { ...options, modules: [module] }, this.#settings, this.#runtime.options.startMethod)
+    const spec = this.#specOf(name, { ...options, modules: [module] })
     const recorder = this.recorder.open('one-shot', name)
     const { depth, graceMs } = this.#runtime.options
     // With a grace period of 0 a cancel kills the actor, but a normal end still needs time to clean up.
@@ -308,6 +309,11 @@ class NurseryBlock implements Nursery, LiveNursery {
       this.#unread.delete(result)
       return result
     })
+  }
+
+  #specOf(name: string, options: ActorOptions): ActorSpec {
+    const spec = actorSpec(name, options, this.#settings, this.#runtime.options.startMethod)
+    return { ...spec, settings: childSettings(this.#runtime, options) }
   }
 
   /** Registers the child before the first await, so that a cancel at any moment reaches it. */

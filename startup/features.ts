@@ -12,6 +12,7 @@ import { meters, type MetricsFeatureOptions, prometheus } from '../features/metr
 import * as network from '../features/network/feature.ts'
 import type { MdnsFeatureOptions, RelayFeatureOptions } from '../features/network/feature.ts'
 import { staleCode, type StaleCodeFeatureOptions } from '../features/stale-code/feature.ts'
+import { entityStore, type StoreFeatureOptions } from '../features/store/feature.ts'
 import { core } from '../nursery/inspect/core-builtins.ts'
 import type { Feature } from '../nursery/runtime/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
@@ -27,6 +28,7 @@ export interface FeatureOptions
     CodeFeatureOptions,
     StaleCodeFeatureOptions,
     HistoryFeatureOptions,
+    StoreFeatureOptions,
     DebugFeatureOptions,
     ChaosFeatureOptions,
     GrantFeatureOptions,
@@ -53,6 +55,7 @@ export const FEATURES: readonly Feature[] = [
   gateway,
   debug,
   chaos,
+  entityStore,
   { builtins: topicBuiltins },
   { builtins: batchBuiltins },
 ]

@@ -18,6 +18,7 @@ const HIDDEN_VARIABLES = {
   GREENROOM_SECRET_FILE: '',
   GREENROOM_QUORUM: '',
   GREENROOM_DEBUG: '',
+  GREENROOM_STORE: '',
 }
 
 export interface TestMachine extends SimulatedMachine {

@@ -20,6 +20,8 @@ import { memoryTransport, OPTIONAL_MEMORY } from './memory-network.ts'
 import { LiveActor, type TestActor } from './test-actor.ts'
 import { copyMembership, TestMachines } from './test-machines.ts'
 import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'
+import type { StoreSettings } from '../features/store/feature.ts'
+import { openMemory } from '../features/store/memory.ts'
 import { gatewayLinkOf } from '../features/guest/feature.ts'
 
 /** Roots in a test mesh. @limit Tests and the command */
@@ -62,7 +64,8 @@ export interface TestMesh extends AsyncDisposable {
  * Without options it opens no port and writes no file. With `mesh` or `history`, each root keeps its files in a temporary
  * folder, which is removed with the mesh.
  *
- * @param options those of the root named `test`. Its `mesh`, `profile`, `arbiter` and `history` are defaults for all roots
+ * @param options those of the root named `test`. Its `mesh`, `profile`, `arbiter`, `history` and `store` are
+ *   defaults for all roots
  * @throws InvalidArgument when an option is invalid, or while a test runner fakes `setTimeout`, which would stall
  *   connections
  * @example
@@ -87,6 +90,9 @@ class InProcessMesh implements TestMesh {
   readonly #options: TestMeshOptions
   readonly #private = privateMesh()
   readonly #machines = new TestMachines()
+  readonly #memoryStore = randomUUID()
+  /** Keeps the entities while no actor has the store open. */
+  readonly #memory = openMemory(this.#memoryStore)
   readonly #actors: LiveActor[] = []
   readonly #booting = new Set<Promise<unknown>>()
   readonly #release = ignoreUnhandledCancellations()
@@ -115,13 +121,13 @@ class InProcessMesh implements TestMesh {
     if (this.#test === undefined) throw closed()
     checkActorName(name)
     const own = readTestOptions('startActor', options)
-    const { mesh, profile, arbiter, history } = this.#options
+    const { mesh, profile, arbiter, history, store } = this.#options
     if (own.mesh !== undefined && own.mesh !== mesh)
       throw new InvalidArgument(`all roots of a test mesh are in one mesh: give mesh: '${own.mesh}' to openTestMesh()`)
     const given = Object.entries(own).filter(([, value]) => value !== undefined)
     // A guest has no part in elections.
     const isGuest = own.join !== undefined && isGuestInvitation(own.join)
-    const shared = { mesh, profile, history, arbiter: isGuest ? undefined : arbiter }
+    const shared = { mesh, profile, history, store, arbiter: isGuest ? undefined : arbiter }
     return await this.#start(name, { ...shared, ...Object.fromEntries(given) } as TestActorOptions)
   }
 
@@ -137,6 +143,7 @@ class InProcessMesh implements TestMesh {
     const actors = this.#actors.splice(0).toReversed()
     await Promise.all(actors.map(async ({ runtime }) => await runtime.stop('the test is over')))
     this.#release()
+    await this.#memory[Symbol.asyncDispose]()
     if (this.#levelBefore !== undefined) setLogLevel(this.#levelBefore)
     await this.#machines.remove()
   }
@@ -184,8 +191,10 @@ class InProcessMesh implements TestMesh {
       const ledger = seeds[0]?.options.files?.ledger
       if (ledger !== undefined && !isInvited) await copyMembership(ledger)
       const carriers = new InProcessCarriers()
+      const store: StoreSettings = { store: options.store ?? 'memory:', memoryStore: this.#memoryStore }
       carriers.parent = await startRoot({
         ...config,
+        features: { ...config.features, ...store },
         actor: { ...config.actor, sharesProcess: true, carriers, hasSetup: options.setup !== undefined },
         network: { ...config.network, listen: [`/memory/${randomUUID()}`], transport: memoryTransport },
         privateMesh: isGuest ? undefined : this.#private,

@@ -34,6 +34,8 @@ export interface TestMeshOptions extends Omit<MeshOptions, keyof typeof REFUSED 
   readonly gateway?: boolean | NonNullable<MeshOptions['gateway']>
   /** Lets `runChaos` inject faults into this root and its descendants; default true. */
   readonly allowChaos?: boolean
+  /** Where entities are kept. Default: `memory:`, which is one store for the whole test mesh and ends with it. */
+  readonly store?: string
   /** Roots on one simulated machine share its files, such as grants and the history. Default: the root's name. */
   readonly machine?: string
 }

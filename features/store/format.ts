@@ -79,6 +79,18 @@ export function splitPath(path: string): { kind: string; key: string } {
   return { kind: path.slice(0, at), key: unescapeText(path.slice(at + 1)) }
 }
 
+/** The error of {@link BulkStore.restore}. */
+export function existsAlready(
+  entry: { readonly path: string; readonly name?: string },
+  location: string,
+): InvalidArgument {
+  const { kind, key } = splitPath(entry.path)
+  const timer = entry.name === undefined ? '' : `${showGiven(unescapeText(entry.name))} of `
+  return new InvalidArgument(
+    `${timer}the entity ${kind} ${showGiven(key)} exists already in ${location}, so nothing was imported: use an empty store`,
+  )
+}
+
 /** Encodes a value as a string of one character for each byte, which is compact and quick to compare. */
 export function pack(value: unknown, what: string): string {
   return fromBytes(encodeInPlace(transferable(value, what)))

@@ -46,6 +46,12 @@ export interface Feature<
    * @param sent what the child's owner sent through `placement`, if the child is placed here from another host
    */
   inherit?(own: Settings, runtime: ActorRuntime, sent: Sent | undefined): Settings
+  /**
+   * The settings that replace the inherited ones, from a child's own options. `ActorOptions` must declare those.
+   *
+   * @throws InvalidArgument
+   */
+  configureChild?(options: Options & { readonly on?: unknown }): Settings | undefined
   /** How an owner's state reaches an actor on another host. Without it, that actor inherits only from the host's root. */
   readonly placement?: {
     /** Runs before an actor is placed, and throws if this actor must not place any. */
@@ -177,6 +183,11 @@ export function featuresOf(runtime: ActorRuntime): readonly Feature[] {
 /** Merges the fields that the features contribute. */
 export function fromFeatures(runtime: ActorRuntime, fields: (feature: Feature) => object | undefined): object {
   return Object.assign({}, ...featuresOf(runtime).map(fields)) as object
+}
+
+/** The features' settings from the options of a child. @throws InvalidArgument */
+export function childSettings(runtime: ActorRuntime, options: object): object {
+  return fromFeatures(runtime, (feature) => feature.configureChild?.(options))
 }
 
 /** What the features add to a child's `spawned` entry. */

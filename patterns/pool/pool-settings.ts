@@ -2,6 +2,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { checkActorName } from '../../node/input/actor-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import { childSettings } from '../../nursery/runtime/feature.ts'
 import { ACTOR_OPTIONS, type ActorOptions, actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
 import { hostsFor } from '../../nursery/placement/host-choice.ts'
 import type { HostSelection } from '../../nursery/process/actor-spec.ts'
@@ -65,6 +66,8 @@ export function poolSettings(given: Partial<PoolOptions>, runtime: ActorRuntime)
   if (min !== undefined && max !== undefined && min > max)
     throw new InvalidArgument(`size.min must not be above size.max, got ${min} and ${max}`)
   const spec = actorSpec(name, actor, nurserySettings({}, own.depth, own.graceMs), own.startMethod)
+  // Throws now, and not when the first worker starts.
+  childSettings(runtime, actor)
   const on = spec.on && hostsFor(runtime, spec.on, spec.modules)
   return { name, min, max, idleMs, concurrency, waitMs, graceMs: spec.graceMs, on, actor }
 }

@@ -1,0 +1,402 @@
+// The thread of the SQLite store. It imports only types from the library, which would be a second copy in memory.
+import { randomUUID } from 'node:crypto'
+import { accessSync, chmodSync, constants, existsSync, statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
+import { parentPort } from 'node:worker_threads'
+import type { BulkStore, DumpEntry } from './format.ts'
+import type { StoredRow, StoredTimer, StoreRequest, StoreResult, StoreWrite, TimerEntry } from './store.ts'
+
+export interface SqliteSettings {
+  readonly file: string
+  readonly create: boolean
+  readonly format: number
+  readonly timerPrefix: string
+  readonly pageRows: number
+  readonly pageBytes: number
+  readonly purgeRows: number
+  readonly lockMs: number
+}
+
+/** A failure follows the store's name in a message. */
+export type SqliteReply = { readonly value: unknown } | { readonly failure: string; readonly isTransient: boolean }
+
+const TABLES = ['meta', 'entities', 'receipts', 'timers']
+const SCHEMA = `
+  create table meta (format integer not null, id text not null, purged integer not null) strict;
+  create table entities (path text primary key, rev integer not null, version integer not null, state blob not null) strict;
+  create table receipts (id text, path text, expires integer not null, result blob not null, primary key (id, path)) strict;
+  create table timers (path text, name text, id text not null, due integer not null, attempts integer not null,
+    error text not null, body blob not null, primary key (path, name)) strict;
+  create index receipts_expires on receipts (expires);
+  create index timers_due on timers (due, id);
+  create index timers_failing on timers (due) where attempts > 0;`
+const KIND = "substr(path, 1, instr(path, '/') - 1)"
+const TIMERS_OF_KINDS = `select path, name, id, due, attempts, error from timers
+  where ${KIND} in (select value from json_each(?))`
+/** Some versions of Node bind empty bytes as null. */
+const BYTES = "coalesce(?, x'')"
+const DUMPS = [
+  "select 'entity' type, * from entities order by path",
+  "select 'timer' type, * from timers order by path, name",
+  "select 'receipt' type, * from receipts",
+]
+/** Commits between the checkpoints of a SQLite that has the WAL bug. @limit Internal */
+const CHECKPOINT_COMMITS = 100
+/** SQLite's result codes. */
+const [BUSY, READONLY, IOERR, CORRUPT, FULL, CANTOPEN, NOTADB] = [5, 8, 10, 11, 13, 14, 26]
+
+/** Its message names the cause and the cure. */
+class Refusal extends Error {}
+
+/** One connection. Its methods block, and are those of a {@link BulkStore}. */
+export class SqliteDatabase {
+  readonly #settings: SqliteSettings
+  readonly #statements = new Map<string, StatementSync>()
+  #db!: DatabaseSync
+  #inode: bigint | undefined
+  /** Before 3.51.3, a checkpoint beside another connection's commit can corrupt a file in WAL mode. */
+  #hasWalBug = true
+  #commits = 0
+  #dump: Iterator<DumpEntry> | undefined
+
+  constructor(settings: SqliteSettings) {
+    this.#settings = settings
+  }
+
+  /** Returns the store's id. It writes nothing to a file that it refuses. */
+  open(): string {
+    const { file, create, format } = this.#settings
+    this.close()
+    const found = statSync(file, { throwIfNoEntry: false })
+    if (found === undefined && !create) throw new Refusal('does not exist: check the path')
+    if (found?.isFile() === false) throw new Refusal('is not a file: give the path of a file, such as sqlite:shop.db')
+    if (!existsSync(dirname(file))) throw new Refusal(`is in a missing folder: create ${dirname(file)}`)
+    // SQLite would open it for reading, and fail only at the first write.
+    if (create) for (const path of found ? [file, dirname(file)] : [dirname(file)]) accessSync(path, constants.W_OK)
+    this.#db = this.#connect()
+    // SQLite creates the file, since closing a descriptor of ours would drop its locks. Journals get the same mode.
+    if (found === undefined) chmodSync(file, 0o600)
+    this.#inode = statSync(file, { bigint: true }).ino
+    const { version } = this.#get<{ version: string }>('select sqlite_version() version')!
+    this.#hasWalBug = version.localeCompare('3.51.3', 'en', { numeric: true }) < 0
+    this.#db.exec(`pragma cache_size = -16384; pragma journal_size_limit = 67108864;
+      pragma wal_autocheckpoint = ${this.#hasWalBug ? 0 : 4096}`)
+    if (!this.#within('begin', () => this.#isStore())) {
+      if (!create) throw new Refusal('has no entities of greenroom: check the path')
+      this.#within('begin immediate', () => {
+        if (this.#isStore()) return
+        this.#db.exec(SCHEMA)
+        this.#run('insert into meta values (?, ?, 0)', format, randomUUID())
+      })
+    }
+    const { id } = this.#meta()
+    try {
+      if (create) this.#db.exec(`pragma journal_mode = ${this.#hasWalBug ? 'delete' : 'wal'}`)
+    } catch (error) {
+      // A newer Node keeps the file in WAL mode while it has it open. See #checkpoint.
+      if (!this.#hasWalBug || codeOf(error) !== BUSY) throw error
+    }
+    return id
+  }
+
+  close(): void {
+    this.#statements.clear()
+    if (this.#db?.isOpen) this.#db.close()
+  }
+
+  load(wanted: readonly StoreRequest[]): StoreResult[] {
+    const ofRow = 'select rev, version, iif(rev = ?, null, state) state from entities where path = ?'
+    const ofReceipt = 'select result from receipts where id = ? and path = ?'
+    const ofTimer = 'select * from timers where path = ? and name = ?'
+    return this.#within('begin', () => {
+      const { purged } = this.#meta()
+      return wanted.map(({ path, id, timer, knownRev = 0 }) => {
+        const row = this.#get<StoredRow>(ofRow, knownRev, path)
+        return {
+          rev: row?.rev ?? 0,
+          version: row?.version ?? 0,
+          state: row?.state ?? undefined,
+          receipt: id === undefined ? undefined : this.#get<{ result: Uint8Array }>(ofReceipt, id, path)?.result,
+          timer: timer === undefined ? undefined : this.#get<StoredTimer>(ofTimer, path, timer),
+          purged,
+        }
+      })
+    })
+  }
+
+  commit(writes: readonly StoreWrite[]): string[] {
+    // Checks need no write lock and no sync.
+    const changes = writes.some(
+      ({ rev, base, clearsTimers, receipts, deleteTimers, setTimers }) =>
+        rev !== base || clearsTimers || receipts.length + deleteTimers.length + setTimers.length > 0,
+    )
+    if (changes && this.#hasWalBug && ++this.#commits % CHECKPOINT_COMMITS === 0) this.#checkpoint()
+    return this.#within(changes ? 'begin immediate' : 'begin', () => {
+      const { purged } = this.#meta()
+      return writes.filter((write) => this.#apply(write, purged)).map(({ path }) => path)
+    })
+  }
+
+  due(kinds: readonly string[], until: number, after?: Pick<TimerEntry, 'due' | 'id'>): TimerEntry[] {
+    const sql = `${TIMERS_OF_KINDS} and due <= ? and (due, id) > (?, ?) order by due, id limit ?`
+    return this.#all(sql, JSON.stringify(kinds), until, after?.due ?? -Infinity, after?.id ?? '')
+  }
+
+  failing(kinds: readonly string[]): TimerEntry[] {
+    return this.#all(`${TIMERS_OF_KINDS} and attempts > 0 order by due limit ?`, JSON.stringify(kinds))
+  }
+
+  postpone({ path, name, id, due, attempts, error }: TimerEntry): void {
+    const sql = 'update timers set due = ?, attempts = ?, error = ? where path = ? and name = ? and id = ?'
+    this.#run(sql, due, attempts, error, path, name, id)
+  }
+
+  list(prefix: string, after: string = ''): StoredRow[] {
+    // No UTF-8 text has the byte ff.
+    const sql = "select * from entities where path >= max(?, ?) and path <> ? and path < ? || x'ff' order by path"
+    const rows = this.#prepare(sql).iterate(prefix, after, after, prefix)
+    try {
+      return this.#page(rows as Iterator<never>)
+    } finally {
+      rows.return?.()
+    }
+  }
+
+  purge(before: number): number {
+    // Every member asks, mostly in vain, and should not take the write lock for that.
+    if (this.#get('select 1 from receipts where expires <= ?', before) === undefined) return 0
+    const oldest = 'from receipts where expires <= ? order by expires limit ?'
+    const values = [before, this.#settings.purgeRows]
+    return this.#within('begin immediate', () => {
+      this.#run(
+        `update meta set purged = max(purged, (select coalesce(max(expires), 0) from (select expires ${oldest})))`,
+        ...values,
+      )
+      return this.#run(`delete from receipts where rowid in (select rowid ${oldest})`, ...values)
+    })
+  }
+
+  kinds(): Awaited<ReturnType<BulkStore['kinds']>> {
+    const sql = `select ${KIND} kind, sum(1 - timer) entities, sum(timer) timers, sum(failing) failing
+      from (select path, 0 timer, 0 failing from entities union all select path, 1, attempts > 0 from timers)
+      group by kind order by kind`
+    return this.#prepare(sql).all() as never
+  }
+
+  timersOf(path: string): StoredTimer[] {
+    return this.#all('select * from timers where path = ? order by due, id limit ?', path)
+  }
+
+  beginDump(): void {
+    this.#begin('begin')
+    this.#dump = DUMPS.values().flatMap((sql) => this.#prepare(sql).iterate()) as Iterator<never>
+  }
+
+  dumpPage(): DumpEntry[] {
+    return this.#page(this.#dump!)
+  }
+
+  beginRestore(): void {
+    this.#begin('begin exclusive')
+  }
+
+  /** Returns the first entity or timer that exists already. */
+  restorePage(page: readonly DumpEntry[]): DumpEntry | undefined {
+    return page.find((entry) => {
+      if (entry.type === 'entity') return !this.#putRow(entry, 'nothing')
+      if (entry.type === 'timer') return !this.#putTimer(entry, 'insert')
+      this.#putReceipt(entry.path, entry)
+      return false
+    })
+  }
+
+  endRestore(): void {
+    this.#db.exec('commit')
+  }
+
+  #apply(write: StoreWrite, purged: number): boolean {
+    const { path, base, rev, receipts } = write
+    if ((this.#get<StoredRow>('select rev from entities where path = ?', path)?.rev ?? 0) !== base) return false
+    for (const { id, expires } of receipts)
+      if (expires <= purged || this.#get('select 1 from receipts where id = ? and path = ?', id, path)) return false
+    if (rev !== base && rev === 0) this.#run('delete from entities where path = ?', path)
+    else if (rev !== base)
+      this.#putRow(
+        write as StoredRow,
+        'update set rev = excluded.rev, version = excluded.version, state = excluded.state',
+      )
+    for (const receipt of receipts) this.#putReceipt(path, receipt)
+    if (write.clearsTimers)
+      this.#run('delete from timers where path = ? and instr(name, ?) = 1', path, this.#settings.timerPrefix)
+    for (const name of write.deleteTimers) this.#run('delete from timers where path = ? and name = ?', path, name)
+    for (const timer of write.setTimers) this.#putTimer(timer, 'replace')
+    return true
+  }
+
+  #putRow({ path, rev, version, state }: StoredRow, onConflict: string): boolean {
+    const sql = `insert into entities values (?, ?, ?, ${BYTES}) on conflict do ${onConflict}`
+    return this.#run(sql, path, rev, version, state) > 0
+  }
+
+  #putTimer({ path, name, id, due, attempts, error, body }: StoredTimer, verb: 'insert' | 'replace'): boolean {
+    const sql = `${verb} into timers values (?, ?, ?, ?, ?, ?, ${BYTES})${verb === 'insert' ? ' on conflict do nothing' : ''}`
+    return this.#run(sql, path, name, id, due, attempts, error, body) > 0
+  }
+
+  #putReceipt(path: string, { id, expires, result }: StoreWrite['receipts'][number]): void {
+    this.#run(`insert into receipts values (?, ?, ?, ${BYTES}) on conflict do nothing`, id, path, expires, result)
+  }
+
+  #connect(): DatabaseSync {
+    const db = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(this.#settings.file)
+    try {
+      // serveDatabase repeats the short timeout. SQLite's own pauses grow to 100 ms, and lose to a busy writer.
+      // 'extra' is 'full' that also syncs the removal of a rollback journal. macOS needs 'fullfsync'.
+      db.exec('pragma busy_timeout = 20; pragma synchronous = extra; pragma fullfsync = on')
+      return db
+    } catch (error) {
+      db.close()
+      throw error
+    }
+  }
+
+  /** Whether the tables exist. @throws Refusal if the file cannot be a store */
+  #isStore(): boolean {
+    const names = `select name from sqlite_schema where lower(name) in ('${TABLES.join("', '")}')`
+    const tables = this.#prepare(names).all()
+    const columns = "select count(*) n from pragma_table_info('meta') where name in ('format', 'id', 'purged')"
+    const isOurs = this.#get<{ n: number }>(columns)!.n === 3
+    if (isOurs) this.#meta()
+    if (this.#get<{ encoding: string }>('pragma encoding')!.encoding !== 'UTF-8')
+      throw new Refusal("is another program's database, in UTF-16: choose another file")
+    if (!isOurs && tables.length > 0)
+      throw new Refusal(`is another program's database, with a table '${String(tables[0]!.name)}': choose another file`)
+    if (isOurs && tables.length < TABLES.length) throw new Refusal('has lost a table: restore it from a backup')
+    return isOurs
+  }
+
+  /** Every transaction reads it, so none runs on a file that was upgraded or removed meanwhile. */
+  #meta(): { id: string; purged: number } {
+    const { file, format } = this.#settings
+    if (statSync(file, { bigint: true, throwIfNoEntry: false })?.ino !== this.#inode)
+      throw new Refusal('was removed or replaced while it was open: restart the programs that use it')
+    const meta = this.#get<{ format: number; id: string; purged: number }>('select * from meta')
+    if (meta?.format === format) return meta
+    if (meta === undefined || !(meta.format > format))
+      throw new Refusal('has no valid format: restore it from a backup')
+    throw new Refusal(`has format ${meta.format}, and this version reads format ${format}: upgrade greenroom`)
+  }
+
+  /** A newer Node may have put the file into WAL mode. No commit can meet a checkpoint under the write lock. */
+  #checkpoint(): void {
+    if (!existsSync(`${this.#settings.file}-wal`)) return
+    const other = this.#connect()
+    try {
+      this.#within('begin immediate', () => other.exec('pragma wal_checkpoint(passive)'))
+    } catch (error) {
+      // The commit will be repeated, and must try again.
+      this.#commits--
+      throw error
+    } finally {
+      other.close()
+    }
+  }
+
+  #begin(begin: string): void {
+    if (this.#db.isTransaction) this.#db.exec('rollback')
+    this.#run(begin)
+    this.#meta()
+  }
+
+  #within<T>(begin: string, body: () => T): T {
+    this.#run(begin)
+    try {
+      const value = body()
+      this.#run('commit')
+      return value
+    } finally {
+      if (this.#db.isTransaction) this.#db.exec('rollback')
+    }
+  }
+
+  #page<T extends { state: Uint8Array } | { body: Uint8Array } | { result: Uint8Array }>(rows: Iterator<T>): T[] {
+    const { pageRows, pageBytes } = this.#settings
+    const page: T[] = []
+    for (let bytes = 0; page.length < pageRows && bytes <= pageBytes;) {
+      const { done, value: row } = rows.next() as IteratorResult<T, undefined>
+      if (done) break
+      page.push(row)
+      bytes += ('state' in row ? row.state : 'body' in row ? row.body : row.result).length
+    }
+    return page
+  }
+
+  #prepare(sql: string): StatementSync {
+    return this.#statements.get(sql) ?? this.#statements.set(sql, this.#db.prepare(sql)).get(sql)!
+  }
+
+  #get<Row>(sql: string, ...values: SQLInputValue[]): Row | undefined {
+    return this.#prepare(sql).get(...values) as Row | undefined
+  }
+
+  /** The statement ends in `limit ?`. */
+  #all<Row>(sql: string, ...values: SQLInputValue[]): Row[] {
+    return this.#prepare(sql).all(...values, this.#settings.pageRows) as Row[]
+  }
+
+  /** Returns the number of changed rows. */
+  #run(sql: string, ...values: SQLInputValue[]): number {
+    return Number(this.#prepare(sql).run(...values).changes)
+  }
+}
+
+/** Answers the requests of `SqliteThread`. @public */
+export function serveDatabase(settings: SqliteSettings): void {
+  const database = new SqliteDatabase(settings)
+  const sleeper = new Int32Array(new SharedArrayBuffer(4))
+  const answer = (method: keyof SqliteDatabase, args: unknown[]): SqliteReply => {
+    for (const until = performance.now() + settings.lockMs; ; Atomics.wait(sleeper, 0, 0, 1)) {
+      try {
+        return { value: Reflect.apply(database[method], database, args) }
+      } catch (error) {
+        const isTransient = codeOf(error) === BUSY
+        if (!isTransient || performance.now() > until)
+          return { failure: explain(error as Error, settings), isTransient }
+      }
+    }
+  }
+  parentPort!.on('message', ([method, args]: Parameters<typeof answer>) =>
+    parentPort!.postMessage(answer(method, args), []),
+  )
+}
+
+/** SQLite's primary result code, or the code of a system error. */
+function codeOf(error: unknown): number | string | undefined {
+  const { errcode, code } = error as { errcode?: number; code?: string }
+  return errcode === undefined ? code : errcode & 0xff
+}
+
+function explain(error: Error, { file, lockMs }: SqliteSettings): string {
+  if (error instanceof Refusal) return error.message
+  switch (codeOf(error)) {
+    case BUSY:
+      return `has been locked for ${lockMs / 1_000} s: end the process that holds it, such as a frozen member or an import`
+    case NOTADB:
+      return 'is not a SQLite database: choose another file'
+    case CORRUPT:
+      return `is damaged (${error.message}): restore it from a backup`
+    case FULL:
+      return `is full: free some space on the disk of ${dirname(file)}`
+    case IOERR:
+      return `cannot be read or written (${error.message}): check that its disk is working, and not full`
+    case READONLY:
+    case CANTOPEN:
+    case 'EACCES':
+    case 'EPERM':
+    case 'EROFS':
+      return `is read-only or forbidden (${error.message}): let this user write the file and its folder`
+    default:
+      return `cannot be used (${error.message}): check the file and its path`
+  }
+}
