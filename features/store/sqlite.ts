@@ -49,18 +49,26 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
     kinds: () => thread.run('kinds'),
     timersOf: (path) => thread.run('timersOf', path),
     async *dump() {
-      await using reader = await another()
-      await reader.run('beginDump')
-      for (let page; (page = await reader.run('dumpPage')).length > 0;) yield page
+      const reader = await another()
+      try {
+        await reader.run('beginDump')
+        for (let page; (page = await reader.run('dumpPage')).length > 0;) yield page
+      } finally {
+        await reader[Symbol.asyncDispose]()
+      }
     },
     async restore(pages) {
-      await using writer = await another()
-      await writer.run('beginRestore')
-      for await (const page of pages) {
-        const clash = await writer.run('restorePage', page)
-        if (clash !== undefined) throw existsAlready(clash, location)
+      const writer = await another()
+      try {
+        await writer.run('beginRestore')
+        for await (const page of pages) {
+          const clash = await writer.run('restorePage', page)
+          if (clash !== undefined) throw existsAlready(clash, location)
+        }
+        await writer.run('endRestore')
+      } finally {
+        await writer[Symbol.asyncDispose]()
       }
-      await writer.run('endRestore')
     },
     [Symbol.asyncDispose]: () => thread[Symbol.asyncDispose](),
   }
