@@ -31,6 +31,7 @@ export async function openStore(url: string, options: OpenStoreOptions = {}): Pr
   const rest = url.slice(url.indexOf(':') + 1)
   if (url.startsWith('memory:')) return (await import('./memory.ts')).openMemory(rest, create)
   if (url.startsWith('sqlite:')) return await (await import('./sqlite.ts')).openSqlite(rest, create)
+  if (/^postgres(ql)?:/.test(url)) return await (await import('./postgres.ts')).openPostgres(url, options)
   if (url.startsWith('file:')) return await openModule(url)
   throw new StoreFailed(`${showStore(url)} is not a store that this version can open`)
 }
