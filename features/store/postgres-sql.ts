@@ -39,8 +39,8 @@ end $$;
 -- Rows that are absent cannot be locked, so this locks paths. Each later statement has a new snapshot, and so sees
 -- all that the last holder of the lock wrote. A plain statement would check against its snapshot from before the wait.
 create function greenroom.apply(writes jsonb, bytes bytea) returns setof text language plpgsql
-set enable_seqscan = off set jit = off set lock_timeout = ${LOCK_WAIT_MS} as $$
-declare w record;
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan set lock_timeout = ${LOCK_WAIT_MS} as $$
+declare w record; r jsonb;
 begin
   if current_setting('transaction_isolation') <> 'read committed' then
     raise 'its isolation level is %', current_setting('transaction_isolation') using errcode = 'GR003';
@@ -60,10 +60,11 @@ begin
     elsif w.base = 0 then insert into greenroom.entities values (w.path, w.rev, w.version, substr(bytes, w.at, w.size));
     else update greenroom.entities set rev = w.rev, version = w.version, state = substr(bytes, w.at, w.size) where path = w.path;
     end if;
-    if w.receipts <> '[]' then
-      insert into greenroom.receipts select id, w.path, expires, substr(bytes, at, size)
-        from jsonb_to_recordset(w.receipts) x(id text, expires bigint, at integer, size integer);
-    end if;
+    for i in 0 .. jsonb_array_length(w.receipts) - 1 loop
+      r = w.receipts->i;
+      insert into greenroom.receipts
+        values (r->>'id', w.path, (r->'expires')::bigint, substr(bytes, (r->'at')::integer, (r->'size')::integer));
+    end loop;
     if w.clears then delete from greenroom.timers where path = w.path and starts_with(name, '${TIMER_PREFIX}'); end if;
     if w.deletes <> '{}' then delete from greenroom.timers where path = w.path and name = any(w.deletes); end if;
     if w.timers <> '[]' then
