@@ -144,6 +144,9 @@ export class OwnTrees {
         )
       else needs.push(...this.#ofImport({ specifier: name, kind: 'import' }, file))
     }
+    // The PostgreSQL store loads it for the project, which need not import it.
+    const pg = 'pg' in Object(json['dependencies']) ? this.#resolver.lookUp('pg', folder) : undefined
+    if (pg !== undefined && isInstalled(pg.folder)) needs.push({ kind: 'package', dependency: pg })
     return needs
   }
 

@@ -48,6 +48,15 @@ describe('layouts', () => {
     expect(await resultOf(layout, 'app/main.js')).toEqual(['a1>b2', 'b1', 'b3'])
   })
 
+  test('pg is shipped without an import if dependencies lists it', async () => {
+    const shipped = async (field: string): Promise<unknown> => {
+      const files = { 'main.js': '', 'package.json': { [field]: { pg: '8' } }, ...packageAt('node_modules/pg', '8') }
+      return packagePathsOf(await layoutOf(files).scan(undefined, 'main.js'))
+    }
+    expect(await shipped('dependencies')).toEqual(['node_modules/pg'])
+    expect(await shipped('devDependencies')).toEqual([])
+  })
+
   const pnpm = {
     ...workspace,
     'app/node_modules/@my/lib': '-> ../../../lib',
