@@ -10,11 +10,15 @@ const executablePath = (process.env['PATH'] ?? '')
 /** Whether Debian's `chromium` is installed. Tests that need it skip otherwise. */
 export const hasChromium: boolean = executablePath !== undefined
 
-/** Starts a headless Chromium that reaches only the loopback interface. The caller closes it. */
-export async function launchBrowser(args: readonly string[] = []): Promise<Browser> {
+/**
+ * Starts a headless Chromium that reaches only the loopback interface. The caller closes it.
+ *
+ * @param wrapper a script that runs `chromium`, for example in a network namespace
+ */
+export async function launchBrowser(args: readonly string[] = [], wrapper?: string): Promise<Browser> {
   if (executablePath === undefined) throw new Error('chromium is not on the PATH: apt-get install chromium')
   return await chromium.launch({
-    executablePath,
+    executablePath: wrapper ?? executablePath,
     args: [
       '--disable-background-networking',
       '--disable-component-update',

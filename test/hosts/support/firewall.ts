@@ -78,9 +78,17 @@ export function stallData(
 export type Verdict = 'drop' | 'reject' | 'reject with tcp reset'
 
 /** Makes a router block all TCP between a host and some others, in both directions. */
-export function block(router: readonly string[], host: Host, others: readonly Host[], verdict: Verdict): Disposable {
+export function block(
+  router: readonly string[],
+  host: Host,
+  others: readonly Host[],
+  verdict: Verdict,
+): Disposable & { readonly hasBegun: () => boolean } {
   const pairs = others.flatMap(({ address }) => [`${host.address} . ${address}`, `${address} . ${host.address}`])
-  return filterForwarded(router, [`ip saddr . ip daddr { ${pairs.join(', ')} } meta l4proto tcp ${verdict}`])
+  const filter = filterForwarded(router, [
+    `ip saddr . ip daddr { ${pairs.join(', ')} } meta l4proto tcp counter ${verdict}`,
+  ])
+  return { ...filter, hasBegun: () => /counter packets [1-9]/.test(filter.list()) }
 }
 
 function rulesForOpen(host: Host, verdict: Verdict, exceptPid?: number): string[] {

@@ -26,6 +26,8 @@ interface UpOptions {
   readonly node?: string
   /** The command file of another build. */
   readonly command?: string
+  /** More variables. */
+  readonly env?: Readonly<Record<string, string>>
 }
 
 /** Network namespaces without an outside route, in mesh `studio`. They end with the test. */
@@ -50,7 +52,7 @@ export class CodeHosts {
   }
 
   /** Runs `greenroom up` on a host until the laptop sees it. The first host founds the mesh. */
-  async up(name: string, { flags = ['--allow-code'], node, command }: UpOptions = {}): Promise<Program> {
+  async up(name: string, { flags = ['--allow-code'], node, command, env }: UpOptions = {}): Promise<Program> {
     const { workspace, bare } = this.#setup
     const host = this.host(name)
     const start = async (...args: string[]): Promise<Program> =>
@@ -58,7 +60,7 @@ export class CodeHosts {
         args,
         cwd: bare,
         command: [...host.command, ...hideFolder(workspace)],
-        env: { ...this.#env(host), TEST_HOST: name },
+        env: { ...this.#env(host), TEST_HOST: name, ...env },
         fromModules: true,
         ...(node === undefined ? {} : { node }),
       })
