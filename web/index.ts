@@ -26,6 +26,8 @@ export { joinMesh } from './join-mesh.ts'
 export { named } from './named.ts'
 export type {
   Named,
+  WebEntity,
+  WebEntityOptions,
   WebJoinOptions,
   WebMesh,
   WebPortal,

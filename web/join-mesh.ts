@@ -5,15 +5,17 @@ import { type OptionTypes, readOptions, showGiven } from '../node/input/read-opt
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { readTopicName } from '../patterns/topic/topic-name.ts'
 import { readGuestInvitation } from '../rpc/guest/guest-invitation.ts'
-import { GATEWAY_FUNCTIONS, type Welcome } from '../rpc/guest/guest-protocol.ts'
+import type { Welcome } from '../rpc/guest/guest-protocol.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
 import { type Connection, gatewayOf } from './connection.ts'
 import { dial, gatewayUrls, urlType } from './dial.ts'
+import { Directory } from './directory.ts'
+import { PageEntity } from './entity.ts'
 import { PagePortal } from './portal.ts'
 import { Publisher } from './publisher.ts'
 import { PAGE_OFFLINE_WAIT_MS, Session } from './session.ts'
 import { subscribe } from './subscribe.ts'
-import type { WebJoinOptions, WebMesh, WebPortal, WebTopic } from './types.ts'
+import type { WebJoinOptions, WebMesh, WebTopic } from './types.ts'
 
 const OPTIONS: OptionTypes<WebJoinOptions> = {
   name: option.checkedBy<string>(checkActorName),
@@ -60,6 +62,7 @@ export async function joinMesh(invitation: string, options: WebJoinOptions = {})
 function meshOf(session: Session, mesh: string, { can, expires }: Welcome, close: () => void): WebMesh {
   const gateway = new PagePortal(session)
   const publisher = new Publisher(gateway)
+  const directory = new Directory(gateway)
   return {
     name: mesh,
     can,
@@ -69,7 +72,8 @@ function meshOf(session: Session, mesh: string, { can, expires }: Welcome, close
     },
     onStatus: (listener) => session.onStatus(listener),
     portal: (actor) => new PagePortal(session, readActor(actor)),
-    actors: async () => await listActors(gateway),
+    actors: async () => await directory.actors(),
+    entity: (kind, key) => new PageEntity(session, directory, kind, key),
     topic: <T>(given: string): WebTopic<T> => {
       const name = readTopicName(given)
       return {
@@ -87,13 +91,4 @@ function readActor(actor: string | ActorRef): ActorRef | { readonly name: string
   if (typeof actor === 'object' && typeof actor?.id === 'string') return { name: actor.name, id: actor.id }
   checkActorName(actor as string)
   return { name: actor as string }
-}
-
-type Directory = readonly { readonly record: { readonly name: string; readonly peerId: string } }[]
-
-async function listActors(gateway: WebPortal): Promise<ActorRef[]> {
-  // The first list has everyone. Later ones are changes.
-  for await (const list of gateway.stream(GATEWAY_FUNCTIONS.directory) as AsyncIterable<Directory>)
-    return list.map(({ record }) => ({ name: record.name, id: record.peerId }))
-  return []
 }

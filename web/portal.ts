@@ -138,7 +138,7 @@ export class PagePortal implements WebPortal {
   }
 }
 
-function idOf(fn: Named<unknown>): string {
+export function idOf(fn: Named<unknown>): string {
   if (typeof fn?.id === 'string') return fn.id
   throw new InvalidArgument(`a page calls the result of named('namespace#name'), got ${showGiven(fn)}`)
 }

@@ -62,7 +62,19 @@ export interface WebMesh extends Disposable {
    * @throws InvalidArgument unless the name has 1 to 256 bytes
    */
   topic<T = unknown>(name: string): WebTopic<T>
-  /** Leaves the mesh. Calls and streams reject with `Cancelled`, and subscriptions end. */
+  /**
+   * Returns the handle of an entity's key, without a call.
+   *
+   * @throws InvalidArgument if the kind is invalid, or the key is not a string
+   * @example
+   * ```ts
+   * const cart = mesh.entity<Shop.Cart>('cart', 'ada')
+   * await cart.run(named<typeof Shop.add>('cart#add'), 'tea')
+   * for await (const state of cart.watch()) console.log(state)
+   * ```
+   */
+  entity<State = unknown>(kind: string, key: string): WebEntity<State>
+  /** Leaves the mesh. Calls and streams reject with `Cancelled`, and subscriptions and watches end. */
   close(this: void): void
 }
 
@@ -91,6 +103,45 @@ export interface WebPortal extends AsyncDisposable {
   with(options: CallOptions): WebPortal
   /** The actor's functions that this page may call. */
   describe(): Promise<FunctionDescription[]>
+}
+
+/** Options for an entity's `with` in a page. */
+export interface WebEntityOptions {
+  /** Aborting it cancels calls and watches, which reject with its reason. Default: none. */
+  readonly signal?: AbortSignal
+  /** Milliseconds for each call with its repeats, or for a whole watch. Default 30,000, and no limit for `watch`. */
+  readonly timeoutMs?: number
+  /**
+   * For 24 hours, another call with the same key, function and id returns the first result. Up to 256 bytes. Default: a
+   * new one for each call.
+   */
+  readonly id?: string
+}
+
+/** One key of an entity, as a page sees it. It holds nothing open. */
+export interface WebEntity<State> {
+  readonly kind: string
+  readonly key: string
+  /**
+   * Calls a function as one transaction. If the connection or the member is lost, the call is repeated and commits once.
+   * After a timeout or a cancel it has committed once or not at all; give an `id` to repeat it safely.
+   *
+   * @throws NotGranted if the invitation does not allow the call
+   * @throws RemoteActorError if the function threw or the store failed; `cause` is the error
+   * @throws DeadlineExceeded after `timeoutMs`
+   * @throws GreenroomError `NO_MEMBER`, or `INVITATION_REFUSED` once the invitation has ended
+   */
+  run<Args extends unknown[], Result>(
+    fn: Named<(self: never, ...args: Args) => Result>,
+    ...args: NoInfer<Args>
+  ): Promise<Awaited<Result>>
+  /**
+   * Yields the state, and then committed states as it changes. A slow reader skips to the newest. After a reconnect or a
+   * change of member, it continues with the current state. Reads reject with the errors of {@link run}.
+   */
+  watch(): Subscription<State>
+  /** Returns a handle with these options in place of its own. Earlier signals still apply. */
+  with(options: WebEntityOptions): WebEntity<State>
 }
 
 /** Options for subscribing in a page. */

@@ -1,0 +1,135 @@
+import { backoffMs, equalJitter } from '../node/async/backoff.ts'
+import { ActorDied, type ActorRef, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
+import { CancelScope } from '../node/scopes/cancel-scope.ts'
+import { sleep } from '../node/scopes/timeouts.ts'
+import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
+import { CallScope } from '../rpc/caller/call-scope.ts'
+import { isStopping, refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
+import { copyValue } from '../rpc/codec/codec.ts'
+import type { Subscription } from '../rpc/streams/fan-out.ts'
+import { Subscriber } from '../rpc/streams/subscriber.ts'
+import type { Directory } from './directory.ts'
+import { idOf, PagePortal } from './portal.ts'
+import type { Session } from './session.ts'
+import type { Named, WebEntity, WebEntityOptions, WebPortal } from './types.ts'
+
+/** Default `timeoutMs` of a page's call to an entity. @limit Option */
+const PAGE_ENTITY_TIMEOUT_MS = 30_000
+/** For the first member of a kind of entity; then `NO_MEMBER`. @limit Pages */
+const PAGE_MEMBER_WAIT_MS = 10_000
+/** First and longest pause before a call or watch is repeated. @limit Internal */
+const FIRST_PAUSE_MS = 50
+const MAX_PAUSE_MS = 2_000
+
+const OPTIONS: OptionTypes<WebEntityOptions> = {
+  signal: option.signal,
+  timeoutMs: CALL_OPTIONS.timeoutMs,
+  id: option.string(),
+}
+
+/** Calls any member of a kind, which routes the call to the key's own member. */
+export class PageEntity<State> implements WebEntity<State> {
+  readonly kind: string
+  readonly key: string
+  readonly #session: Session
+  readonly #directory: Directory
+  readonly #options: Layered<WebEntityOptions>
+
+  constructor(session: Session, directory: Directory, kind: string, key: string, options = NO_OPTIONS) {
+    if (typeof kind !== 'string' || !/^[\w.-]{1,64}$/.test(kind) || typeof key !== 'string')
+      throw new InvalidArgument(
+        `mesh.entity takes a kind such as 'cart' and a string as key, got ${showGiven(kind)} and ${showGiven(key)}`,
+      )
+    this.kind = kind
+    this.key = key
+    this.#session = session
+    this.#directory = directory
+    this.#options = options
+  }
+
+  async run<Result>(fn: Named<unknown>, ...args: unknown[]): Promise<Awaited<Result>> {
+    const functionId = idOf(fn)
+    if (!functionId.startsWith(`${this.kind}#`))
+      throw new InvalidArgument(`${functionId} is not a function of this entity: write named('${this.kind}#name')`)
+    // With one id for all attempts, the call commits once.
+    const { id = randomId(), timeoutMs = PAGE_ENTITY_TIMEOUT_MS, signals } = this.#options
+    const sent = copyValue(args, 'args')
+    const scope = new CallScope(this.#session.scope, new CancelScope(), { signals, timeoutMs }, `calling ${functionId}`)
+    const call = (member: WebPortal): Promise<unknown> => member.call(functionId, { key: this.key, id }, ...sent)
+    return (await scope.translate(this.#repeat(functionId, scope, call))) as Awaited<Result>
+  }
+
+  watch(): Subscription<State> {
+    const functionId = `${this.kind}#$watch`
+    const reading = new CancelScope()
+    const scope = new CallScope(this.#session.scope, reading, this.#options, `watching ${functionId}`)
+    // Only the newest state waits for the reader.
+    const unread: IteratorResult<State, undefined>[] = []
+    const feed = { take: () => unread.pop(), wait() {}, unwait() {}, leave: async () => reading.cancel() }
+    const reader = new Subscriber(feed, 0, false)
+    const follow = async (member: WebPortal, onProgress: () => void): Promise<never> => {
+      for await (const state of member.stream(functionId, this.key)) {
+        onProgress()
+        unread[0] = { done: false, value: state as State }
+        reader.wake()
+      }
+      throw new ActorDied({ name: member.name, id: '' }, 'it is draining')
+    }
+    scope.translate(this.#repeat(functionId, scope, follow)).catch(async (error: Error) => {
+      if (this.#session.scope.cancelled || reading.cancelled) await reader.return()
+      else reader.fail(error)
+    })
+    return reader
+  }
+
+  with(options: WebEntityOptions): WebEntity<State> {
+    const layered = layerOptions(this.#options, readOptions('entity.with', options, OPTIONS))
+    return new PageEntity(this.#session, this.#directory, this.kind, this.key, layered)
+  }
+
+  /** Tries members until one answers. Ends with the scope, or with an error that another attempt would meet too. */
+  async #repeat(
+    functionId: string,
+    scope: CallScope,
+    attempt: (member: WebPortal, onProgress: () => void) => Promise<unknown>,
+  ): Promise<unknown> {
+    const portalOf = (actor: ActorRef): WebPortal => new PagePortal(this.#session, actor, { signals: [scope.signal] })
+    const refusing = new Set<string>()
+    let [failures, hasSent] = [0, false]
+    let waitsUntil: number | undefined
+    for (;;) {
+      let members: readonly ActorRef[] = []
+      let member: ActorRef | undefined
+      try {
+        members = await this.#directory.members(this.kind, scope)
+        member = members.find(({ id }) => !refusing.has(id))
+        hasSent ||= member !== undefined
+        if (member !== undefined) return await attempt(portalOf(member), () => (failures = 0))
+        if (!hasSent && performance.now() > (waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS))
+          throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${this.kind}': start one that has it`)
+        // A missing right hides the members too. The gateway checks the right first, and then finds no such actor.
+        await portalOf({ name: this.kind, id: '' }).call(functionId)
+      } catch (error) {
+        // Also after a timeout, which may mean a frozen member.
+        if (isLoss(error) || scope.cancelled || member === undefined) this.#directory.forget(this.kind, member)
+        scope.throwIfCancelled()
+        // During a deploy, only some members have a new function.
+        if (refusesFunction(error) && member !== undefined) refusing.add(member.id)
+        if (!isLoss(error) || (refusesFunction(error) && members.every(({ id }) => refusing.has(id)))) throw error
+      }
+      await scope.run(sleep, equalJitter(backoffMs(failures++, FIRST_PAUSE_MS, MAX_PAUSE_MS)))
+    }
+  }
+}
+
+/** Whether the connection, the gateway or the member is gone or going. */
+function isLoss(error: unknown): boolean {
+  return error instanceof ActorDied || isStopping(error) || wasRefused(error)
+}
+
+/** `randomUUID` is missing on pages without HTTPS. */
+function randomId(): string {
+  return Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join('-')
+}
