@@ -1,8 +1,16 @@
 import { inspect } from 'node:util'
-import { type FunctionDescription, type Invoked, type Portal, RemoteActorError } from '../../index.ts'
+import {
+  type FunctionDescription,
+  type Invoked,
+  type MemberSnapshot,
+  type Portal,
+  RemoteActorError,
+} from '../../index.ts'
 import { filterByName } from '../../node/input/names.ts'
-import { CommandError, EXIT } from '../command-error.ts'
-import { readArguments } from '../input/read-input.ts'
+import { unquote } from '../../node/input/unquote.ts'
+import { badOption, CommandError, EXIT } from '../command-error.ts'
+import { readTexts, readValue } from '../input/read-input.ts'
+import { readKey } from '../input/read-key.ts'
 import { type MeshCommandOptions, withMesh, within } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import type { Output } from '../output/output.ts'
@@ -54,9 +62,17 @@ async function invokeIn(
   kind: FunctionDescription['kind'],
   print: (outcome: Invoked, output: Output) => Promise<void>,
 ): Promise<number> {
-  const values = await readArguments(args)
+  // Only the actor's groups tell whether the first argument is JSON or an entity's key.
+  const [first, ...rest] = await readTexts(args)
+  const values = rest.map((text, i) => readValue(text, `argument ${i + 2}`))
   const look = async (meshView: MeshView, output: Output): Promise<void> => {
-    const portal = meshView.portal(meshView.member(actor))
+    const { member, isEntity } = chooseCallee(meshView, actor, functionId)
+    if (first !== undefined) {
+      const isKey = isEntity && !functionId.endsWith('#$list')
+      const text = args[0] === '-' ? first.replace(/\r?\n$/, '') : first
+      values.unshift(isKey ? readKey(text, 'the key', /^["{]/) : readValue(first, 'argument 1'))
+    }
+    const portal = meshView.portal(member)
     try {
       await assertKind(portal, functionId, kind)
       await print(await portal.invoke(functionId, values), output)
@@ -67,6 +83,21 @@ async function invokeIn(
     }
   }
   return await within(options.timeout, async () => await withMesh(options, look))
+}
+
+/** Any member of a kind of entities serves any key, so a name that several of them share is not ambiguous. */
+function chooseCallee(
+  meshView: MeshView,
+  actor: string,
+  functionId: string,
+): { member: MemberSnapshot; isEntity: boolean } {
+  const [kind, name] = functionId.split('#')
+  const serves = ({ groups }: MemberSnapshot): boolean => groups.includes(`entity:${kind}`)
+  const named = filterByName(meshView.members(), unquote(actor), (one) => one.name).filter(serves)
+  const member = named.find(({ status }) => status === 'up') ?? named[0] ?? meshView.member(actor)
+  if (serves(member) && name === '')
+    throw badOption(`${kind}# names no function: put '${kind}#$watch' in single quotes, or the shell removes $watch`)
+  return { member, isEntity: serves(member) }
 }
 
 /** @throws CommandError `OTHER_KIND` if `call` is used on a stream, or `stream` on a plain function */
@@ -85,13 +116,13 @@ export function printable(value: unknown, onOneLine: boolean): string {
 }
 
 /** Escapes a string for the terminal, and formats other values with `inspect`. */
-export function showValue(value: unknown, onOneLine: boolean): string {
+export function showValue(value: unknown, onOneLine: boolean, mayColour = true): string {
   if (typeof value === 'string') return onOneLine ? visible(value) : value.split('\n').map(visible).join('\n')
   const { stdout, env } = currentIo()
   return inspect(value, {
     depth: SHOWN_DEPTH,
     ...(stdout.isTTY ? {} : { maxStringLength: null, maxArrayLength: null }),
-    colors: stdout.isTTY === true && env['NO_COLOR'] === undefined,
+    colors: mayColour && stdout.isTTY === true && env['NO_COLOR'] === undefined,
     breakLength: onOneLine ? Number.POSITIVE_INFINITY : 100,
     compact: onOneLine ? true : 3,
   })

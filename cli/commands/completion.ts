@@ -125,7 +125,8 @@ async function completionsFor(program: Command, words: readonly string[]): Promi
   if (argument === 'actor') return await actorNames(options)
   if (command === 'ban' && argument === 'member') return await rootNames(options)
   if (argument === 'function') return await functionNames(options, before[0] ?? '')
-  if (command === 'run') return null
+  if (argument === 'kind') return await kindNames(options)
+  if (command === 'run' || argument === 'file') return null
   if (argument !== undefined)
     return named(declared.registeredArguments.find((one) => one.name() === argument)?.argChoices)
   // commander does not list `help` among its commands.
@@ -178,6 +179,12 @@ async function functionNames(options: ReadonlyMap<string, string>, actor: string
   await using meshView = await connect(options)
   const functions = await meshView.portal(meshView.member(actor)).describe()
   return functions.filter(({ id }) => PLAIN.test(id)).map(({ id, kind }) => [id, kind === 'stream' ? 'a stream' : ''])
+}
+
+async function kindNames(options: ReadonlyMap<string, string>): Promise<Completions> {
+  const { openChosenStore } = await import('../../features/store/cli/with-store.ts')
+  await using store = await openChosenStore(Object.fromEntries(options))
+  return named((await store.kinds()).map(({ kind }) => kind).filter((kind) => PLAIN.test(kind)))
 }
 
 async function connect(options: ReadonlyMap<string, string>): Promise<MeshView> {

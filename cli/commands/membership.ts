@@ -1,6 +1,8 @@
+import { existsSync } from 'node:fs'
 import * as greenroom from '../../index.ts'
 import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import { seedAddressBook } from '../../discovery/seeds/address-book.ts'
+import { defaultStore } from '../../features/store/store-url.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
@@ -80,7 +82,11 @@ export async function leaveMesh(options: MembershipOptions['leave']): Promise<nu
   const mesh = chooseMesh(options)
   const output = openOutput(options.json === true)
   const left = await greenroom.leaveMesh(mesh)
-  if (output.json) await output.document({ mesh, left })
+  const file = defaultStore(mesh).slice('sqlite:'.length)
+  const entities = existsSync(file) ? file : undefined
+  if (output.json) await output.document({ mesh, left, ...(entities && { entities }) })
   else await output.line(left ? `this machine has left mesh '${mesh}'` : `this machine was not in mesh '${mesh}'`)
+  if (!output.json && entities !== undefined)
+    await output.line(`its entities remain in ${visible(entities)}: 'greenroom entities --mesh ${mesh}' reads them`)
   return left ? 0 : 1
 }

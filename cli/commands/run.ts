@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { constants } from 'node:os'
 import { resolve } from 'node:path'
+import { givenStore } from '../../features/store/cli/given-store.ts'
 import { hasSignals } from '../../node/system/platform.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { CommandError, EXIT } from '../command-error.ts'
@@ -22,6 +23,7 @@ export async function runProgram(
     env: {
       ...process.env,
       GREENROOM_MESH: mesh,
+      ...(options.store !== undefined && { GREENROOM_STORE: givenStore(options.store) }),
       ...(options.debug === true && { GREENROOM_DEBUG: 'on' }),
       ...(options.ship === true && { GREENROOM_SHIP: 'on' }),
       ...(options.staleCode && { GREENROOM_STALE_CODE: options.staleCode }),

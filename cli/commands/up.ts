@@ -13,6 +13,8 @@ import {
 import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { describeNotStarted } from '../../features/deploy/cli/not-started.ts'
+import { givenStore } from '../../features/store/cli/given-store.ts'
+import { showStore } from '../../features/store/store-url.ts'
 import { alreadyUp } from '../../startup/root/resident-root-lock.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
@@ -40,6 +42,8 @@ export interface UpReport {
   readonly metrics?: string
   /** Where guests connect; missing without `--gateway`. */
   readonly gateway?: readonly string[]
+  /** The store of its entities, without a password; missing unless one is set. */
+  readonly store?: string
 }
 
 /** Start-up timeout of a detached resident root, in milliseconds. */
@@ -56,6 +60,7 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
     throw badOption('--gateway-announce requires --gateway')
   if (options.dashboard === undefined && options.act === true) throw badOption('--act requires --dashboard')
   // Checked before an invitation is used up.
+  const store = givenStore(options.store)
   if (typeof options.dashboard === 'string') readDashboardAddress(options.dashboard)
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
@@ -64,7 +69,7 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   const notStarted = options.allowCode === true ? undefined : await describeNotStarted(mesh)
   if (notStarted !== undefined) openOutput(false).note(notStarted)
   if (options.detach === true) await upInBackground(mesh, logFile, invitation, options.json === true)
-  else await upHere(mesh, !hasSecret, options)
+  else await upHere(mesh, !hasSecret, { ...options, ...(store && { store }) })
 }
 
 /** The invitation's mesh overrides the environment and the current context, but not `--mesh` or `--context`. */
@@ -97,6 +102,7 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
       ...metrics,
       ...(dashboard && { dashboard: dashboard.url }),
       ...(gateway && { gateway }),
+      ...(options.store && { store: showStore(options.store) }),
     }
     if (options.json === true) await openOutput(true).document(report)
     else {
@@ -106,6 +112,7 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
       if (dashboard !== undefined) console.log(`the dashboard is at ${dashboard.url}`)
       if (metricsUrl !== undefined) console.log(`metrics are at ${metricsUrl}`)
       for (const address of gateway ?? []) console.log(`guests connect to ${address}`)
+      if (report.store !== undefined) console.log(`its entities are stored in ${report.store}`)
       if (isHosting(options)) console.log('it starts actors for others of the mesh')
       if (options.allowCode === true) console.log('it accepts their code and deployments')
     }
@@ -129,6 +136,7 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
     ...(isHosting(options) && { allowSpawn: hosting(options) }),
     ...(options.allowCode && { allowCode: options.codeCacheMb === undefined || { cacheMb: options.codeCacheMb } }),
     ...(options.gateway && { gateway: { listen: options.gateway, announce: options.gatewayAnnounce } }),
+    ...(options.store && { store: options.store }),
     profile: options.profile,
     history: options.history,
   })
@@ -209,6 +217,7 @@ async function upInBackground(
         `process ${child.pid} is the resident root of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it and deletes this machine's copy of the secret; 'kill ${child.pid}' only stops it\n${describeOrigin(report, invitation !== undefined)}`,
       )
     if (!json && report.dashboard !== undefined) console.log(`the dashboard is at ${report.dashboard}`)
+    if (!json && report.store !== undefined) console.log(`its entities are stored in ${report.store}`)
   } finally {
     clearTimeout(late)
     await log.close()

@@ -1,7 +1,7 @@
 import { Argument, Option } from 'commander'
 import { LEVELS } from '../input/choices.ts'
 import { readCount, readTimeout } from '../input/read-option.ts'
-import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
+import { commandGroup, type Declaration, type OptionsOf, STORE } from './declaration.ts'
 
 /** The subcommands that call and control actors. */
 export const controlCommands = commandGroup('Call and control actors:', declare, {
@@ -23,7 +23,7 @@ function declare(declaration: Declaration) {
       .ofMesh(name, description, examples)
       .argument('<actor>', 'actor name, id or id suffix')
       .argument('<function>', "namespace#name, as listed by 'greenroom describe'")
-      .argument('[json...]', 'arguments, each as JSON; - reads one from standard input')
+      .argument('[json...]', "arguments, each as JSON, but an entity's key as text; - reads one from standard input")
       .option('--timeout <time>', 'time limit, such as 500ms or 5s; default none', readTimeout)
       .option('--stack', 'prints the remote stack trace of an error, if the actor sends it')
   const ending = (name: string, description: string, examples: readonly string[]) =>
@@ -37,10 +37,12 @@ function declare(declaration: Declaration) {
       'greenroom call gretchen film#hi',
       `greenroom call adder sums#add 1 2 --json`,
       `greenroom call printer paper#print '"hello"' '{"copies": 2}'`,
+      'greenroom call bank account#deposit ada 5',
     ]),
     stream: calling('stream', 'calls a streaming function and prints one item per line; Ctrl-C cancels it', [
       'greenroom stream ticker market#prices',
       'greenroom stream counter numbers#count 100 --json --first 10',
+      "greenroom stream bank 'account#$watch' ada",
     ]).option('-n, --first <number>', 'stops after this many items', readCount),
     run: declaration
       .ofMesh('run', 'runs a program in the mesh and exits with its exit code', [
@@ -51,6 +53,7 @@ function declare(declaration: Declaration) {
       .argument('<file>', 'a program that calls run() or joinMesh(); it need not name the mesh')
       .argument('[args...]', "passed to the program unchanged; put greenroom's options before the file")
       .option('--ship', "sends the program's source and packages to the hosts of its actors and pools")
+      .option(...STORE)
       .option('--debug', "opens a prompt here at the errors and breakpoints of the program's actors")
       .addOption(
         new Option(

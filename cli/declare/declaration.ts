@@ -1,8 +1,14 @@
-import type { Command, CommandUnknownOpts, OptionValues } from 'commander'
+import type { Command, CommandOptions, CommandUnknownOpts, OptionValues } from 'commander'
 import { readTimeout } from '../input/read-option.ts'
 
 /** The usual `--timeout` option. */
 export const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const
+
+/** The `--store` option of a root. It has no parser, because commander would repeat a refused password. */
+export const STORE = [
+  '--store <url>',
+  "store of entities: sqlite:PATH, or postgres://… without a password; default GREENROOM_STORE, else the mesh's file",
+] as const
 
 /** Adds subcommands to the program. Each passes its exit code to `onEnd`. */
 export type CommandGroup = (program: Command, onEnd: (code: number | void) => void) => void
@@ -72,9 +78,15 @@ export class Declaration {
   }
 }
 
-export function subcommand(parent: Command, name: string, description: string, examples: readonly string[]): Command {
+export function subcommand(
+  parent: Command,
+  name: string,
+  description: string,
+  examples: readonly string[],
+  options: CommandOptions = {},
+): Command {
   return parent
-    .command(name)
+    .command(name, options)
     .description(description)
     .addHelpText('after', `\nExamples:\n${examples.map((example) => `  ${example}`).join('\n')}`)
 }
@@ -83,7 +95,7 @@ export function withJson(command: Command) {
   return command.option('--json', 'prints results and errors as JSON')
 }
 
-function withMeshOptions<Options extends OptionValues>(command: Command<[], Options>) {
+export function withMeshOptions<Options extends OptionValues>(command: Command<[], Options>) {
   return command
     .option('-m, --mesh <name>', "mesh name; default GREENROOM_MESH, else the current context's mesh")
     .option('-c, --context <name>', "uses this context's mesh; see 'greenroom context'")

@@ -1,7 +1,7 @@
 import { Option } from 'commander'
 import { PROFILES } from '../input/choices.ts'
 import { readCount, readDuration, readPort } from '../input/read-option.ts'
-import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
+import { commandGroup, type Declaration, type OptionsOf, STORE } from './declaration.ts'
 
 /** The subcommands that manage mesh membership. */
 export const membershipCommands = commandGroup('Manage membership:', declare, {
@@ -76,6 +76,7 @@ function declare(declaration: Declaration) {
           "required: answers only members with a grant, see 'greenroom grant'; default open",
         ).choices(['open', 'required']),
       )
+      .option(...STORE)
       .option('--no-history', 'records no history, and keeps no copies for other hosts')
       .option('--detach', 'runs in the background once started'),
     invite: declaration
@@ -131,7 +132,7 @@ function declare(declaration: Declaration) {
       .argument('<member>', 'member name, peer id or id suffix'),
     leave: declaration.ofMesh(
       'leave',
-      "stops this machine's resident root and deletes its stored membership of the mesh",
+      "stops this machine's resident root and deletes its stored membership of the mesh, but no entities",
       ['greenroom leave --mesh studio'],
     ),
   }

@@ -101,14 +101,11 @@ export async function* readLines(input: AsyncIterable<Buffer>, maxLength: number
   if (rest !== '') yield rest
 }
 
-/** Arguments of a call, each as JSON; `-` takes one from the standard input. */
-export async function readArguments(texts: readonly string[]): Promise<unknown[]> {
-  const values: unknown[] = []
+/** The texts of a call's arguments; `-` takes one from the standard input. */
+export async function readTexts(texts: readonly string[]): Promise<string[]> {
   if (texts.filter((text) => text === '-').length > 1)
     throw new CommandError('BAD_JSON', EXIT.usage, "only one argument can be read from standard input: give '-' once")
-  for (const [i, text] of texts.entries())
-    values.push(readValue(text === '-' ? await readInput() : text, `argument ${i + 1}`))
-  return values
+  return await Promise.all(texts.map(async (text) => (text === '-' ? await readInput() : text)))
 }
 
 /**

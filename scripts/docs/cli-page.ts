@@ -35,6 +35,9 @@ function section(one: Command, all: readonly Command[], examples: readonly strin
     ...one.commands
       .filter((part) => part.name() !== 'help')
       .map((part) => `- \`${name} ${synopsis(part)}\`: ${part.description()}`),
+    ...[...new Map(one.commands.flatMap((part) => part.options).map((option) => [option.flags, option])).values()]
+      .filter(({ long }) => !COMMON_OPTIONS.includes(long ?? ''))
+      .map((option) => `- ${code(option.flags)}: ${describeOption(option)}`),
     ...[...bySource].flatMap(([source, shared]) =>
       source === one
         ? shared.map((option) => `- ${code(option.flags)}: ${describeOption(option)}`)

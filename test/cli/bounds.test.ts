@@ -18,7 +18,7 @@ import {
 } from '../../cli/model/mesh-reader.ts'
 import type { MeshView } from '../../cli/mesh/mesh-view.ts'
 import { MIN_RATE_MS, ratesBetween } from '../../cli/model/rates.ts'
-import { MAX_INPUT_BYTES, MAX_INPUT_LINE_BYTES, readArguments, readInputLine } from '../../cli/input/read-input.ts'
+import { MAX_INPUT_BYTES, MAX_INPUT_LINE_BYTES, readInputLine, readTexts } from '../../cli/input/read-input.ts'
 import { ID_CHARACTERS, shortId } from '../../cli/output/text.ts'
 import { MAX_VALUE_DEPTH, toJson } from '../../cli/output/value.ts'
 import type { ActorVitals } from '../../index.ts'
@@ -167,7 +167,7 @@ describe('the bounds of the command', () => {
     expect(() => toJson([deep])).toThrow('contains itself, or is nested')
     const piece = Buffer.alloc(MAX_INPUT_BYTES / 2 + 1, ' ')
     vi.spyOn(process, 'stdin', 'get').mockReturnValue(Readable.from([piece, piece]) as unknown as typeof process.stdin)
-    await expect(readArguments(['-'])).rejects.toThrow(`larger than ${MAX_INPUT_BYTES} bytes`)
+    await expect(readTexts(['-'])).rejects.toThrow(`larger than ${MAX_INPUT_BYTES} bytes`)
     const endless = Readable.from([Buffer.alloc(MAX_INPUT_LINE_BYTES, ' '), Buffer.from(' ')])
     vi.spyOn(process, 'stdin', 'get').mockReturnValue(endless as unknown as typeof process.stdin)
     await expect(readInputLine()).rejects.toThrow(`larger than ${MAX_INPUT_LINE_BYTES} bytes`)
