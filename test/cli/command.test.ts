@@ -203,7 +203,7 @@ describe('greenroom without a mesh', () => {
     [['--unknown']],
     [['members', '--mesh', 'a', '--context', 'b']],
     [['actors', '--where', 'colour=red']],
-    [['call', 'tenor', 'troupe#hi', 'no-json']],
+    [['call', 'tenor', 'troupe#hi', '1', 'no-json']],
     [['ping', 'tenor', '--count', '0']],
     [['bench', '--for', '31s', '--mesh', 'shown']],
     [['events', '--type', 'bogus', '--mesh', 'shown']],
