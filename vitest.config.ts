@@ -26,6 +26,7 @@ export default defineConfig({
   test: {
     pool: 'forks',
     globalSetup: 'test/support/global-setup.ts',
+    setupFiles: 'test/support/fast-imports.ts',
     testTimeout: limit,
     hookTimeout: limit,
     retry: 0,
