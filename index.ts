@@ -81,6 +81,30 @@ export type {
 export { type Service, service, type ServiceResult, type ServiceStream } from './patterns/service/service.ts'
 export type { ServiceOptions } from './patterns/service/service-options.ts'
 
+// # Entities
+// See docs/entities.md and docs/stores.md.
+export { entity } from './patterns/entity/entity.ts'
+export type {
+  Entity,
+  EntityCallOptions,
+  EntityFunction,
+  EntityKind,
+  EntityListOptions,
+  EntityOptions,
+  Self,
+} from './patterns/entity/entity-types.ts'
+export {
+  type Store,
+  type StoredReceipt,
+  type StoredRow,
+  type StoredTimer,
+  StoreFailed,
+  type StoreRequest,
+  type StoreResult,
+  type StoreWrite,
+  type TimerEntry,
+} from './features/store/store.ts'
+
 // # Topics
 // See docs/topics.md.
 export type { TopicSubscribeOptions } from './patterns/topic/subscription.ts'
@@ -186,6 +210,7 @@ export type {
 } from './nursery/events/actor-tree.ts'
 export type { ActorVitals, ConnectionVitals, StaleCodeVitals, StreamVitals } from './nursery/events/actor-vitals.ts'
 export type { ProcessReading } from './node/actor/process-meter.ts'
+export type { EntityStats } from './telemetry/entity-stats.ts'
 export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-stats.ts'
 
 // # History

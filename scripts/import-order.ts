@@ -25,7 +25,7 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   discovery: ['records', 'core', 'rendezvous', 'shell', 'seeds', 'lookup', 'arbiter', 'admission'],
   nursery: ['events', 'process', 'runtime', 'placement', 'spawn', 'supervision', 'inspect'],
   features: ['grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
-  patterns: ['operators'],
+  patterns: ['operators', 'service'],
   startup: ['runtime', 'root', 'child'],
   cli: ['output', 'input', 'mesh', 'model', 'nng', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
 }

@@ -15,6 +15,7 @@ import { staleCode, type StaleCodeFeatureOptions } from '../features/stale-code/
 import { entityStore, type StoreFeatureOptions } from '../features/store/feature.ts'
 import { core } from '../nursery/inspect/core-builtins.ts'
 import type { Feature } from '../nursery/runtime/feature.ts'
+import { entities } from '../patterns/entity/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
 import { topicBuiltins } from '../patterns/topic/load-endpoint.ts'
 
@@ -56,6 +57,7 @@ export const FEATURES: readonly Feature[] = [
   debug,
   chaos,
   entityStore,
+  entities,
   { builtins: topicBuiltins },
   { builtins: batchBuiltins },
 ]

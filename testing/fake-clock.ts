@@ -44,7 +44,8 @@ export interface FakeClock extends Disposable {
 
 /**
  * Freezes sleeps, timeouts and backoffs. It replaces the clock of `sleep`, `failAfter`, `moveOnAfter`, `shield`, call
- * timeouts, supervisors' backoffs and windows, and a warm pool's refill in this process. Connections, elections and
+ * timeouts, entities' timers, supervisors' backoffs and windows, and a warm pool's refill in this process.
+ * Connections, elections and
  * failure detection keep real time unless `mesh` is set. Either way, skipping an hour declares no healthy test actor
  * dead. `Date` and other timers are unchanged: fake them with your test runner.
  *
@@ -88,6 +89,7 @@ const meshClock = new SkippingClock()
 
 class ManualClock implements Clock {
   readonly timers = new Set<FakeTimer>()
+  readonly #startedAt = Date.now()
   #now = 0
   /** Counts timers that were added or removed. */
   #changes = 0
@@ -99,6 +101,10 @@ class ManualClock implements Clock {
 
   now(): number {
     return this.#now
+  }
+
+  wallTime(): number {
+    return this.#startedAt + this.#now
   }
 
   start(ms: number, due: () => void): ClockTimer {

@@ -9,6 +9,8 @@ export interface ClockTimer {
 export interface Clock {
   /** Monotonic milliseconds. */
   now(): number
+  /** Milliseconds since 1970. */
+  wallTime(): number
   /** Calls back once after some milliseconds, unless the timer is stopped before. */
   start(ms: number, due: () => void): ClockTimer
 }
@@ -53,6 +55,15 @@ export function runningTime(): number {
 /** Returns {@link runningTime}, or the time of the installed fake clock. */
 export function now(): number {
   return clock === undefined ? runningTime() : clock.now()
+}
+
+/** `Date.now()`, or that time on the installed fake clock. */
+export function wallTime(): number {
+  return clock === undefined ? Date.now() : clock.wallTime()
+}
+
+export function isClockFaked(): boolean {
+  return clock !== undefined
 }
 
 export function startTimer(ms: number, due: () => void): NodeJS.Timeout | ClockTimer {

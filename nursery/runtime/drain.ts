@@ -58,6 +58,8 @@ export class Drain {
    * to it. `isLast` is set when that actor is about to refuse calls, which it tells only its parent or owner.
    */
   readonly onMemberDraining = new Set<(peer: string, isLast?: boolean) => Promise<void>>()
+  /** Added by entities. Each ends work that no caller would end, such as a watch, and waits for the rest of it. */
+  readonly onBegin = new Set<() => Promise<void>>()
   gateway: Guests | undefined
   /** Set by topics. Waits until the queued messages are sent, or their receivers are silent. */
   sendQueued: (() => Promise<void>) | undefined
@@ -162,7 +164,10 @@ export class Drain {
     const begun = this.#calls()
     const silent = new Set(this.#callers)
     const hasFinished = await this.#spend('draining its calls', async () => {
-      await Promise.all([...silent].map(async (id) => await this.#notify(id, false).then(() => silent.delete(id))))
+      await Promise.all([
+        ...[...silent].map(async (id) => await this.#notify(id, false).then(() => silent.delete(id))),
+        ...[...this.onBegin].map(async (finish) => await finish()),
+      ])
       await this.#untilAnswered(begun)
     })
     if (!hasFinished) this.#warnOfCalls([...silent])

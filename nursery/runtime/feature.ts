@@ -81,6 +81,8 @@ export interface Feature<
     settings: Settings,
     actor: StartingActor,
   ): Promise<FeatureHooks | false | undefined> | FeatureHooks | false | undefined
+  /** Runs in an actor with a set-up function, after that and before it takes calls. If it throws, the set-up fails. */
+  afterSetup?(runtime: ActorRuntime): void
   /** Runs in a child whose boot has failed, and may reword the failure before the parent gets it. */
   bootFailed?(settings: Settings, failure: BootFailure): Promise<BootFailure>
   /** Further data for the history's `spawned` entry. @param child its settings, or its order if it is on another host */

@@ -5,6 +5,7 @@ import { serve } from '../../rpc/functions/define-builtin.ts'
 import { SET_UP } from './builtins.ts'
 import { exposedAs } from '../../rpc/functions/exposed.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { featuresOf } from '../runtime/feature.ts'
 import { checkSetupFunction, notServed } from '../process/setup-options.ts'
 
 const setUpActors = new WeakSet<ActorRuntime>()
@@ -40,6 +41,7 @@ export async function setUpSelf(
   await scope.run(setup).finally(unlink)
   scope.throwIfCancelled()
   for (const group of groups) discovery.metadata.join(group)
+  for (const feature of featuresOf(runtime)) feature.afterSetup?.(runtime)
   rpc.releaseCalls()
   return runtime.actor.groups
 }

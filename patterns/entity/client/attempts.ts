@@ -1,0 +1,148 @@
+import { StoreFailed } from '../../../features/store/store.ts'
+import { backoffMs, jitter } from '../../../node/async/backoff.ts'
+import { pause } from '../../../node/async/wait-at-most.ts'
+import { ActorDied, DeadlineExceeded, GreenroomError, ProtocolError } from '../../../node/errors/errors.ts'
+import { untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import { now } from '../../../node/scopes/clock.ts'
+import { withNamedWait } from '../../../node/scopes/waits.ts'
+import type { CallScope } from '../../../rpc/caller/call-scope.ts'
+import { isStopping, refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
+import type { Member } from '../../service/member.ts'
+import { ENTITY_CALL_MS, type Refusal } from '../protocol.ts'
+import type { KindMembers } from './kind-members.ts'
+
+/** The longest pause between two attempts of a call. */
+const MAX_PAUSE_MS = 250
+/** How long a call looks for a member that can read a newer state. Gossip of a new member takes a moment. */
+const NEWER_MEMBER_MS = 3_000
+
+/** Decides for one call or stream which member is tried next, and when to give up. */
+export class Attempts {
+  readonly #members: KindMembers
+  readonly #functionId: string
+  readonly #key: string | undefined
+  readonly #scope: CallScope
+  /** The members that have failed since the last pause. */
+  #passed: Set<Member> | undefined
+  #pauses = 0
+  #failingSince: number | undefined
+  #tooNewSince: number | undefined
+  /** Why the last attempt failed. */
+  #last: Error | undefined
+  #isWithoutMember = false
+
+  constructor(members: KindMembers, functionId: string, key: string | undefined, scope: CallScope) {
+    this.#members = members
+    this.#functionId = functionId
+    this.#key = key
+    this.#scope = scope
+  }
+
+  /** A member that can be called at once. Without one, use {@link next}. */
+  nextNow(): Member | undefined {
+    const member = this.#members.choose(this.#key, this.#functionId, this.#passed)
+    return member?.isRegistered === true && !this.#scope.cancelled ? member : undefined
+  }
+
+  /** Waits for a member that will tell this actor before it drains. */
+  async next(): Promise<Member> {
+    const members = this.#members
+    for (;;) {
+      this.#scope.throwIfCancelled()
+      const member = members.choose(this.#key, this.#functionId, this.#passed)
+      this.#isWithoutMember = members.candidates(this.#functionId).length === 0
+      if (member?.isRegistered === true) return member
+      if (member !== undefined) await this.#register(member)
+      else if (this.#isWithoutMember) await this.#waitForMember()
+      else await this.pause()
+    }
+  }
+
+  /** A stream has yielded, so earlier failures no longer count. */
+  succeeded(): void {
+    this.#passed = this.#failingSince = this.#tooNewSince = this.#last = undefined
+    this.#pauses = 0
+  }
+
+  /** Passes over a member that was lost or has refused the call. Throws any other error. */
+  failed(member: Member, error: unknown): void {
+    if (this.#scope.cancelled || !(error instanceof ActorDied || isStopping(error) || wasRefused(error))) throw error
+    this.#pass(member, error as Error)
+    if (!refusesFunction(error)) return
+    member.refused(this.#functionId)
+    if (this.#members.candidates(this.#functionId).every((one) => one.lacks(this.#functionId))) throw error
+  }
+
+  /** Passes over a member whose store or code is at fault. Throws if another will not do better. */
+  refused(member: Member, refusal: Refusal): void {
+    const { code, message } = refusal ?? {}
+    if (code === 'UNAVAILABLE') return this.#pass(member, new StoreFailed(message, { isTransient: true }))
+    if (code === 'STORE_FAILED') throw new StoreFailed(message)
+    if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
+    if (code !== 'STATE_TOO_NEW')
+      throw new ProtocolError(`${member.portal.name} does not serve ${this.#functionId} as an entity`)
+    const error = new GreenroomError(code, message)
+    this.#pass(member, error)
+    // Real time, because gossip takes real time.
+    if (performance.now() - (this.#tooNewSince ??= performance.now()) > NEWER_MEMBER_MS) throw error
+  }
+
+  /** Waits a little longer each time, and then tries all members again. */
+  async pause(): Promise<void> {
+    this.#checkPatience()
+    const ms = jitter(backoffMs(this.#pauses++, 1, MAX_PAUSE_MS))
+    if (this.#pauses > 1) await pause(Math.ceil(ms), { scopes: [this.#scope] })
+    this.#passed = undefined
+  }
+
+  /** Replaces a timeout with its cause, if that is known. */
+  explain(error: unknown): unknown {
+    const explained = this.#scope.explain(error)
+    return explained instanceof DeadlineExceeded ? (this.#cause(explained.ms) ?? explained) : explained
+  }
+
+  async #register(member: Member): Promise<void> {
+    try {
+      await untilCancelled(this.#scope, member.register())
+      if (!member.isRegistered) this.#members.probe(member)
+      if (member.isDraining) this.#members.router.members.changed()
+    } catch (error) {
+      this.#scope.throwIfCancelled()
+      member.avoid(true)
+      this.#pass(member, error as Error)
+    }
+    if (!member.isRegistered) this.#checkPatience()
+  }
+
+  async #waitForMember(): Promise<void> {
+    this.#checkPatience()
+    const { members } = this.#members.router
+    const what = `waiting for an actor that serves ${this.#functionId}`
+    await withNamedWait(what, async () => await members.untilChanged(ENTITY_CALL_MS, this.#scope))
+  }
+
+  #pass(member: Member, error: Error): void {
+    this.#passed = (this.#passed ?? new Set()).add(member)
+    this.#last = error
+  }
+
+  /** A stream may have no deadline, but must not fail in silence for ever. */
+  #checkPatience(): void {
+    if (this.#scope.deadline < Infinity || now() - (this.#failingSince ??= now()) < ENTITY_CALL_MS) return
+    throw (
+      this.#cause(ENTITY_CALL_MS) ?? this.#last ?? new DeadlineExceeded(ENTITY_CALL_MS, `calling ${this.#functionId}`)
+    )
+  }
+
+  #cause(ms: number): Error | undefined {
+    const last = this.#last
+    if (last instanceof StoreFailed || (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')) return last
+    // NO_MEMBER says that the call has not run.
+    if (!this.#isWithoutMember || (last !== undefined && !wasRefused(last))) return undefined
+    const [kind] = this.#functionId.split('#')
+    return new GreenroomError(
+      'NO_MEMBER',
+      `no actor served the entities '${kind}' within ${ms} ms: put the result of entity() into the modules of run() or startActor(), or deploy its file`,
+    )
+  }
+}

@@ -1,0 +1,218 @@
+import { pack } from '../../../features/store/format.ts'
+import { StoreFailed } from '../../../features/store/store.ts'
+import { Condition } from '../../../node/async/condition.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import { wallTime } from '../../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { type Layered, NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
+import { CallScope } from '../../../rpc/caller/call-scope.ts'
+import { CALL_BY_ID } from '../../../rpc/caller/portal.ts'
+import { wasRefused } from '../../../rpc/caller/refusals.ts'
+import { atCallSite } from '../../../rpc/codec/call-site.ts'
+import type { Member } from '../../service/member.ts'
+import { Routers } from '../../service/routers.ts'
+import type { EntityCallOptions, EntityListOptions } from '../entity-types.ts'
+import {
+  ENTITY_CALL_MS,
+  type Envelope,
+  IDEMPOTENT_MS,
+  isAnswer,
+  LIST,
+  type Refusal,
+  type Reply,
+  WATCH,
+} from '../protocol.ts'
+import { newId, Turn } from '../turn.ts'
+import { Attempts } from './attempts.ts'
+import { KindMembers } from './kind-members.ts'
+
+type Options = Layered<EntityCallOptions>
+
+interface Target {
+  readonly kind: string
+  readonly key: string
+  readonly path: string
+}
+
+/** Stands in for the scope of a portal, which an entity's handle does not have. */
+const NEVER = new CancelScope()
+
+/** An actor's calls to entities. It repeats them until one member has answered. */
+export class EntityClient {
+  readonly #runtime: ActorRuntime
+  readonly #routers: Routers
+  readonly #members = new Map<string, KindMembers>()
+  /** The latest time up to which a store is known to have purged. It is past only if some clock is wrong. */
+  #purged = 0
+
+  constructor(runtime: ActorRuntime) {
+    this.#runtime = runtime
+    this.#routers = new Routers(runtime)
+  }
+
+  membersOf(kind: string): KindMembers {
+    let members = this.#members.get(kind)
+    if (members === undefined) this.#members.set(kind, (members = new KindMembers(this.#runtime, this.#routers, kind)))
+    return members
+  }
+
+  async run({ kind, key, path }: Target, name: string, args: readonly unknown[], options: Options): Promise<unknown> {
+    const { signals, timeoutMs = ENTITY_CALL_MS } = options
+    const functionId = `${kind}#${name}`
+    const parent = Turn.current()
+    const chain = parent?.chainTo(path) ?? []
+    const id = options.id ?? parent?.idOf(path, name, args)
+    const callId = newId()
+    const members = this.membersOf(kind)
+    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `calling ${functionId}`)
+    const attempts = new Attempts(members, functionId, key, scope)
+    let [round, expires, isRepeat] = [0, 0, false]
+    parent?.waits.push(path)
+    try {
+      // A nested call commits by itself, so it must not follow from a state that may yet be refused.
+      if (parent?.isDurable !== undefined) await untilCancelled(scope, parent.isDurable)
+      for (;;) {
+        const member = attempts.nextNow() ?? (await attempts.next())
+        if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged) + timeoutMs + 1)
+        const idExpires = options.id === undefined ? (parent?.of.lastRun ?? 0) : expires - timeoutMs + IDEMPOTENT_MS
+        const withId = id === undefined ? null : ([id, Math.max(expires, Math.ceil(idExpires))] as const)
+        const envelope: Envelope = [key, callId, round, expires, isRepeat, withId, chain]
+        let reply: Reply
+        try {
+          reply = await this.#send(members, member, functionId, [envelope, ...args], scope)
+        } catch (error) {
+          attempts.failed(member, error)
+          isRepeat ||= !wasRefused(error)
+          continue
+        }
+        if (isAnswer(reply)) return reply[0]
+        if (reply?.code === 'SPENT') [round, isRepeat] = [round + 1, false]
+        else if (reply?.code === 'STALE') await attempts.pause()
+        else if (reply?.code === 'EXPIRED') {
+          this.#purged = Math.max(this.#purged, reply.purged ?? 0)
+          // Its receipt may have been purged, so another attempt could commit a second time.
+          if (isRepeat) throw new StoreFailed(reply.message)
+          await attempts.pause()
+        } else {
+          attempts.refused(member, reply)
+          isRepeat ||= reply.code === 'UNAVAILABLE'
+        }
+      }
+    } catch (error) {
+      throw atCallSite(members.router.count(attempts.explain(error)))
+    } finally {
+      parent?.waits.splice(parent.waits.indexOf(path), 1)
+      scope.close()
+    }
+  }
+
+  /** @param endsAtDrain set for another actor's watch, which would hold up this actor's drain */
+  async *watch(kind: string, key: string, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
+    const scope = new CallScope(currentScope(), NEVER, options, `watching an entity '${kind}'`)
+    const changed = new Condition()
+    let newest: readonly [unknown] | undefined
+    let last: string | undefined
+    let end: { readonly error?: unknown } | undefined
+    const finish = (how: NonNullable<typeof end>): void => {
+      end ??= how
+      changed.notify()
+    }
+    const onDrain = async (): Promise<void> => finish({})
+    const { drain } = this.#runtime
+    if (endsAtDrain && drain.hasBegun) finish({})
+    if (endsAtDrain) drain.onBegin.add(onDrain)
+    // It reads ahead, so that the stream's buffer holds no old states for a slow reader.
+    const follow = async (): Promise<void> => {
+      for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) {
+        const packed = pack(state, 'state')
+        if (packed !== last) newest = [state]
+        last = packed
+        changed.notify()
+      }
+    }
+    const following = follow().catch((error: unknown) => finish({ error }))
+    try {
+      for (;;) {
+        await changed.until(() => newest !== undefined || end !== undefined)
+        if (end !== undefined && !('error' in end)) return
+        if (newest === undefined || scope.cancelled) throw (await following, end?.error)
+        const [state] = newest
+        newest = undefined
+        yield state
+      }
+    } finally {
+      drain.onBegin.delete(onDrain)
+      scope.cancel('the watch has ended')
+      await following
+      scope.close()
+    }
+  }
+
+  async *list(kind: string, range: EntityListOptions): AsyncGenerator<{ key: string; state: unknown }, void> {
+    const scope = new CallScope(currentScope(), NEVER, NO_OPTIONS, `listing the entities '${kind}'`)
+    let rest = range
+    try {
+      for await (const page of this.#stream(kind, LIST, undefined, scope, () => rest)) {
+        const rows = page as { key: string; state: unknown }[]
+        if (rows.length === 0) return
+        rest = { ...range, after: rows.at(-1)!.key }
+        yield* rows
+      }
+    } finally {
+      scope.close()
+    }
+  }
+
+  #send(members: KindMembers, member: Member, functionId: string, args: unknown[], scope: CallScope): Promise<Reply> {
+    const { router } = members
+    const outcome = scope.run(() => member.portal[CALL_BY_ID](functionId, args))
+    return router.follow(member, members.whileAnswering(member, outcome), async (error) => {
+      await scope.run(async () => await router.fail(member, functionId, error))
+      throw error
+    }) as Promise<Reply>
+  }
+
+  /** Yields the items of a member's stream, and opens another whenever one ends. */
+  async *#stream(
+    kind: string,
+    name: string,
+    key: string | undefined,
+    scope: CallScope,
+    argument: () => unknown,
+  ): AsyncGenerator<unknown, never> {
+    const functionId = `${kind}#${name}`
+    const members = this.membersOf(kind)
+    const attempts = new Attempts(members, functionId, key, scope)
+    try {
+      for (;;) {
+        const member = await attempts.next()
+        const stream = scope.run(() => member.portal.stream(functionId, [argument()]))[Symbol.asyncIterator]()
+        let reading: Promise<IteratorResult<unknown>> | undefined
+        let end: Refusal | undefined
+        try {
+          while (end === undefined) {
+            const { done, value } = await members.whileAnswering(member, (reading = stream.next()))
+            reading = undefined
+            const reply = value as Reply
+            if (done === true) break
+            if (isAnswer(reply)) {
+              attempts.succeeded()
+              yield reply[0]
+            } else end = reply
+          }
+        } catch (error) {
+          attempts.failed(member, error)
+          continue
+        } finally {
+          // A silent member's stream is closed when it speaks again.
+          if (reading === undefined) await stream.return?.()
+          else reading.then(async () => await stream.return?.()).catch(() => {})
+        }
+        if (end === undefined) await attempts.pause()
+        else attempts.refused(member, end)
+      }
+    } catch (error) {
+      throw attempts.explain(error)
+    }
+  }
+}

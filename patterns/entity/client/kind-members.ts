@@ -1,0 +1,129 @@
+import { pause, waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { ActorDied } from '../../../node/errors/errors.ts'
+import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { choose, serving } from '../../service/balancer.ts'
+import type { Member } from '../../service/member.ts'
+import type { Router } from '../../service/router.ts'
+import type { Routers } from '../../service/routers.ts'
+import { groupOf } from '../kind.ts'
+
+/** A member is asked for a sign of life when a call has waited for it this long, and at most this often. */
+const PROBE_MS = 1_000
+/** A member that gives no sign of life for this long loses its calls to the next one. @limit Entities */
+const MEMBER_SILENCE_MS = 2_000
+
+interface Waiter {
+  readonly member: Member
+  readonly since: number
+  readonly reject: (error: unknown) => void
+}
+
+/**
+ * Chooses among the members of a kind, and passes over silent ones. Nothing declares a frozen child dead, but a repeat
+ * is safe, so a suspicion is enough here.
+ */
+export class KindMembers {
+  readonly #runtime: ActorRuntime
+  readonly #routers: Routers
+  readonly #group: string
+  readonly #waiters = new Set<Waiter>()
+  readonly #probed = new Set<Member>()
+  readonly #silent = new Set<Member>()
+  #timer: NodeJS.Timeout | undefined
+  /** Counts half of {@link PROBE_MS}, so that calls need not read a clock. */
+  #ticks = 0
+
+  constructor(runtime: ActorRuntime, routers: Routers, kind: string) {
+    this.#runtime = runtime
+    this.#routers = routers
+    this.#group = groupOf(kind)
+    runtime.atEnd(() => clearInterval(this.#timer))
+  }
+
+  get router(): Router {
+    return this.#routers.of(this.#group)
+  }
+
+  /** The member for a key. @param passed members that have failed the call */
+  choose(key: string | undefined, functionId = '', passed?: ReadonlySet<Member>): Member | undefined {
+    const members = this.candidates(functionId)
+    return choose(passed === undefined ? members : members.filter((member) => !passed.has(member)), key)
+  }
+
+  /** The members that serve a function and answer, or else those that do not. */
+  candidates(functionId: string): readonly Member[] {
+    const all = serving(this.router.members.select(), functionId)
+    const answering = this.#silent.size === 0 ? all : all.filter((member) => !this.#silent.has(member))
+    return answering.length > 0 ? answering : all
+  }
+
+  /**
+   * Settles like `work`, or rejects with ActorDied if the member falls silent and there is another. The work is not
+   * cancelled, because an unanswered cancel would get a member killed that is only busy.
+   */
+  whileAnswering<T>(member: Member, work: Promise<T>): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const waiter: Waiter = { member, since: this.#ticks, reject }
+    this.#waiters.add(waiter)
+    this.#timer ??= setInterval(() => this.#tick(), PROBE_MS / 2).unref()
+    work.then(
+      (value) => {
+        this.#waiters.delete(waiter)
+        resolve(value)
+      },
+      (error: unknown) => {
+        this.#waiters.delete(waiter)
+        reject(error)
+      },
+    )
+    return promise
+  }
+
+  /** Finds out whether a member answers. One that does not is passed over until it does. */
+  probe(member: Member): void {
+    if (this.#probed.has(member)) return
+    this.#probed.add(member)
+    // A probe is never cancelled, for the same reason as a call.
+    CancelScope.beside(this.#runtime.scope)
+      .run(async () => await this.#probeUntilAnswered(member))
+      .catch(() => {})
+      .finally(() => {
+        this.#silent.delete(member)
+        this.#probed.delete(member)
+      })
+  }
+
+  async #probeUntilAnswered(member: Member): Promise<void> {
+    const scopes = [this.#runtime.scope]
+    let answer: Promise<boolean> | undefined
+    do {
+      // Unlike a ping, this request does not queue behind calls.
+      answer ??= member.portal.describe().then(
+        () => true,
+        (error: unknown) => !(error instanceof ActorDied),
+      )
+      const hasAnswered = await waitAtMost(MEMBER_SILENCE_MS, answer, { scopes })
+      if (hasAnswered === true) this.#silent.delete(member)
+      else this.#silent.add(member)
+      if (hasAnswered === undefined) continue
+      answer = undefined
+      await pause(PROBE_MS, { scopes })
+    } while (this.#silent.has(member) && this.router.members.known().includes(member))
+  }
+
+  #tick(): void {
+    this.#ticks += 1
+    const hasOther = this.router.members.select().some((member) => !this.#silent.has(member))
+    for (const waiter of this.#waiters) {
+      const { member, since, reject } = waiter
+      if (this.#ticks - since >= 2) this.probe(member)
+      if (!hasOther || !this.#silent.has(member)) continue
+      this.#waiters.delete(waiter)
+      reject(new ActorDied(member.portal, `it has not answered for ${MEMBER_SILENCE_MS} ms`, { lost: true }))
+    }
+    if (this.#waiters.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+}

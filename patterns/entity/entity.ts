@@ -1,0 +1,200 @@
+import { types } from 'node:util'
+import { pathOf, storedText } from '../../features/store/format.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { copyArguments } from '../../rpc/caller/request.ts'
+import { isPlain } from '../../rpc/codec/transferable.ts'
+import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
+import { type AnyFunction, expose } from '../../rpc/functions/exposed.ts'
+import type {
+  Entity,
+  EntityCallOptions,
+  EntityFunction,
+  EntityKind,
+  EntityListOptions,
+  EntityOptions,
+} from './entity-types.ts'
+import { entityClients, entityHosts } from './feature.ts'
+import type { EntityClient } from './client/client.ts'
+import type { EntityHost } from './host/host.ts'
+import { Kind, KIND, kinds } from './kind.ts'
+import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, WATCH } from './protocol.ts'
+
+const ENTITY_OPTIONS: OptionTypes<EntityOptions<unknown>> = {
+  initial: option.callback,
+  migrations: option.list(option.callback<(old: unknown) => unknown>),
+}
+const timeoutMs = option.milliseconds(0, IDEMPOTENT_MS)
+const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
+  timeoutMs,
+  timeout: renamedTo('timeoutMs', timeoutMs),
+  signal: option.signal,
+  id: (id, path) => {
+    // An empty id is usually a missing one, and would give all calls the first one's result.
+    if (storedText(id, path, MAX_ENTITY_ID_BYTES) === '') throw new InvalidArgument(`${path} is empty: leave it out`)
+    return id as string
+  },
+}
+const LIST_OPTIONS: OptionTypes<EntityListOptions> = { prefix: option.string(), after: option.string() }
+
+/**
+ * Declares a kind of entity: durable state under each key, with functions that run on it as transactions.
+ *
+ * Calls to one key run in turn, and each commits once, whatever dies. But **a function may run twice**, so effects on
+ * the outside world belong in a timer, keyed by `self.callId`. See docs/entities.md.
+ *
+ * @param meta the module's own `import.meta`
+ * @param kind 1 to 64 letters, digits, `_`, `.` or `-`. It is stored with the data, and is the functions' namespace.
+ * @param functions by name. Timers store these names.
+ * @throws InvalidArgument if an argument is invalid, or the kind is taken
+ * @example
+ * ```ts
+ * export function deposit(self: Self<{ cents: number }>, cents: number): number {
+ *   return (self.state.cents += cents)
+ * }
+ * export const accounts = entity(import.meta, 'account', { deposit }, { initial: () => ({ cents: 0 }) })
+ *
+ * await run(() => accounts.get('ada').run(deposit, 500), { modules: [accounts], store: 'sqlite:bank.db' })
+ * ```
+ */
+export function entity<State>(
+  meta: { readonly url: string },
+  kind: string,
+  functions: Readonly<Record<string, EntityFunction<State>>>,
+  options: EntityOptions<NoInfer<State>>,
+): EntityKind<State> {
+  const declared = declare(meta, kind, functions, options)
+  const module = expose(meta, servedFunctions(declared), kind)
+  kinds.set(kind, declared)
+  // The methods are not enumerable, because a module is copied to the actors that serve it.
+  return Object.defineProperties(
+    { ...module },
+    {
+      get: { value: (key: string) => new Handle(declared, key, NO_OPTIONS) },
+      list: { value: (range: EntityListOptions = {}) => list(declared, readOptions('list', range, LIST_OPTIONS)) },
+    },
+  ) as EntityKind<State>
+}
+
+function declare(meta: Kind['meta'], name: string, functions: object, given: EntityOptions<unknown>): Kind {
+  if (typeof name !== 'string' || !/^[\w.-]{1,64}$/.test(name))
+    throw new InvalidArgument(`a kind has 1 to 64 letters, digits, '_', '.' or '-', got ${showGiven(name)}`)
+  if (kinds.get(name)?.meta === meta) throw new InvalidArgument(`the kind '${name}' is declared twice: rename one`)
+  if (typeof functions !== 'object' || functions === null || Array.isArray(functions))
+    throw new InvalidArgument(`entity takes functions by name, as in { deposit }, got ${showGiven(functions)}`)
+  for (const [key, fn] of Object.entries(functions)) {
+    const what = `the function '${key}' of '${name}'`
+    if (storedText(key, what, MAX_ENTITY_ID_BYTES) !== key || key.startsWith('$'))
+      throw new InvalidArgument(`${what} begins with '$' or has a control character: rename it`)
+    if (typeof fn !== 'function') throw new InvalidArgument(`${what} must be a function, got ${showGiven(fn)}`)
+    if (types.isGeneratorFunction(fn))
+      throw new InvalidArgument(`${what} cannot stream: return a value, or use watch()`)
+  }
+  const options = readOptions('entity', given ?? {}, ENTITY_OPTIONS)
+  if (options.initial === undefined)
+    throw new InvalidArgument(`entity needs the option 'initial', as in { initial: () => ({ cents: 0 }) }`)
+  return new Kind(meta, name, new Map(Object.entries(functions)), options)
+}
+
+class Handle<State> implements Entity<State> {
+  readonly kind: string
+  readonly key: string
+  readonly #kind: Kind
+  readonly #path: string
+  readonly #options: Layered<EntityCallOptions>
+
+  constructor(kind: Kind, key: string, options: Layered<EntityCallOptions>) {
+    this.#path = pathOf(kind.name, key)
+    this.kind = kind.name
+    this.key = key
+    this.#kind = kind
+    this.#options = options
+  }
+
+  get [KIND](): Kind {
+    return this.#kind
+  }
+
+  get [UNSENDABLE](): string {
+    return "an entity's handle (send its key, and call get(key) there)"
+  }
+
+  async run<Args extends unknown[], Result>(
+    fn: EntityFunction<State, Args, Result>,
+    ...args: Args
+  ): Promise<Awaited<Result>> {
+    return (await this.call(this.#kind.nameOf(fn), args)) as Awaited<Result>
+  }
+
+  async call(name: string, args: readonly unknown[]): Promise<unknown> {
+    // A repeat must send the values that the call was given.
+    const values = args.every(isPlain) ? args : copyArguments(args)
+    const client = entityClients.of(currentRuntime()) ?? (await loadClient())
+    return await client.run({ kind: this.kind, key: this.key, path: this.#path }, name, values, this.#options)
+  }
+
+  async *watch(isForwarded = false): AsyncGenerator<State, void> {
+    yield* (await loadClient()).watch(this.kind, this.key, this.#options, isForwarded) as AsyncGenerator<State, void>
+  }
+
+  with(options: EntityCallOptions): Handle<State> {
+    const checked = readOptions('entity.with', options, CALL_OPTIONS)
+    return new Handle(this.#kind, this.key, layerOptions(this.#options, checked))
+  }
+}
+
+async function* list(kind: Kind, range: EntityListOptions): AsyncGenerator<{ key: string; state: unknown }, void> {
+  yield* (await loadClient()).list(kind.name, range)
+}
+
+let loading: Promise<unknown> | undefined
+
+/** The first calls share one import, so that they continue in their order. */
+async function loadClient(): Promise<EntityClient> {
+  const runtime = currentRuntime()
+  await (loading ??= entityClients.load(runtime).finally(() => (loading = undefined)))
+  return await entityClients.load(runtime)
+}
+
+/**
+ * The functions that a member exposes. Their first argument is a list if the caller has routed the call. Otherwise, as
+ * from the command or a page, this member acts as the caller.
+ */
+function servedFunctions(kind: Kind): Record<string, AnyFunction> {
+  const served = [...kind.functions.keys()].map((name): [string, AnyFunction] => [
+    name,
+    async (to: unknown, ...args: unknown[]) =>
+      await (Array.isArray(to) ? hostHere().call(kind, name, to, args) : handleOf(kind, to).call(name, args)),
+  ])
+  return {
+    ...Object.fromEntries(served),
+    async *[WATCH](to: unknown) {
+      yield* Array.isArray(to) ? hostHere().watch(kind, to[0]) : handleOf(kind, to).watch(true)
+    },
+    async *[LIST](range: unknown = {}) {
+      const checked = readOptions<EntityListOptions>(
+        'list',
+        (Array.isArray(range) ? range[0] : range) as {},
+        LIST_OPTIONS,
+      )
+      yield* Array.isArray(range) ? hostHere().list(kind, checked) : list(kind, checked)
+    },
+  }
+}
+
+/** @param to a key, or `{ key, id }` */
+function handleOf(kind: Kind, to: unknown): Handle<unknown> {
+  const { key, id } = (typeof to === 'object' && to !== null ? to : { key: to }) as { key?: string; id?: string }
+  const handle = new Handle(kind, Number.isSafeInteger(key) ? String(key) : key!, NO_OPTIONS)
+  return id === undefined ? handle : handle.with({ id })
+}
+
+function hostHere(): EntityHost {
+  const runtime = currentRuntime()
+  const host = entityHosts.get(runtime)
+  if (host !== undefined) return host
+  throw new InvalidArgument(`${runtime.self.name} has not opened its store yet: call it with a key`)
+}

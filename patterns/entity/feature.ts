@@ -1,0 +1,35 @@
+// Every actor loads this file, so it imports only the types of the implementation.
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { type Feature, LazyState } from '../../nursery/runtime/feature.ts'
+import { serve } from '../../rpc/functions/define-builtin.ts'
+import { ENTITY_WAITS } from './builtins.ts'
+import type { EntityClient } from './client/client.ts'
+import type { EntityHost } from './host/host.ts'
+import { kinds } from './kind.ts'
+
+/** The actors that serve entities. */
+export const entityHosts: WeakMap<ActorRuntime, EntityHost> = new WeakMap()
+
+export const entityClients: LazyState<EntityClient> = new LazyState(
+  async () => (await import('./client/client.ts')).EntityClient,
+)
+
+/** Serves the kinds of entities that are among an actor's modules. */
+export const entities: Feature = {
+  builtins: [
+    serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => entityHosts.get(runtime)?.waitsOf(path) ?? []),
+  ],
+  start: () => ({ afterSync: serveKinds }),
+  afterSetup: (runtime) => entityHosts.get(runtime)?.join(),
+  vitals: (runtime) => entityHosts.get(runtime)?.vitals(),
+}
+
+async function serveKinds(runtime: ActorRuntime): Promise<void> {
+  const { discovery, self, scope, options } = runtime
+  const served = (discovery.state.registry.get(self.id)?.modules ?? []).flatMap((name) => kinds.get(name) ?? [])
+  if (served.length === 0) return
+  const { EntityHost } = await import('./host/host.ts')
+  const host = await scope.run(async () => await EntityHost.open(runtime, served, await entityClients.load(runtime)))
+  entityHosts.set(runtime, host)
+  if (options.hasSetup !== true) host.join()
+}

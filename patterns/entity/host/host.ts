@@ -1,0 +1,275 @@
+import { MAX_GROUPS } from '../../../discovery/records/metadata.ts'
+import {
+  escapeText,
+  fromBytes,
+  pathOf,
+  splitPath,
+  storedText,
+  TIMER_PREFIX,
+  unescapeText,
+} from '../../../features/store/format.ts'
+import { openActorStore } from '../../../features/store/open-store.ts'
+import type { Store, StoredRow, TimerEntry } from '../../../features/store/store.ts'
+import { areaLog } from '../../../node/actor/log.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../../node/errors/errors.ts'
+import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import { wallTime } from '../../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import type { EntityStats } from '../../../telemetry/entity-stats.ts'
+import type { EntityClient } from '../client/client.ts'
+import type { EntityListOptions } from '../entity-types.ts'
+import { groupOf, type Kind, kinds } from '../kind.ts'
+import { checkEnvelope, IDEMPOTENT_MS, isAnswer, MAX_ENTITY_ID_BYTES, type Refusal, type Reply } from '../protocol.ts'
+import { storeRefusal } from './batches.ts'
+import { Calls } from './calls.ts'
+import { findCycle } from './cycles.ts'
+import { KindCounts, MAX_SHOWN_KEYS } from './kind-counts.ts'
+import { ENTITY_POLL_MS, Timers } from './timers.ts'
+import { refuseNewer, stateOf } from './transaction.ts'
+import { Watches } from './watches.ts'
+
+/** With the store's id, the group by which members see that they share a store. */
+const STORE_GROUP = 'greenroom:store:'
+/** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
+const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
+/** A stopping member's wait for its last commit. */
+const LAST_COMMIT_MS = 500
+/** The wait of the vitals for the failing timers. After it they show the last ones known. */
+const FAILING_WAIT_MS = 250
+
+interface Served {
+  readonly counts: KindCounts
+  /** The peer ids of its members. */
+  members: string
+  /** Set while one of them has another store. */
+  mismatch: Refusal | undefined
+}
+
+/** An actor's part in serving entities. */
+export class EntityHost {
+  readonly #runtime: ActorRuntime
+  readonly #client: EntityClient
+  readonly #store: Store
+  readonly #served: ReadonlyMap<string, Served>
+  readonly #calls: Calls
+  readonly #timers: Timers
+  readonly #watches: Watches
+  #failing: { at: number; timers: TimerEntry[]; reading?: Promise<void> } = { at: -Infinity, timers: [] }
+
+  /** @throws StoreFailed, or InvalidArgument if the actor has no store */
+  static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<EntityHost> {
+    const urls = served.map(({ meta }) => meta.url)
+    return new EntityHost(runtime, served, client, await openActorStore(runtime, urls))
+  }
+
+  private constructor(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient, store: Store) {
+    this.#runtime = runtime
+    this.#client = client
+    this.#store = store
+    this.#served = new Map(
+      served.map(({ name }) => [name, { counts: new KindCounts(), members: '', mismatch: undefined }]),
+    )
+    this.#calls = new Calls({
+      store,
+      committed: ({ path, base, rev, setTimers }) => {
+        if (rev !== base) this.#watches.refresh(path)
+        if (setTimers.length > 0) this.#timers.offer(setTimers)
+      },
+      checkTarget: (kind) => this.#requireSameStore(kind),
+      findCycle: async (call) => await findCycle(client, call),
+    })
+    this.#watches = new Watches(this.#calls.loads)
+    this.#timers = new Timers({
+      runtime,
+      client,
+      store,
+      kinds: () =>
+        runtime.drain.hasBegun ? [] : [...this.#served].flatMap(([name, one]) => (one.mismatch ? [] : name)),
+      fire: async (timer) => await this.#fire(timer),
+    })
+    runtime.atEnd(async () => {
+      await waitAtMost(LAST_COMMIT_MS, this.#calls.commits.idle())
+      await store[Symbol.asyncDispose]()
+    })
+  }
+
+  /** Lets callers find this member. @throws GreenroomError `STORE_MISMATCH`, or LimitExceeded */
+  join(): void {
+    const { discovery, drain, actor } = this.#runtime
+    const names = [...this.#served.keys()]
+    for (const name of names) this.#requireSameStore(name)
+    const groups = [STORE_GROUP + this.#store.id, ...names.map(groupOf)]
+    if (new Set([...actor.groups, ...groups]).size > MAX_GROUPS)
+      throw new LimitExceeded(
+        'MAX_GROUPS',
+        `${actor.name} needs a group for its store and for each of its ${names.length} kinds, but may be in ${MAX_GROUPS}: serve some kinds from another actor`,
+      )
+    this.#runtime.atEnd(discovery.onEvent(() => this.#followMembers()))
+    for (const group of groups) discovery.metadata.join(group)
+    drain.onBegin.add(async () => {
+      this.#watches.end(() => true)
+      await this.#timers.idle()
+    })
+    this.#timers.start()
+  }
+
+  /** Serves a call that its caller has routed here. */
+  async call(kind: Kind, name: string, envelope: readonly unknown[], args: readonly unknown[]): Promise<Reply> {
+    checkEnvelope(envelope)
+    const [key, callId, round, expires, isRepeat, withId, chain] = envelope
+    const path = pathOf(kind.name, key)
+    const lastRun = Math.max(expires, withId?.[1] ?? 0)
+    if (lastRun > wallTime() + MAX_EXPIRY_MS)
+      throw new InvalidArgument(`the caller's clock is days ahead of that of ${this.#runtime.self.name}: correct one`)
+    // A receipt belongs to one key and function, so a caller can read only results that it could have asked for.
+    const receipt = { id: `c${callId}.${round}#${name}`, expires }
+    const idReceipt = withId
+      ? { id: `i${storedText(withId[0], 'id', MAX_ENTITY_ID_BYTES)}#${name}`, expires: lastRun }
+      : undefined
+    const call = {
+      kind,
+      key,
+      path,
+      name,
+      args,
+      callId: withId?.[0] ?? callId,
+      lastRun,
+      chain,
+      receipt,
+      idReceipt,
+      isRepeat,
+    }
+    const { counts, mismatch } = this.#served.get(kind.name)!
+    counts.called(key)
+    try {
+      const reply = mismatch ?? (await this.#calls.serve(call))
+      if (isAnswer(reply)) counts.succeeded += 1
+      else if (reply.code === 'STORE_FAILED' || reply === mismatch) counts.failed += 1
+      else counts.repeated += 1
+      return reply
+    } catch (error) {
+      counts.failed += 1
+      throw error
+    }
+  }
+
+  async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
+    const { mismatch } = this.#served.get(kind.name)!
+    if (mismatch !== undefined) yield mismatch
+    else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
+  }
+
+  /** Yields one page, which is empty at the end. The caller asks for the next, so a slow reader holds nothing here. */
+  async *list(kind: Kind, { prefix = '', after }: EntityListOptions): AsyncGenerator<Reply, void> {
+    const { mismatch } = this.#served.get(kind.name)!
+    if (mismatch !== undefined) return yield mismatch
+    const start = pathOf(kind.name, prefix)
+    const listing = this.#store.list(start, after === undefined ? undefined : `${kind.name}/${escapeText(after)}`)
+    const rows: StoredRow[] | Refusal = await untilCancelled(currentScope(), listing.catch(storeRefusal))
+    if (!Array.isArray(rows)) return yield rows
+    const refusal = rows.map(({ path, version }) => refuseNewer(kind, path, version)).find(Boolean)
+    yield (
+      refusal ?? [
+        rows.map(({ path, version, state }) => ({
+          key: splitPath(path).key,
+          state: stateOf(kind, { version, state: fromBytes(state) }),
+        })),
+      ]
+    )
+  }
+
+  waitsOf(path: string): string[] {
+    return [...new Set(this.#calls.active.get(path)?.turn?.waits)]
+  }
+
+  async vitals(): Promise<{ entities: EntityStats[] }> {
+    const failing = (await this.#readFailing()).filter((timer) => this.#timers.isOwn(timer))
+    const entities = [...this.#served].map(([kind, { counts }]): EntityStats => {
+      const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
+      const timers = failing.filter(({ path }) => isOfKind(path))
+      const { succeeded, failed, repeated, timersFired } = counts
+      return {
+        kind,
+        store: this.#store.location,
+        active: [...this.#calls.active.keys()].filter(isOfKind).length,
+        succeeded,
+        failed,
+        repeated,
+        timersFired,
+        failingTimers: timers.length,
+        failures: timers.slice(0, MAX_SHOWN_KEYS).map(({ path, name, attempts, error }) => ({
+          key: splitPath(path).key,
+          name: name.startsWith(TIMER_PREFIX) ? unescapeText(name.slice(TIMER_PREFIX.length)) : undefined,
+          attempts,
+          error,
+        })),
+        hotKeys: counts.hotKeys(),
+      }
+    })
+    return { entities }
+  }
+
+  async #readFailing(): Promise<TimerEntry[]> {
+    const failing = this.#failing
+    if (performance.now() - failing.at > ENTITY_POLL_MS)
+      failing.reading ??= this.#store.failing([...this.#served.keys()]).then(
+        (timers) => void (this.#failing = { at: performance.now(), timers }),
+        () => void (this.#failing = { at: performance.now(), timers: failing.timers }),
+      )
+    if (failing.reading !== undefined) await waitAtMost(FAILING_WAIT_MS, failing.reading)
+    return this.#failing.timers
+  }
+
+  async #fire(timer: TimerEntry): Promise<Reply> {
+    const { path, id } = timer
+    const { kind, key } = splitPath(path)
+    const { counts } = this.#served.get(kind)!
+    const lastRun = Math.floor(wallTime()) + IDEMPOTENT_MS
+    counts.called(key)
+    const call = { kind: kinds.get(kind)!, key, path, name: '', args: [], callId: id, lastRun, chain: [], timer }
+    const reply = await this.#calls.serve(call)
+    if (isAnswer(reply)) counts.timersFired += 1
+    return reply
+  }
+
+  #followMembers(): void {
+    const { discovery, self } = this.#runtime
+    for (const [kind, served] of this.#served) {
+      const records = discovery.directory.members(groupOf(kind))
+      const members = records.map(({ peerId, inc }) => `${peerId} ${inc}`).join()
+      if (members === served.members) continue
+      served.members = members
+      const message = this.#describeMismatch(kind)
+      if (message !== undefined && served.mismatch === undefined) areaLog('store').error(message)
+      served.mismatch = message === undefined ? undefined : { code: 'STORE_MISMATCH', message }
+      // A key may have been away and come back. Its old row would only cost a refusal and a second run.
+      this.#calls.cache.clear()
+      this.#watches.end((path) => {
+        const watched = splitPath(path)
+        if (watched.kind !== kind) return false
+        return message !== undefined || this.#client.membersOf(kind).choose(watched.key)?.record.peerId !== self.id
+      })
+      this.#timers.wake()
+    }
+  }
+
+  #requireSameStore(kind: string): void {
+    const message = this.#describeMismatch(kind)
+    if (message !== undefined) throw new GreenroomError('STORE_MISMATCH', message)
+  }
+
+  #describeMismatch(kind: string): string | undefined {
+    const { discovery, self } = this.#runtime
+    const own = STORE_GROUP + this.#store.id
+    const other = discovery.directory
+      .members(groupOf(kind))
+      .find(({ meta }) => meta.groups?.some((group) => group.startsWith(STORE_GROUP) && group !== own))
+    if (other === undefined) return undefined
+    const them = showActor({ name: other.name, id: other.peerId })
+    return (
+      `${them} serves the entities '${kind}' from another store than ${showActor(self)}, which has ${this.#store.location}: ` +
+      "give all members the same 'store' or GREENROOM_STORE, which across hosts is a PostgreSQL. 'greenroom entities export' and 'import' move the data"
+    )
+  }
+}

@@ -1,0 +1,68 @@
+// What callers and members of a kind send each other. See "Entities" in docs/protocol.md.
+import { InvalidArgument } from '../../node/errors/errors.ts'
+
+/** The default timeout of a call, and the timeout of a timer or send. @limit Entities */
+export const ENTITY_CALL_MS = 30_000
+/** The time for which an `id` makes a call idempotent, and the longest timeout of a call. @limit Entities */
+export const IDEMPOTENT_MS = 24 * 60 * 60 * 1_000
+/** A call's `id`, or a timer's name, in UTF-8. @limit Entities */
+export const MAX_ENTITY_ID_BYTES = 256
+/** Nested calls in one chain. @limit Entities */
+export const MAX_NESTED_CALLS = 32
+
+export const WATCH = '$watch'
+export const LIST = '$list'
+
+/** The first argument of a call that its caller has routed. */
+export type Envelope = readonly [
+  key: string,
+  /** Unique, and the same in all attempts. */
+  callId: string,
+  /** Attempts of one round share a receipt. */
+  round: number,
+  /** When that receipt may be purged. No attempt of the round can commit afterwards. */
+  expires: number,
+  /** Whether an earlier attempt of the round may have committed, or still may. */
+  isRepeat: boolean,
+  /** An idempotency id, and when its receipt may be purged. */
+  id: readonly [id: string, expires: number] | null,
+  /** The paths that the calls above this one hold. */
+  chain: readonly string[],
+]
+
+/** A member's reason for not answering. It is a value, so that no error of a function can be taken for one. */
+export interface Refusal {
+  /**
+   * - `STALE`: this attempt has not committed and never will, because the row was changed elsewhere.
+   * - `SPENT`: no attempt of this round has changed anything, or ever will.
+   * - `EXPIRED`: the store has purged receipts up to `purged`, which is past this round's.
+   * - `UNAVAILABLE`: the store failed for now, and the attempt may have committed.
+   * - The others are codes of errors.
+   */
+  readonly code: 'STALE' | 'SPENT' | 'EXPIRED' | 'UNAVAILABLE' | 'STORE_FAILED' | 'STORE_MISMATCH' | 'STATE_TOO_NEW'
+  readonly message: string
+  readonly purged?: number
+}
+
+/** A result, or an item of a stream. */
+export type Reply<T = unknown> = readonly [T] | Refusal
+
+export function isAnswer<T>(reply: Reply<T>): reply is readonly [T] {
+  return Array.isArray(reply)
+}
+
+/** Checked by hand, because every call has one. The texts are checked where they are escaped. @throws InvalidArgument */
+export function checkEnvelope(sent: readonly unknown[]): asserts sent is Envelope {
+  const [, callId, round, expires, isRepeat, id, chain] = sent
+  const isValid =
+    typeof callId === 'string' &&
+    /^[\w-]{1,64}$/.test(callId) &&
+    Number.isSafeInteger(round) &&
+    Number.isSafeInteger(expires) &&
+    typeof isRepeat === 'boolean' &&
+    (id === null || (Array.isArray(id) && Number.isSafeInteger(id[1]))) &&
+    Array.isArray(chain) &&
+    chain.length <= MAX_NESTED_CALLS &&
+    chain.every((path) => typeof path === 'string')
+  if (!isValid) throw new InvalidArgument("the first argument must be the entity's key, got a list")
+}
