@@ -12,6 +12,7 @@ const GUIDES = [
   'cancellation',
   'chaos',
   'embedding',
+  'entities',
   'finding',
   'history',
   'lifetimes',
