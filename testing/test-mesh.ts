@@ -163,7 +163,7 @@ class InProcessMesh implements TestMesh {
       await this.#untilAllKnow(`that '${name}' is there`, (known) => {
         if (!this.#members().includes(actor.runtime)) return true
         const record = known(actor.id)
-        const groups = [...(isHost ? [HOSTS_GROUP] : []), ...(setup === undefined ? [] : actor.runtime.actor.groups)]
+        const groups = [...(isHost ? [HOSTS_GROUP] : []), ...actor.runtime.actor.groups]
         return record !== undefined && groups.every((group) => record.meta.groups?.includes(group))
       })
       return actor

@@ -1,0 +1,20 @@
+// A store module in memory, whose commits a test can intercept.
+import { randomUUID } from 'node:crypto'
+import { openMemory } from '../../../features/store/memory.ts'
+import type { Store } from '../../../index.ts'
+
+type Fault = (commit: () => Promise<string[]>) => Promise<string[]>
+let fault: Fault | undefined
+
+export function faults(next: Fault): Disposable {
+  fault = next
+  return { [Symbol.dispose]: () => (fault = undefined) }
+}
+
+export default function open(): Store {
+  const store = openMemory(randomUUID(), true)
+  const commit = store.commit.bind(store)
+  return Object.assign(store, {
+    commit: (writes: Parameters<Store['commit']>[0]) => fault?.(() => commit(writes)) ?? commit(writes),
+  })
+}
