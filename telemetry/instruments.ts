@@ -1,7 +1,7 @@
 import { type BatchObservableResult, type Meter, metrics, type Observable } from 'opentelemetry-api-1.3'
 import { describeError } from '../node/errors/errors.ts'
 import { areaLog } from '../node/actor/log.ts'
-import { bucketsOf, LATENCIES, LATENCY_BOUNDS, METRICS } from './metrics.ts'
+import { bucketsOf, LATENCIES, LATENCY_BOUNDS, METRICS, type MetricLabels } from './metrics.ts'
 import type { ActorReading } from './reading.ts'
 
 /**
@@ -15,7 +15,11 @@ export function observeActor(
   read: () => Promise<ActorReading>,
   meter: Meter = metrics.getMeter('greenroom'),
 ): () => void {
-  const plain = METRICS.map((metric) => ({ metric, instrument: instrumentOf(meter, metric) }))
+  const plain = METRICS.map((metric) => ({
+    metric,
+    instrument: instrumentOf(meter, metric),
+    last: [] as (MetricLabels | undefined)[],
+  }))
   const latencies = LATENCIES.map(({ name, description, of }) => ({
     of,
     bucket: meter.createObservableCounter(`${name}.bucket`, { unit: '{call}', description }),
@@ -31,8 +35,13 @@ export function observeActor(
       return
     }
     const actor = { 'greenroom.actor.name': reading.name, 'greenroom.actor.id': reading.id }
-    for (const { metric, instrument } of plain)
-      for (const [value, labels] of metric.read(reading)) result.observe(instrument, value, { ...actor, ...labels })
+    for (const one of plain) {
+      const series = one.metric.read(reading)
+      // The SDK keeps exporting the last value of a series that has gone. A later observation replaces this 0.
+      for (const labels of one.last) result.observe(one.instrument, 0, { ...actor, ...labels })
+      for (const [value, labels] of series) result.observe(one.instrument, value, { ...actor, ...labels })
+      if (one.metric.isSparse) one.last = series.map(([, labels]) => labels)
+    }
     for (const { of, bucket, sum } of latencies) {
       const { counts, sum: seconds } = bucketsOf(of(reading))
       let below = 0

@@ -1,9 +1,11 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
+import type { EntityStats } from './entity-stats.ts'
 import type { PatternStats } from './pattern-stats.ts'
+import { readEntities } from './read-entities.ts'
 import { type ActorReading, type ActorTotals, creditTotals } from './reading.ts'
 
 /** The labels of a series, apart from those that identify the actor. */
-type MetricLabels = Readonly<Record<string, string>>
+export type MetricLabels = Readonly<Record<string, string>>
 type Series = readonly (readonly [value: number, labels?: MetricLabels])[]
 
 /** The definition of a metric. Names and units are public and must not change. */
@@ -14,11 +16,16 @@ export interface Metric {
   readonly description: string
   /** A counter never decreases during an actor's life. */
   readonly kind: 'counter' | 'gauge'
+  /** Whether its series come and go. One that has gone counts as 0. */
+  readonly isSparse?: boolean
   readonly read: (reading: ActorReading) => Series
 }
 
 /** Functions with their own series, per actor. Later ones are summed as `*`. @limit Telemetry */
 export const MAX_MEASURED_FUNCTIONS = 500
+
+/** Calls per second from which a hot key has a series. Otherwise an even load would add new series at each scrape. */
+const MIN_HOT_KEY_RATE = 1
 
 const OUTCOMES = ['succeeded', 'failed', 'cancelled'] as const
 
@@ -183,6 +190,52 @@ export const METRICS: readonly Metric[] = [
     'Messages of a topic',
     figures('topic', ['published', 'delivered', 'lost'], 'what'),
   ),
+  counter(
+    'greenroom.entity.calls',
+    '{call}',
+    'Finished calls to entities',
+    byKind(({ succeeded, failed }) => [
+      [succeeded, { outcome: 'succeeded' }],
+      [failed, { outcome: 'failed' }],
+    ]),
+  ),
+  counter(
+    'greenroom.entity.repeats',
+    '{call}',
+    'Calls that were sent back to be repeated',
+    byKind(({ repeated }) => [[repeated]]),
+  ),
+  counter(
+    'greenroom.entity.timers.fired',
+    '{timer}',
+    'Timers and sends that have taken effect',
+    byKind(({ timersFired }) => [[timersFired]]),
+  ),
+  gauge(
+    'greenroom.entity.timers.failing',
+    '{timer}',
+    'Timers and sends that wait for another attempt',
+    byKind(({ failingTimers }) => [[failingTimers]]),
+  ),
+  gauge(
+    'greenroom.entity.keys.active',
+    '{key}',
+    'Keys that have a call now',
+    byKind(({ active }) => [[active]]),
+  ),
+  {
+    ...gauge(
+      'greenroom.entity.hot_key.rate',
+      '{call}/s',
+      'Calls per second to the busiest keys',
+      byKind(({ hotKeys }) =>
+        hotKeys
+          .filter(({ callsPerSecond }) => callsPerSecond >= MIN_HOT_KEY_RATE)
+          .map(({ key, callsPerSecond }) => [callsPerSecond, { key }]),
+      ),
+    ),
+    isSparse: true,
+  },
 ]
 
 function counter(name: string, unit: string, description: string, read: Metric['read']): Metric {
@@ -217,6 +270,14 @@ function figures<Kind extends PatternStats['kind']>(
           return [Number(one[field]), labels] as const
         }),
       )
+}
+
+/** Reads series of each kind of entity that an actor serves. */
+function byKind(read: (stats: EntityStats) => Series): Metric['read'] {
+  return (reading) =>
+    readEntities(reading).flatMap((one) =>
+      read(one).map(([value, labels]) => [value, { kind: one.kind, ...labels }] as const),
+    )
 }
 
 /** Calls by function and outcome. Together with `*`, the series add up to all calls. */

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { startNetwork } from '../../node/network/network.ts'
 import { CallCounter } from '../../rpc/stats/stats.ts'
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { observeActor } from '../../telemetry/instruments.ts'
 import { type Libp2pMetrics, libp2pMetrics } from '../../telemetry/libp2p-metrics.ts'
 import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS } from '../../telemetry/metrics.ts'
@@ -57,6 +58,33 @@ describe('the text for Prometheus', () => {
     expect(samples.get(`greenroom_pool_tasks_pending{${alice},pool="thumbs",state="queued"}`)).toBe(7)
     expect(samples.get(`greenroom_service_members{${alice},service="shop"}`)).toBe(3)
     expect(samples.get(`greenroom_topic_messages_total{${alice},topic="prices",what="lost"}`)).toBe(9)
+  })
+
+  const entitySamples = (reading: ActorReading): [string, number][] =>
+    [...samplesOf(prometheusText([reading], 0))]
+      .filter(([series]) => series.startsWith('greenroom_entity_'))
+      .map(([series, value]) => [series.replace('greenroom_entity_', '').replace(`${alice},`, ''), value])
+
+  test('has the figures of each kind of entity, and a series only for keys that are busy', () => {
+    expect(entitySamples(readingOf('alice', {}))).toEqual([
+      ['calls_total{kind="cart",outcome="succeeded"}', 70],
+      ['calls_total{kind="cart",outcome="failed"}', 4],
+      ['repeats_total{kind="cart"}', 5],
+      ['timers_fired_total{kind="cart"}', 6],
+      ['timers_failing{kind="cart"}', 1],
+      ['keys_active{kind="cart"}', 3],
+      ['hot_key_rate{kind="cart",key="ada"}', 12.5],
+    ])
+  })
+
+  test('leaves out entities of another shape, and keeps the rest', () => {
+    const reading = readingOf('alice', {})
+    const cart = reading.entities![0]!
+    const having = (entities: unknown) => entitySamples({ ...reading, entities } as ActorReading)
+    for (const odd of [undefined, null, 7, 'cart', {}, [null], [{ ...cart, failed: '4' }]])
+      expect(having(odd)).toEqual([])
+    const newer = { ...cart, added: 1, failures: null, hotKeys: [{ key: 7 }, ...cart.hotKeys] }
+    expect(having([{ kind: 'till' }, newer])).toEqual(entitySamples(reading))
   })
 
   test('has latencies as histograms', () => {
@@ -125,11 +153,12 @@ test('the sum of latencies does not fall when calls take no time', () => {
   }
 })
 
+class Asked extends MetricReader {
+  protected override async onForceFlush(): Promise<void> {}
+  protected override async onShutdown(): Promise<void> {}
+}
+
 test('a metrics SDK reads the same numbers when it collects, and no more once it was ended', async () => {
-  class Asked extends MetricReader {
-    protected override async onForceFlush(): Promise<void> {}
-    protected override async onShutdown(): Promise<void> {}
-  }
   const reader = new Asked()
   const provider = new MeterProvider({ readers: [reader] })
   let asked = 0
@@ -192,12 +221,30 @@ test("libp2p's own metrics keep their names, labels and types, and are of one no
   }
 })
 
+test('an SDK gets 0 for a key that is no longer hot', async () => {
+  const reader = new Asked()
+  const provider = new MeterProvider({ readers: [reader] })
+  const reading = readingOf('alice', {})
+  let hotKeys: EntityStats['hotKeys'] = []
+  const read = async () => await Promise.resolve({ ...reading, entities: [{ ...reading.entities![0]!, hotKeys }] })
+  observeActor(read, provider.getMeter('test'))
+  const collect = async (rates: Record<string, number>): Promise<unknown> => {
+    hotKeys = Object.entries(rates).map(([key, callsPerSecond]) => ({ key, callsPerSecond }))
+    const { metrics } = (await reader.collect()).resourceMetrics.scopeMetrics[0]!
+    const { dataPoints } = metrics.find(({ descriptor }) => descriptor.name === 'greenroom.entity.hot_key.rate')!
+    return Object.fromEntries(dataPoints.map(({ attributes, value }) => [attributes['key'], value]))
+  }
+  expect(await collect({ ada: 9, bob: 5 })).toEqual({ ada: 9, bob: 5 })
+  expect(await collect({ bob: 6, cy: 2 })).toEqual({ ada: 0, bob: 6, cy: 2 })
+  await provider.shutdown()
+})
+
 test('the page lists every metric, with its unit, and no other', () => {
   const page = readFileSync(new URL('../../docs/telemetry.md', import.meta.url), 'utf8')
-  const rows = [...page.matchAll(/^\|`(greenroom\.[\w.]+)`\|(\w+)\|(?:counter|gauge|histogram)\|/gm)].map(
+  const rows = [...page.matchAll(/^\|`(greenroom\.[\w.]+)`\|([\w/]+)\|(?:counter|gauge|histogram)\|/gm)].map(
     ([, name, unit]) => `${name} ${unit}`,
   )
-  const shown = (unit: string): string => unit.replace(/^\{(\w+)\}$/, '$1')
+  const shown = (unit: string): string => unit.replace(/^\{(\w+)\}/, '$1')
   const all = [
     ...METRICS.map(({ name, unit }) => `${name} ${shown(unit)}`),
     ...LATENCIES.map(({ name }) => `${name} s`),

@@ -72,6 +72,23 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
       },
       { kind: 'topic', name: 'prices', subscribers: 2, queued: 8, published: 10, delivered: 20, lost: 9 },
     ],
+    entities: [
+      {
+        kind: 'cart',
+        store: 'memory:',
+        active: 3,
+        succeeded: 70,
+        failed: 4,
+        repeated: 5,
+        timersFired: 6,
+        failingTimers: 1,
+        failures: [{ key: 'ada', name: 'expire', attempts: 2, error: 'no till' }],
+        hotKeys: [
+          { key: 'ada', callsPerSecond: 12.5 },
+          { key: 'bob', callsPerSecond: 0.1 },
+        ],
+      },
+    ],
     children: { starting: 1, running: 2, restarting: 3, restarts: 4 },
   }
 }

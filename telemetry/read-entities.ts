@@ -1,0 +1,42 @@
+import { truncate } from '../node/actor/safe-text.ts'
+import * as v from '../node/input/shapes.ts'
+import type { EntityStats } from './entity-stats.ts'
+
+/** The longest key fits. Longer errors are cut. */
+const MAX_TEXT = 1_024
+/** Above what this build sends of kinds, hot keys or failures. */
+const MAX_ENTRIES = 64
+
+const text = v.map(v.string, (given) => truncate(given, MAX_TEXT))
+
+const ENTITIES = readable(
+  v.object({
+    kind: text,
+    store: text,
+    active: v.count,
+    succeeded: v.count,
+    failed: v.count,
+    repeated: v.count,
+    timersFired: v.count,
+    failingTimers: v.count,
+    failures: readable(
+      v.map(v.object({ key: text, name: v.nullish(text), attempts: v.count, error: text }), (one) => ({
+        ...one,
+        name: one.name ?? undefined,
+      })),
+    ),
+    hotKeys: readable(v.object({ key: text, callsPerSecond: v.between(0, Number.MAX_SAFE_INTEGER) })),
+  }),
+)
+
+/** Reads the entities in a peer's vitals. An entry of another shape is left out, so that the others still show. */
+export function readEntities({ entities }: { readonly entities?: unknown }): EntityStats[] {
+  return entities === undefined ? [] : (v.tryRead(ENTITIES, entities) ?? [])
+}
+
+/** Reads any value as a list of those entries that have the shape. */
+function readable<T>(entry: v.Shape<T>): v.Shape<T[]> {
+  return v.map(v.unchecked(), (list) =>
+    Array.isArray(list) ? list.slice(0, MAX_ENTRIES).flatMap((one) => v.tryRead(entry, one) ?? []) : [],
+  )
+}
