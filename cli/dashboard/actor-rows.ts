@@ -2,12 +2,15 @@
 import type { ActorRef, ActorVitals, FunctionDescription } from '../../index.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import { readEntities } from '../../telemetry/read-entities.ts'
 import { type ActorView, healthOf, type MeshModel } from '../model/mesh-model.ts'
 import type { ShownLine } from '../model/log-follower.ts'
-import { patternKey } from '../model/rates.ts'
+import { patternKey, type Rates } from '../model/rates.ts'
+import { isEntityService, kindOfGroup } from '../output/entity-groups.ts'
 import { showStaleCode } from '../output/show-stale-code.ts'
 import { showMs, showName, visible } from '../output/text.ts'
-import type { ActorDetail, ActorRow, LogRow, Reading, Ref, TreeLink } from './messages.ts'
+import type { ActorDetail, ActorRow, EntityRow, LogRow, Reading, Ref, TreeLink } from './messages.ts'
 
 /** The terminal's labels are cut to fit a column. */
 const HEALTH_WORDS: Readonly<Record<string, string>> = { unasked: 'not polled', drains: 'draining', late: 'lagging' }
@@ -42,6 +45,9 @@ export function actorRow(actor: ActorView): ActorRow {
 }
 
 function readingOf({ rates, askedAt }: ActorView, vitals: ActorVitals): Reading {
+  const { patterns = [] } = vitals
+  const entities = readEntities(vitals).map((one) => entityRow(one, rates))
+  const calledKinds = patterns.filter(isEntityService).map(({ name }) => visible(kindOfGroup(name)!))
   return {
     at: askedAt,
     machine: visible(vitals.host),
@@ -53,10 +59,30 @@ function readingOf({ rates, askedAt }: ActorView, vitals: ActorVitals): Reading 
     made: rates?.made,
     failed: rates?.failed,
     ...latencyOf(rates?.latency),
-    patterns: (vitals.patterns ?? []).map((one) => ({
-      ...one,
-      name: visible(one.name),
-      rate: rates?.patterns[patternKey(one)],
+    patterns: patterns
+      .filter((one) => !isEntityService(one))
+      .map((one) => ({
+        ...one,
+        name: visible(one.name),
+        rate: rates?.patterns[patternKey(one)],
+      })),
+    entities: entities.length > 0 ? entities : undefined,
+    calledKinds: calledKinds.length > 0 ? calledKinds : undefined,
+  }
+}
+
+function entityRow(stats: EntityStats, rates: Rates | undefined): EntityRow {
+  return {
+    ...stats,
+    kind: visible(stats.kind),
+    store: visible(stats.store),
+    rates: rates?.entities.get(stats.kind),
+    hotKeys: stats.hotKeys.map((one) => ({ ...one, key: visible(one.key) })),
+    failures: stats.failures.map(({ key, name, attempts, error }) => ({
+      key: visible(key),
+      name: name && visible(name),
+      attempts,
+      error: error.split('\n').map(visible).join('\n'),
     })),
   }
 }

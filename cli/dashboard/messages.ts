@@ -1,4 +1,5 @@
 // The JSON between the dashboard's server and its page. The page is compiled apart, so this file imports no Node code.
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { PatternStats } from '../../telemetry/pattern-stats.ts'
 
 /** Milliseconds between two lines of an idle live stream. A page reconnects after four are missing. @limit Internal */
@@ -44,6 +45,13 @@ export interface Reading {
   readonly p50Ms: number | undefined
   readonly p99Ms: number | undefined
   readonly patterns: readonly PatternRow[]
+  /** The kinds of entities that the actor serves, and those that it has called. Absent if there are none. */
+  readonly entities?: readonly EntityRow[] | undefined
+  readonly calledKinds?: readonly string[] | undefined
+}
+
+export interface EntityRow extends EntityStats {
+  readonly rates: Readonly<Record<'calls' | 'failed' | 'repeated' | 'timersFired', number>> | undefined
 }
 
 export type PatternRow = PatternStats & { readonly rate: number | undefined }

@@ -2,6 +2,7 @@ import { createRequire } from 'node:module'
 import type StringWidth from 'string-width'
 import { visible } from '../../node/actor/safe-text.ts'
 import type { ActorRef, MemberSnapshot } from '../../index.ts'
+import { shownGroups } from './entity-groups.ts'
 
 export { visible }
 export * from './units.ts'
@@ -37,7 +38,7 @@ export function showName({ name, id }: ActorRef): string {
 
 /** An actor's tags, and its groups as `@group`. */
 export function labelsOf({ tags, groups }: Pick<MemberSnapshot, 'tags' | 'groups'>): string[] {
-  return [...tags, ...groups.map((group) => `@${group}`)]
+  return [...tags, ...shownGroups(groups).map((group) => `@${group}`)]
 }
 
 /** The width of escaped text in terminal columns. */

@@ -14,6 +14,7 @@ import {
   visible,
 } from '../output/text.ts'
 import { showStaleCode } from '../output/show-stale-code.ts'
+import { entityLines } from './entity-lines.ts'
 import { cell, type Line, plain, rule, span } from './line.ts'
 import { PATTERN_COLUMNS, patternRowsOf } from './pattern-list.ts'
 import type { ScreenData } from './screen-data.ts'
@@ -35,6 +36,7 @@ export function detailLines(id: string, seen: ScreenData, columns: number): Line
     ...factLines(actor, seen),
     ...table('functions that were called', FUNCTION_COLUMNS, functions, columns),
     ...table('pools, services and topics', PATTERN_COLUMNS.slice(1), patternRowsOf(actor), columns),
+    ...section('entities', entityLines(actor), columns),
     ...table('streams', streamColumns(seen.now).slice(1), streams, columns),
     ...(told?.tree === undefined ? [] : treeLines(told.tree, seen.now, columns)),
     ...(told?.silent === undefined

@@ -1,6 +1,7 @@
 import type { PatternStats } from '../../index.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { completedBy, patternKey } from '../model/rates.ts'
+import { isEntityService } from '../output/entity-groups.ts'
 import { showRate, visible } from '../output/text.ts'
 import { matches } from './actor-rows.ts'
 import { type GridColumn, type GridRow, numeric } from './grid.ts'
@@ -20,10 +21,12 @@ export function patternRows(model: MeshModel, filter: string): GridRow<PatternRo
 }
 
 export function patternRowsOf(actor: ActorView): GridRow<PatternRow>[] {
-  return (actor.vitals?.patterns ?? []).map((figures) => ({
-    key: `${actor.member.id} ${patternKey(figures)}`,
-    value: { actor, figures },
-  }))
+  return (actor.vitals?.patterns ?? [])
+    .filter((figures) => !isEntityService(figures))
+    .map((figures) => ({
+      key: `${actor.member.id} ${patternKey(figures)}`,
+      value: { actor, figures },
+    }))
 }
 
 export const PATTERN_COLUMNS: readonly GridColumn<PatternRow>[] = [

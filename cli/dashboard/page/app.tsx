@@ -14,6 +14,7 @@ import { toggleTheme } from './stored.ts'
 import { ActorList } from './views/actor-list.tsx'
 import { ActorPage } from './views/actor-page.tsx'
 import { Deployments } from './views/deployments.tsx'
+import { Entities, entityKinds } from './views/entities.tsx'
 import { History } from './views/history.tsx'
 import { Locked, NoMesh } from './views/no-data.tsx'
 import { Overview } from './views/overview.tsx'
@@ -26,6 +27,7 @@ const PAGES = new Map<string, FunctionComponent>([
   ['pools', Patterns],
   ['history', History],
   ['deployments', Deployments],
+  ['entities', Entities],
 ])
 
 export function App(): VNode {
@@ -92,13 +94,11 @@ function Header(): VNode {
         {mesh && <span class="clip">{mesh}</span>}
       </a>
       <nav aria-label="Views">
-        {VIEWS.filter(([view]) => view !== 'deployments' || view === current || deployments.value).map(
-          ([view, label]) => (
-            <a href={href(view)} aria-current={view === current && 'page'}>
-              {label}
-            </a>
-          ),
-        )}
+        {VIEWS.filter(([view]) => view === current || hasTab(view)).map(([view, label]) => (
+          <a href={href(view)} aria-current={view === current && 'page'}>
+            {label}
+          </a>
+        ))}
       </nav>
       <button class="search" aria-label="Search" onClick={() => (overlay.value = 'search')}>
         <Icon name="search" />
@@ -116,6 +116,12 @@ function Header(): VNode {
       </button>
     </header>
   )
+}
+
+/** Deployments and entities get a tab only in a mesh that has them. */
+function hasTab(view: string): boolean {
+  if (view === 'deployments') return Boolean(deployments.value)
+  return view !== 'entities' || entityKinds.value.length > 0
 }
 
 function Main({ view }: { view: string }): VNode {

@@ -6,7 +6,7 @@ export const overlay = signal<'search' | 'help'>()
 
 export const KEYS = [
   ['/', 'Search the mesh'],
-  ['1 2 3 4 5', 'Change the view'],
+  ['1 2 3 4 5 6', 'Change the view'],
   ['f', 'Filter this view'],
   ['j k', 'Next or previous row'],
   ['Enter', 'Open the row'],

@@ -10,6 +10,7 @@ export const VIEWS = [
   ['pools', 'Pools & services'],
   ['history', 'History'],
   ['deployments', 'Deployments'],
+  ['entities', 'Entities'],
 ] as const
 
 export const route = signal<{ readonly view: string; readonly choices: Choices }>({ view: '', choices: {} })

@@ -154,6 +154,27 @@ describe('the screen', () => {
     expect(show({ tab: 'patterns', filter: 'shop' })).not.toContain('thumbs')
   })
 
+  test("an actor's details show its entities with their rates, and keys and errors as text", () => {
+    const model = meshOf()
+    const key = `\u001b[2J${'k'.repeat(1_000)}`
+    for (const [uptimeMs, n] of [
+      [3_000, 0],
+      [5_000, 20],
+    ] as const) {
+      const counts = { active: 1, succeeded: 4 * n, failed: n, repeated: 2 * n, timersFired: 3 * n, failingTimers: 1 }
+      const failures = [{ key, name: undefined, attempts: 3, error: 'no\npaper' }]
+      const entities = [{ kind: 'till', store: 'memory:', ...counts, failures, hotKeys: [{ key, callsPerSecond: 12 }] }]
+      const idle = { members: 1, avoided: 0, running: 0, queued: 0, succeeded: 0, failed: 0, retried: 0 }
+      const patterns = [{ kind: 'service', name: 'entity:till', ...idle }] as const
+      model.takeVitals('id-globe', { ...vitals(uptimeMs, 40), entities, patterns }, NOW)
+    }
+    const text = textAt({ ...START, detail: { actor: member('globe'), offset: 0 } }, 100, 40, { ...seen, model })
+    expect(text).toContain('50 calls/s, 10 failed/s, 20 repeats/s, 30 timers/s, 1 active key, 1 failing timer')
+    expect(text).toMatch(/hot key '\\x1b\[2Jk+…': 12 calls\/s/)
+    expect(text).toMatch(/a send of '\\x1b\[2Jk+…', 3 attempts: no\\x0apaper/)
+    expect(text).not.toContain('entity:till')
+  })
+
   test.each([
     [80, 24],
     [200, 50],

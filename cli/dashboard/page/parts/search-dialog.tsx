@@ -5,6 +5,7 @@ import { plural } from '../format.ts'
 import { href } from '../route.ts'
 import { actorMatcher, textMatcher } from '../search.ts'
 import { actors } from '../state.ts'
+import { entityKinds } from '../views/entities.tsx'
 import { patterns } from '../views/patterns.tsx'
 import { Dialog } from './dialog.tsx'
 
@@ -81,5 +82,8 @@ function resultsFor(q: string): Result[] {
     const label = `${first.kind} ${first.name}${others.length > 0 ? ` and ${others.length} more` : ''}`
     results.push({ label, note: 'Pools & services', to: href('pools', { q }) })
   }
+  const kinds = entityKinds.value.filter(({ name }) => matches(`entity ${name}`))
+  if (kinds.length > 0)
+    results.push({ label: kinds.map(({ name }) => name).join(', '), note: 'Entities', to: href('entities', { q }) })
   return [...results, { label: q ? `Entries with “${q}”` : 'All entries', note: 'History', to: href('history', { q }) }]
 }

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact'
+import { shownGroups } from '../../../output/entity-groups.ts'
 import type { ActorRow } from '../../messages.ts'
 import { bytes, count, duration, percent, plural, rate } from '../format.ts'
 import { isUnhealthy, memoryOf, type TreeRow } from '../hosts.ts'
@@ -107,7 +108,7 @@ export function ActorList(): VNode {
 export function Labels({ actor: { groups, tags } }: { actor: ActorRow }): VNode {
   return (
     <>
-      {[...groups.map((group) => `@${group}`), ...tags].map((q) => (
+      {[...shownGroups(groups).map((group) => `@${group}`), ...tags].map((q) => (
         <a class="tag" href={href('actors', { q })}>
           {q}
         </a>

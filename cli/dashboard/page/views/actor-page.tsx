@@ -165,6 +165,15 @@ function Running({ actor }: { actor: ActorRow }): VNode {
               {known?.facts.map(([label, value]) => (
                 <Figure label={label}>{value}</Figure>
               ))}
+              {reading?.entities && (
+                <Figure label="Entities">
+                  {reading.entities.map(({ kind }) => (
+                    <a class="tag" href={href('entities', { q: kind })}>
+                      {kind}
+                    </a>
+                  ))}
+                </Figure>
+              )}
               {Boolean(reading?.patterns.length) && (
                 <Figure label="Uses">
                   {reading?.patterns

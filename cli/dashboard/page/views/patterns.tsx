@@ -1,5 +1,6 @@
 import { computed } from '@preact/signals'
 import type { VNode } from 'preact'
+import { shownGroups } from '../../../output/entity-groups.ts'
 import type { ActorRow, PatternRow } from '../../messages.ts'
 import { count, duration, rate } from '../format.ts'
 import { byName } from '../hosts.ts'
@@ -47,7 +48,7 @@ export const patterns = computed(() => {
     return found.get(kind + name)!
   }
   for (const actor of actors.value.values()) {
-    for (const group of actor.groups) if (!group.startsWith(OWN_GROUPS)) entry('service', group)
+    for (const group of shownGroups(actor.groups)) if (!group.startsWith(OWN_GROUPS)) entry('service', group)
     for (const figures of actor.reading?.patterns ?? [])
       if (Object.hasOwn(KINDS, figures.kind)) entry(figures.kind, figures.name).uses.push({ actor, figures })
   }
@@ -165,7 +166,7 @@ function PatternCard({ kind, name, uses }: Pattern): VNode {
   )
 }
 
-function Located({ actor }: { actor: ActorRow }): VNode {
+export function Located({ actor }: { actor: ActorRow }): VNode {
   return (
     <span class="located">
       <ActorLink actor={actor} />

@@ -1,0 +1,189 @@
+import { computed } from '@preact/signals'
+import type { VNode } from 'preact'
+import { isStoreGroup, kindOfGroup } from '../../../output/entity-groups.ts'
+import type { ActorRow, EntityRow } from '../../messages.ts'
+import { count, rate } from '../format.ts'
+import { byName } from '../hosts.ts'
+import { Badge, Empty, Figure, Filter } from '../parts/basics.tsx'
+import { Icon } from '../parts/icon.tsx'
+import { Sparkline } from '../parts/sparkline.tsx'
+import { type Column, numeric, paged, Table } from '../parts/table.tsx'
+import { route } from '../route.ts'
+import { textMatcher } from '../search.ts'
+import { actors, readings } from '../state.ts'
+import { Located } from './patterns.tsx'
+
+const CARDS_A_PAGE = 12
+const ROWS_A_CARD = 5
+
+/** A member has no figures before its first poll, or while it is silent. */
+interface Member {
+  readonly actor: ActorRow
+  readonly figures: EntityRow | undefined
+}
+
+interface Kind {
+  readonly name: string
+  readonly members: readonly Member[]
+}
+
+type HotKey = EntityRow['hotKeys'][number]
+
+/** The kinds of entities that are served or have been called, by name. */
+export const entityKinds = computed((): Kind[] => {
+  const found = new Map<string, Member[]>()
+  for (const actor of actors.value.values()) {
+    const { groups, reading, silent } = actor
+    for (const name of reading?.calledKinds ?? []) if (!found.has(name)) found.set(name, [])
+    const reported = new Map(reading?.entities?.map((one) => [one.kind, one]))
+    const joined = groups.some(isStoreGroup) ? groups.flatMap((group) => kindOfGroup(group) ?? []) : []
+    for (const name of new Set([...joined, ...reported.keys()])) {
+      if (!found.has(name)) found.set(name, [])
+      found.get(name)!.push({ actor, figures: silent === undefined ? reported.get(name) : undefined })
+    }
+  }
+  return Array.from(found, ([name, members]) => ({ name, members })).sort(byName)
+})
+
+export function Entities(): VNode {
+  const { q } = route.value.choices
+  const matches = textMatcher(q)
+  const wanted = entityKinds.value.filter(({ name }) => matches(`entity ${name}`))
+  const [shown, pager] = paged(wanted, CARDS_A_PAGE, 'page')
+  return (
+    <>
+      <div class="toolbar">
+        <h1>Entities</h1>
+        <Filter label="Filter by kind" />
+      </div>
+      {shown.length === 0 && (
+        <Empty icon="entity" title={q ? 'Nothing matches' : 'No entities'}>
+          <p>
+            They appear when an actor serves a module that was declared with <code>entity</code>.
+          </p>
+        </Empty>
+      )}
+      <div class="cards patterns">
+        {shown.map((kind) => (
+          <KindCard key={kind.name} {...kind} />
+        ))}
+      </div>
+      {pager}
+    </>
+  )
+}
+
+function KindCard({ name, members }: Kind): VNode {
+  const all = members.flatMap(({ figures }) => figures ?? [])
+  const sum = (read: (one: EntityRow) => number | undefined): number | undefined => {
+    const known = all.flatMap((one) => read(one) ?? [])
+    return known.length === 0 ? undefined : known.reduce((a, b) => a + b)
+  }
+  const failed = sum(({ rates }) => rates?.failed)
+  const failing = sum(({ failingTimers }) => failingTimers)
+  // One store can have several addresses, so only the ids in the groups tell whether members disagree.
+  const storeIds = new Set(members.flatMap(({ actor }) => actor.groups.filter(isStoreGroup)))
+  const stores = [...new Set(all.map(({ store }) => store))].join(', ')
+  const trendOf = ({ id }: ActorRow): (number | undefined)[] =>
+    readings.get(id)?.map(({ entities }) => entities?.find(({ kind }) => kind === name)?.rates?.calls) ?? []
+  const memberColumns: Column<Member>[] = [
+    { title: 'Member', cell: ({ actor }) => <Located actor={actor} /> },
+    { title: 'Trend', cell: ({ actor }) => <Sparkline values={trendOf(actor)} /> },
+    numeric('Calls/s', ({ figures }) => figures?.rates?.calls, rate),
+    numeric('Active keys', ({ figures }) => figures?.active, count),
+  ]
+  const keyColumns: Column<HotKey>[] = [
+    { title: 'Hot key', cell: ({ key }) => <Key text={key} /> },
+    numeric('Calls/s', ({ callsPerSecond }) => callsPerSecond, rate),
+  ]
+  return (
+    <section class="card pattern entity" aria-label={`entity ${name}`}>
+      <header>
+        <Icon name="entity" />
+        <h2 class="clip">{name}</h2>
+        {members.length === 0 && <Badge tone="bad">no members</Badge>}
+        {storeIds.size > 1 && <Badge tone="bad">stores differ</Badge>}
+        {all.length < members.length && (
+          <Badge tone="warn">
+            {count(all.length)} of {count(members.length)} measured
+          </Badge>
+        )}
+        <span>
+          <span class="value">{rate(sum(({ rates }) => rates?.calls))}</span> <small>calls/s</small>
+        </span>
+      </header>
+      <dl class="figures">
+        <Figure label="members">{count(members.length)}</Figure>
+        <Figure label="active keys">{count(sum(({ active }) => active))}</Figure>
+        <Figure label="failed/s" bad={Boolean(failed)}>
+          {rate(failed)}
+        </Figure>
+        <Figure label="repeats/s">{rate(sum(({ rates }) => rates?.repeated))}</Figure>
+        <Figure label="timers/s">{rate(sum(({ rates }) => rates?.timersFired))}</Figure>
+        <Figure label="failing timers" bad={Boolean(failing)}>
+          {count(failing)}
+        </Figure>
+      </dl>
+      <Failures name={name} failures={all.flatMap(({ failures }) => failures)} total={failing ?? 0} />
+      <Table
+        name={`${name}-members`}
+        columns={memberColumns}
+        rows={members}
+        size={ROWS_A_CARD}
+        empty="No actor serves it now."
+      />
+      {all.length > 0 && (
+        <div class="hot">
+          <Table name={`${name}-keys`} columns={keyColumns} rows={hottest(all)} empty="No key has had a call lately." />
+        </div>
+      )}
+      {stores && (
+        <p class="store">
+          <small>Store</small> <code>{stores}</code>
+        </p>
+      )}
+    </section>
+  )
+}
+
+/** Several members report one key while it moves between them. */
+function hottest(all: readonly EntityRow[]): HotKey[] {
+  const sums = new Map<string, number>()
+  for (const { key, callsPerSecond } of all.flatMap(({ hotKeys }) => hotKeys))
+    sums.set(key, callsPerSecond + (sums.get(key) ?? 0))
+  return Array.from(sums, ([key, callsPerSecond]) => ({ key, callsPerSecond }))
+    .sort((a, b) => b.callsPerSecond - a.callsPerSecond)
+    .slice(0, ROWS_A_CARD)
+}
+
+function Failures(props: { name: string; failures: EntityRow['failures']; total: number }): VNode | null {
+  const { name, failures, total } = props
+  if (failures.length === 0) return null
+  const [shown, pager] = paged(failures, ROWS_A_CARD, `${name}-failures-page`)
+  return (
+    <>
+      <ul aria-label="Failing timers">
+        {shown.map(({ key, name: timer, attempts, error }) => (
+          <li>
+            <Key text={key} />
+            <bdi class="clip muted">{timer === undefined ? 'a send' : `timer ${timer}`}</bdi>
+            <small>attempts: {count(attempts)}</small>
+            <p class="bad toned">{error}</p>
+          </li>
+        ))}
+      </ul>
+      {pager}
+      {total > failures.length && <p class="nothing">{count(total - failures.length)} more are not listed.</p>}
+    </>
+  )
+}
+
+/** A long key is cut on the screen, but can be copied whole. `bdi` keeps its direction from the text around it. */
+function Key({ text }: { text: string }): VNode {
+  if (text === '') return <small>the empty key</small>
+  return (
+    <bdi class="key clip" title={text}>
+      {text}
+    </bdi>
+  )
+}

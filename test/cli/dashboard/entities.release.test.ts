@@ -1,0 +1,63 @@
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { serveDashboard } from '../../../cli/dashboard/server.ts'
+import { joinMesh, openNursery } from '../../../index.ts'
+import { hasChromium, launchBrowser } from '../../support/browser.ts'
+import { eventually } from '../../support/eventually.ts'
+import { deadline } from '../../support/headroom.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { jamLater, pay, tills } from '../../telemetry/fixtures/tills.ts'
+import { startInProcess } from '../support/greenroom.ts'
+import { openPage } from './support/open-page.ts'
+import { region, search, shows } from './support/read-page.ts'
+
+const MARKUP = '<i id="markup">Zoë</i>\u202E'
+const SHOWN = '<i id="markup">Zoë</i>\\x202e'
+const LONGEST = 'k'.repeat(1_024)
+
+describe.skipIf(!hasChromium)('entities in the dashboard', { timeout: deadline(120_000) }, () => {
+  const directory = useRuntimeDir()
+
+  test('shows a kind across its members, with keys and errors as text, and nothing before there is one', async () => {
+    await using browser = await launchBrowser()
+    const store = `sqlite:${join(directory.path, 'tills.db')}`
+    await using _caller = await joinMesh({ mesh: 'market', name: 'caller', store, logLevel: 'error' })
+    await using dashboard = await serveDashboard(':0', { mesh: 'market', act: false, intervalMs: 250 })
+    const page = await openPage(browser, dashboard.url)
+    await shows(region(page, 'Arbiter'), 'caller')
+    const tab = page.getByRole('link', { name: 'Entities' })
+    expect(await tab.count()).toBe(0)
+
+    await openNursery(async (nursery) => {
+      for (const name of ['alpha', 'beta']) await nursery.startActor(name, { modules: [tills] })
+      await tills.get(MARKUP).run(jamLater, MARKUP, `no paper in ${MARKUP}`)
+      await tills.get(LONGEST).run(jamLater, 'print', LONGEST.repeat(4))
+      await tab.click()
+      const card = region(page, 'entity till')
+      await eventually('calls show as a rate', async () => {
+        for (const key of [MARKUP, MARKUP, LONGEST, 'שלום 1', '']) await tills.get(key).run(pay, 1)
+        return Number(await card.locator('.value').textContent()) > 0
+      })
+      await shows(card, /^members2$/)
+      await shows(card, /^failing timers2$/)
+      await shows(card, store)
+      await shows(card.getByRole('listitem').filter({ hasText: `timer ${SHOWN}` }), `no paper in ${SHOWN}`)
+      for (const key of [SHOWN, LONGEST, 'שלום 1', 'the empty key']) await shows(card.getByRole('cell'), key)
+      expect(await page.locator('#markup').count()).toBe(0)
+      expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
+
+      await page.keyboard.press('3')
+      await shows(page, 'No pools, services or topics')
+      await search(page, 'alpha')
+      await page.getByRole('link', { name: 'till', exact: true }).waitFor()
+      expect(await page.getByRole('main').textContent()).not.toMatch(/entity:|greenroom:store/)
+      const actors = startInProcess('actors', '--mesh', 'market')
+      await actors.waitForExit(30_000)
+      expect(actors.stdout.join('\n')).toMatch(/alpha \(\w+\) +serves till$/m)
+
+      await page.keyboard.press('6')
+      nursery.cancel()
+    })
+    await shows(region(page, 'entity till'), 'no members')
+  })
+})
