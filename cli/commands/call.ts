@@ -1,11 +1,5 @@
 import { inspect } from 'node:util'
-import {
-  type FunctionDescription,
-  type Invoked,
-  type MemberSnapshot,
-  type Portal,
-  RemoteActorError,
-} from '../../index.ts'
+import { type FunctionDescription, type Invoked, type MemberSnapshot, RemoteActorError } from '../../index.ts'
 import { filterByName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { badOption, CommandError, EXIT } from '../command-error.ts'
@@ -62,19 +56,21 @@ async function invokeIn(
   kind: FunctionDescription['kind'],
   print: (outcome: Invoked, output: Output) => Promise<void>,
 ): Promise<number> {
-  // Only the actor's groups tell whether the first argument is JSON or an entity's key.
+  // Only the actor can tell whether the first argument is JSON or an entity's key.
   const [first, ...rest] = await readTexts(args)
   const values = rest.map((text, i) => readValue(text, `argument ${i + 2}`))
   const look = async (meshView: MeshView, output: Output): Promise<void> => {
-    const { member, isEntity } = chooseCallee(meshView, actor, functionId)
-    if (first !== undefined) {
-      const isKey = isEntity && !functionId.endsWith('#$list')
-      const text = args[0] === '-' ? first.replace(/\r?\n$/, '') : first
-      values.unshift(isKey ? readKey(text, 'the key', /^["{]/) : readValue(first, 'argument 1'))
-    }
+    const member = chooseCallee(meshView, actor, functionId)
     const portal = meshView.portal(member)
     try {
-      await assertKind(portal, functionId, kind)
+      const known = await portal.describe()
+      if (first !== undefined) {
+        const text = args[0] === '-' ? first.replace(/\r?\n$/, '') : first
+        values.unshift(
+          takesKey(member, known, functionId) ? readKey(text, 'the key', /^["{]/) : readFirst(first, known, functionId),
+        )
+      }
+      assertKind(known, functionId, kind)
       await print(await portal.invoke(functionId, values), output)
     } catch (error) {
       if (options.stack === true && error instanceof RemoteActorError && error.remoteStack !== '')
@@ -86,23 +82,45 @@ async function invokeIn(
 }
 
 /** Any member of a kind of entities serves any key, so a name that several of them share is not ambiguous. */
-function chooseCallee(
-  meshView: MeshView,
-  actor: string,
-  functionId: string,
-): { member: MemberSnapshot; isEntity: boolean } {
-  const [kind, name] = functionId.split('#')
-  const serves = ({ groups }: MemberSnapshot): boolean => groups.includes(`entity:${kind}`)
-  const named = filterByName(meshView.members(), unquote(actor), (one) => one.name).filter(serves)
+function chooseCallee(meshView: MeshView, actor: string, functionId: string): MemberSnapshot {
+  const [kind = '', name] = functionId.split('#')
+  const named = filterByName(meshView.members(), unquote(actor), (one) => one.name).filter((one) => serves(one, kind))
   const member = named.find(({ status }) => status === 'up') ?? named[0] ?? meshView.member(actor)
-  if (serves(member) && name === '')
+  if (serves(member, kind) && name === '')
     throw badOption(`${kind}# names no function: put '${kind}#$watch' in single quotes, or the shell removes $watch`)
-  return { member, isEntity: serves(member) }
+  return member
+}
+
+function serves({ groups }: MemberSnapshot, kind: string): boolean {
+  return groups.includes(`entity:${kind}`)
+}
+
+/** Whether the first argument is an entity's key. Read as JSON, the key `1e3` would become the key `1000`. */
+function takesKey(member: MemberSnapshot, known: readonly FunctionDescription[], functionId: string): boolean {
+  const [kind = '', name] = functionId.split('#')
+  if (name === '$list') return false
+  // A member is not in its group while it starts or drains.
+  return serves(member, kind) || known.some(({ id }) => id === `${kind}#$watch`)
+}
+
+/** Reads a first argument that is no key. It may have been meant as one, if the function's name is misspelt. */
+function readFirst(text: string, known: readonly FunctionDescription[], functionId: string): unknown {
+  try {
+    return readValue(text, 'argument 1')
+  } catch (error) {
+    const isMisspelt = filterByName(known, functionId, ({ id }) => id).length === 0
+    // The actor's refusal lists its functions.
+    if (isMisspelt && known.some(({ id }) => id.endsWith('#$watch'))) return text
+    throw error
+  }
 }
 
 /** @throws CommandError `OTHER_KIND` if `call` is used on a stream, or `stream` on a plain function */
-async function assertKind(portal: Portal, functionId: string, wanted: FunctionDescription['kind']): Promise<void> {
-  const known = await portal.describe()
+function assertKind(
+  known: readonly FunctionDescription[],
+  functionId: string,
+  wanted: FunctionDescription['kind'],
+): void {
   const kind = filterByName(known, functionId, ({ id }) => id)[0]?.kind ?? wanted
   if (kind === wanted) return
   const [what, subcommand] = kind === 'stream' ? ['a stream', 'stream'] : ['not a stream', 'call']

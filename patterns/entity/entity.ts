@@ -187,7 +187,12 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
 
 /** @param to a key, or `{ key, id }` */
 function handleOf(kind: Kind, to: unknown): Handle<unknown> {
-  const { key, id } = (typeof to === 'object' && to !== null ? to : { key: to }) as { key?: string; id?: string }
+  const given = (typeof to === 'object' && to !== null ? to : { key: to }) as { key?: string; id?: string }
+  // A misspelt id would let a repeated call run again.
+  const other = Object.keys(given).find((name) => name !== 'key' && name !== 'id')
+  if (other !== undefined)
+    throw new InvalidArgument(`the first argument must be a key or { key, id }, but it has ${showGiven(other)}`)
+  const { key, id } = given
   const handle = new Handle(kind, Number.isSafeInteger(key) ? String(key) : key!, NO_OPTIONS)
   return id === undefined ? handle : handle.with({ id })
 }
