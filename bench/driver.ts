@@ -35,6 +35,7 @@ export type Command =
       readonly windowMs: number
     }
   | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query' }
+  | { readonly type: 'entity'; readonly what: 'many' | 'one' | 'sqlite' | 'postgres'; readonly windowMs: number }
   | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'step'; readonly windowMs: number }
@@ -101,6 +102,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair has no service')
     case 'history':
       throw new Error('this pair keeps no history')
+    case 'entity':
+      throw new Error('this pair has no entities')
     case 'ship':
       throw new Error('this pair ships no code')
     case 'step':

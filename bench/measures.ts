@@ -1,4 +1,5 @@
 import { CPU_MEASURES } from './cpu-measures.ts'
+import { ENTITY_MEASURES } from './entity/entity-measures.ts'
 import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
 import { TOPIC_MEASURES } from './topic/topic-measures.ts'
@@ -144,6 +145,7 @@ export const MEASURES: readonly Measure[] = [
   ...HOSTS_MEASURES,
   ...HISTORY_MEASURES,
   ...SHIP_MEASURES,
+  ...ENTITY_MEASURES,
   {
     id: 'allocation',
     pairs: ['greenroom', ...FLOORS],

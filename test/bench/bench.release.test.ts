@@ -1,3 +1,4 @@
+import { tmpdir } from 'node:os'
 import { expect, test } from 'vitest'
 import { MEASURES } from '../../bench/measures.ts'
 import type { Row } from '../../bench/runner/table.ts'
@@ -14,10 +15,12 @@ expectNothingLeft()
 
 /** Runs the bench to its end with windows that are too short to mean anything. */
 async function bench(...args: readonly string[]): Promise<Program> {
+  // PostgreSQL may run as another user, who cannot enter the private folder.
+  const TMPDIR = args.some((arg) => arg.includes('entity')) ? tmpdir() : runtime.path
   const program = await startProgram(file, {
     args: ['--rounds=1', '--window=20', ...args],
     // fewer roots, and a shorter silence, than it is about: the test is of the bench, not of the mesh
-    env: { TMPDIR: runtime.path, GREENROOM_BENCH_ROOTS: '4', GREENROOM_BENCH_BRIEF: '1' },
+    env: { TMPDIR, GREENROOM_BENCH_ROOTS: '4', GREENROOM_BENCH_BRIEF: '1' },
   })
   const exit = await program.waitForExit(LIMIT)
   expect({ ...exit, stderr: program.stderr }).toEqual({ code: 0, signal: null, stderr: [] })
@@ -29,7 +32,19 @@ const SPAWNING = ['cold', 'spawn']
 const LIVES = ['warm', 'thread', 'many', 'threads', 'cancel', 'reap', 'idle']
 const MESH = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('discovery-'))
 const HOSTS = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('hosts-'))
-const FAMILIES = ['network', 'values', 'pool', 'service', 'guest', 'grants', 'topic', 'transport', 'history', 'ship']
+const FAMILIES = [
+  'network',
+  'values',
+  'pool',
+  'service',
+  'guest',
+  'grants',
+  'topic',
+  'transport',
+  'history',
+  'ship',
+  'entity',
+]
   .map((family) =>
     MEASURES.filter((one) => one.id.startsWith(family) && one.whyNot?.() === undefined).map(({ id }) => id),
   )
@@ -54,6 +69,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
               pair === 'mesh' ||
               pair === 'history' ||
               pair === 'ship' ||
+              pair === 'entity' ||
               pair === 'metrics' ||
               pair === 'pool' ||
               pair === 'topic' ||
@@ -89,6 +105,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
       id.startsWith('discovery-') ||
       id.startsWith('history-') ||
       id.startsWith('ship-') ||
+      id.startsWith('entity-') ||
       id.startsWith('hosts-')
         ? []
         : [{ id, number: ratio }]),

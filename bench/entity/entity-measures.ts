@@ -1,0 +1,60 @@
+import { ENTITY_CACHE_BYTES } from '../../patterns/entity/host/cache.ts'
+import { whyNoPostgres } from '../../test/support/postgres.ts'
+import type { Measure, RowPlan, Target } from '../runner/measure.ts'
+
+type Line = [metric: string, name: string, unit: string, ...Target[]]
+
+export const ENTITY_MEASURES: readonly Measure[] = [
+  measure('many', compared('1,000 keys', [atLeast(8)], [atLeast(1.3)])),
+  measure('one', compared('one key in turn', [atLeast(1)], [])),
+  measure('sqlite', grown('SQLite')),
+  measure('postgres', grown('PostgreSQL')),
+]
+
+function compared(load: string, overWorkerd: Target[], overUpserts: Target[]): Line[] {
+  return [
+    ['sqlite', `entities on SQLite, ${load}`, 'calls/s'],
+    ['workerd', "  workerd's Durable Objects", 'calls/s'],
+    ['overWorkerd', '    entities over that', '×', ...overWorkerd],
+    ['bare', '  bare SQLite, one row a commit', 'calls/s'],
+    ['postgres', `entities on PostgreSQL, ${load}`, 'calls/s'],
+    ['upserts', '  one-row upserts, up to 16 connections', 'calls/s'],
+    ['overUpserts', '    entities over that', '×', ...overUpserts],
+  ]
+}
+
+function grown(store: string): Line[] {
+  return [
+    ['rate0', `more keys on ${store}: 1,000`, 'calls/s'],
+    ...['10,000', '100,000', '1,000,000'].flatMap((keys, i): Line[] => [
+      [`rate${i + 1}`, `  ${keys} keys`, 'calls/s'],
+      [`kept${i + 1}`, '    over a tenth of them', '×', atLeast(0.7)],
+    ]),
+    ['heap', '  heap that a million keys add', 'MiB', { of: 'value', atMost: ENTITY_CACHE_BYTES / 2 ** 20 }],
+    ['small', '  resident memory with 1,000 keys', 'MiB'],
+    ['large', '  resident memory with a million', 'MiB'],
+  ]
+}
+
+function atLeast(bound: number): Target {
+  return { of: 'value', atLeast: bound }
+}
+
+function measure(what: 'many' | 'one' | 'sqlite' | 'postgres', lines: Line[]): Measure {
+  const id = `entity-${what}`
+  return {
+    id,
+    pairs: ['entity'],
+    whyNot: whyNoPostgres,
+    command: (windowMs) => ({ type: 'entity', what, windowMs: 2 * windowMs }),
+    rows: lines.map(([metric, name, unit, ...targets]): RowPlan => ({
+      id: `${id}-${metric}`,
+      name,
+      unit,
+      metric,
+      targets,
+      ours: 'entity',
+      base: 'none',
+    })),
+  }
+}
