@@ -13,6 +13,11 @@ const lock = (paths: string): string =>
 /** A server may acknowledge commits before they are on disk. Stronger settings than that stay. */
 const DURABLE = `case when current_setting('synchronous_commit') = 'off' then set_config('synchronous_commit', 'on', true) end`
 
+/** In `greenroom.apply`, the rows to store. */
+const CHANGED = `select path, rev, version, substr(bytes, at, size)
+    from unnest(paths, bases, revs, versions, ats, sizes) x(path, base, rev, version, at, size)
+    where rev not in (base, 0) and path <> all(refused)`
+
 /** One transaction. Of members that start at once, one creates the schema, and the others fail and then find it. */
 export const SCHEMA = `
 select ${DURABLE}, pg_advisory_xact_lock(hashtextextended('greenroom', 0));
@@ -38,33 +43,41 @@ end $$;
 
 -- Rows that are absent cannot be locked, so this locks paths. Each later statement has a new snapshot, and so sees
 -- all that the last holder of the lock wrote. A plain statement would check against its snapshot from before the wait.
-create function greenroom.apply(writes jsonb, bytes bytea) returns setof text language plpgsql
+-- The arrays are the columns of the writes and of their receipts. Starting a statement costs more than writing a row, so
+-- each handles all rows. None joins a table, because a plan that was made for an empty one would scan it.
+create function greenroom.apply(paths text[], bases bigint[], revs bigint[], versions integer[], ats integer[], sizes integer[],
+  receipt_paths text[], ids text[], expiries bigint[], receipt_ats integer[], receipt_sizes integer[], timed jsonb, bytes bytea)
+returns text[] language plpgsql
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan set lock_timeout = ${LOCK_WAIT_MS} as $$
-declare w record; r jsonb;
+declare refused text[]; w record;
 begin
   if current_setting('transaction_isolation') <> 'read committed' then
     raise 'its isolation level is %', current_setting('transaction_isolation') using errcode = 'GR003';
   end if;
-  perform ${lock('jsonb_to_recordset(writes) x(path text)')};
-  <<each_write>> for w in select * from jsonb_to_recordset(writes) x(path text, base bigint, rev bigint, version integer,
-    at integer, size integer, receipts jsonb, clears boolean, deletes text[], timers jsonb)
+  perform ${lock('unnest(paths) x(path)')};
+  -- One snapshot for the receipts and the meta row, so a purge cannot come between them.
+  refused = array(
+    select path from unnest(paths, bases) x(path, base)
+      where base <> coalesce((select rev from greenroom.entities where path = x.path), 0)
+    union all
+    select path from unnest(receipt_paths, ids, expiries) x(path, id, expires)
+      where expires <= (select purged from greenroom.meta)
+        or (select true from greenroom.receipts where id = x.id and path = x.path));
+  -- A new row must not replace one that an import has just inserted.
+  if 0 = any(bases) then
+    insert into greenroom.entities ${CHANGED} and base = 0;
+  end if;
+  insert into greenroom.entities ${CHANGED} and base <> 0
+    on conflict (path) do update set rev = excluded.rev, version = excluded.version, state = excluded.state;
+  if 0 = any(revs) then
+    delete from greenroom.entities where path = any(array(
+      select path from unnest(paths, bases, revs) x(path, base, rev) where rev = 0 and base <> 0 and path <> all(refused)));
+  end if;
+  insert into greenroom.receipts select id, path, expires, substr(bytes, at, size)
+    from unnest(receipt_paths, ids, expiries, receipt_ats, receipt_sizes) x(path, id, expires, at, size) where path <> all(refused);
+  if timed = '[]' then return refused; end if;
+  for w in select * from jsonb_to_recordset(timed) x(path text, clears boolean, deletes text[], timers jsonb) where path <> all(refused)
   loop
-    continue when w.base <> coalesce((select rev from greenroom.entities where path = w.path), 0);
-    for i in 0 .. jsonb_array_length(w.receipts) - 1 loop
-      -- One snapshot for both, so a purge cannot come between them.
-      continue each_write when (w.receipts->i->'expires')::bigint <= (select purged from greenroom.meta)
-        or exists (select from greenroom.receipts where id = w.receipts->i->>'id' and path = w.path);
-    end loop;
-    if w.rev = w.base then null;
-    elsif w.rev = 0 then delete from greenroom.entities where path = w.path;
-    elsif w.base = 0 then insert into greenroom.entities values (w.path, w.rev, w.version, substr(bytes, w.at, w.size));
-    else update greenroom.entities set rev = w.rev, version = w.version, state = substr(bytes, w.at, w.size) where path = w.path;
-    end if;
-    for i in 0 .. jsonb_array_length(w.receipts) - 1 loop
-      r = w.receipts->i;
-      insert into greenroom.receipts
-        values (r->>'id', w.path, (r->'expires')::bigint, substr(bytes, (r->'at')::integer, (r->'size')::integer));
-    end loop;
     if w.clears then delete from greenroom.timers where path = w.path and starts_with(name, '${TIMER_PREFIX}'); end if;
     if w.deletes <> '{}' then delete from greenroom.timers where path = w.path and name = any(w.deletes); end if;
     if w.timers <> '[]' then
@@ -73,8 +86,8 @@ begin
         on conflict (path, name) do update set id = excluded.id, due = excluded.due, attempts = excluded.attempts,
           error = excluded.error, body = excluded.body;
     end if;
-    return next w.path;
   end loop;
+  return refused;
 end $$`
 
 /** Raises an error unless the store is still the one that was opened. As a subquery, it runs once, before all else. */
@@ -98,7 +111,8 @@ export const SQL = {
     left join lateral (select * from greenroom.entities where path = w.path limit 1) e on true
     left join lateral (select * from greenroom.timers where path = w.path and name = w.timer limit 1) t on true
     where ${IS_STORE} order by n`,
-  commit: `select array_to_json(array(select greenroom.apply($2, $3))) paths, ${DURABLE} where ${IS_STORE}`,
+  commit: `select array_to_json(greenroom.apply($2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)) refused,
+    ${DURABLE} where ${IS_STORE}`,
   due: `select ${TIMER} from greenroom.timers where ${IS_STORE} and ${OF_KINDS} and due <= $3 and (due, id) > ($4, $5)
     order by due, id limit ${STORE_PAGE}`,
   failing: `select ${TIMER} from greenroom.timers where ${IS_STORE} and ${OF_KINDS} and attempts > 0 order by due limit ${STORE_PAGE}`,

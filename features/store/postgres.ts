@@ -86,12 +86,11 @@ function storeOn(pool: Pool, id: string, location: string): BulkStore {
     async commit(writes) {
       const applied: string[] = []
       for (let next = 0; next < writes.length;) {
-        const bytes = new Bytes()
-        const slice: object[] = []
-        while (next < writes.length && slice.length < COMMIT_WRITES && bytes.size <= COMMIT_BYTES)
-          slice.push(describeWrite(writes[next++]!, bytes))
-        const [row] = await ask<{ paths: string[] }>(SQL.commit, JSON.stringify(slice), bytes.join())
-        applied.push(...row!.paths)
+        const slice = new Slice()
+        while (next < writes.length && !slice.isFull) slice.add(writes[next++]!)
+        const [row] = await ask<{ refused: string[] }>(SQL.commit, ...slice.values())
+        const refused = new Set(row!.refused)
+        applied.push(...slice.paths.filter((path) => !refused.has(path)))
       }
       return applied
     },
@@ -157,11 +156,45 @@ class Bytes {
   }
 }
 
-function describeWrite(write: StoreWrite, bytes: Bytes): object {
-  const { path, base, rev, version, clearsTimers: clears, deleteTimers: deletes } = write
-  const receipts = write.receipts.map(({ id, expires, result }) => ({ id, expires, ...bytes.add(result) }))
-  const timers = write.setTimers.map(({ body, ...timer }) => ({ ...timer, ...bytes.add(body) }))
-  return { path, base, rev, version, clears, deletes, receipts, timers, ...bytes.add(write.state) }
+/** The writes of one statement. */
+class Slice {
+  readonly paths: string[] = []
+  readonly #rows: number[][] = []
+  readonly #receipts: (string | number)[][] = []
+  readonly #timed: object[] = []
+  readonly #bytes = new Bytes()
+
+  get isFull(): boolean {
+    return this.paths.length === COMMIT_WRITES || this.#bytes.size > COMMIT_BYTES
+  }
+
+  add(write: StoreWrite): void {
+    const { path, base, rev, version, clearsTimers: clears, deleteTimers: deletes, setTimers } = write
+    const state = this.#bytes.add(write.state)
+    this.paths.push(path)
+    this.#rows.push([base, rev, version, state.at, state.size])
+    for (const { id, expires, result } of write.receipts) {
+      const { at, size } = this.#bytes.add(result)
+      this.#receipts.push([path, id, expires, at, size])
+    }
+    if (!clears && deletes.length === 0 && setTimers.length === 0) return
+    const timers = setTimers.map(({ body, ...timer }) => ({ ...timer, ...this.#bytes.add(body) }))
+    this.#timed.push({ path, clears, deletes, timers })
+  }
+
+  /** The arguments of `greenroom.apply`. */
+  values(): unknown[] {
+    const timed = JSON.stringify(this.#timed)
+    return [this.paths, ...columnsOf(this.#rows, 5), ...columnsOf(this.#receipts, 5), timed, this.#bytes.join()]
+  }
+}
+
+/** Numbers become an array's text here, because pg would escape each one. */
+function columnsOf(rows: readonly (readonly (string | number)[])[], width: number): unknown[] {
+  return Array.from({ length: width }, (_, index) => {
+    const column = rows.map((row) => row[index])
+    return typeof column[0] === 'string' ? column : `{${column.join()}}`
+  })
 }
 
 function describeEntry(entry: DumpEntry, bytes: Bytes): object {
