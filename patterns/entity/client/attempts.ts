@@ -30,6 +30,8 @@ export class Attempts {
   /** Why the last attempt failed. */
   #last: Error | undefined
   #isWithoutMember = false
+  /** Whether some attempt has an unknown outcome. */
+  #mayHaveRun = false
 
   constructor(members: KindMembers, functionId: string, key: string | undefined, scope: CallScope) {
     this.#members = members
@@ -62,12 +64,14 @@ export class Attempts {
   succeeded(): void {
     this.#passed = this.#failingSince = this.#tooNewSince = this.#last = undefined
     this.#pauses = 0
+    this.#mayHaveRun = false
   }
 
   /** Passes over a member that was lost or has refused the call. Throws any other error. */
   failed(member: Member, error: unknown): void {
     if (this.#scope.cancelled || !(error instanceof ActorDied || isStopping(error) || wasRefused(error))) throw error
     this.#pass(member, error as Error)
+    this.#mayHaveRun ||= !wasRefused(error)
     if (!refusesFunction(error)) return
     member.refused(this.#functionId)
     if (this.#members.candidates(this.#functionId).every((one) => one.lacks(this.#functionId))) throw error
@@ -76,6 +80,7 @@ export class Attempts {
   /** Passes over a member whose store or code is at fault. Throws if another will not do better. */
   refused(member: Member, refusal: Refusal): void {
     const { code, message } = refusal ?? {}
+    this.#mayHaveRun ||= code === 'UNAVAILABLE'
     if (code === 'UNAVAILABLE') return this.#pass(member, new StoreFailed(message, { isTransient: true }))
     if (code === 'STORE_FAILED') throw new StoreFailed(message)
     if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
@@ -138,7 +143,7 @@ export class Attempts {
     const last = this.#last
     if (last instanceof StoreFailed || (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')) return last
     // NO_MEMBER says that the call has not run.
-    if (!this.#isWithoutMember || (last !== undefined && !wasRefused(last))) return undefined
+    if (!this.#isWithoutMember || this.#mayHaveRun) return undefined
     const [kind] = this.#functionId.split('#')
     return new GreenroomError(
       'NO_MEMBER',
