@@ -69,6 +69,8 @@ export class Attempts {
 
   /** Passes over a member that was lost or has refused the call. Throws any other error. */
   failed(member: Member, error: unknown): void {
+    // A member may be found silent while a cancelled call waits for its answer.
+    if (error instanceof ActorDied) this.#scope.throwIfCancelled()
     if (this.#scope.cancelled || !(error instanceof ActorDied || isStopping(error) || wasRefused(error))) throw error
     this.#pass(member, error as Error)
     this.#mayHaveRun ||= !wasRefused(error)
