@@ -95,38 +95,57 @@ export class PageEntity<State> implements WebEntity<State> {
     scope: CallScope,
     attempt: (member: WebPortal, onProgress: () => void) => Promise<unknown>,
   ): Promise<unknown> {
-    const portalOf = (actor: ActorRef): WebPortal => new PagePortal(this.#session, actor, { signals: [scope.signal] })
-    const refusing = new Set<string>()
-    let [failures, hasSent] = [0, false]
+    const refusals = new Map<string, unknown>()
+    let [failures, mayHaveRun] = [0, false]
     let waitsUntil: number | undefined
     for (;;) {
-      let members: readonly ActorRef[] = []
       let member: ActorRef | undefined
       try {
-        members = await this.#directory.members(this.kind, scope)
-        member = members.find(({ id }) => !refusing.has(id))
-        hasSent ||= member !== undefined
-        if (member !== undefined) return await attempt(portalOf(member), () => (failures = 0))
-        if (!hasSent && performance.now() > (waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS))
+        const members = await this.#directory.members(this.kind, scope)
+        member = members.find(({ id }) => !refusals.has(id))
+        if (member !== undefined)
+          return await this.#whileAnswering(member, scope, (portal) => attempt(portal, () => (failures = 0)))
+        if (members[0] !== undefined) throw refusals.get(members[0].id)
+        // NO_MEMBER says that the call has not run.
+        if (!mayHaveRun && performance.now() > (waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS))
           throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${this.kind}': start one that has it`)
         // A missing right hides the members too. The gateway checks the right first, and then finds no such actor.
-        await portalOf({ name: this.kind, id: '' }).call(functionId)
+        await this.#portalOf({ name: this.kind, id: '' }, scope).call(functionId)
       } catch (error) {
         // Also after a timeout, which may mean a frozen member.
         if (isLoss(error) || scope.cancelled || member === undefined) this.#directory.forget(this.kind, member)
         scope.throwIfCancelled()
         // During a deploy, only some members have a new function.
-        if (refusesFunction(error) && member !== undefined) refusing.add(member.id)
-        if (!isLoss(error) || (refusesFunction(error) && members.every(({ id }) => refusing.has(id)))) throw error
+        if (member !== undefined && refusesFunction(error)) refusals.set(member.id, error)
+        else if (!isLoss(error)) throw error
+        mayHaveRun ||= member !== undefined && !wasRefused(error)
       }
       await scope.run(sleep, equalJitter(backoffMs(failures++, FIRST_PAUSE_MS, MAX_PAUSE_MS)))
     }
+  }
+
+  /** Settles like `work`, or cancels it and throws ActorDied if the member falls silent. */
+  async #whileAnswering<T>(member: ActorRef, parent: CancelScope, work: (member: WebPortal) => Promise<T>): Promise<T> {
+    const scope = new CancelScope(parent)
+    try {
+      return await Promise.race([
+        work(this.#portalOf(member, scope)),
+        this.#directory.untilSilent(this.kind, member, scope),
+      ])
+    } finally {
+      scope.cancel('the attempt has ended')
+      scope.close()
+    }
+  }
+
+  #portalOf(actor: ActorRef, { signal }: CancelScope): WebPortal {
+    return new PagePortal(this.#session, actor, { signals: [signal] })
   }
 }
 
 /** Whether the connection, the gateway or the member is gone or going. */
 function isLoss(error: unknown): boolean {
-  return error instanceof ActorDied || isStopping(error) || wasRefused(error)
+  return error instanceof ActorDied || isStopping(error)
 }
 
 /** `randomUUID` is missing on pages without HTTPS. */

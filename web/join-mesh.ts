@@ -62,7 +62,7 @@ export async function joinMesh(invitation: string, options: WebJoinOptions = {})
 function meshOf(session: Session, mesh: string, { can, expires }: Welcome, close: () => void): WebMesh {
   const gateway = new PagePortal(session)
   const publisher = new Publisher(gateway)
-  const directory = new Directory(gateway)
+  const directory = new Directory(session)
   return {
     name: mesh,
     can,

@@ -1,7 +1,8 @@
 import { gzipSync } from 'node:zlib'
 import { expect, expectTypeOf, test } from 'vitest'
 import { gatewayUrls } from '../../web/dial.ts'
-import { named, type RemoteStream, type WebPortal } from '../../web/index.ts'
+import { named, type RemoteStream, type WebEntity, type WebPortal } from '../../web/index.ts'
+import type * as Carts from './fixtures/carts.ts'
 import type * as Shop from './fixtures/shop.ts'
 import { buildBundle } from './support/site.ts'
 
@@ -19,6 +20,19 @@ test('named() carries the type of a function, and demands the kind of a stream',
   // @ts-expect-error This function is no stream.
   named<typeof Shop.hang>('shop#hang', 'stream')
   expect(() => named('count')).toThrow("write 'namespace#name'")
+})
+
+test("an entity's function is typed without its first parameter", () => {
+  type Cart = WebEntity<Carts.Cart>
+  const addLater = named<typeof Carts.addLater>('cart#addLater')
+  const servedBy = named<typeof Carts.servedBy>('cart#servedBy')
+  expectTypeOf((cart: Cart) => cart.run(addLater, 'tea', 'gate')).returns.toEqualTypeOf<Promise<number>>()
+  expectTypeOf((cart: Cart) => cart.with({ id: '1' }).run(servedBy)).returns.toEqualTypeOf<Promise<string>>()
+  expectTypeOf((cart: Cart) => Array.fromAsync(cart.watch())).returns.toEqualTypeOf<Promise<Carts.Cart[]>>()
+  // @ts-expect-error The item is a string.
+  expectTypeOf((cart: Cart) => cart.run(addLater, 1, 'gate')).toBeFunction()
+  // @ts-expect-error An argument is missing.
+  expectTypeOf((cart: Cart) => cart.run(addLater, 'tea')).toBeFunction()
 })
 
 test('a page dials only the WebSocket addresses of an invitation', () => {
