@@ -153,7 +153,8 @@ describe.skipIf(!hasChromium)('entities in a page (needs chromium)', () => {
           () => brief.run(add, 'x'.repeat(65 * 2 ** 20)),
         ]
         const errors = []
-        for (const call of calls) errors.push(await call().catch((error: Error) => String(error.cause ?? error)))
+        for (const call of calls)
+          errors.push(await call().catch((error: Error) => String((error.cause as Error | undefined) ?? error)))
         return errors
       })
       expect(errors).toEqual(

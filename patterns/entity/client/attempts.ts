@@ -76,7 +76,9 @@ export class Attempts {
     this.#mayHaveRun ||= !wasRefused(error)
     if (!refusesFunction(error)) return
     member.refused(this.#functionId)
-    if (this.#members.candidates(this.#functionId).every((one) => one.lacks(this.#functionId))) throw error
+    // A member that has refused an earlier call may have granted the right since.
+    const hasRefused = (one: Member): boolean => one.lacks(this.#functionId) && this.#passed!.has(one)
+    if (this.#members.candidates(this.#functionId).every(hasRefused)) throw error
   }
 
   /** Passes over a member whose store or code is at fault. Throws if another will not do better. */
@@ -123,6 +125,8 @@ export class Attempts {
 
   async #waitForMember(): Promise<void> {
     this.#checkPatience()
+    const refusal = this.#members.refuseGuest(this.#functionId, this.#scope)
+    if (refusal !== undefined) await refusal
     const { members } = this.#members.router
     const what = `waiting for an actor that serves ${this.#functionId}`
     await withNamedWait(what, async () => await members.untilChanged(ENTITY_CALL_MS, this.#scope))

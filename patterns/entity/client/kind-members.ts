@@ -1,3 +1,4 @@
+import { gatewayLinkOf } from '../../../features/guest/feature.ts'
 import { pause, waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { ActorDied } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
@@ -56,6 +57,17 @@ export class KindMembers {
     const all = serving(this.router.members.select(), functionId)
     const answering = this.#silent.size === 0 ? all : all.filter((member) => !this.#silent.has(member))
     return answering.length > 0 ? answering : all
+  }
+
+  /** A guest sees no members of a kind that it may not call. Its gateway then rejects with the right that it lacks. */
+  refuseGuest(functionId: string, scope: CancelScope): Promise<unknown> | undefined {
+    const link = gatewayLinkOf(this.#runtime)
+    if (link?.lacks(`call ${functionId}`) !== true) return undefined
+    // An actor of the guest's own tree needs no right, and may be about to join.
+    const [kind = ''] = functionId.split('#')
+    if ([...this.#runtime.discovery.state.registry.actors()].some(({ modules }) => modules.includes(kind)))
+      return undefined
+    return scope.run(async () => await link.rpc.portal(link.gateway).call(functionId))
   }
 
   /**
