@@ -1,10 +1,12 @@
-import { afterAll, describe } from 'vitest'
+import { afterAll, beforeAll, describe } from 'vitest'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
-import { entityBehaviour } from './behaviour.ts'
+import { entityBehaviour, sharedStoreBehaviour } from './behaviour.ts'
 
-let server: Postgres | undefined
-afterAll(async () => await server?.[Symbol.asyncDispose]())
+describe.skipIf(whyNoPostgres() !== undefined)('with PostgreSQL installed', () => {
+  let server: Postgres
+  beforeAll(async () => void (server = await startPostgres()))
+  afterAll(async () => await server[Symbol.asyncDispose]())
 
-describe.skipIf(whyNoPostgres() !== undefined)(whyNoPostgres() ?? 'with a server', () => {
-  entityBehaviour('PostgreSQL', async () => await (server ??= await startPostgres()).newDatabase())
+  entityBehaviour('PostgreSQL', async () => await server.newDatabase())
+  sharedStoreBehaviour('PostgreSQL', async () => await server.newDatabase())
 })

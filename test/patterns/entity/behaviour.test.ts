@@ -1,5 +1,6 @@
 import { newFile } from '../../features/store/support.ts'
-import { entityBehaviour } from './behaviour.ts'
+import { entityBehaviour, sharedStoreBehaviour } from './behaviour.ts'
 
 entityBehaviour('memory', () => 'memory:')
 entityBehaviour('SQLite', () => `sqlite:${newFile()}`)
+sharedStoreBehaviour('SQLite', () => `sqlite:${newFile()}`)

@@ -1,8 +1,9 @@
 // What entities guarantee on every store.
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { cancelScope, currentActor, DeadlineExceeded, LimitExceeded, readVitals, sleep } from '../../../index.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { act, actNow, add, boxes, countOf, hook, inBox, keyAt, meshOf, put, read, thrownBy } from './support.ts'
 
@@ -12,6 +13,9 @@ const range = (length: number): number[] => Array.from({ length }, (_, i) => i)
 
 export function entityBehaviour(name: string, newStore: () => Promise<string> | string): void {
   describe(`entities on ${name}`, () => {
+    // This runs after the meshes have ended, which an afterEach would not.
+    beforeEach(({ onTestFinished }) => onTestFinished(watchLeftovers()))
+
     test('calls to a key run in turn, and their state outlives all members', async () => {
       const { mesh, members } = await meshOf(await newStore())
       await mesh.act(async () => {
@@ -83,21 +87,6 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
         expect([await countOf(key), await countOf(other)]).toEqual([5, 5])
       })
     })
-
-    // Each test mesh has a memory store of its own.
-    if (name !== 'memory')
-      test('two meshes that know nothing of each other lose no update of one key', async () => {
-        const store = await newStore()
-        const meshes = [await meshOf(store, 1), await meshOf(store, 1)]
-        const addMany = async (): Promise<number[]> => {
-          const counts = []
-          for (let i = 0; i < 30; i++) counts.push(await boxes.get('ada').run(add, 1))
-          return counts
-        }
-        const counts = await Promise.all(meshes.flatMap(({ mesh }) => [mesh.act(addMany), mesh.act(addMany)]))
-        expect(counts.flat().toSorted((a, b) => a - b)).toEqual(range(120).map((i) => i + 1))
-        for (const { mesh } of meshes) expect(await mesh.act(() => countOf('ada'))).toBe(120)
-      })
 
     test('an id returns the first result for its key and function, unless the call threw', async () => {
       const { mesh } = await meshOf(await newStore())
@@ -250,5 +239,21 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
         await eventually('no stream is left', async () => (await streams()) === 0)
       })
     })
+  })
+}
+
+/** Each test mesh has a memory store of its own, so this needs a database. */
+export function sharedStoreBehaviour(name: string, newStore: () => Promise<string> | string): void {
+  test(`two meshes that know nothing of each other lose no update of one key on ${name}`, async () => {
+    const store = await newStore()
+    const meshes = [await meshOf(store, 1), await meshOf(store, 1)]
+    const addMany = async (): Promise<number[]> => {
+      const counts = []
+      for (let i = 0; i < 30; i++) counts.push(await boxes.get('ada').run(add, 1))
+      return counts
+    }
+    const counts = await Promise.all(meshes.flatMap(({ mesh }) => [mesh.act(addMany), mesh.act(addMany)]))
+    expect(counts.flat().toSorted((a, b) => a - b)).toEqual(range(120).map((i) => i + 1))
+    for (const { mesh } of meshes) expect(await mesh.act(() => countOf('ada'))).toBe(120)
   })
 }
