@@ -14,7 +14,7 @@ export const STORE_PAGE_BYTES = 4 * 1024 * 1024
 /** Receipts that one transaction purges. @limit Internal */
 export const PURGE_SLICE = 5_000
 /** An entity's key, in UTF-8. @limit Entities */
-export const MAX_KEY_BYTES = 1_024
+const MAX_KEY_BYTES = 1_024
 /** An entity's encoded state. Also the arguments of a timer or send, and the result of a call that writes. @limit Entities */
 export const MAX_STATE_BYTES = 1024 * 1024
 

@@ -90,7 +90,7 @@ export class Attempts {
     if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
     if (code !== 'STATE_TOO_NEW')
       throw new ProtocolError(`${member.portal.name} does not serve ${this.#functionId} as an entity`)
-    const error = new GreenroomError(code, message)
+    const error = new GreenroomError('STATE_TOO_NEW', message)
     this.#pass(member, error)
     // Real time, because gossip takes real time.
     if (performance.now() - (this.#tooNewSince ??= performance.now()) > NEWER_MEMBER_MS) throw error

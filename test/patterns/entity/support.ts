@@ -27,7 +27,7 @@ export function read(self: Self<Box>): Box {
 export function put(self: Self<Box>, value: unknown): void {
   self.state.value = value
 }
-export function where(): string {
+function where(): string {
   return currentActor().name
 }
 export async function act(self: Self<Box>, name: string): Promise<unknown> {
