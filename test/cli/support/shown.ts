@@ -5,8 +5,8 @@ import { greenroom } from './greenroom.ts'
 /** Selects the mesh that the command tests look at. */
 export const mesh = ['--mesh', 'shown'] as const
 
-/** By default an actor that stalls for a second counts as silent. */
-export const patiently = ['--timeout', `${deadline(10_000)}ms`] as const
+/** By default an actor that stalls for a second counts as silent. A tree takes no timeout over a minute. */
+export const patiently = ['--timeout', `${Math.min(deadline(10_000), 60_000)}ms`] as const
 
 export interface Named {
   readonly name: string
