@@ -150,7 +150,7 @@ describe('calls that wait for each other', () => {
 describe('migrations', () => {
   const get = (self: Self<unknown>): unknown => self.state
   const set = (self: Self<unknown>, state: unknown): void => void (self.state = state)
-  const declare = (migrations: ((old: never) => unknown)[]): ReturnType<typeof entity<unknown>> =>
+  const declare = (migrations: ((old: string) => unknown)[]): ReturnType<typeof entity<unknown>> =>
     entity<unknown>({ url: import.meta.url }, 'user', { get, set }, { initial: () => 'new', migrations })
 
   test('apply on every read, are stored with the next change, and older code refuses the result', async () => {
