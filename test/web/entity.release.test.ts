@@ -309,6 +309,22 @@ describe.skipIf(!hasChromium)('entities in a page (needs chromium)', () => {
       expect(await itemsOf('revoked')).toEqual([])
     }))
 
+  test('a timeout or a signal ends the pause between two attempts with its own error', async () => {
+    await joinFor('paused')
+    const errors = await page.evaluate(() =>
+      Promise.all([
+        failure(cart.with({ timeoutMs: 1_000 }).run(add, 'tea')),
+        failure(
+          cart
+            .with({ signal: AbortSignal.timeout(1_000) })
+            .watch()
+            .next(),
+        ),
+      ]),
+    )
+    expect(errors).toMatchObject([{ name: 'DeadlineExceeded' }, { name: 'TimeoutError' }])
+  })
+
   test('a call fails with NO_MEMBER when the last member has gone', async () => {
     await withMembers(async (start) => {
       await start('a')

@@ -11,7 +11,9 @@ export function areaLog(): Console {
 
 export function noteBuffer(): void {}
 
-export function beginWait(): void {}
+export function beginWait(what: string): { readonly what: string } {
+  return { what }
+}
 
 export function endWait(): void {}
 
