@@ -1,7 +1,13 @@
 import { StoreFailed } from '../../../features/store/store.ts'
 import { backoffMs, jitter } from '../../../node/async/backoff.ts'
 import { pause } from '../../../node/async/wait-at-most.ts'
-import { ActorDied, DeadlineExceeded, GreenroomError, ProtocolError } from '../../../node/errors/errors.ts'
+import {
+  ActorDied,
+  DeadlineExceeded,
+  GreenroomError,
+  ProtocolError,
+  RemoteActorError,
+} from '../../../node/errors/errors.ts'
 import { untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { now } from '../../../node/scopes/clock.ts'
 import { withNamedWait } from '../../../node/scopes/waits.ts'
@@ -22,6 +28,7 @@ export class Attempts {
   readonly #functionId: string
   readonly #key: string | undefined
   readonly #scope: CallScope
+  readonly #isStream: boolean
   /** The members that have failed since the last pause. */
   #passed: Set<Member> | undefined
   #pauses = 0
@@ -33,7 +40,8 @@ export class Attempts {
   /** Whether some attempt has an unknown outcome. */
   #mayHaveRun = false
 
-  constructor(members: KindMembers, functionId: string, key: string | undefined, scope: CallScope) {
+  constructor(members: KindMembers, functionId: string, key: string | undefined, scope: CallScope, isStream = false) {
+    this.#isStream = isStream
     this.#members = members
     this.#functionId = functionId
     this.#key = key
@@ -69,11 +77,11 @@ export class Attempts {
 
   /** Passes over a member that was lost or has refused the call. Throws any other error. */
   failed(member: Member, error: unknown): void {
+    this.#mayHaveRun ||= !wasRefused(error)
     // A member may be found silent while a cancelled call waits for its answer.
     if (error instanceof ActorDied) this.#scope.throwIfCancelled()
     if (this.#scope.cancelled || !(error instanceof ActorDied || isStopping(error) || wasRefused(error))) throw error
     this.#pass(member, error as Error)
-    this.#mayHaveRun ||= !wasRefused(error)
     if (!refusesFunction(error)) return
     member.refused(this.#functionId)
     // A member that has refused an earlier call may have granted the right since.
@@ -139,7 +147,7 @@ export class Attempts {
 
   /** A stream may have no deadline, but must not fail in silence for ever. */
   #checkPatience(): void {
-    if (this.#scope.deadline < Infinity || now() - (this.#failingSince ??= now()) < ENTITY_CALL_MS) return
+    if (!this.#isStream || now() - (this.#failingSince ??= now()) < ENTITY_CALL_MS) return
     throw (
       this.#cause(ENTITY_CALL_MS) ?? this.#last ?? new DeadlineExceeded(ENTITY_CALL_MS, `calling ${this.#functionId}`)
     )
@@ -148,8 +156,9 @@ export class Attempts {
   #cause(ms: number): Error | undefined {
     const last = this.#last
     if (last instanceof StoreFailed || (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')) return last
-    // NO_MEMBER says that the call has not run.
-    if (!this.#isWithoutMember || this.#mayHaveRun) return undefined
+    // A refusal and NO_MEMBER say that the call has not run.
+    if (this.#mayHaveRun) return undefined
+    if (!this.#isWithoutMember) return last instanceof RemoteActorError && wasRefused(last) ? last : undefined
     const [kind] = this.#functionId.split('#')
     return new GreenroomError(
       'NO_MEMBER',

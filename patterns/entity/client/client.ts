@@ -182,7 +182,7 @@ export class EntityClient {
   ): AsyncGenerator<unknown, never> {
     const functionId = `${kind}#${name}`
     const members = this.membersOf(kind)
-    const attempts = new Attempts(members, functionId, key, scope)
+    const attempts = new Attempts(members, functionId, key, scope, true)
     try {
       for (;;) {
         const member = await attempts.next()

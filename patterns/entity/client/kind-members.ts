@@ -4,7 +4,7 @@ import { ActorDied } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { choose, serving } from '../../service/balancer.ts'
-import type { Member } from '../../service/member.ts'
+import { Member } from '../../service/member.ts'
 import type { Router } from '../../service/router.ts'
 import type { Routers } from '../../service/routers.ts'
 import { groupOf } from '../kind.ts'
@@ -31,6 +31,7 @@ export class KindMembers {
   readonly #waiters = new Set<Waiter>()
   readonly #probed = new Set<Member>()
   readonly #silent = new Set<Member>()
+  #self: Member | undefined
   #timer: NodeJS.Timeout | undefined
   /** Counts half of {@link PROBE_MS}, so that calls need not read a clock. */
   #ticks = 0
@@ -55,6 +56,7 @@ export class KindMembers {
   /** The members that serve a function and answer, or else those that do not. */
   candidates(functionId: string): readonly Member[] {
     const all = serving(this.router.members.select(), functionId)
+    if (all.length === 0) return this.#drainingSelf()
     const answering = this.#silent.size === 0 ? all : all.filter((member) => !this.#silent.has(member))
     return answering.length > 0 ? answering : all
   }
@@ -104,6 +106,14 @@ export class KindMembers {
         this.#silent.delete(member)
         this.#probed.delete(member)
       })
+  }
+
+  /** The last member has left its group when it drains, but its calls may still need entities. */
+  #drainingSelf(): Member[] {
+    const { drain, discovery, self } = this.#runtime
+    const record = drain.hasBegun ? discovery.state.registry.get(self.id) : undefined
+    if (record?.modules.some((name) => groupOf(name) === this.#group) !== true) return []
+    return [(this.#self ??= Object.assign(new Member(this.#runtime, record), { isRegistered: true }))]
   }
 
   async #probeUntilAnswered(member: Member): Promise<void> {

@@ -3,6 +3,7 @@ import { openStore } from '../../../features/store/open-store.ts'
 import {
   currentActor,
   entity,
+  GreenroomError,
   InvalidArgument,
   LimitExceeded,
   NotExposed,
@@ -14,6 +15,7 @@ import {
 } from '../../../index.ts'
 import { fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { newFile, receipt, write } from '../../features/store/support.ts'
+import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { faults } from './faulty-store.ts'
@@ -204,6 +206,21 @@ describe('members', () => {
     expect(await mesh.act(() => countOf('a'))).toBe(0)
   })
 
+  test('answer the nested calls of their last calls when no other member is left', async () => {
+    const { mesh, members } = await meshOf('memory:', 1)
+    await mesh.act(async () => {
+      const running = Promise.withResolvers<void>()
+      const last = inBox('a', async () => {
+        running.resolve()
+        await eventually('the drain', () => currentActor().groups.length === 0)
+        return await boxes.get('b').run(add, 1)
+      })
+      await running.promise
+      expect(await members[0]!.portal.drainActor()).toEqual({ complete: true })
+      expect(await last).toBe(1)
+    })
+  })
+
   test('finish a running timer when they drain, and serve from children', async () => {
     await using mesh = await openTestMesh()
     await mesh.act(() =>
@@ -228,6 +245,20 @@ describe('members', () => {
 })
 
 describe('with a fake clock', () => {
+  test('a watch throws after 30 s without a member, also within a later deadline', async () => {
+    const { mesh, members } = await meshOf('memory:', 1)
+    using clock = fakeClock()
+    await mesh.act(async () => {
+      const states = boxes.get('a').with({ timeoutMs: 3_600_000 }).watch()
+      await states.next()
+      await members[0]!.leave()
+      const error = failureOf(states.next())
+      await advanceUntil(clock, 'the watch fails', error, 90_000)
+      expect(await error).toBeInstanceOf(GreenroomError)
+      expect(clock.now()).toBeGreaterThanOrEqual(30_000)
+    })
+  })
+
   test('advance fires a day of timers and their sends, in all members', async () => {
     const { mesh } = await meshOf('memory:')
     using clock = fakeClock()
