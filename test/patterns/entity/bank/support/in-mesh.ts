@@ -1,0 +1,92 @@
+// The bank in a test mesh. The seed fixes the orders and the faults, not the scheduling.
+import { randomUUID } from 'node:crypto'
+import { openStore } from '../../../../../features/store/open-store.ts'
+import type { Store } from '../../../../../features/store/store.ts'
+import { cutOff, openTestMesh, type TestActor } from '../../../../../testing/index.ts'
+import { seeded, shuffled, wholeBetween } from '../../../../simulator/rng.ts'
+import { eventually } from '../../../../support/eventually.ts'
+import { accounts, archives } from '../fixtures/accounts.ts'
+import { type Call, readBooks, work } from '../fixtures/teller.ts'
+import { UnreliableStore } from '../fixtures/unreliable-store.ts'
+import { audit, type Findings, tally } from './audit.ts'
+
+const MEMBERS = 3
+const TELLERS = 12
+/** Calls that end during a fault, and between two. */
+const STEP_CALLS = 24
+const STEP_MS = 20_000
+
+export interface MeshRun {
+  readonly findings: Findings
+  readonly counts: Record<string, number>
+  readonly storeFaults: readonly string[]
+}
+
+/** The seeds to run: those in `GREENROOM_BANK_SEED`, or else the given ones. */
+export function seeds(...usual: number[]): number[] {
+  const given = process.env['GREENROOM_BANK_SEED']
+  return given === undefined ? usual : given.split(',').map(Number)
+}
+
+/** @param rounds each has every fault once @param wrap changes the store under the faults */
+export async function runInMesh(seed: number, rounds: number, wrap = (store: Store) => store): Promise<MeshRun> {
+  const random = seeded(seed)
+  await using memory = await openStore(`memory:${randomUUID()}`)
+  const store = new UnreliableStore(wrap(memory), seeded(random() * 2 ** 32))
+  await using mesh = await openTestMesh({ logLevel: 'error' })
+  const start = async (): Promise<TestActor> =>
+    await mesh.startActor('bank', { modules: [accounts, archives], store: UnreliableStore.url, drainMs: 1_000 })
+  const members: TestActor[] = []
+  while (members.length < MEMBERS) members.push(await start())
+  const branch = await mesh.startActor('branch')
+
+  const calls = new Map<string, Call>()
+  let [ended, isOver] = [0, false]
+  const report = (call: Call): void => {
+    calls.set(call.serial, call)
+    if (call.end !== undefined) ended++
+  }
+  const tellers = Array.from({ length: TELLERS }, async (_, i) => {
+    const shift = { name: `t${i}`, random: seeded(random() * 2 ** 32), timeoutMs: 250, pauseMs: 5, report }
+    await (i % 2 === 0 ? mesh : branch).act(() => work({ ...shift, isOver: () => isOver }))
+  })
+  const someCalls = async (): Promise<void> => {
+    const goal = ended + STEP_CALLS
+    await eventually('calls go on', () => ended >= goal, STEP_MS)
+  }
+  const replace = async (at: number, how: 'die' | 'leave'): Promise<void> => {
+    await members[at]![how]()
+    members[at] = await start()
+  }
+  const faults: ((at: number) => Promise<void>)[] = [
+    (at) => replace(at, 'leave'),
+    async (at) => {
+      using _ = cutOff(members[at]!, branch)
+      await someCalls()
+    },
+    // The commit lands after its member may have died, and others have served its keys.
+    async (at) => {
+      using _ = await store.holdCommit()
+      await someCalls()
+      await replace(at, 'die')
+      await someCalls()
+    },
+  ]
+
+  try {
+    for (let round = 0; round < rounds; round++)
+      for (const fault of shuffled(random, faults)) {
+        await someCalls()
+        await fault(wholeBetween(random, 0, MEMBERS - 1))
+      }
+  } finally {
+    isOver = true
+    await Promise.all(tellers)
+    await store.calm()
+  }
+  const pending = async (): Promise<unknown[]> => await memory.due(['account', 'archive'], Number.MAX_SAFE_INTEGER)
+  await eventually('all sends and timers have fired', async () => (await pending()).length === 0, STEP_MS)
+  const books = await mesh.act(readBooks)
+  const all = [...calls.values()]
+  return { findings: audit(all, books), counts: tally(all, books), storeFaults: [...store.happened].toSorted() }
+}
