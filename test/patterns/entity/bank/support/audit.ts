@@ -42,6 +42,11 @@ function effectOf(fn: FunctionName, cents: number, seen: Seen): number | 'throws
   return effects[fn]
 }
 
+/** Whether the caller was told that the call has changed nothing. */
+function deniesEffect({ end }: Call): boolean {
+  return end?.outcome === 'threw' || (end?.outcome === 'unanswered' && end.code === 'NO_MEMBER')
+}
+
 const show = ({ last, cents }: Seen): string => `${last} ${cents}`
 
 /** @param books read after the last call, send and timer */
@@ -134,7 +139,7 @@ class Audit {
   #checkOrder(id: string, attempts: readonly Call[]): void {
     const { key, fn, order, invoked } = attempts[0]!
     const booked = this.#booked.get(id)
-    if (booked !== undefined && attempts.every(({ end }) => end?.outcome === 'threw'))
+    if (booked !== undefined && attempts.every(deniesEffect))
       this.#find('took effect without cause', `${fn} ${id} threw`)
     if (booked === undefined && this.#booked.has(`${id}/sent`))
       this.#find('took effect without cause', `${id}/sent has no transfer`)
