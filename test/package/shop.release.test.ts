@@ -10,7 +10,7 @@ import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
 import { hasChromium, launchBrowser } from '../support/browser.ts'
 import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'
-import { checkout, execute, INSTALL_MS, newProject } from '../support/installed.ts'
+import { checkout, execute, INSTALL_MS, newProject, packedTarball } from '../support/installed.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { startProgram } from '../support/program.ts'
@@ -42,11 +42,11 @@ describe.skipIf(reason !== undefined)(
     let project: string
 
     beforeAll(async () => {
-      bare = await newProject()
-      project = await newProject({
-        manifest: { name: 'tutorial', type: 'module' },
-        packages: ['pg@8.23.1', 'vite@8.3.8'],
-      })
+      await packedTarball()
+      ;[bare, project] = await Promise.all([
+        newProject(),
+        newProject({ manifest: { name: 'tutorial', type: 'module' }, packages: ['pg@8.23.1', 'vite@8.3.8'] }),
+      ])
       await cp(join(checkout, 'examples/shop'), project, { recursive: true })
       await writeFile(join(project, 'customers.ts'), CUSTOMERS)
     }, 2 * INSTALL_MS)

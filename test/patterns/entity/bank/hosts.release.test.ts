@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { whyNoNetwork } from '../../../hosts/support/network.ts'
-import { INSTALL_MS, newProject } from '../../../support/installed.ts'
+import { INSTALL_MS, newProject, packedTarball } from '../../../support/installed.ts'
 import { whyNoPostgres } from '../../../support/postgres.ts'
 import { audit, tally } from './support/audit.ts'
 import { seeds } from './support/in-mesh.ts'
@@ -19,8 +19,8 @@ describe.skipIf(reason !== undefined)(
     let workspace: string
 
     beforeAll(async () => {
-      bare = await newProject()
-      workspace = await newBankProject()
+      await packedTarball()
+      ;[bare, workspace] = await Promise.all([newProject(), newBankProject()])
     }, 2 * INSTALL_MS)
     afterAll(async () => {
       for (const folder of [bare, workspace]) await rm(folder, { recursive: true, force: true })
