@@ -5,6 +5,7 @@ import type { Store } from '../../../../../features/store/store.ts'
 import { cutOff, openTestMesh, type TestActor } from '../../../../../testing/index.ts'
 import { seeded, shuffled, wholeBetween } from '../../../../simulator/rng.ts'
 import { eventually } from '../../../../support/eventually.ts'
+import { deadline } from '../../../../support/headroom.ts'
 import { accounts, archives } from '../fixtures/accounts.ts'
 import { type Call, readBooks, work } from '../fixtures/teller.ts'
 import { UnreliableStore } from '../fixtures/unreliable-store.ts'
@@ -12,9 +13,11 @@ import { audit, type Findings, tally } from './audit.ts'
 
 const MEMBERS = 3
 const TELLERS = 12
-/** Calls that end during a fault, and between two. */
+/** Calls that end during a fault, and that return between two. */
 const STEP_CALLS = 24
 const STEP_MS = 20_000
+/** Short, because a held commit stops its callers for this long. */
+const CALL_MS = 125
 
 export interface MeshRun {
   readonly findings: Findings
@@ -41,18 +44,26 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
   const branch = await mesh.startActor('branch')
 
   const calls = new Map<string, Call>()
-  let [ended, isOver] = [0, false]
+  const counts = { ended: 0, returned: 0 }
+  let isOver = false
   const report = (call: Call): void => {
     calls.set(call.serial, call)
-    if (call.end !== undefined) ended++
+    if (call.end !== undefined) counts.ended++
+    if (call.end?.outcome === 'returned') counts.returned++
   }
   const tellers = Array.from({ length: TELLERS }, async (_, i) => {
-    const shift = { name: `t${i}`, random: seeded(random() * 2 ** 32), timeoutMs: 250, pauseMs: 5, report }
+    const shift = {
+      name: `t${i}`,
+      random: seeded(random() * 2 ** 32),
+      timeoutMs: deadline(CALL_MS),
+      pauseMs: 5,
+      report,
+    }
     await (i % 2 === 0 ? mesh : branch).act(() => work({ ...shift, isOver: () => isOver }))
   })
-  const someCalls = async (): Promise<void> => {
-    const goal = ended + STEP_CALLS
-    await eventually('calls go on', () => ended >= goal, STEP_MS)
+  const someCalls = async (how: keyof typeof counts = 'ended'): Promise<void> => {
+    const goal = counts[how] + STEP_CALLS
+    await eventually(`more calls have ${how}`, () => counts[how] >= goal, STEP_MS)
   }
   const replace = async (at: number, how: 'die' | 'leave'): Promise<void> => {
     await members[at]![how]()
@@ -76,7 +87,7 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
   try {
     for (let round = 0; round < rounds; round++)
       for (const fault of shuffled(random, faults)) {
-        await someCalls()
+        await someCalls('returned')
         await fault(wholeBetween(random, 0, MEMBERS - 1))
       }
   } finally {
