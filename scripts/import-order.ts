@@ -24,7 +24,7 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   rpc: ['stats', 'codec', ['wire', 'flow', 'functions', 'access', 'streams'], 'guest', 'tracing', ['callee', 'caller']],
   discovery: ['records', 'core', 'rendezvous', 'shell', 'seeds', 'lookup', 'arbiter', 'admission'],
   nursery: ['events', 'process', 'runtime', 'placement', 'spawn', 'supervision', 'inspect'],
-  features: ['grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
+  features: ['store', 'grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
   patterns: ['operators', 'service'],
   startup: ['runtime', 'root', 'child'],
   cli: ['output', 'input', 'mesh', 'model', 'nng', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
