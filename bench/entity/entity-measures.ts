@@ -7,7 +7,11 @@ type Line = [metric: string, name: string, unit: string, ...Target[]]
 export const ENTITY_MEASURES: readonly Measure[] = [
   measure('many', compared('1,000 keys', [atLeast(8)], [atLeast(1.3)])),
   measure('one', compared('one key in turn', [atLeast(1)], [])),
-  measure('sqlite', grown('SQLite')),
+  measure('sqlite', [...grown('SQLite'),
+    ['heap', '  heap that a million keys add', 'MiB', { of: 'value', atMost: ENTITY_CACHE_BYTES / 2 ** 20 }],
+    ['small', '  resident memory with 1,000 keys', 'MiB'],
+    ['large', '  resident memory with a million', 'MiB'],
+]),
   measure('postgres', grown('PostgreSQL')),
 ]
 
@@ -30,9 +34,6 @@ function grown(store: string): Line[] {
       [`rate${i + 1}`, `  ${keys} keys`, 'calls/s'],
       [`kept${i + 1}`, '    over a tenth of them', '×', atLeast(0.7)],
     ]),
-    ['heap', '  heap that a million keys add', 'MiB', { of: 'value', atMost: ENTITY_CACHE_BYTES / 2 ** 20 }],
-    ['small', '  resident memory with 1,000 keys', 'MiB'],
-    ['large', '  resident memory with a million', 'MiB'],
   ]
 }
 

@@ -28,9 +28,9 @@ class Subject {
     this.#counts = new Uint32Array(keys)
   }
 
-  /** Reads each key once, so that no turn pays for a first use. */
-  async warm(): Promise<this> {
-    await inParallel(this.#counts.keys(), 4 * IN_FLIGHT, (key) => this.#counters.read(key))
+  /** Reads the first keys once, so that no turn pays for a first use. */
+  async warm(keys = Infinity): Promise<this> {
+    await inParallel(this.#counts.keys().take(keys), 16 * IN_FLIGHT, (key) => this.#counters.read(key))
     return this
   }
 
@@ -91,7 +91,8 @@ async function startMember(nursery: Nursery, name: StoreName, step: number): Pro
     increment: (key) => entities.get(String(key)).run(increment),
     read: (key) => entities.get(String(key)).run(read),
   }
-  return { portal, subject: await new Subject(calls, KEYS[step]!).warm() }
+  // The cache is the same for both stores, so only one takes the time to fill it.
+  return { portal, subject: await new Subject(calls, KEYS[step]!).warm(name === 'sqlite' ? Infinity : KEYS[2]) }
 }
 
 async function main(nursery: Nursery): Promise<void> {
