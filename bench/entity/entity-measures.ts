@@ -7,11 +7,12 @@ type Line = [metric: string, name: string, unit: string, ...Target[]]
 export const ENTITY_MEASURES: readonly Measure[] = [
   measure('many', compared('1,000 keys', [atLeast(8)], [atLeast(1.3)])),
   measure('one', compared('one key in turn', [atLeast(1)], [])),
-  measure('sqlite', [...grown('SQLite'),
+  measure('sqlite', [
+    ...grown('SQLite'),
     ['heap', '  heap that a million keys add', 'MiB', { of: 'value', atMost: ENTITY_CACHE_BYTES / 2 ** 20 }],
     ['small', '  resident memory with 1,000 keys', 'MiB'],
     ['large', '  resident memory with a million', 'MiB'],
-]),
+  ]),
   measure('postgres', grown('PostgreSQL')),
 ]
 
