@@ -21,7 +21,14 @@ export const PAIRS = {
   entity: { file: '../entity/entity.ts', env: {} },
   'roots-tcp': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'tcp' } },
   'bare-tcp': { file: '../floors/tcp.ts', env: {} },
-  'roots-ws': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'ws' } },
+  'roots-ws': {
+    file: '../transport/roots.ts',
+    env: { GREENROOM_BENCH_SCHEME: 'ws', GREENROOM_BENCH_DIALLER: 'caller' },
+  },
+  'roots-ws-up': {
+    file: '../transport/roots.ts',
+    env: { GREENROOM_BENCH_SCHEME: 'ws', GREENROOM_BENCH_DIALLER: 'callee' },
+  },
   'bare-ws': { file: '../floors/websocket.ts', env: {} },
   'roots-sp': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'sp+tcp' } },
   'bare-sp': { file: '../floors/nanomsg.ts', env: {} },

@@ -9,7 +9,9 @@ import { actors, answer, echo, items, pieces } from '../actors.ts'
 import { serveCommands } from '../driver.ts'
 import type { Subject } from '../subject.ts'
 
-const listen = [`${process.env['GREENROOM_BENCH_SCHEME']}://127.0.0.1:0`]
+// A root without an address has to dial.
+const isDialler = process.env['GREENROOM_BENCH_DIALLER'] === (process.argv[2] ?? 'caller')
+const listen = isDialler ? [] : [`${process.env['GREENROOM_BENCH_SCHEME']}://127.0.0.1:0`]
 const options = { mesh: 'transport', listen, profile: 'lan' } as const
 
 async function call(): Promise<void> {

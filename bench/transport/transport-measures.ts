@@ -6,11 +6,30 @@ const TRANSPORTS = [
   ['sp', 'nanomsg'],
 ] as const
 
+const BULK_TARGETS: readonly Target[] = [{ of: 'ratio', atLeast: 0.5 }]
+const BULK = measure(
+  'transport-bulk',
+  'bulk',
+  'MB/s',
+  (windowMs) => ({ type: 'pull', kind: 'pieces', windowMs }),
+  BULK_TARGETS,
+)
+/** Only the dialling end of a WebSocket masks, so that direction has its own row. */
+const BULK_FROM_DIALLER: RowPlan = {
+  id: 'transport-bulk-ws-up',
+  name: 'WebSocket bulk from the dialler (ratio to TCP)',
+  unit: 'MB/s',
+  metric: 'rate',
+  ours: 'roots-ws-up',
+  base: 'roots-tcp',
+  targets: BULK_TARGETS,
+}
+
 export const TRANSPORT_MEASURES: readonly Measure[] = [
   measure('transport-64', '64 in flight', 'calls/s', (windowMs) => ({ type: 'calls', inFlight: 64, windowMs }), [
     { of: 'ratio', atLeast: 0.4 },
   ]),
-  measure('transport-bulk', 'bulk', 'MB/s', (windowMs) => ({ type: 'pull', kind: 'pieces', windowMs }), []),
+  { ...BULK, pairs: [...BULK.pairs, 'roots-ws-up'], rows: [...BULK.rows, BULK_FROM_DIALLER] },
 ]
 
 function measure(

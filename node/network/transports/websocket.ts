@@ -12,7 +12,7 @@ import { RelayUnreachable } from '../nat/relay-unreachable.ts'
 // Proxies close connections that are silent, commonly after 30 or 60 s.
 export const WEBSOCKET_PING_MS = 10_000
 /** One WebSocket message. Larger values are split. @limit WebSocket and nanomsg */
-// Peers send at most one Noise frame of 64 KiB in each.
+// Peers send at most 96 KiB in each.
 export const MAX_WEBSOCKET_MESSAGE_BYTES = 1024 * 1024
 
 /** libp2p's WebSocket transport, with a keep-alive. */
@@ -34,6 +34,7 @@ async function connect(address: Multiaddr, { signal, onProgress }: DialTransport
     maxPayload: MAX_WEBSOCKET_MESSAGE_BYTES,
     // Encrypted bytes do not compress.
     perMessageDeflate: false,
+    generateMask: needsMask(url) ? undefined : (mask) => mask.fill(0),
     finishRequest: (request) => {
       request.once('socket', (socket) => socket.once('connect', () => onProgress?.(new CustomEvent(SOCKET_CONNECTED))))
       request.end()
@@ -52,6 +53,15 @@ async function connect(address: Multiaddr, { signal, onProgress }: DialTransport
     const Failure = isSecure || hasPath ? RelayUnreachable : Error
     throw new Failure(`cannot connect to ${url}: ${describeError(cause)}`, { cause })
   }
+}
+
+/**
+ * `ws` masks byte by byte, at three times the cipher's cost, but skips a mask of zeros. Masks protect caches that
+ * intercept plain HTTP, so they stay random on its port. See docs/security.md.
+ */
+export function needsMask(url: string): boolean {
+  const { protocol, port } = new URL(url)
+  return protocol === 'ws:' && port === ''
 }
 
 /** Both ends ping and neither waits for an answer, so the connection of a busy peer stays open. */

@@ -22,8 +22,8 @@ export async function echoHost(
   return { ...network, [Symbol.asyncDispose]: async () => await network.stop() }
 }
 
-export async function expectEcho(connection: Connection, size = 100): Promise<void> {
-  const sent = randomBytes(size)
+export async function expectEcho(connection: Connection, content: number | Buffer = 100): Promise<void> {
+  const sent = typeof content === 'number' ? randomBytes(content) : content
   const stream = await connection.newStream(ECHO)
   stream.send(Buffer.from(sent))
   const chunks: Uint8Array[] = []
@@ -31,7 +31,7 @@ export async function expectEcho(connection: Connection, size = 100): Promise<vo
   for await (const chunk of stream) {
     chunks.push(chunk.subarray())
     received += chunk.byteLength
-    if (received >= size) break
+    if (received >= sent.length) break
   }
   expect(Buffer.concat(chunks).equals(sent)).toBe(true)
 }
