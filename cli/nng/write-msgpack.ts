@@ -1,6 +1,7 @@
 import { encode } from '../../rpc/codec/codec.ts'
 import {
   MAX_HEAD_BYTES,
+  roomForText,
   writeArrayHead,
   writeMapHead,
   writeNumber,
@@ -54,9 +55,8 @@ class MsgpackWriter {
   }
 
   #text(text: string): void {
-    const size = Buffer.byteLength(text)
-    this.#reserve(MAX_HEAD_BYTES + size)
-    this.#end = writeText(this.#bytes, this.#end, text, size)
+    this.#reserve(roomForText(text))
+    this.#end = writeText(this.#bytes, this.#end, text)
   }
 
   #number(value: number): void {

@@ -1,6 +1,6 @@
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { decode, encode } from '../../rpc/codec/codec.ts'
-import { MAX_HEAD_BYTES, writeArrayHead, writeText } from '../../rpc/codec/write-primitives.ts'
+import { MAX_HEAD_BYTES, roomForText, writeArrayHead, writeText } from '../../rpc/codec/write-primitives.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
@@ -119,9 +119,8 @@ function encodeRecord(record: ActorRecord): Uint8Array {
 /** A record is plain msgpack. `encode` would use an extension for a string with a byte order mark or a lone surrogate. */
 function writeField(value: unknown): Uint8Array {
   if (typeof value === 'string') {
-    const size = Buffer.byteLength(value)
-    const bytes = Buffer.allocUnsafe(MAX_HEAD_BYTES + size)
-    return bytes.subarray(0, writeText(bytes, 0, value, size))
+    const bytes = Buffer.allocUnsafe(roomForText(value))
+    return bytes.subarray(0, writeText(bytes, 0, value))
   }
   if (!Array.isArray(value)) return encode(value)
   const head = Buffer.allocUnsafe(MAX_HEAD_BYTES)

@@ -6,7 +6,7 @@ import { encodeErrorValue } from './error-codec.ts'
 import { ErrorValue } from './error-value.ts'
 import { ARRAY_BUFFER, bigintToBytes, DATA_VIEW, EXTENSION, FIRST_RECORD } from './msgpack.ts'
 import {
-  MAX_HEAD_BYTES,
+  roomForText,
   SHORT_TEXT_BYTES,
   writeArrayHead,
   writeMapHead,
@@ -95,9 +95,8 @@ export class ValueWriter {
 
   #otherText(text: string): void {
     if (!isPlainText(text)) return this.#value(toGraph(text, 'a string', 0))
-    const size = Buffer.byteLength(text)
-    this.#reserve(MAX_HEAD_BYTES + size)
-    this.#end = writeText(this.#bytes, this.#end, text, size)
+    this.#reserve(roomForText(text))
+    this.#end = writeText(this.#bytes, this.#end, text)
   }
 
   #array(items: readonly unknown[]): void {

@@ -76,10 +76,25 @@ export function writeShortText(bytes: Buffer, at: number, text: string): number 
   return size < SHORT_TEXT ? end : 0
 }
 
-/** @param size the string's length in UTF-8 */
-export function writeText(bytes: Buffer, at: number, text: string, size: number): number {
-  let start = at + 1
+/** Above this length, reserving for the longest encoding would waste more than measuring the string costs. */
+const UNMEASURED_TEXT = 16 * 1024
+
+/** The room that {@link writeText} needs. */
+export function roomForText(text: string): number {
+  return MAX_HEAD_BYTES + (text.length > UNMEASURED_TEXT ? Buffer.byteLength(text) : 3 * text.length)
+}
+
+/** Writes a string in one pass. Its bytes move if it needs a longer header than ASCII of that length. */
+export function writeText(bytes: Buffer, at: number, text: string): number {
+  const guess = at + textHeadBytes(text.length)
+  const size = bytes.write(text, guess)
+  const start = at + textHeadBytes(size)
+  if (start !== guess) bytes.copyWithin(start, guess, guess + size)
   if (size < SHORT_TEXT) bytes[at] = 0xa0 | size
-  else start = writeSized(bytes, at, 0xd9, size)
-  return start + bytes.write(text, start, size, size === text.length ? 'latin1' : 'utf8')
+  else writeSized(bytes, at, 0xd9, size)
+  return start + size
+}
+
+function textHeadBytes(size: number): number {
+  return size < SHORT_TEXT ? 1 : size < 0x100 ? 2 : size < 0x10000 ? 3 : 5
 }

@@ -3,6 +3,7 @@ import { encodeInPlace } from '../codec/codec.ts'
 import { Encoded } from '../codec/value-writer.ts'
 import {
   MAX_HEAD_BYTES,
+  roomForText,
   SHORT_TEXT_BYTES,
   writeArrayHead,
   writeNumber,
@@ -15,6 +16,8 @@ export const HEADER_BYTES = 4
 /** Bounds of a slab's size, which follows the size of the batches. */
 const MIN_SLAB_BYTES = 4 * 1024
 const MAX_SLAB_BYTES = 64 * 1024
+/** Room after a large value, so that the fields that follow it do not move it again. */
+const SPARE_BYTES = 1024
 
 /**
  * Writes length-prefixed frames into a slab that is sent without copying.
@@ -150,10 +153,9 @@ export class FrameWriter {
       this.#end = end
       return
     }
-    const size = Buffer.byteLength(text)
-    if (size > this.#limit) throw tooLarge(size, this.#limit)
-    this.#reserve(MAX_HEAD_BYTES + size)
-    this.#end = writeText(this.#slab, this.#end, text, size)
+    if (text.length > this.#limit) throw tooLarge(Buffer.byteLength(text), this.#limit)
+    this.#reserve(roomForText(text))
+    this.#end = writeText(this.#slab, this.#end, text)
   }
 
   #other(value: unknown): void {
@@ -171,7 +173,7 @@ export class FrameWriter {
     const waiting = this.#end - this.#start
     const wanted = Math.max(MIN_SLAB_BYTES, Math.min(MAX_SLAB_BYTES, 8 * (waiting + bytes)))
     // A slice of Node's buffer pool would keep the pool's whole 64 KiB alive for as long as the stream is idle.
-    const slab = Buffer.allocUnsafeSlow(Math.max(wanted, 2 * waiting + bytes))
+    const slab = Buffer.allocUnsafeSlow(Math.max(wanted, 2 * waiting + bytes + SPARE_BYTES))
     slab.set(this.#slab.subarray(this.#start, this.#end))
     this.#frame -= this.#start
     this.#end = waiting
