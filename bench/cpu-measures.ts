@@ -23,6 +23,8 @@ export const CPU_MEASURES: readonly Measure[] = [
   againstJson('records-20', 'CPU to echo 20 records (fork with JSON)', 1.2),
   againstJson('records-1000', '  1,000 records', 1.2),
   againstJson('records-20000', '  20,000 records', 1.2),
+  againstJson('texts', '  1,500 records with a sentence or two', 1.3),
+  againstJson('texts-accents', '  the same with accents', 1.3),
   againstJson('dictionary', '  a dictionary of 10,000 keys'),
   againstJson('text', '  1 MB of text'),
   againstJson('floats', '  a Float64Array of 100,000'),

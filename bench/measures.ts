@@ -15,17 +15,20 @@ import { GUEST_MEASURES } from './guest/guest-measures.ts'
 const BYTE_FLOORS = ['libp2p', 'tcp', 'tls'] as const
 const FLOORS = [...BYTE_FLOORS, 'ipc'] as const
 const STOCK = { ours: 'stock' } as const
+const NEAR_TLS = { base: 'tls', targets: [{ of: 'ratio', atLeast: 0.85 }] } as const
 
 /** All benchmarks. A missed target is reported but does not fail the run. */
 export const MEASURES: readonly Measure[] = [
   {
     id: 'calls-1',
-    pairs: ['greenroom', 'stock', ...FLOORS],
+    pairs: ['greenroom', 'embedded', 'stock', ...FLOORS],
     command: (windowMs) => ({ type: 'calls', inFlight: 1, windowMs }),
     rows: [
       row('calls-1', 'calls, 1 in flight', 'calls/s', 'rate', { targets: [{ of: 'ratio', atLeast: 1.5 }] }),
       row('calls-1-p50', '  its median', 'µs', 'p50'),
       row('calls-1-p99', '  its 99th percentile', 'µs', 'p99'),
+      row('calls-1-tls', '  the rate over a bare TLS socket', 'calls/s', 'rate', NEAR_TLS),
+      row('calls-1-embedded', '  the same as under joinMesh', 'calls/s', 'rate', { ...NEAR_TLS, ours: 'embedded' }),
       row('calls-1-stock', 'calls, 1 in flight, stock path', 'calls/s', 'rate', {
         ...STOCK,
         targets: [{ of: 'ratio', atLeast: 0.9 }],
@@ -36,7 +39,10 @@ export const MEASURES: readonly Measure[] = [
     id: 'calls-64',
     pairs: ['greenroom', ...FLOORS],
     command: (windowMs) => ({ type: 'calls', inFlight: 64, windowMs }),
-    rows: [row('calls-64', 'calls, 64 in flight', 'calls/s', 'rate', { targets: [{ of: 'ratio', atLeast: 0.7 }] })],
+    rows: [
+      row('calls-64', 'calls, 64 in flight', 'calls/s', 'rate', { targets: [{ of: 'ratio', atLeast: 0.7 }] }),
+      row('calls-64-tls', '  over a bare TLS socket', 'calls/s', 'rate', NEAR_TLS),
+    ],
   },
   {
     id: 'calls-256',

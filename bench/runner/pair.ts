@@ -6,6 +6,7 @@ import type { Command, Reading, Reply } from '../driver.ts'
 /** The systems under test: greenroom, greenroom without its fast path, a large mesh, several hosts, and the floors. */
 export const PAIRS = {
   greenroom: { file: '../greenroom.ts', env: {} },
+  embedded: { file: '../greenroom.ts', env: { GREENROOM_BUSY_POLL: 'off', GREENROOM_EARLY_GC: 'off' } },
   stock: { file: '../greenroom.ts', env: { GREENROOM_FAST_PATH: 'off' } },
   metrics: { file: '../greenroom.ts', env: { GREENROOM_BENCH_METRICS: '127.0.0.1:0' } },
   unmetered: { file: '../greenroom.ts', env: {} },
