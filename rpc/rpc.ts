@@ -135,8 +135,8 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
   const serves = options.serves !== false
   caller.canLend = serves
   const refuse = (stream: Stream): void => stream.abort(new Error('this peer does not serve calls'))
-  await network.handle(LANE_PROTOCOL, (stream, peer) =>
-    serves ? callee.acceptLane(libp2pWire(stream, owners.of(peer)), peer) : refuse(stream),
+  await network.handle(LANE_PROTOCOL, (stream, peer, connection) =>
+    serves ? callee.acceptLane(libp2pWire(stream, owners.of(peer, connection)), peer) : refuse(stream),
   )
   await network.handle(STREAM_PROTOCOL, (stream, peer, connection) =>
     serves ? callee.acceptStream(libp2pWire(stream, owners.of(peer, connection)), peer) : refuse(stream),

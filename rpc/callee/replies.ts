@@ -8,9 +8,9 @@ import { HeapBudget } from '../codec/heap-budget.ts'
 import { Encoded } from '../codec/value-writer.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import type { PeerAuth } from '../wire/tree-auth.ts'
-import { encodeAhead, isLarge, sendFrame, sendResult } from '../wire/lane-frames.ts'
+import { encodeAhead, isLarge, laneLimit, sendFrame, sendResult } from '../wire/lane-frames.ts'
 import { isTooLargeForLane, offerLargeOutcome } from '../streams/large-values.ts'
-import { FAILURE, LARGE_OUTCOME, MAX_PIECE_BYTES, PART_RESULT, RESULT } from '../wire/protocol.ts'
+import { FAILURE, LARGE_OUTCOME, PART_RESULT, RESULT } from '../wire/protocol.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import type { CallOutcome } from '../stats/stats.ts'
 import { isStream } from '../streams/stream-sources.ts'
@@ -49,17 +49,18 @@ export class Replies {
 
   succeed(task: Task, value: unknown): void {
     if (this.#frames.full) return this.#whenDrained(task, () => this.succeed(task, value))
+    const limit = laneLimit(this.#frames)
     let ready: unknown
     try {
       // A gateway encodes its results itself.
       const isEncoded = value instanceof Encoded
       ready = isEncoded ? value : transferable(value, `the result of ${task.functionId}`)
-      const encoded = isEncoded ? value : encodeAhead(ready)
-      if (isLarge(encoded)) {
+      const encoded = isEncoded ? value : encodeAhead(ready, limit)
+      if (isLarge(encoded, limit)) {
         void this.#succeedBesideLane(task, encoded)
         return
       }
-      sendResult(this.#frames, task.id, encoded, MAX_PIECE_BYTES)
+      sendResult(this.#frames, task.id, encoded, limit)
     } catch (error) {
       if (isTooLargeForLane(error)) {
         void this.#succeedBesideLane(task, ready)
@@ -93,7 +94,7 @@ export class Replies {
     // The caller already has its own argument's error and needs only the index.
     const fidelity = SourceRaised.is(raised) ? 'brief' : 'full'
     try {
-      sendFrame(this.#frames, this.#failure(task, raised, fidelity), MAX_PIECE_BYTES)
+      sendFrame(this.#frames, this.#failure(task, raised, fidelity), laneLimit(this.#frames))
     } catch (cause) {
       void this.#failBesideLane(task, raised, outcome, cause)
       return

@@ -298,7 +298,7 @@ export class Lane implements CallLane {
     call.sent(this, id, frames.batch)
     this.#inFlight.add(call)
     if (this.#traffic !== undefined) this.#traffic.calls += 1
-    if (large === undefined) return
+    if (large === undefined) return frames.flushIfMany()
     const onFailure = (error: unknown): void => void this.#onTransferFailure(call, error)
     this.#uploads.set(call, sendLargeArguments(call, this.peer, large, this.#options.openPart, onFailure))
   }

@@ -219,7 +219,7 @@ export class PreopenedWires {
     const signal = LoopTimer.signal(PREOPEN_TIMEOUT_MS)
     try {
       const connection = await this.#network.reach(id, [], signal)
-      return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id))
+      return libp2pWire(await connection.newStream(LANE_PROTOCOL, { signal }), this.#owners.of(id, connection))
     } catch {
       // The first call opens its own wire and reports any error.
       return undefined

@@ -2,10 +2,10 @@ import { now } from '../../node/scopes/clock.ts'
 import { isPortal } from '../access/loans.ts'
 import { decode, encode } from '../codec/codec.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
-import { encodeAhead, isLarge, sendCall } from '../wire/lane-frames.ts'
+import { encodeAhead, isLarge, laneLimit, sendCall } from '../wire/lane-frames.ts'
 import { encodeArguments, isTooLargeForLane } from '../streams/large-values.ts'
 import type { PendingCall } from './pending-call.ts'
-import { CALL, MAX_PIECE_BYTES } from '../wire/protocol.ts'
+import { CALL } from '../wire/protocol.ts'
 import { isPlain, MAX_VALUE_DEPTH, transferable } from '../codec/transferable.ts'
 import type { ValueGraph } from '../codec/encode-graph.ts'
 
@@ -31,16 +31,17 @@ export function copyArguments(args: readonly unknown[]): unknown[] {
 export function sendRequest(frames: FrameStream, id: number, call: PendingCall): Uint8Array | undefined {
   const { functionId, args, kind, streams, trace } = call
   const timeoutMs = remaining(call.deadline)
-  const encoded = encodeAhead(args)
-  if (!isLarge(encoded)) {
+  const limit = laneLimit(frames)
+  const encoded = encodeAhead(args, limit)
+  if (!isLarge(encoded, limit)) {
     try {
-      sendCall(frames, id, functionId, encoded, timeoutMs, kind!, streams, MAX_PIECE_BYTES, trace)
+      sendCall(frames, id, functionId, encoded, timeoutMs, kind!, streams, limit, trace)
       return undefined
     } catch (error) {
       if (!isTooLargeForLane(error)) throw error
     }
   }
-  const large = encodeArguments(isLarge(encoded) ? encoded : args, functionId)
+  const large = encodeArguments(isLarge(encoded, limit) ? encoded : args, functionId)
   const rest = trace === undefined ? [] : [trace]
   frames.send([CALL, id, functionId, null, timeoutMs, kind, streams ?? [], ...rest])
   return large

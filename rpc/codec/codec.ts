@@ -5,7 +5,7 @@ import { transferable } from './transferable.ts'
 import { ValueReader } from './value-reader.ts'
 import { ValueWriter } from './value-writer.ts'
 
-/** A larger message takes the writer's buffer with it, which also bounds the memory kept between messages. */
+/** By default, a larger message takes the writer's buffer with it, which bounds the memory kept between messages. */
 export const MAX_SHARED_BYTES = 128 * 1024
 
 /** Unset while it writes, because an error's getter may encode another value. */
@@ -21,12 +21,12 @@ export function encode(value: unknown): Uint8Array {
   return bytes.byteLength > MAX_SHARED_BYTES ? bytes : Buffer.from(bytes)
 }
 
-/** Like {@link encode}, but the next encoding overwrites a result of up to {@link MAX_SHARED_BYTES}. */
-export function encodeInPlace(value: unknown): Uint8Array {
+/** Like {@link encode}, but the next encoding overwrites a result of up to `sharedBytes`. */
+export function encodeInPlace(value: unknown, sharedBytes: number = MAX_SHARED_BYTES): Uint8Array {
   const writer = idleWriter ?? new ValueWriter()
   idleWriter = undefined
   const bytes = writer.write(value)
-  if (bytes.byteLength <= MAX_SHARED_BYTES) idleWriter = writer
+  if (bytes.byteLength <= sharedBytes) idleWriter = writer
   return bytes
 }
 

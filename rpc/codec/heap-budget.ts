@@ -21,7 +21,7 @@ export const SMALL_VALUE_BYTES = 1024
 // The rights for such a request cannot be checked before it is decoded.
 export const MAX_UNCHECKED_BYTES = 4 * 1024 * 1024
 
-/** The share for a value that is not an argument, however many calls run. Any result that fits a lane needs less. */
+/** The share for a value that is not an argument, however many calls run. Any result of one piece needs less. */
 const MIN_HEAP_SHARE = 0.125
 /** How much larger a value is while it is sent on as a graph. */
 const GRAPH_FACTOR = 4

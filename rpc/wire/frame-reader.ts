@@ -1,4 +1,5 @@
 import { LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
+import { release } from '../../node/network/libp2p-internals/fast-path/release.ts'
 import { BYTES_HEAD, type BytesFrame, bytesFrame } from './bytes-frame.ts'
 import { decode } from '../codec/codec.ts'
 import { HeapMeter } from '../codec/heap-budget.ts'
@@ -72,6 +73,7 @@ export class FrameReader {
     const at = this.#parse(data, this.#filling === undefined ? 0 : this.#fill(data, 0))
     this.#chunkBytes = this.#stopped || this.#filling !== undefined ? 0 : data.byteLength - at
     if (this.#chunkBytes > 0) this.#chunks.push(at === 0 ? data : data.subarray(at))
+    else if (data !== bytes) release(data)
     return this.#chunkBytes > 0
   }
 
@@ -149,7 +151,7 @@ export class FrameReader {
 }
 
 function concat(parts: readonly Uint8Array[], bytes: number): Uint8Array {
-  const whole = new Uint8Array(bytes)
+  const whole = Buffer.allocUnsafeSlow(bytes)
   let at = 0
   for (const part of parts) {
     whole.set(part, at)

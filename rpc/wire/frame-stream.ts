@@ -12,8 +12,13 @@ import type { Wire } from './wire.ts'
 export const MAX_QUEUED_BYTES = 16 * 1024 * 1024
 /** Batch size at which {@link FrameStream.drained} makes senders wait. */
 const FULL_BATCH_BYTES = 1024 * 1024
+/** Frames in the first part of a burst. Fewer take less time to handle than their write. */
+const FIRST_PART_FRAMES = 32
 /** A payload of this size or more is sent immediately, without being copied into the batch. */
 const UNCOPIED_BYTES = 32 * 1024
+
+/** The receive window of a wire within a host that carries large frames. Half of it is renewed at a time. */
+const LOCAL_WINDOW_BYTES = MAX_FRAME_BYTES
 
 /** Receives the frames and events of a {@link FrameStream}. */
 export interface FrameHandler extends FrameReceiver {
@@ -36,7 +41,15 @@ export class FrameStream implements Stallable {
   readonly #creditBytes: number
   readonly #writer = new FrameWriter(MAX_FRAME_BYTES)
   readonly #reader: FrameReader
-  readonly #flushLater = (): void => this.#flush()
+  readonly #flushLater = (): void => {
+    this.#flushing = false
+    this.#burst = 0
+    this.#burstPart = FIRST_PART_FRAMES
+    this.#flush()
+  }
+  /** Frames in the current part of a burst, and how many end it. */
+  #burst = 0
+  #burstPart = FIRST_PART_FRAMES
   /** Byte totals, excluding queued frames. */
   bytesReceived = 0
   bytesSent = 0
@@ -64,6 +77,15 @@ export class FrameStream implements Stallable {
 
   get closed(): boolean {
     return this.#closed
+  }
+
+  /** Whether the bytes stay within this host. */
+  get isLocal(): boolean {
+    return this.#wire.isLocal === true
+  }
+
+  get queuedBytes(): number {
+    return this.#writer.length
   }
 
   /** Sequence number of the batch being filled. No part of that batch has been sent. */
@@ -214,8 +236,18 @@ export class FrameStream implements Stallable {
     if (!this.#blocked) this.#flush()
   }
 
+  /**
+   * Sends the start of a long burst of frames ahead, so that the peer works on it while this side writes the rest. Call
+   * it after each frame. The parts double in size, because each costs a write.
+   */
+  flushIfMany(): void {
+    if (++this.#burst < this.#burstPart) return
+    this.#burst = 0
+    this.#burstPart *= 2
+    this.flush()
+  }
+
   #flush(): void {
-    this.#flushing = false
     if (this.#closed || this.#writer.length === 0) return
     const bytes = this.#writer.take()
     this.bytesSent += bytes.byteLength
@@ -271,6 +303,8 @@ export class FrameStream implements Stallable {
     if (unfinished !== before) {
       if (unfinished === 0) unwatchStall(this)
       else watchStall(this)
+      // Yamux's first window would cut every large frame into several round trips.
+      if (bytes.byteLength >= UNCOPIED_BYTES && this.isLocal) this.#wire.widen?.(LOCAL_WINDOW_BYTES)
     }
     return kept
   }

@@ -1,6 +1,14 @@
 import type { FrameStream } from './frame-stream.ts'
 import type { FrameWriter } from './frame-writer.ts'
-import { CALL, type CallKind, isCount, RESULT, type StreamArgument } from './protocol.ts'
+import {
+  CALL,
+  type CallKind,
+  isCount,
+  MAX_LOCAL_LANE_BYTES,
+  MAX_PIECE_BYTES,
+  RESULT,
+  type StreamArgument,
+} from './protocol.ts'
 import { encodeInPlace, MAX_SHARED_BYTES } from '../codec/codec.ts'
 import { isPlain } from '../codec/transferable.ts'
 import { Encoded } from '../codec/value-writer.ts'
@@ -12,6 +20,15 @@ import { Encoded } from '../codec/value-writer.ts'
 const PLAIN = 0x96
 const TRACED = 0x98
 const VALUE = [0xa5, ...Buffer.from('value')]
+
+/**
+ * The size of the largest call or reply that travels on a lane. Larger ones get a stream, so that they do not hold up
+ * cancels and other calls. Within a host, opening a stream costs more than that wait, so each batch may begin with a
+ * larger one. Several would fill the lane, and later calls would wait with arguments that are not copied yet.
+ */
+export function laneLimit(frames: FrameStream): number {
+  return frames.isLocal && frames.queuedBytes < MAX_PIECE_BYTES ? MAX_LOCAL_LANE_BYTES : MAX_PIECE_BYTES
+}
 
 /**
  * Queues a CALL and returns its size.
@@ -81,23 +98,24 @@ export function sendFrame(frames: FrameStream, frame: readonly unknown[], limit:
  * encoding anything else, unless it {@link isLarge}. Small primitives and large bytes are returned as they are,
  * since their size is known.
  */
-export function encodeAhead(value: unknown): unknown {
-  return isSmallPrimitive(value) || isPrimitiveList(value) || hasLargeBytes(value)
+export function encodeAhead(value: unknown, limit: number): unknown {
+  return isSmallPrimitive(value) || isPrimitiveList(value) || hasLargeBytes(value, limit)
     ? value
-    : new Encoded(encodeInPlace(value))
+    : new Encoded(encodeInPlace(value, limit))
 }
 
 /** Whether a result of {@link encodeAhead} is too large for the lane. No later encoding overwrites it. */
-export function isLarge(value: unknown): boolean {
-  return value instanceof Encoded ? isLargeBytes(value.bytes) : hasLargeBytes(value)
+export function isLarge(value: unknown, limit: number): boolean {
+  return value instanceof Encoded ? isLargeBytes(value.bytes, limit) : hasLargeBytes(value, limit)
 }
 
-function hasLargeBytes(value: unknown): boolean {
-  return Array.isArray(value) ? value.length < 16 && value.some(isLargeBytes) : isLargeBytes(value)
+function hasLargeBytes(value: unknown, limit: number): boolean {
+  if (!Array.isArray(value)) return isLargeBytes(value, limit)
+  return value.length < 16 && value.some((item) => isLargeBytes(item, limit))
 }
 
-function isLargeBytes(value: unknown): boolean {
-  return ArrayBuffer.isView(value) && value.byteLength > MAX_SHARED_BYTES
+function isLargeBytes(value: unknown, limit: number): boolean {
+  return ArrayBuffer.isView(value) && value.byteLength > limit
 }
 
 function isSmallPrimitive(value: unknown): boolean {

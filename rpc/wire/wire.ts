@@ -44,6 +44,8 @@ export interface Wire {
   readonly traffic?: PeerTraffic | undefined
   /** The flow control of the wire's connection. Connections that cannot leave the machine have none. */
   readonly link?: FlowLink | undefined
+  /** Whether the connection is a unix socket or named pipe. */
+  readonly isLocal?: boolean | undefined
   /** Raises the transport's own receive window to this many bytes. */
   readonly widen?: (bytes: number) => void
   /** Whether the peer is known to be alive; no timeout ends the wire then. */
@@ -51,7 +53,7 @@ export interface Wire {
 }
 
 /** The counters and callbacks that a wire reports to. */
-export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'link' | 'isPeerAlive'>
+export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'link' | 'isLocal' | 'isPeerAlive'>
 
 /**
  * Wraps a libp2p stream as a wire.
@@ -59,7 +61,8 @@ export type WireOwner = Pick<Wire, 'blame' | 'stats' | 'traffic' | 'link' | 'isP
  * Listeners are attached synchronously. The stream's async iterator is unusable: its queue is unbounded, and it never
  * ends if data and FIN have already arrived.
  */
-export function libp2pWire(stream: Stream, { blame, stats, traffic, link, isPeerAlive }: WireOwner = {}): Wire {
+export function libp2pWire(stream: Stream, owner: WireOwner = {}): Wire {
+  const { stats, traffic, isPeerAlive } = owner
   let closed = false
   const ended = Promise.withResolvers<void>()
   const wire: Wire = {
@@ -88,12 +91,8 @@ export function libp2pWire(stream: Stream, { blame, stats, traffic, link, isPeer
         (error: Error) => stream.abort(error),
       ),
     abort: (error) => stream.abort(error),
-    blame,
-    stats,
-    traffic,
-    link,
     widen: (bytes) => widenStreamWindow(stream, bytes),
-    isPeerAlive,
+    ...owner,
   }
   // Times out a peer that leaves its side open after this side has flushed and closed.
   const halfOpen: Stallable = {
@@ -178,13 +177,14 @@ export class WireOwners {
     return this.#traffic
   }
 
-  /** @param connection the wire's connection; only call streams need it */
+  /** @param connection the wire's connection; only lanes and call streams need it */
   of(peer: string, connection?: Connection): WireOwner {
     return {
       blame: (error: ProtocolError) => this.#violations.report(peer, error),
       stats: this.#stats,
       traffic: this.#trafficOf(peer),
       link: connection && this.#linkOf(connection),
+      isLocal: connection && isUnixSocket(String(connection.remoteAddr)),
       isPeerAlive: () => this.#isAlive(peer),
     }
   }
@@ -206,4 +206,8 @@ export class WireOwners {
     setNewest(this.#traffic, peer, traffic, MAX_PEERS_IN_TRAFFIC)
     return traffic
   }
+}
+
+function isUnixSocket(address: string): boolean {
+  return address.startsWith('/unix/') && !isRelayed(address)
 }

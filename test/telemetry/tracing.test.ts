@@ -107,7 +107,7 @@ describe('a trace', () => {
 
   test('is carried beside arguments and results of every size, by calls whose arguments stream, and by their retries', async () => {
     start()
-    await a.portalTo(b).call('stage#echo', 'x'.repeat(300_000))
+    await a.portalTo(b).call('stage#echo', 'x'.repeat(600_000))
     await a.portalTo(b).run(giveBytes, 300_000)
     await a.portalTo(b).with({ retry: 'idempotent' }).run(add, 1, 2)
     await a.portalTo(b).call('stage#secondArgument', (async function* nothing() {})(), 'x')

@@ -91,7 +91,7 @@ test('without a grant, every kind of request is refused, and the own tree is ser
       const { message } = await refusalOf(portal.run(price))
       expect(message).toContain(`greenroom grant ${currentActor().id} 'call shop#price' --at 'shop' --mesh market`)
       await refusalOf(portal.run(refund, { order: 1 }))
-      await refusalOf(portal.run(refund, new Uint8Array(200_000)))
+      await refusalOf(portal.run(refund, new Uint8Array(600_000)))
       await refusalOf(portal.run(refund, ReadableStream.from([1])))
       await refusalOf(portal.run(refund, root))
       await refusalOf(portal.run(watch).next())

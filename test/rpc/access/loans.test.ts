@@ -57,7 +57,7 @@ test('a lent portal carries values, errors, streams and contexts', async () => {
 
 test('a portal can be lent to a stream, with large arguments, with retries, and onwards', async () => {
   body = async (portal) => await Array.fromAsync(portal.run(doubleAll, ReadableStream.from([3]), portal.only(double)))
-  expect(await borrower.with({ retry: 'idempotent' }).run(use, shop, new Uint8Array(200_000))).toEqual([6])
+  expect(await borrower.with({ retry: 'idempotent' }).run(use, shop, new Uint8Array(600_000))).toEqual([6])
 })
 
 test('a narrowed portal allows only its functions, and no lent portal controls its actor', async () => {

@@ -19,7 +19,7 @@ test('an actor that ends without replies tells its callers which calls never sta
   const portal = caller.portalTo(callee)
   const running = failureOf(portal.run(wait, 'running'))
   await eventually('the call has started', () => started.length === 1)
-  const uploading = failureOf(portal.run(wait, 'uploading', new Uint8Array(200_000)))
+  const uploading = failureOf(portal.run(wait, 'uploading', new Uint8Array(600_000)))
   // The arguments have a stream of their own, which takes a round trip longer than this call on the lane.
   await portal.ping()
   const reason = new Cancelled('the test', 'it had an uncaught error')

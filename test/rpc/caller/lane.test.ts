@@ -69,6 +69,26 @@ test('a lane sends its tree proof together with its first call', async () => {
   ])
 })
 
+test('a burst of calls leaves in parts that double, and in order', async () => {
+  const { wire, start, sent } = open()
+  await start()
+  await eventually('the first call was sent', () => wire.sent.length === 1)
+  await Promise.all(Array.from({ length: 250 }, async (_, i) => await start(undefined, i)))
+  await eventually('all were sent', () => sent().length === 251)
+  expect(wire.sent.slice(1).map((bytes) => unframed(bytes).length)).toEqual([32, 64, 128, 26])
+  expect(sent().map(([, id]) => id)).toEqual(Array.from({ length: 251 }, (_, i) => i + 1))
+})
+
+test('of a burst that the connection ends, only the part that left may have run', async () => {
+  const { wire, start } = open()
+  wire.accepts = false
+  const calls = await Promise.all(Array.from({ length: 32 }, async () => await start()))
+  const late = start().then(({ outcome }) => outcome)
+  wire.onClose?.(new Error('cut'))
+  for (const { outcome } of calls) await expect(outcome).rejects.toMatchObject({ mayHaveRun: true })
+  await expect(late).rejects.toMatchObject({ mayHaveRun: false })
+})
+
 describe('a call', () => {
   test('it travels with its id, arguments, kind, and no deadline when there is none', async () => {
     const { start, sent } = open()

@@ -3,7 +3,7 @@ import { Packr } from 'msgpackr'
 import { expect, test } from 'vitest'
 import { copyValue, decode, encode, MAX_SHARED_BYTES } from '../../../rpc/codec/codec.ts'
 import { Encoded } from '../../../rpc/codec/value-writer.ts'
-import { MAX_PIECE_BYTES } from '../../../rpc/wire/protocol.ts'
+import { MAX_LOCAL_LANE_BYTES, MAX_PIECE_BYTES } from '../../../rpc/wire/protocol.ts'
 import { meshInProcess } from '../../support/mesh-in-process.ts'
 import { randomSource } from '../fixtures/random.ts'
 import { echo, stage } from '../fixtures/stage.ts'
@@ -77,9 +77,23 @@ test('a call encodes a large value once, and carries every size around the limit
     await portal.run(echo, [error, new Uint8Array(size)])
     return reads
   }
-  expect(await readsFor(2 * MAX_PIECE_BYTES)).toBe(await readsFor(1))
+  for (const limit of [MAX_PIECE_BYTES, MAX_LOCAL_LANE_BYTES]) expect(await readsFor(2 * limit)).toBe(await readsFor(1))
   expect(MAX_SHARED_BYTES).toBe(MAX_PIECE_BYTES)
-  const texts = list(12, (i) => String(i % 10).repeat(MAX_PIECE_BYTES + 4 - 5 * i))
+  const texts = [MAX_PIECE_BYTES, MAX_LOCAL_LANE_BYTES].flatMap((limit) =>
+    list(12, (i) => String(i % 10).repeat(limit + 4 - 5 * i)),
+  )
   const values = texts.flatMap((text) => [text, { text }])
+  for (const value of values) expect(await portal.run(echo, value)).toEqual(value)
   expect(await Promise.all(values.map(async (value) => await portal.run(echo, value)))).toEqual(values)
+})
+
+test.each(['a', 'é', '☕', '🎭'])('a text of %s has the shortest header at every length', (letter) => {
+  for (const bytes of [32, 256, 16_384, 65_536])
+    for (const near of [bytes, bytes / Buffer.byteLength(letter)])
+      for (let count = Math.floor(near) - 1; count <= near + 1; count++) {
+        const text = letter.repeat(count)
+        const size = Buffer.byteLength(text)
+        expect(encode(text)).toHaveLength(size + (size < 32 ? 1 : size < 256 ? 2 : size < 65_536 ? 3 : 5))
+        expect(copyValue([text, 1], 'value')).toEqual([text, 1])
+      }
 })
