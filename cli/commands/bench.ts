@@ -2,6 +2,7 @@ import type { ActorRef, MemberSnapshot } from '../../index.ts'
 import { refOf } from '../../nursery/events/observed.ts'
 import { MAX_BENCH_MS } from '../mesh/bench-service.ts'
 import { CommandError, EXIT } from '../command-error.ts'
+import { splitNames } from '../mesh/find-one.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { type BenchNumbers, measure } from '../mesh/measure.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
@@ -39,7 +40,10 @@ export async function bench(given: readonly string[], options: ControlOptions['b
 }
 
 function choose(meshView: MeshView, given: readonly string[]): [from: MemberSnapshot | undefined, to: MemberSnapshot] {
-  const chosen = given.map((one) => checked(meshView.member(one)))
+  const chosen = splitNames(
+    given,
+    meshView.members().map(({ name }) => name),
+  ).map((one) => checked(meshView.member(one)))
   const [first, second] = chosen.length > 0 ? chosen : meshView.members().filter(serves)
   if (first === undefined)
     throw new CommandError(

@@ -1,6 +1,7 @@
 import type { MeshEvent } from '../../index.ts'
 import { includesName } from '../../node/input/names.ts'
 import { CommandError, EXIT } from '../command-error.ts'
+import { possibleNames, splitNames } from '../mesh/find-one.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showEvent } from '../output/show-event.ts'
@@ -13,14 +14,18 @@ export const RECENT_EVENTS = 50
 const MAX_RECENT_EVENTS = 1_000
 
 /** Prints past mesh events, and new ones with `--follow`. Returns the exit code. */
-export async function events(given: readonly string[], options: InspectOptions['events']): Promise<number> {
+export async function events(typed: readonly string[], options: InspectOptions['events']): Promise<number> {
   const { recent = RECENT_EVENTS, follow = false, type, timeout } = options
   return await withMesh(options, async (meshView, output) => {
     const names = meshView.members().map(({ name }) => name)
+    const given = splitNames(typed, names)
     // Keep a name that matches no live actor: the user may want to know why it is gone.
-    const actors = given.map((one) =>
-      includesName(names, one) || isGone(meshView, one, follow) ? one : meshView.member(one).id,
-    )
+    const found = given.flatMap((one) => {
+      if (includesName(names, one)) return one
+      return isGone(meshView, one, follow) ? possibleNames([one]) : meshView.member(one).id
+    })
+    // The name of an actor that is gone may have a comma.
+    const actors = [...found, ...typed.filter((one) => !given.includes(one))]
     // The type filter is applied here, so fetch the whole history.
     const asked = follow || type === undefined ? recent : MAX_RECENT_EVENTS
     const all = meshView.observer.events({

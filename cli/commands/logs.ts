@@ -5,7 +5,7 @@ import { ANSWER_MS } from '../../features/observer/ask-all.ts'
 import { escapeLogText } from '../../node/actor/safe-text.ts'
 import { includesName } from '../../node/input/names.ts'
 import { EXIT } from '../command-error.ts'
-import { findEach } from '../mesh/find-one.ts'
+import { findEach, splitNames } from '../mesh/find-one.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { showGap } from '../output/show-event.ts'
@@ -83,7 +83,7 @@ async function namesOf(meshView: MeshView, given: readonly string[]): Promise<{ 
     const hosts = await readHosts(meshView, ANSWER_MS).catch(() => undefined)
     for (const { deployments } of hosts?.answers ?? []) names.push(...deployments.map(({ name }) => name))
   }
-  return { actors: given.map((one) => (includesName(names, one) ? one : meshView.member(one).id)) }
+  return { actors: splitNames(given, names).map((one) => (includesName(names, one) ? one : meshView.member(one).id)) }
 }
 
 const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', error: 'red' } as const

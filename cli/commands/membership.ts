@@ -6,6 +6,7 @@ import { defaultStore } from '../../features/store/store-url.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
+import { readRights } from '../input/read-rights.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { openOutput, type Output } from '../output/output.ts'
 import { visible } from '../output/text.ts'
@@ -25,7 +26,7 @@ export async function printInvitation(options: MembershipOptions['invite']): Pro
     ...(expires === undefined ? {} : { expiresInMs: expires }),
     ...(uses === undefined ? {} : { uses }),
     ...(address === undefined ? {} : { addresses: address }),
-    ...(can === undefined ? {} : { can }),
+    ...(can === undefined ? {} : { can: readRights(can, '--can') }),
     maxConnections,
     maxCalls,
     maxBytesPerSecond,

@@ -5,8 +5,9 @@ import { currentSignal, run, topic } from '../../index.ts'
 import type { SpEndpoint } from '../../node/network/transports/transport-addresses.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { readTopicName } from '../../patterns/topic/topic-name.ts'
-import { parseRights, type Right } from '../../rpc/access/rights.ts'
+import type { Right } from '../../rpc/access/rights.ts'
 import { badOption, CommandError, EXIT } from '../command-error.ts'
+import { readRights } from '../input/read-rights.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { answerRequest, requireRight } from '../nng/answer-request.ts'
 import { MAX_NNG_REQUEST_BYTES, NNG_CALL_MS } from '../nng/limits.ts'
@@ -99,7 +100,7 @@ function readPlan(options: NngOptions['nng']): Plan {
     throw badOption(
       "--can is required, because nanomsg has no authentication: say what clients may do, as in --can 'call shop#price'",
     )
-  const can = parseRights(options.can, '--can')
+  const can = readRights(options.can, '--can')
   if (rep !== undefined && !can.some((right) => right.startsWith('call ')))
     throw badOption("--rep needs a right to call, as in --can 'call shop#price'")
   if (pub === undefined && options.topic !== undefined) throw badOption('--topic requires --pub')

@@ -18,7 +18,9 @@ import { printable } from './call.ts'
 import { currentIo } from '../io.ts'
 import type { TopicOptions } from '../declare/topics.ts'
 
-/** Publishes the arguments, or else each line of the standard input. Returns the exit code. */
+const STANDARD_INPUT = Symbol('standard input')
+
+/** Publishes the arguments, and for `-` or no argument each line of the standard input. Returns the exit code. */
 export async function publish(
   topic: string,
   texts: readonly string[],
@@ -26,13 +28,18 @@ export async function publish(
 ): Promise<number> {
   const name = readTopicName(topic)
   const json = options.json === true
-  const given = texts.map((text, i) => (json ? readValue(text, `message ${i + 1}`) : text))
+  const given = (texts.length === 0 ? ['-'] : texts).map((text, i) => {
+    if (text === '-') return STANDARD_INPUT
+    return json ? readValue(text, `message ${i + 1}`) : text
+  })
+  if (given.indexOf(STANDARD_INPUT) !== given.lastIndexOf(STANDARD_INPUT))
+    throw new CommandError('WRONG_USAGE', EXIT.usage, "the standard input can be read only once: give '-' once")
   const send = async (meshView: MeshView): Promise<void> => {
     const root = await rootWithTopics(meshView)
     const outbox = new Outbox((publications) => ask(root, PUBLISH, publications))
     try {
-      for (const message of given) await outbox.add(name, message)
-      if (given.length === 0) await publishLines(outbox, name, json)
+      for (const message of given)
+        await (message === STANDARD_INPUT ? publishLines(outbox, name, json) : outbox.add(name, message))
     } finally {
       // The messages before a bad line are still published.
       await outbox.sent()

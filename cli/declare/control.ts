@@ -1,6 +1,7 @@
 import { Argument, Option } from 'commander'
 import { LEVELS } from '../input/choices.ts'
-import { readCount, readTimeout } from '../input/read-option.ts'
+import { readCount } from '../input/read-option.ts'
+import { readTimeout } from '../input/read-time.ts'
 import { commandGroup, type Declaration, type OptionsOf, STORE } from './declaration.ts'
 
 /** The subcommands that call and control actors. */

@@ -1,5 +1,6 @@
 import type { Command, CommandOptions, CommandUnknownOpts, OptionValues } from 'commander'
-import { readTimeout } from '../input/read-option.ts'
+import { loosenChoices, readDashes } from '../input/read-declared.ts'
+import { readTimeout } from '../input/read-time.ts'
 
 /** The usual `--timeout` option. */
 export const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const
@@ -39,11 +40,14 @@ export function commandGroup<Declared extends Commands>(
   actions: { readonly [Name in keyof Declared]: () => Promise<Action<Declared[Name]>> },
 ): CommandGroup {
   return (program, onEnd) => {
-    for (const [name, command] of Object.entries(declare(new Declaration(program, heading))))
+    for (const [name, command] of Object.entries(declare(new Declaration(program, heading)))) {
+      loosenChoices(command)
       command.action(async () => {
+        await readDashes(command)
         const action = (await actions[name]!()) as Action<CommandUnknownOpts>
         onEnd(await action(...command.processedArgs, command.opts()))
       })
+    }
   }
 }
 

@@ -1,6 +1,7 @@
 import { Option } from 'commander'
 import { EVENT_TYPES, LEVELS, TOP_ORDERS } from '../input/choices.ts'
-import { readConditions, readCount, readPort, readRecent, readTimeout } from '../input/read-option.ts'
+import { readConditions, readCount, readPort, readRecent } from '../input/read-option.ts'
+import { readTimeout } from '../input/read-time.ts'
 import { commandGroup, type Declaration, type OptionsOf, TIMEOUT } from './declaration.ts'
 
 /** The subcommands that inspect a mesh. */

@@ -1,6 +1,7 @@
 import { Option } from 'commander'
 import { PROFILES } from '../input/choices.ts'
-import { readCount, readDuration, readPort } from '../input/read-option.ts'
+import { readCount, readPort, readWords } from '../input/read-option.ts'
+import { readDuration, readExpiry } from '../input/read-time.ts'
 import { commandGroup, type Declaration, type OptionsOf, STORE } from './declaration.ts'
 
 /** The subcommands that manage mesh membership. */
@@ -30,8 +31,9 @@ function declare(declaration: Declaration) {
       .option(
         '--listen <address...>',
         'host:port, :port, ws:// or sp+tcp:// URLs or multiaddrs to listen on, instead of --port',
+        readWords,
       )
-      .option('--announce <address...>', 'host:port, URLs or multiaddrs to advertise, behind NAT or a proxy')
+      .option('--announce <address...>', 'host:port, URLs or multiaddrs to advertise, behind NAT or a proxy', readWords)
       .option('--join <invitation>', 'accepts an invitation first; - reads it from standard input')
       .addOption(
         new Option(
@@ -53,7 +55,7 @@ function declare(declaration: Declaration) {
       .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
       .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')
       .option('--act', 'with --dashboard: lets the page cancel, drain and kill actors and set log levels')
-      .option('--tag <word...>', 'tags that programs can select this peer by')
+      .option('--tag <word...>', 'tags that programs can select this peer by', readWords)
       .option(
         '--allow-spawn [directory]',
         'lets mesh members start actors here, from modules in the directory (default the current one) or packages installed for it',
@@ -68,8 +70,16 @@ function declare(declaration: Declaration) {
       )
       .option('--allow-chaos', "lets 'greenroom chaos' kill, freeze, cut off and slow this peer and its actors")
       .option('--allow-debug', 'lets mesh members debug this peer and its actors, and so run any code here')
-      .option('--gateway <address...>', 'accepts guests at host:port, :port or, for browsers, ws://host:port')
-      .option('--gateway-announce <address...>', "addresses for guests' invitations, such as wss://host behind a proxy")
+      .option(
+        '--gateway <address...>',
+        'accepts guests at host:port, :port or, for browsers, ws://host:port',
+        readWords,
+      )
+      .option(
+        '--gateway-announce <address...>',
+        "addresses for guests' invitations, such as wss://host behind a proxy",
+        readWords,
+      )
       .addOption(
         new Option(
           '--grants <mode>',
@@ -87,8 +97,8 @@ function declare(declaration: Declaration) {
       ])
       .option(
         '--expires <time>',
-        'how long the invitation is valid, such as 90s, 30m, 12h or 7d; default for ever, or 7d for a guest',
-        readDuration,
+        'how long the invitation is valid, such as 30m or 7d, or until when; default for ever, or 7d for a guest',
+        readExpiry,
       )
       .option('--uses <number>', 'how many machines may use the invitation', readCount)
       .option(
@@ -101,6 +111,7 @@ function declare(declaration: Declaration) {
       .option(
         '--address <address...>',
         'host:port or multiaddrs to put in the invitation; default the addresses that local programs listen on',
+        readWords,
       ),
     join: declaration
       .sub('join', 'accepts an invitation, so that programs on this machine can join its mesh by name', [

@@ -1,6 +1,7 @@
 import { Option } from 'commander'
 import { PROFILES } from '../input/choices.ts'
-import { readTimeout } from '../input/read-option.ts'
+import { readWords } from '../input/read-option.ts'
+import { readTimeout } from '../input/read-time.ts'
 import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
 
 /** The bridge to nanomsg. */
@@ -20,7 +21,7 @@ function declare(declaration: Declaration) {
       .option('--rep <url>', 'answers REQ sockets on this loopback tcp:// or ipc:// address')
       .option('--pub <url>', 'forwards topics to SUB sockets on this loopback tcp:// or ipc:// address')
       .option('--can <rights...>', "required: what clients may do, such as 'call shop#*' or 'subscribe prices'")
-      .option('--topic <names...>', 'topics for --pub; default those that --can names')
+      .option('--topic <names...>', 'topics for --pub; default those that --can names', readWords)
       .addOption(new Option('--format <format>', 'encoding for --pub').choices(['json', 'msgpack']).default('json'))
       .option('--timeout <time>', 'time limit of each call; default 10m', readTimeout)
       .option('--name <name>', 'actor name of the bridge', 'nng')

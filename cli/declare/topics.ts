@@ -1,4 +1,5 @@
-import { readCount, readTimeout } from '../input/read-option.ts'
+import { readCount } from '../input/read-option.ts'
+import { readTimeout } from '../input/read-time.ts'
 import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
 
 /** The subcommands that use topics. */
@@ -20,7 +21,7 @@ function declare(declaration: Declaration) {
       "greenroom publish news 'doors open'",
       `greenroom publish prices --json '{"symbol": "TEA", "cents": 250}'`,
       'greenroom publish logs < app.log',
-    ]).argument('[message...]', 'each as text, or as JSON with --json; default the lines of standard input'),
+    ]).argument('[message...]', 'each as text, or as JSON with --json; - or none: the lines of standard input'),
     subscribe: ofTopic('subscribe', "prints a topic's messages, one per line; losses are counted on standard error", [
       'greenroom subscribe news',
       'greenroom subscribe prices --json --first 10',

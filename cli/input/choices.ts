@@ -1,6 +1,15 @@
 // Importing a value from index.ts would make --help load the library.
 import { type ProfileName, profiles } from '../../discovery/records/profile.ts'
 import type { LogLevel, MeshEvent } from '../../index.ts'
+import { unquote } from '../../node/input/unquote.ts'
+
+/** The choice that a word means in any letter case, or else the word. */
+export function chooseSpelling(word: string, choices: readonly string[]): string {
+  const wanted = unquote(word)
+    .toLowerCase()
+    .replace(/^warning$/, 'warn')
+  return choices.find((choice) => choice.toLowerCase() === wanted) ?? word
+}
 
 /** The values of `--profile`. */
 export const PROFILES = Object.keys(profiles) as readonly ProfileName[]

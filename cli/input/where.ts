@@ -1,13 +1,14 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { includesName, sameName } from '../../node/input/names.ts'
+import { includesName, printedId, sameName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../command-error.ts'
+import { chooseSpelling } from './choices.ts'
 
 const FIELDS = ['tag', 'group', 'module', 'version', 'name', 'root', 'status'] as const
 type Field = (typeof FIELDS)[number]
 const STATUSES: readonly MemberSnapshot['status'][] = ['up', 'leaving', 'suspect']
 /** A comma, or spaces before the next field; neither counts inside a quoted value. */
-const SEPARATOR = new RegExp(`(?<!=\\s*(?:"[^"]*|'[^']*))(?:,|(?<=[^\\s,=])\\s+(?=(?:${FIELDS.join('|')})\\s*=))`)
+const SEPARATOR = new RegExp(`(?<!=\\s*(?:"[^"]*|'[^']*))(?:,|(?<=[^\\s,=])\\s+(?=(?:${FIELDS.join('|')})\\s*=))`, 'i')
 
 /** One condition of `--where`. */
 export type Condition = readonly [field: Field, value: string]
@@ -23,8 +24,8 @@ export function readWhere(text: string): Condition[] {
     .split(SEPARATOR)
     .map((part) => {
       const [, name = '', given = ''] = /^([^=]*)==?(.*)$/s.exec(part) ?? []
-      const field = FIELDS.find((known) => known === name.trim())
-      const value = unquote(given)
+      const field = FIELDS.find((known) => known === name.trim().toLowerCase())
+      const value = field === 'status' ? chooseSpelling(unquote(given), STATUSES) : unquote(given)
       if (field === 'status' && !STATUSES.some((status) => status === value))
         throw new CommandError(
           'BAD_WHERE',
@@ -47,7 +48,8 @@ export function holds(conditions: readonly Condition[], actor: MemberSnapshot, r
       case 'tag':
         return includesName(actor.tags, value)
       case 'group':
-        return includesName(actor.groups, value)
+        // Lists of actors print a group as `@group`.
+        return includesName(actor.groups, value) || includesName(actor.groups, value.replace(/^@/, ''))
       case 'module':
         return includesName(actor.modules, value)
       case 'version':
@@ -57,7 +59,7 @@ export function holds(conditions: readonly Condition[], actor: MemberSnapshot, r
       case 'name':
         return matches(value, actor.name)
       case 'root':
-        return matches(value, rootName) || (value.length >= 4 && actor.root.endsWith(value))
+        return matches(value, rootName) || (value.length >= 4 && actor.root.endsWith(printedId(value) ?? value))
     }
     return false
   })

@@ -1,6 +1,6 @@
 import type { ActorRef } from '../../index.ts'
-import { filterByName } from '../../node/input/names.ts'
-import { unquote } from '../../node/input/unquote.ts'
+import { filterByName, includesName, printedId } from '../../node/input/names.ts'
+import { splitList, unquote } from '../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { visible, showRef } from '../output/text.ts'
 
@@ -10,7 +10,7 @@ export const MIN_ID_CHARACTERS = 4
 export const MAX_CANDIDATES = 20
 
 /**
- * Finds one actor by full id, then by name, then by id suffix.
+ * Finds one actor by full id, then by name, then by id suffix, which may be written as greenroom prints it.
  *
  * @throws CommandError `NO_SUCH_ACTOR`, or `AMBIGUOUS` with the candidates
  */
@@ -18,8 +18,9 @@ export function findOne<Actor extends ActorRef>(actors: readonly Actor[], given:
   const byId = actors.find(({ id }) => id === given)
   if (byId !== undefined) return byId
   const byName = filterByName(actors, given, ({ name }) => name)
+  const suffix = printedId(given) ?? given
   const found =
-    byName.length > 0 || given.length < MIN_ID_CHARACTERS ? byName : actors.filter(({ id }) => id.endsWith(given))
+    byName.length > 0 || suffix.length < MIN_ID_CHARACTERS ? byName : actors.filter(({ id }) => id.endsWith(suffix))
   if (found.length === 1) return found[0]!
   if (found.length > 1) throw ambiguous(found, given)
   if (unquote(given) !== given) return findOne(actors, unquote(given))
@@ -28,7 +29,19 @@ export function findOne<Actor extends ActorRef>(actors: readonly Actor[], given:
 
 /** Applies {@link findOne} to each argument, and lists no actor twice. */
 export function findEach<Actor extends ActorRef>(actors: readonly Actor[], given: readonly string[]): Actor[] {
-  return [...new Set(given.map((one) => findOne(actors, one)))]
+  const names = actors.map(({ name }) => name)
+  return [...new Set(splitNames(given, names).map((one) => findOne(actors, one)))]
+}
+
+/** Splits arguments at commas, except those that are known names. Never returns fewer, since none would mean all. */
+export function splitNames(given: readonly string[], known: readonly string[]): string[] {
+  return given.flatMap((one) => (includesName(known, one) || splitList(one).length === 0 ? one : splitList(one)))
+}
+
+/** Everything that arguments may mean, for a search among actors that may be gone. */
+export function possibleNames(given: readonly string[]): string[] {
+  const parts = splitNames(given, [])
+  return [...new Set([...given, ...parts, ...parts.flatMap((part) => printedId(part) ?? [])])]
 }
 
 function ambiguous(found: readonly ActorRef[], given: string): CommandError {

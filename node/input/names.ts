@@ -3,6 +3,12 @@ export function sameName(a: string, b: string): boolean {
   return a === b || a.normalize() === b.normalize()
 }
 
+/** The end of a peer id in a text as greenroom prints it: `…JKStZXZo` or `tenor (JKStZXZo)`. */
+export function printedId(text: string): string | undefined {
+  const [, bare, bracketed] = /^(?:(?:…|\.{3})(\w+)|.*\((?:…|\.{3})?(\w+)\))$/s.exec(text.trim()) ?? []
+  return bare ?? bracketed
+}
+
 /** Whether a list has a name, up to Unicode normalisation. */
 export function includesName(names: readonly string[] | undefined, name: string): boolean {
   return names?.some((other) => sameName(other, name)) === true

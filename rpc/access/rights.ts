@@ -24,10 +24,12 @@ const ROLES = new Map<string, readonly Right[]>([
 const WORDS = [...TARGET_VERBS, ...PLAIN_VERBS, ...ROLES.keys()]
 /** A comma separates rights only before a verb, because a topic's name may contain one. */
 const SEPARATOR = new RegExp(String.raw`\n|,(?=\s*(?:$|['"]?(?:${WORDS.join('|')})(?:[\s,'"]|$)))`, 'i')
+/** A target, up to a comma and a space. Double quotes around it may hold those. */
+const TARGET = /(?:"[^"]*"|,(?!\s)|[^,])+/g
 
 /**
- * Reads rights as people type them: one text or a list, such as `'call shop#price, see'`. Rights that another one
- * covers are dropped.
+ * Reads rights as people type them: one text or a list, such as `'call shop#price, see'`. In one text, a verb may have
+ * several targets, as in `'subscribe orders, prices'`. Rights that another one covers are dropped.
  *
  * @param name the option's name, for errors
  * @throws InvalidArgument
@@ -37,7 +39,11 @@ export function parseRights(given: unknown, name: string = 'can'): Right[] {
   if (!texts.every((text) => typeof text === 'string'))
     throw new InvalidArgument(`${name} must be rights such as ['call shop#price', 'see'], got ${showGiven(given)}`)
   const parts = texts.flatMap((text) => unquote(text).split(SEPARATOR)).map(unquote)
-  const rights = [...new Set(parts.filter((part) => part !== '').flatMap(parseRight))]
+  // An entry of a list may be a stored right, whose topic has a comma.
+  const singles = parts
+    .filter((part) => part !== '')
+    .flatMap((part) => (typeof given === 'string' ? perTarget(part) : part))
+  const rights = [...new Set(singles.flatMap(parseRight))]
   if (rights.length === 0) throw new InvalidArgument(`${name} needs at least one right, such as 'call shop#price'`)
   if (rights.length > MAX_RIGHTS)
     throw new InvalidArgument(`${name} has more than ${MAX_RIGHTS} rights: use a wildcard, as in 'call shop#*'`)
@@ -57,6 +63,13 @@ export function covers(held: Right, wanted: Right): boolean {
 /** Whether `held` allows everything that `wanted` does. */
 export function isSubset(wanted: readonly Right[], held: readonly Right[]): boolean {
   return wanted.every((right) => held.some((other) => covers(other, right)))
+}
+
+function perTarget(text: string): string[] {
+  const [, verb = '', targets = ''] = /^(\S+)\s+(.*)$/s.exec(text) ?? []
+  if (!TARGET_VERBS.some((one) => one === verb.toLowerCase())) return [text]
+  const each = (targets.match(TARGET) ?? []).map(unquote).filter((target) => target !== '')
+  return each.length === 0 ? [verb] : each.map((target) => `${verb} ${target}`)
 }
 
 function isRight(value: unknown): boolean {

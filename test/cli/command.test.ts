@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { joinMesh, openNursery } from '../../index.ts'
+import { joinMesh, openNursery, topic } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { makeRuntimeDir, useRuntimeDir } from '../support/runtime-dir.ts'
@@ -27,6 +27,46 @@ describe('with one root', () => {
       await root.leave()
       runtime[Symbol.dispose]()
     }
+  })
+
+  describe('as people type it', () => {
+    const names = async (...args: string[]): Promise<string[]> => (await json<Named[]>(...args)).map(({ name }) => name)
+    const piped = async (input: readonly string[], ...args: string[]) => {
+      const command = startInProcess(...args, ...mesh)
+      for (const line of input) command.type(line)
+      command.endInput()
+      const { code } = await command.waitForExit()
+      return { code, stdout: command.stdout.join('\n'), stderr: command.stderr.join('\n') }
+    }
+
+    test('an actor is found as any command prints it', async () => {
+      const end = (await json<Named>('describe', 'tenor')).id.slice(-8)
+      for (const given of [`…${end}`, `...${end}`, `tenor (${end})`, `'tenor (…${end})'`])
+        expect(await names('rtt', given, '-n', '1', ...patiently)).toEqual(['tenor'])
+    })
+
+    test('actors and event types are listed with commas, in any letter case for the types', async () => {
+      expect(await names('rtt', 'tenor,lion', 'clown,', '-n', '1', ...patiently)).toEqual(['tenor', 'lion', 'clown'])
+      const { stdout } = await greenroom('events', 'tenor, lion', '--type', 'Spawned,ENDED', ...patiently, ...mesh)
+      expect(stdout.match(/tenor|lion|clown/g)).toEqual(['tenor', 'lion'])
+      expect(await greenroom('logs', 'tenor,lion', '--level', 'WARNING', ...mesh)).toMatchObject({ code: 0 })
+    })
+
+    test('an empty list does not mean all actors', async () => {
+      expect(await greenroom('level', 'trace', ',', ...mesh)).toMatchObject({ code: 4 })
+      expect(await piped([], 'level', 'trace', '-')).toMatchObject({ code: 2, stderr: expect.stringMatching(/empty/) })
+    })
+
+    test('a dash reads actors and messages from standard input', async () => {
+      const { stdout } = await piped(['tenor\r', '', 'lion'], 'rtt', '-', '-n', '1', '--json', ...patiently)
+      expect(JSON.parse(stdout)).toMatchObject([{ name: 'tenor' }, { name: 'lion' }])
+      const got: unknown[] = []
+      const news = await topic('typed').subscribe()
+      expect(await piped(['b', 'c'], 'publish', 'typed', 'a', '-', 'd')).toMatchObject({ code: 0 })
+      for await (const message of news) if (got.push(message) === 4) break
+      expect(got).toEqual(['a', 'b', 'c', 'd'])
+      expect(await piped(['b'], 'publish', 'typed', '-', '-')).toMatchObject({ code: 2 })
+    })
   })
 
   describe('greenroom call', () => {

@@ -10,10 +10,12 @@ const LIST_LOADED = `
   console.log(JSON.stringify(loaded))
 `
 
-test('--help loads neither the library nor any package but commander', () => {
+test('--help loads neither the library nor any package but its two parsers', () => {
   const printed = execFileSync(process.execPath, ['--input-type=module', '-e', LIST_LOADED], { encoding: 'utf8' })
   const loaded = JSON.parse(printed.trimEnd().split('\n').at(-1)!) as string[]
   expect(printed).toMatch(/Inspect a mesh:[^]*\n {2}why [^]*Call and control actors:[^]*\n {2}chaos [^]*Debug actors:/)
-  expect(new Set(loaded.flatMap((url) => /node_modules\/([^/]+)/.exec(url)?.[1] ?? []))).toEqual(new Set(['commander']))
+  expect(new Set(loaded.flatMap((url) => /node_modules\/([^/]+)/.exec(url)?.[1] ?? []))).toEqual(
+    new Set(['commander', 'parse-duration']),
+  )
   expect(loaded.filter((url) => /\/(index\.ts$|nursery\/|commands\/)/.test(url))).toEqual([])
 })

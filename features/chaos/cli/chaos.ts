@@ -1,4 +1,5 @@
 import { EXIT } from '../../../cli/command-error.ts'
+import { chooseSpelling } from '../../../cli/input/choices.ts'
 import { holds } from '../../../cli/input/where.ts'
 import { withMesh } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'
@@ -36,7 +37,7 @@ export async function chaos(options: ChaosOptions['chaos']): Promise<number> {
   const { pause: pauseMs = Math.min(5_000, forMs / 20), recoverWithin: recoverMs = RECOVER_MS } = options
   const { maxFault = Math.min(15_000, Math.ceil(forMs / 5)) } = options
   const maxFaultMs = option.milliseconds(1, MAX_FAULT_MS)(maxFault, '--max-fault')
-  const kinds = options.kinds?.map((kind) => option.oneOf(FAULT_KINDS)(kind, '--kinds'))
+  const kinds = options.kinds?.map((kind) => option.oneOf(FAULT_KINDS)(chooseSpelling(kind, FAULT_KINDS), '--kinds'))
   return await withMesh(options, async ({ observer }, output) => {
     const mesh = new ChaosMesh(observer, {
       killRoots,

@@ -1,7 +1,9 @@
 import { open, rm, writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { pipeline } from 'node:stream/promises'
 import { isDiskFull } from '../../../node/files/private-files.ts'
 import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import { currentIo } from '../../../cli/io.ts'
 import { withAgent } from './with-agent.ts'
 import { withMesh } from '../../../cli/mesh/with-mesh.ts'
 import { visible } from '../../../cli/output/text.ts'
@@ -33,6 +35,11 @@ async function capture(
         EXIT.usage,
         `${name} is a root: a heap snapshot blocks it, doubles its memory and may cost it its leases. Add --force to go ahead`,
       )
+    const copy = async (write: (chunks: AsyncIterable<string>) => Promise<void>): Promise<void> =>
+      await withAgent(meshView, member, kind, async (agent) => {
+        await write(kind === 'heap' ? agent.stream('heap') : agent.stream('profile', options.for ?? PROFILE_MS))
+      })
+    if (options.output === '-') return await copy((chunks) => pipeline(chunks, currentIo().stdout, { end: false }))
     const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')
     const file = resolve(
       options.output ?? `${name.replaceAll(/[^\p{L}\p{N}_-]/gu, '_').slice(0, 48)}-${time}.${EXTENSIONS[kind]}`,
@@ -47,12 +54,7 @@ async function capture(
     })
     try {
       await using destination = handle
-      await withAgent(meshView, member, kind, async (agent) => {
-        await writeFile(
-          destination,
-          kind === 'heap' ? agent.stream('heap') : agent.stream('profile', options.for ?? PROFILE_MS),
-        )
-      })
+      await copy((chunks) => writeFile(destination, chunks))
     } catch (error) {
       await rm(file, { force: true })
       if (!isDiskFull(error)) throw error

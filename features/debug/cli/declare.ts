@@ -1,5 +1,6 @@
 import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/declare/declaration.ts'
-import { readCount, readTimeout } from '../../../cli/input/read-option.ts'
+import { readCount } from '../../../cli/input/read-option.ts'
+import { readTimeout } from '../../../cli/input/read-time.ts'
 
 /** The subcommands that debug and profile actors. */
 export const debugCommands = commandGroup('Debug actors:', declare, {
@@ -17,7 +18,7 @@ function declare(declaration: Declaration) {
   const capturing = (name: string, description: string, examples: readonly string[]) =>
     ofActor(name, description, examples).option(
       '-o, --output <file>',
-      "a new file; default the actor's name and the time",
+      "a new file, or - for standard output; default the actor's name and the time",
     )
   return {
     debug: ofActor('debug', "opens a prompt at an actor's errors and breakpoints", [

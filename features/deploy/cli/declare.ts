@@ -1,5 +1,6 @@
 import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/declare/declaration.ts'
-import { readDuration, readWords } from '../../../cli/input/read-option.ts'
+import { readWords } from '../../../cli/input/read-option.ts'
+import { readDuration } from '../../../cli/input/read-time.ts'
 
 /** The subcommands that manage deployments. */
 export const deployCommands = commandGroup('Ship and deploy code:', declare, {

@@ -2,12 +2,12 @@
 import { basename, extname } from 'node:path'
 import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import { holds, readWhere } from '../../../cli/input/where.ts'
-import { findOne } from '../../../cli/mesh/find-one.ts'
+import { findOne, splitNames } from '../../../cli/mesh/find-one.ts'
 import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
 import type { MemberSnapshot, Portal } from '../../../index.ts'
 import { InvalidArgument, RemoteActorError } from '../../../node/errors/errors.ts'
-import { splitList, unquote } from '../../../node/input/unquote.ts'
+import { unquote } from '../../../node/input/unquote.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { MAX_TIMEOUT_MS } from '../../../node/scopes/timeouts.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
@@ -73,7 +73,10 @@ export function chooseHosts(on: readonly string[], { members }: Hosts, deploymen
   }
   const isName = (word: string): boolean => known.some(({ name }) => name === word)
   const wheres = on.filter((word) => word.includes('=') && !isName(word))
-  const names = on.filter((word) => !wheres.includes(word)).flatMap((word) => (isName(word) ? word : splitList(word)))
+  const names = splitNames(
+    on.filter((word) => !wheres.includes(word)),
+    known.map(({ name }) => name),
+  )
   const named = names.map((name) => {
     try {
       return findOne(known, name)

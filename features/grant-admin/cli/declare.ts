@@ -1,6 +1,6 @@
 import { Option } from 'commander'
 import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/declare/declaration.ts'
-import { readDuration } from '../../../cli/input/read-option.ts'
+import { readExpiry } from '../../../cli/input/read-time.ts'
 
 /** The subcommands that manage grants. */
 export const grantsCommands = commandGroup('Manage rights:', declare, {
@@ -25,11 +25,11 @@ function declare(declaration: Declaration) {
         "'call FUNCTION', 'publish TOPIC', 'subscribe TOPIC', see, logs, level, end, spawn, debug, chaos, observe or all; a target may end in *",
       )
       .option('--at <name>', 'the root that honours the grant; default all on this machine')
-      .option('--expires <time>', 'how long the grant is valid, such as 30m or 7d; default 30d', readDuration)
+      .option('--expires <time>', 'how long the grant is valid, such as 7d, or until when; default 30d', readExpiry)
       .option('--from <grant>', 'passes on part of a grant that this machine holds, by its id')
       .addOption(
         new Option(
-          '--accept <grant>',
+          '--accept <line>',
           'stores a grant that was given to this machine; - reads it from standard input',
         ).conflicts(['at', 'expires', 'from']),
       ),

@@ -1,9 +1,9 @@
 import { isPeerId } from '../../../discovery/records/signing.ts'
 import { acceptGrant, type GrantInfo, issueGrant, listGrants, machineId, revokeGrant } from '../../../index.ts'
 import { unquote } from '../../../node/input/unquote.ts'
-import { parseRights } from '../../../rpc/access/rights.ts'
 import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import { readInput, readInputLine } from '../../../cli/input/read-input.ts'
+import { readRights } from '../../../cli/input/read-rights.ts'
 import { checkConfirmed } from '../../../cli/mesh/check-confirmed.ts'
 import { openMeshView } from '../../../cli/mesh/mesh-view.ts'
 import { withMeshName } from '../../../cli/mesh/with-mesh.ts'
@@ -35,7 +35,7 @@ export async function grant(
       EXIT.usage,
       "give a holder and rights, as in greenroom grant ID 'call shop#price', or only --accept",
     )
-  const can = parseRights(rights, 'a grant')
+  const can = readRights(rights, 'a grant')
   return await withMeshName(options, async (mesh, output) => {
     const issued = await issueGrant({
       mesh,

@@ -1,6 +1,7 @@
 import { Option } from 'commander'
 import { commandGroup, type Declaration, type OptionsOf, TIMEOUT } from '../../../cli/declare/declaration.ts'
-import { readSince, readWords } from '../../../cli/input/read-option.ts'
+import { readWords } from '../../../cli/input/read-option.ts'
+import { readSince } from '../../../cli/input/read-time.ts'
 
 /** The subcommands that read the history. */
 export const historyCommands = commandGroup('Inspect a mesh:', declare, {
@@ -18,7 +19,7 @@ function declare(declaration: Declaration) {
         'greenroom history --type ended,act --actor gretchen --json',
         'greenroom history --verify',
       ])
-      .option('--since <time>', 'a time ago, such as 30m, or a date, such as 2026-03-01T14:30', readSince)
+      .option('--since <time>', 'a time ago, such as 30m, or a moment, such as 14:30 or 2026-03-01T14:30', readSince)
       .option('-a, --actor <actor...>', 'actor names, ids or id suffixes; default all')
       .option(
         '-t, --type <type...>',

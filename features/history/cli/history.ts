@@ -1,5 +1,7 @@
 import { type HistorySourceOptions, readHistory, verifyHistory } from '../../../index.ts'
 import { EXIT } from '../../../cli/command-error.ts'
+import { chooseSpelling } from '../../../cli/input/choices.ts'
+import { possibleNames } from '../../../cli/mesh/find-one.ts'
 import { withMeshName } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { ENTRY_TYPES, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'
@@ -10,11 +12,14 @@ const HOW_TO_RECORD = "'greenroom up' records history, and so do programs with t
 
 /** Prints or verifies the merged history of a mesh. Returns the exit code. */
 export async function history(options: HistoryCommandOptions['history']): Promise<number> {
-  const { since, actor: actors, type: types, follow, timeout: timeoutMs } = options
+  const { since, follow, timeout: timeoutMs } = options
+  const actors = options.actor && possibleNames(options.actor)
+  // A program's own entry may be named like a built-in type in another letter case.
+  const types = options.type?.flatMap((type) => [...new Set([type, chooseSpelling(type, ENTRY_TYPES)])])
   return await withMeshName(options, async (mesh, output) => {
     if (options.verify === true) return await verify({ mesh, timeoutMs }, output)
     // An unknown name is no error, because programs name their own entries.
-    const unknown = new Set(types?.filter((type) => !ENTRY_TYPES.includes(type)))
+    const unknown = new Set(types?.filter((type) => !ENTRY_TYPES.includes(chooseSpelling(type, ENTRY_TYPES))))
     // With --follow, the loop below does not end.
     if (follow === true) noteUnknown(unknown, output)
     const isFiltered = (since ?? actors ?? types) !== undefined

@@ -7,7 +7,10 @@ import { chooseMesh } from '../../../cli/mesh/choose-mesh.ts'
 import { contextsFile } from '../../../cli/mesh/contexts.ts'
 import { withoutInvitations } from '../../../cli/input/given-invitation.ts'
 import { readInputLine, readValue } from '../../../cli/input/read-input.ts'
+import { readCount, readPort, readWords } from '../../../cli/input/read-option.ts'
+import { readRights } from '../../../cli/input/read-rights.ts'
 import { readWhere } from '../../../cli/input/where.ts'
+import { greenroomCommand } from '../../../cli/program.ts'
 import { invitationLine } from '../../../node/input/find-invitation.ts'
 import { makeRuntimeDir } from '../../support/runtime-dir.ts'
 
@@ -46,11 +49,52 @@ describe('JSON arguments', () => {
 })
 
 test('--where tolerates spaces and quotes, and refuses an unknown status', () => {
-  for (const text of [' tag = a b , status = up\r', 'tag="a b" status==up', "'tag=a b,status=up'"])
+  for (const text of [' tag = a b , status = up\r', 'tag="a b" status==up', 'Tag=a b STATUS=Up', "'tag=a b,status=up'"])
     expect(readWhere(text).flat()).toEqual(['tag', 'a b', 'status', 'up'])
   expect(readWhere('tag="a,b",tag= name=x').flat()).toEqual(['tag', 'a,b', 'tag', 'name=x'])
   expect(() => readWhere('status=running')).toThrow("status 'running' is unknown: use one of up, leaving, suspect")
   expect(() => readWhere('tag != a')).toThrow('is not a valid condition')
+})
+
+test('numbers may be grouped, and a port may have its colon', () => {
+  expect(['1,000', '1_000', '1000'].map(readCount)).toEqual([1_000, 1_000, 1_000])
+  for (const text of ['1,5', '1.000', '0,100']) expect(() => readCount(text)).toThrow('whole number')
+  expect(readPort(':4001')).toBe(4001)
+})
+
+test('a comma separates values and targets, except inside double quotes', () => {
+  for (const text of ['a,b', ' a , b,', "'a,b'", '"a", "b"']) expect(readWords(text)).toEqual(['a', 'b'])
+  expect(readWords('"a,b",c', ['z'])).toEqual(['z', 'a,b', 'c'])
+  expect(() => readWords(',')).toThrow('at least one value')
+  expect(readRights(['subscribe a,b', "'call shop#a,shop#b'", 'publish "a,b",see'], '--can')).toEqual([
+    'subscribe a',
+    'subscribe b',
+    'call shop#a',
+    'call shop#b',
+    'publish a,b',
+    'see',
+  ])
+})
+
+describe('every subcommand', () => {
+  const declared = greenroomCommand()
+    .commands.flatMap((command) => [command, ...command.commands])
+    .flatMap(({ options, registeredArguments }) => [...options, ...registeredArguments])
+
+  test('takes its fixed choices in capitals', () => {
+    const fixed = declared.filter(({ argChoices }) => argChoices !== undefined)
+    expect(fixed.length).toBeGreaterThan(8)
+    for (const one of fixed)
+      for (const choice of one.argChoices!)
+        expect([one.parseArg!<unknown>(choice.toUpperCase(), undefined)].flat()).toEqual([choice])
+  })
+
+  test('splits a list at commas, unless its entries may hold them', () => {
+    // Actors, hosts and rights are split once the names and verbs are known.
+    const whole = ['actor', 'peer', 'on', 'can', 'rights', 'json', 'args', 'message', 'module']
+    for (const one of declared.filter((each) => each.variadic && !whole.includes(each.name())))
+      expect([one.name(), one.parseArg?.<unknown>('up,down', undefined)]).toEqual([one.name(), ['up', 'down']])
+  })
 })
 
 describe('an invitation', () => {

@@ -13,6 +13,10 @@ test.each([
   [' Call  shop#price ', ['call shop#price']],
   ["'call @acme/shop/api#*', 'see',", ['call @acme/shop/api#*', 'see']],
   ['observe\r\npublish a,b', ['see', 'logs', 'publish a,b']],
+  ['subscribe orders, prices, see', ['subscribe orders', 'subscribe prices', 'see']],
+  ['call shop#a, shop#b', ['call shop#a', 'call shop#b']],
+  ['publish "a, b", c', ['publish a, b', 'publish c']],
+  [['subscribe a, b'], ['subscribe a, b']],
   ['call shop#price,call shop#*', ['call shop#*']],
   ['subscribe cafe\u0301', ['subscribe caf\u00e9']],
 ])('reads the rights %j', (text, rights) => {

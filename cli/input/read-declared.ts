@@ -1,0 +1,60 @@
+// Rules that follow from how an argument or option is declared, so that they hold for every subcommand.
+import type { Argument, CommandUnknownOpts, Option } from 'commander'
+import { CommandError, EXIT } from '../command-error.ts'
+import { chooseSpelling } from './choices.ts'
+import { readInput } from './read-input.ts'
+import { readWords } from './read-option.ts'
+
+type Parser = (text: string, before: unknown) => unknown
+
+/** The placeholders for which `-` is replaced here. Files, invitations and messages are read by their subcommands. */
+const TEXTS = /[<[](?:actor|peer|hosts|member|holder|grant|rights?|words|text)(?:\.\.\.)?[>\]]/
+
+/** Lets fixed choices have any letter case, and several of them commas. */
+export function loosenChoices(command: CommandUnknownOpts): void {
+  for (const declared of [...command.options, ...command.registeredArguments]) {
+    const { argChoices: choices, variadic } = declared
+    if (choices === undefined) continue
+    // Commander's parser still reports a wrong choice, and collects several.
+    const parser = declared as { parseArg: Parser }
+    const exact = parser.parseArg
+    parser.parseArg = (text, before) =>
+      (variadic ? readWords(text) : [text]).reduce((all, word) => exact(chooseSpelling(word, choices), all), before)
+  }
+}
+
+/**
+ * Replaces `-` in the parsed arguments and options with the standard input: its text, or its lines for a list.
+ *
+ * @throws CommandError `WRONG_USAGE` if the input is empty or wanted twice
+ */
+export async function readDashes(command: CommandUnknownOpts): Promise<void> {
+  let isRead = false
+  const replace = async (value: unknown, usage: string): Promise<unknown> => {
+    if (!TEXTS.test(usage) || ![value].flat().includes('-')) return value
+    if (isRead) throw wrongUsage("only one value can be read from standard input: give '-' once")
+    isRead = true
+    const text = (await readInput()).trim()
+    // An empty list would mean all actors.
+    if (text === '') throw wrongUsage(`the standard input is empty, but '-' reads ${usage} from it`)
+    return Array.isArray(value)
+      ? value.flatMap((one) => (one === '-' ? text.split(/\s*\n\s*/) : (one as string)))
+      : text
+  }
+  const values = command.processedArgs as unknown[]
+  for (const [i, argument] of command.registeredArguments.entries())
+    values[i] = await replace(values[i], usageOf(argument))
+  for (const option of command.options as readonly Option[]) {
+    const given = command.getOptionValue(option.attributeName())
+    const value = await replace(given, option.flags)
+    if (value !== given) command.setOptionValue(option.attributeName(), value)
+  }
+}
+
+function usageOf(argument: Argument): string {
+  return `<${argument.name()}>`
+}
+
+function wrongUsage(message: string): CommandError {
+  return new CommandError('WRONG_USAGE', EXIT.usage, message)
+}
