@@ -27,7 +27,7 @@ export type Command =
   | { readonly type: 'lifetime'; readonly what: Lifetime }
   | { readonly type: 'discovery'; readonly what: MeshEvent }
   | { readonly type: 'hosts'; readonly what: HostsEvent; readonly windowMs: number }
-  | { readonly type: 'pool'; readonly what: 'tiny' | 'long' | 'million'; readonly windowMs: number }
+  | { readonly type: 'pool'; readonly what: 'tiny' | 'long' | 'million' | 'far'; readonly windowMs: number }
   | {
       readonly type: 'service'
       readonly group: 'one' | 'three' | 'uneven'

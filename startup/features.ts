@@ -17,6 +17,7 @@ import { core } from '../nursery/inspect/core-builtins.ts'
 import type { Feature } from '../nursery/runtime/feature.ts'
 import { entities } from '../patterns/entity/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
+import { queueBuiltins } from '../patterns/pool/serve-queue.ts'
 import { topicBuiltins } from '../patterns/topic/load-endpoint.ts'
 
 /** The options that features add to `run` and `joinMesh`. */
@@ -59,7 +60,7 @@ export const FEATURES: readonly Feature[] = [
   entityStore,
   entities,
   { builtins: topicBuiltins },
-  { builtins: batchBuiltins },
+  { builtins: [...batchBuiltins, ...queueBuiltins] },
 ]
 
 export const BUILTINS = FEATURES.flatMap(({ builtins = [] }) => builtins)

@@ -8,4 +8,11 @@ export async function* pieces(): AsyncGenerator<Uint8Array> {
   for (;;) yield piece
 }
 
-export const functions = expose(import.meta, { pieces, reply, usage }, 'network')
+/** Blocks its thread without using a core, and returns for how long. */
+export function block(ms: number): number {
+  const start = performance.now()
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+  return performance.now() - start
+}
+
+export const functions = expose(import.meta, { block, pieces, reply, usage }, 'network')

@@ -1,4 +1,5 @@
 import { invite, openNursery, run, waitForActor } from '../../index.ts'
+import { busyShare } from '../pool/busy-share.ts'
 import { readSetup, serveRequests, usage } from './end.ts'
 import { functions, pieces } from './functions.ts'
 import { PORTS } from './plan.ts'
@@ -32,11 +33,13 @@ async function clientOf(name: string): Promise<Client> {
   await portal.run(reply, 'connect')
   return {
     echo: async (value) => await portal.run(reply, value),
+    pool: async (windowMs) => await busyShare(name, windowMs),
     pull: async (_kind, take) => {
       for await (const _ of portal.run(pieces)) if (!take()) break
     },
   }
 }
 
-if (role === 'callee') await run(serve, { ...options, mesh: MESH, name: 'service', modules: [functions] })
+if (role === 'callee')
+  await run(serve, { ...options, mesh: MESH, name: 'service', modules: [functions], allowSpawn: true })
 else await run(call, { ...options, join: invitation })

@@ -1,20 +1,22 @@
 // The headline table: greenroom, a TLS socket and grpc-js between two hosts.
-import { spawnSync } from 'node:child_process'
 import { prepareChildEntry } from '../../nursery/process/child-entry.ts'
-import { whyNoNetwork } from '../../test/hosts/support/network.ts'
 import { installTools } from '../../test/support/installed.ts'
 import type { Reading } from '../driver.ts'
 import type { Options } from '../options.ts'
 import type { Column, Work } from './plan.ts'
 import { head, type NetworkRow, printed, rowOf } from './table.ts'
-import { TwoHosts } from './two-hosts.ts'
+import { TwoHosts, whyNoTwoHosts } from './two-hosts.ts'
 
 const GRPC = '@grpc/grpc-js@1.14.7'
 /** The warm-up turn of each workload, as a multiple of a counted turn. */
-const WARM_UP: Readonly<Record<Work, number>> = { calls: 2, call: 0.5, records: 1.5, stream: 0.5, value: 0, beside: 0 }
-
-export function whyNoTwoHosts(): string | undefined {
-  return whyNoNetwork() ?? (spawnSync('nft', ['--version']).status === 0 ? undefined : 'nftables is not installed')
+const WARM_UP: Readonly<Record<Work, number>> = {
+  calls: 2,
+  call: 0.5,
+  records: 1.5,
+  stream: 0.5,
+  value: 0,
+  beside: 0,
+  pool: 0,
 }
 
 /** Measures the chosen links, and prints each row when it is ready. */

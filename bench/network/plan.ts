@@ -12,7 +12,7 @@ export function systemOf(column: Column): System {
   return column === 'child' || column === 'root' ? 'greenroom' : column
 }
 
-export type Work = 'call' | 'calls' | 'records' | 'stream' | 'value' | 'beside'
+export type Work = 'call' | 'calls' | 'records' | 'stream' | 'value' | 'beside' | 'pool'
 
 export interface NetworkRowPlan {
   readonly name: string

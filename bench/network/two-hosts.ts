@@ -1,9 +1,9 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Host, makeNetwork } from '../../test/hosts/support/network.ts'
+import { type Host, makeNetwork, whyNoNetwork } from '../../test/hosts/support/network.ts'
 import type { LinkShape } from '../../test/support/slow-link.ts'
 import type { Reading } from '../driver.ts'
 import { makeCertificate } from '../floors/certificate.ts'
@@ -97,4 +97,8 @@ async function ask<T>(child: ChildProcess, message: object): Promise<T> {
     clearTimeout(timer)
     child.off('exit', onExit)
   }
+}
+
+export function whyNoTwoHosts(): string | undefined {
+  return whyNoNetwork() ?? (spawnSync('nft', ['--version']).status === 0 ? undefined : 'nftables is not installed')
 }

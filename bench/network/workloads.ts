@@ -4,7 +4,7 @@ import { ratePerSecond } from '../timing/load.ts'
 import { percentile } from '../timing/statistics.ts'
 import type { Work } from './plan.ts'
 
-export type Client = Pick<Subject, 'echo' | 'pull'>
+export type Client = Pick<Subject, 'echo' | 'pull'> & { readonly pool?: (windowMs: number) => Promise<Outcome> }
 
 /** `done` counts the calls or megabytes that the CPU time is divided by. */
 export interface Outcome {
@@ -43,6 +43,8 @@ export async function perform(client: Client, work: Work, windowMs: number, roun
       return await ratePerSecond(8, windowMs / 2, () => client.echo(RECORDS))
     case 'stream':
       return await streamDuring(client, roundTripMs, async () => await delay(windowMs))
+    case 'pool':
+      return await client.pool!(windowMs)
     case 'value': {
       const start = performance.now()
       const done = ((await client.echo(VALUE_BYTES)) as Uint8Array).byteLength / 1_000_000

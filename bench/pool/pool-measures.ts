@@ -1,3 +1,4 @@
+import { whyNoTwoHosts } from '../network/two-hosts.ts'
 import type { Measure, RowPlan, Target } from '../runner/measure.ts'
 
 export const POOL_MEASURES: readonly Measure[] = [
@@ -17,16 +18,24 @@ export const POOL_MEASURES: readonly Measure[] = [
     ['ours', 'pool.map over a million inputs', 'tasks/s'],
     ['growth', '  memory at 99% of them over that at 10%', '×', { of: 'value', atMost: 1.05 }],
   ]),
+  {
+    ...measure('far', [
+      ['map', 'busy share of workers 40 ms away, pool.map', '×', { of: 'value', atLeast: 0.7 }],
+      ['run', '  the same with pool.run', '×', { of: 'value', atLeast: 0.7 }],
+    ]),
+    whyNot: whyNoTwoHosts,
+  },
 ]
 
 function measure(
-  what: 'tiny' | 'long' | 'million',
+  what: 'tiny' | 'long' | 'million' | 'far',
   rows: [metric: string, name: string, unit: string, ...Target[]][],
 ): Measure {
   const id = `pool-${what}`
+  const pair = what === 'far' ? 'far-pool' : 'pool'
   return {
     id,
-    pairs: ['pool'],
+    pairs: [pair],
     command: (windowMs) => ({ type: 'pool', what, windowMs }),
     rows: rows.map(([metric, name, unit, ...targets]): RowPlan => ({
       id: `${id}-${metric}`,
@@ -34,7 +43,7 @@ function measure(
       unit,
       metric,
       targets,
-      ours: 'pool',
+      ours: pair,
       base: 'none',
     })),
   }

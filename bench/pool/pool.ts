@@ -75,7 +75,7 @@ async function million(pool: Pool): Promise<Reading> {
 }
 
 async function measure(pool: Pool, command: Command): Promise<Reading> {
-  if (command.type !== 'pool') throw new Error(`a pool does not measure '${command.type}'`)
+  if (command.type !== 'pool' || command.what === 'far') throw new Error(`a pool does not measure '${command.type}'`)
   return await { tiny, long, million }[command.what](pool, command.windowMs)
 }
 

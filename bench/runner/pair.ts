@@ -14,6 +14,7 @@ export const PAIRS = {
   hosts: { file: '../hosts/hosts.ts', env: {} },
   topic: { file: '../topic/topic.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },
+  'far-pool': { file: '../pool/far-pool.ts', env: {} },
   grants: { file: '../grants/grants.ts', env: {} },
   service: { file: '../service/service.ts', env: {} },
   guest: { file: '../guest/guest.ts', env: {} },

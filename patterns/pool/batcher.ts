@@ -59,7 +59,8 @@ function isSmall(value: unknown): boolean {
   return (typeof value !== 'string' || value.length <= 128) && isPlain(value)
 }
 
-function tryEncode(args: readonly unknown[]): Uint8Array | undefined {
+/** Returns `undefined` for arguments that cannot be sent as plain data. */
+export function tryEncode(args: readonly unknown[]): Uint8Array | undefined {
   try {
     return encode(transferableArguments(args))
   } catch {

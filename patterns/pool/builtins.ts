@@ -1,6 +1,7 @@
-// The built-ins with which a parent's pool runs tiny tasks in a worker, one after another.
+// The built-ins with which a pool gives a worker several tasks at once: a batch if it is local, and otherwise a queue.
 import * as option from '../../node/input/option-types.ts'
 import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
+import { MAX_FUNCTION_ID } from '../../rpc/functions/exposed.ts'
 
 /** A function id and its arguments. Objects are encoded for each task, so that no two tasks share one. */
 export type BatchEntry = readonly [functionId: string, args: readonly unknown[] | Uint8Array]
@@ -24,3 +25,30 @@ export const BATCH = defineBuiltin({
   result: returns<BatchReply>(),
   runsUserCode: true,
 })
+
+/** A task with larger arguments is not sent ahead, and a larger result pauses sending ahead. @limit Pools */
+// It must fit a frame of the lane, so that calls and replies keep their order.
+export const MAX_QUEUED_VALUE_BYTES = 96 * 1024
+
+export type QueueReply = BatchReply | readonly [result: Uint8Array, ranMs: number, waitedMs: number]
+
+/**
+ * Owner only. Runs a pool's task once fewer than `concurrency` earlier ones have an unsent reply. `args` is an encoded
+ * list. Returns `[encoded result, ms run, ms waited]`, or `[result]` above `MAX_QUEUED_VALUE_BYTES`. Returns `[]` if
+ * the task stopped waiting without a start: after its cancel, a recall or a large result, or in a drain.
+ */
+export const QUEUE_TASK = defineBuiltin({
+  name: 'queueTask',
+  needs: 'own tree',
+  args: [
+    ['function', option.string(MAX_FUNCTION_ID)],
+    ['args', unchecked<Uint8Array>()],
+    ['concurrency', option.integer(1, Infinity)],
+  ],
+  result: returns<QueueReply>(),
+  runsUserCode: true,
+  isUnlimited: true,
+})
+
+/** Owner only. Ends every `queueTask` that still waits. A pool also calls it once to learn whether a worker has both. */
+export const RECALL_TASKS = defineBuiltin({ name: 'recallTasks', needs: 'own tree', args: [], isUnlimited: true })

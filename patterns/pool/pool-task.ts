@@ -55,6 +55,14 @@ export class PoolTask extends CancelListener {
     this.hasStreams = onStream !== undefined || args.some(isStream)
   }
 
+  /**
+   * Whether it may wait in a worker, where a death or a stalled link hides whether it has started. After one death it
+   * goes alone, so that another task's crashes cannot use up its attempts.
+   */
+  get canQueueInWorker(): boolean {
+    return this.options.retry === 'idempotent' && this.lostRuns === 0 && this.inTrace === undefined
+  }
+
   /** Follows the current scope and the signals, until {@link stopListening}. */
   listen(): void {
     const { signals } = this.options

@@ -25,8 +25,8 @@ export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit
    */
   readonly size?: number | PoolSize
   /**
-   * Tasks that one worker runs at a time, 1 to 1,024. Default 1. Raise it for tasks that mostly wait, or to hide a
-   * network's round trips. Tasks in one worker delay each other while they compute, and fail together if it dies.
+   * Tasks that one worker runs at a time, 1 to 1,024. Default 1. Raise it for tasks that mostly wait.
+   * Tasks in one worker delay each other while they compute, and fail together if it dies.
    */
   readonly concurrency?: number
   /** Milliseconds to wait for a hosting root while the pool has no worker. Default 30,000. */
@@ -48,8 +48,8 @@ export interface PoolTaskOptions {
   /** @deprecated Use {@link timeoutMs}. */
   readonly timeout?: number
   /**
-   * Declares that tasks are safe to run more than once. A task whose worker dies then runs up to 3 times in total.
-   * Errors and timeouts are not retried. Not allowed for streams or streaming arguments. Default: none.
+   * Declares that tasks are safe to run more than once. A task whose worker dies then runs up to 3 times in total,
+   * and workers on other hosts get tasks ahead. Errors and timeouts are not retried. Not allowed for streams or streaming arguments. Default: none.
    */
   readonly retry?: 'idempotent'
 }

@@ -14,6 +14,7 @@ import type { PoolStats } from '../../telemetry/pattern-stats.ts'
 import { Batcher } from './batcher.ts'
 import type { PoolSettings } from './pool-settings.ts'
 import { type PoolTask, type TaskHolder, TaskQueue } from './pool-task.ts'
+import { QueuedCall } from './queued-call.ts'
 import { type TaskSink, WorkerCall } from './worker-call.ts'
 import { type Demand, WorkerSet } from './worker-set.ts'
 import type { Worker } from './worker.ts'
@@ -23,7 +24,7 @@ const MAX_POOL_QUEUE = 2_000_000
 /** Workers that may refuse one task, or die before they have started it. @limit Other */
 const MAX_POOL_SENDS = 64
 
-/** Keeps a pool's tasks in one queue, and hands them only to workers that are free. */
+/** Keeps a pool's tasks in one queue, and hands them to workers that are free, or will be when they arrive. */
 export class Scheduler implements Demand, TaskHolder, TaskSink {
   readonly workers: WorkerSet
   /** Cancelled when the pool's block ends, to close its maps and streams. */
@@ -38,7 +39,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   readonly #batcher = new Batcher()
   readonly #calls = new Set<WorkerCall>()
   /** The calls whose tasks an idle worker may take over, oldest first. */
-  readonly #batches = new Set<WorkerCall>()
+  readonly #recallable = new Set<WorkerCall>()
   readonly #counts = { succeeded: 0, failed: 0, retried: 0 }
   #isWaking = false
   #isHeld = false
@@ -205,6 +206,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   #hold(): void {
     if (this.#isHeld || this.#scope.cancelled) return
     this.#isHeld = true
+    for (const call of this.#recallable) call.recall()
     const released = (): void => {
       this.#isHeld = false
       this.wake()
@@ -220,16 +222,20 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     }
     while (this.#queue.first !== undefined) {
       if (this.#sendFirst(this.#queue)) continue
-      if (this.workers.free() === undefined) return this.workers.grow()
+      if (this.workers.free() === undefined) {
+        this.workers.grow()
+        while (this.#sendAhead());
+        return
+      }
       this.#park(this.#queue.first)
     }
     if (this.#parked.size > 0) this.workers.grow()
-    // Any task of a batch may turn out to be long, so an idle worker takes over those that have not started.
-    for (const call of this.#batches) {
+    // Any task may turn out to be long, so an idle worker takes over those that wait behind one.
+    for (const call of this.#recallable) {
       if (this.#queue.size > 0 || this.workers.free() === undefined) return
       const task = call.lastTask
       if (task !== undefined && this.workers.free(takerOf(task)) === undefined) continue
-      this.#batches.delete(call)
+      this.#recallable.delete(call)
       call.recall()
     }
   }
@@ -243,8 +249,22 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
       worker = this.workers.free()
       if (worker === undefined || this.workers.provide(accepts)) return false
     }
-    void this.#call(worker, queue)
+    const task = queue.first!
+    const args = task.canQueueInWorker ? worker.pipeline?.encode(task) : undefined
+    if (args === undefined) this.#call(worker, queue)
+    else this.#queueIn(worker, task, args)
     return true
+  }
+
+  /** Sends the first task to a busy worker on another host. Returns false if it has to wait here. */
+  #sendAhead(): boolean {
+    const task = this.#queue.first
+    if (this.#settings.on === undefined || task?.canQueueInWorker !== true) return false
+    const accepts = takerOf(task)
+    const worker = this.workers.free((one) => one.pipeline?.hasRoom(task, one.load) === true && accepts(one), Infinity)
+    const args = worker?.pipeline!.encode(task)
+    if (args !== undefined) this.#queueIn(worker!, task, args)
+    return args !== undefined
   }
 
   #park(task: PoolTask): void {
@@ -254,7 +274,13 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     queue.push(task)
   }
 
-  async #call(worker: Worker, queue: TaskQueue): Promise<void> {
+  #queueIn(worker: Worker, task: PoolTask, args: Uint8Array): void {
+    task.queue!.remove(task)
+    const { graceMs, concurrency } = this.#settings
+    void this.#run(worker, new QueuedCall(worker, task, args, this, graceMs), worker.load >= concurrency)
+  }
+
+  #call(worker: Worker, queue: TaskQueue): void {
     const share = Math.ceil(this.unfinished / this.workers.slots)
     const batch = worker.journal === undefined ? undefined : this.#batcher.plan(queue.first!, share)
     const tasks: PoolTask[] = []
@@ -262,15 +288,18 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
       tasks.push(queue.first!)
       queue.remove(queue.first!)
     }
-    const call = new WorkerCall(worker, tasks, batch, this, this.#settings.graceMs)
+    void this.#run(worker, new WorkerCall(worker, tasks, batch, this, this.#settings.graceMs), batch !== undefined)
+  }
+
+  async #run(worker: Worker, call: WorkerCall, canRecall: boolean): Promise<void> {
     this.#calls.add(call)
-    if (batch !== undefined) this.#batches.add(call)
+    if (canRecall) this.#recallable.add(call)
     worker.beginCall()
     const began = performance.now()
     const started = await call.run()
     if (worker.journal !== undefined) this.#batcher.record(started, performance.now() - began)
     this.#calls.delete(call)
-    this.#batches.delete(call)
+    this.#recallable.delete(call)
     this.workers.release(worker)
     this.wake()
   }

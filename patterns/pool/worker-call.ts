@@ -36,85 +36,89 @@ export interface TaskSink {
 
 /** One call to a worker, which carries one task or a batch. It enforces their timeouts and cancels. */
 export class WorkerCall implements TaskHolder {
-  readonly #worker: Worker
-  readonly #tasks: PoolTask[]
+  protected readonly worker: Worker
+  protected readonly tasks: PoolTask[]
   readonly #batch: BatchEntry[] | undefined
-  readonly #sink: TaskSink
+  protected readonly sink: TaskSink
   readonly #graceMs: number
-  readonly #scope: CancelScope
+  protected readonly scope: CancelScope
+  protected isAnswered = false
   /** The index of the first task without an outcome. */
   #current = 0
   #recallTimer: NodeJS.Timeout | undefined
   #timeout: HoldableTimer | undefined
   #killTimer: LoopTimer | undefined
   #isTimedOut = false
-  #isAnswered = false
 
   constructor(worker: Worker, tasks: PoolTask[], batch: BatchEntry[] | undefined, sink: TaskSink, graceMs: number) {
-    this.#worker = worker
-    this.#tasks = tasks
+    this.worker = worker
+    this.tasks = tasks
     this.#batch = batch
-    this.#sink = sink
+    this.sink = sink
     this.#graceMs = graceMs
-    this.#scope = CancelScope.beside(tasks[0]!.scope)
+    this.scope = CancelScope.beside(tasks[0]!.scope)
     // A cancelled call must not give up before the kill, or the worker would count as free.
-    this.#scope.ackMs = graceMs + CANCEL_ACK_MS
+    this.scope.ackMs = graceMs + CANCEL_ACK_MS
     for (const task of tasks) task.holder = this
   }
 
   /** Resolves when the sink has every task, with those that may have run. Never rejects. */
   async run(): Promise<readonly PoolTask[]> {
-    const send = (): Promise<BatchReply> => this.#scope.run(() => this.#send())
+    const send = (): Promise<BatchReply> => this.scope.run(() => this.send())
     let reply: BatchReply | { readonly error: unknown }
     try {
-      reply = await (this.#tasks[0]!.inTrace?.(send) ?? send())
+      reply = await (this.tasks[0]!.inTrace?.(send) ?? send())
     } catch (error) {
       reply = { error }
     }
-    this.#isAnswered = true
+    this.isAnswered = true
     this.recall()
     this.#timeout?.stop()
-    const task = this.#tasks[this.#current]
+    const task = this.tasks[this.#current]
     if (task !== undefined) {
       if ('error' in reply) await this.#fail(task, reply.error)
       else if (reply.length === 1) this.#succeed(task, reply[0])
-      else this.#sink.requeue(task)
+      else this.sink.requeue(task)
     }
     this.#killTimer?.stop()
-    return this.#tasks
+    return this.tasks
   }
 
   get lastTask(): PoolTask | undefined {
-    return this.#tasks.at(-1)
+    return this.tasks.at(-1)
   }
 
   /** Cancels all of its tasks. */
   cancel(reason: Cancelled): void {
-    for (const task of this.#tasks.slice(this.#current)) task.cancel(reason)
+    for (const task of this.tasks.slice(this.#current)) task.cancel(reason)
   }
 
   onTaskCancelled(task: PoolTask): void {
     this.recall()
     if (task.holder !== this) return
-    const { reason } = task.cancelled!
-    this.#scope.cancel(reason)
-    const why = `${task.functionId} did not end within ${this.#graceMs} ms of its cancel (${reason.why})`
+    this.scope.cancel(task.cancelled!.reason)
+    this.armKill(task.functionId, 0)
+  }
+
+  /** Kills the worker unless the cancelled call ends within its grace period and `extraMs`. */
+  protected armKill(functionId: string, extraMs: number): void {
+    const why = `${functionId} did not end within ${this.#graceMs} ms of its cancel (${this.scope.reason!.why})`
     this.#killTimer = new LoopTimer(
-      this.#graceMs,
-      () => this.#worker.kill(why),
-      () => isHeld(this.#scope),
+      this.#graceMs + extraMs,
+      () => this.worker.kill(why),
+      () => isHeld(this.scope),
     )
   }
 
-  async #send(): Promise<BatchReply> {
-    const { portal, journal } = this.#worker
+  protected async send(): Promise<BatchReply> {
+    const { portal, journal } = this.worker
     if (this.#batch !== undefined) {
       journal!.reset()
       this.#recallTimer = setTimeout(() => this.recall(), POOL_RECALL_MS)
       return await ask(portal, BATCH, this.#batch)
     }
-    const { functionId, args, onStream } = this.#tasks[0]!
-    this.#armTimeout()
+    const { functionId, args, onStream } = this.tasks[0]!
+    this.armTimeout()
     if (onStream === undefined) return [await portal.call(functionId, ...args)]
     return [await onStream(portal.stream(functionId, ...args))]
   }
@@ -123,36 +127,36 @@ export class WorkerCall implements TaskHolder {
   recall(): void {
     if (this.#batch === undefined) return
     clearTimeout(this.#recallTimer)
-    for (const result of this.#worker.journal!.stopAndRead()) {
-      const task = this.#tasks[this.#current++]!
+    for (const result of this.worker.journal!.stopAndRead()) {
+      const task = this.tasks[this.#current++]!
       try {
         this.#succeed(task, decode(result))
       } catch (error) {
-        this.#sink.fail(task, error)
+        this.sink.fail(task, error)
       }
     }
-    while (this.#tasks.length > this.#current + 1) this.#sink.requeue(this.#tasks.pop()!)
-    this.#armTimeout()
+    while (this.tasks.length > this.#current + 1) this.sink.requeue(this.tasks.pop()!)
+    this.armTimeout()
   }
 
-  #armTimeout(): void {
-    const task = this.#tasks[this.#current]
+  protected armTimeout(): void {
+    const task = this.tasks[this.#current]
     const ms = task?.options.timeoutMs
-    if (task === undefined || ms === undefined || this.#isAnswered) return
+    if (task === undefined || ms === undefined || this.isAnswered) return
     const expire = (): void => {
-      if (this.#isAnswered || task.cancelled !== undefined) return
+      if (this.isAnswered || task.cancelled !== undefined) return
       this.#isTimedOut = true
-      const late = new DeadlineExceeded(ms, `running ${task.functionId} in ${this.#worker.portal.name}`)
+      const late = new DeadlineExceeded(ms, `running ${task.functionId} in ${this.worker.portal.name}`)
       task.cancel(new Cancelled('the caller', `its ${ms} ms were over`), late)
     }
     // A large result or a stream moves only while this process reads. A small one may have arrived already.
-    this.#timeout ??= new HoldableTimer(this.#scope, ms, () => setImmediate(expire), startLoopTimer)
+    this.#timeout ??= new HoldableTimer(this.scope, ms, () => setImmediate(expire), startLoopTimer)
   }
 
   #succeed(task: PoolTask, value: unknown): void {
-    this.#worker.onServed(task.functionId)
-    if (this.#isTimedOut) this.#sink.fail(task, task.cancelled!.error)
-    else this.#sink.succeed(task, value)
+    this.worker.onServed(task.functionId)
+    if (this.#isTimedOut) this.sink.fail(task, task.cancelled!.error)
+    else this.sink.succeed(task, value)
   }
 
   async #fail(task: PoolTask, error: unknown): Promise<void> {
@@ -160,29 +164,29 @@ export class WorkerCall implements TaskHolder {
       return this.#onDraining(task)
     const death = await this.#deathBehind(error)
     if (death !== undefined) {
-      this.#worker.lose(death)
-      return this.#sink.lose(task, death)
+      this.worker.lose(death)
+      return this.sink.lose(task, death)
     }
     if (wasRefused(error)) {
-      this.#tasks.pop()
-      return this.#sink.refuse(task, this.#worker, error)
+      this.tasks.pop()
+      return this.sink.refuse(task, this.worker, error)
     }
-    if (error instanceof RemoteActorError) this.#worker.onServed(task.functionId)
-    this.#sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
+    if (error instanceof RemoteActorError) this.worker.onServed(task.functionId)
+    this.sink.fail(task, error === task.cancelled?.reason ? task.cancelled?.error : error)
   }
 
   /** The worker finishes its other tasks and then exits, upon which it is replaced. */
   #onDraining(task: PoolTask): void {
-    this.#worker.isDraining = true
-    this.#sink.lose(task, new ActorDied(this.#worker.portal, 'it was drained', { mayHaveRun: false }))
+    this.worker.isDraining = true
+    this.sink.lose(task, new ActorDied(this.worker.portal, 'it was drained', { mayHaveRun: false }))
   }
 
   /** A worker that somebody stops cancels its tasks. A ping tells that from a task that threw `Cancelled` itself. */
   async #deathBehind(error: unknown): Promise<ActorDied | undefined> {
-    const { portal } = this.#worker
+    const { portal } = this.worker
     if (error instanceof ActorDied && error.actor.id === portal.id) return error
     if (!(error instanceof RemoteActorError && error.cause instanceof Cancelled)) return undefined
-    return (await this.#worker.answers())
+    return (await this.worker.answers())
       ? undefined
       : new ActorDied(portal, `it was ${error.cause.message}`, { cause: error, mayHaveRun: !wasRefused(error) })
   }

@@ -81,12 +81,20 @@ export class WorkerSet {
     await Promise.all([...this.#all].map(({ ended }) => ended))
   }
 
+  /** How many tasks of a function all workers take ahead. */
+  aheadFor(functionId: string): number {
+    if (this.#settings.on === undefined) return 0
+    let tasks = 0
+    for (const { pipeline } of this.#all) tasks += pipeline?.depthFor(functionId) ?? 0
+    return tasks
+  }
+
   /** The least loaded worker with room for a call. Older ones are preferred, so that surplus workers stay idle. */
-  free(accepts?: (worker: Worker) => boolean): Worker | undefined {
+  free(accepts?: (worker: Worker) => boolean, maxLoad: number = this.#settings.concurrency): Worker | undefined {
     let best: Worker | undefined
     for (const worker of this.#all) {
       if (worker.state !== 'ready' || worker.isSuspect || worker.isDraining) continue
-      if (worker.load >= (best?.load ?? this.#settings.concurrency) || accepts?.(worker) === false) continue
+      if (worker.load >= (best?.load ?? maxLoad) || accepts?.(worker) === false) continue
       if (worker.load === 0) return worker
       best = worker
     }

@@ -10,7 +10,8 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { registerCaller } from '../../nursery/runtime/drain.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { OPEN_JOURNAL } from './builtins.ts'
+import { OPEN_JOURNAL, RECALL_TASKS } from './builtins.ts'
+import { MAX_AHEAD_CONCURRENCY, Pipeline } from './pipeline.ts'
 import type { PoolSettings } from './pool-settings.ts'
 
 /** Callbacks to a worker's owner. After `onBootFailed`, `onLost` or `onDrained` there are no more. */
@@ -51,6 +52,8 @@ export class Worker {
   functions: Set<string> | undefined
   /** Set if the worker takes batches. */
   journal: JournalReader | undefined
+  /** Set if tasks can be sent ahead to the worker. */
+  pipeline: Pipeline | undefined
   readonly #runtime: ActorRuntime
   readonly #settings: PoolSettings
   readonly #events: WorkerEvents
@@ -178,7 +181,11 @@ export class Worker {
     void process.crashed.then((death) => this.lose(death))
     void process.exited.then(({ death }) => this.lose(death ?? new ActorDied(portal, 'it was cancelled')))
     // This also connects, so that no task's timeout includes the handshake.
-    const [isRegistered, functions] = await Promise.all([registerCaller(portal), portal.describe()])
+    const [isRegistered, functions] = await Promise.all([
+      registerCaller(portal),
+      portal.describe(),
+      hostId !== undefined && concurrency <= MAX_AHEAD_CONCURRENCY && this.#openPipeline(),
+    ])
     if (!isRegistered && !this.#runtime.drain.hasBegun) this.isDraining = true
     this.functions = new Set(functions.map(({ id }) => id))
     if (hostId === undefined && concurrency === 1 && this.#runtime.options.sharesProcess !== true)
@@ -187,6 +194,17 @@ export class Worker {
     this.state = 'ready'
     this.readySince = this.idleSince = now()
     this.#events.onReady()
+  }
+
+  async #openPipeline(): Promise<void> {
+    const recall = (): Promise<void> => this.scope.run(() => ask(this.portal, RECALL_TASKS))
+    try {
+      await recall()
+      // If a later recall fails, so do the calls of its tasks.
+      this.pipeline = new Pipeline(this.#settings.concurrency, () => void recall().catch(() => {}))
+    } catch (error) {
+      areaLog('nursery').debug(`a worker of ${this.#settings.name} takes no tasks ahead: ${describeError(error)}`)
+    }
   }
 
   async #openJournal(): Promise<void> {

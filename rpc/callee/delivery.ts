@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
 import { pollUntil } from '../../node/async/poll-until.ts'
-import { ping } from '../../node/network/libp2p-internals/connection-fields.ts'
+import { ping, socketOf } from '../../node/network/libp2p-internals/connection-fields.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../wire/protocol.ts'
 
@@ -28,6 +28,14 @@ export async function untilDelivered(connection: Connection): Promise<void> {
     .catch(() => {})
     .finally(() => (isAnswered = true))
   await pollWhileOpen(() => isAnswered)
+}
+
+/** Waits until the replies so far have reached the operating system, which sends them even while this thread blocks. */
+export async function untilSent(connection: Connection): Promise<void> {
+  let unsent = connection.streams.filter(carriesReplies)
+  const isSent = (): boolean =>
+    (unsent = unsent.filter(hasUnsentBytes)).length === 0 && (socketOf(connection)?.writableLength ?? 0) === 0
+  await pollUntil(() => connection.status !== 'open' || isSent(), 1)
 }
 
 function carriesReplies({ direction, protocol }: Stream): boolean {

@@ -80,6 +80,7 @@ export class Builtins {
   }
 
   async #value(id: string, peer: string, args: unknown[]): Promise<unknown> {
+    if (this.#declared.get(id)!.isUnlimited === true) return await this.run(id, peer, args)
     this.#enter(peer)
     try {
       return await this.run(id, peer, args)

@@ -72,6 +72,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
               pair === 'entity' ||
               pair === 'metrics' ||
               pair === 'pool' ||
+              pair === 'far-pool' ||
               pair === 'topic' ||
               pair === 'roots-tcp' ||
               pair === 'service' ||

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { whyNoTwoHosts } from '../../bench/network/network.ts'
+import { whyNoTwoHosts } from '../../bench/network/two-hosts.ts'
 import { COLUMNS, LINKS } from '../../bench/network/plan.ts'
 import type { NetworkRow } from '../../bench/network/table.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
