@@ -1,8 +1,8 @@
 import { constants } from 'node:fs'
-import { link, open, readdir, unlink } from 'node:fs/promises'
+import { link, lstat, open, readdir, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
-import { isRunning, ownStartTime } from '../../node/system/platform.ts'
+import { isPidInUse, isRunning, ownStartTime } from '../../node/system/platform.ts'
 import { shortageOf } from '../../node/system/shortage.ts'
 import {
   clearTemporaryFiles,
@@ -16,6 +16,9 @@ import {
 } from '../../node/files/private-files.ts'
 import { readEntry, rendezvousLimits, type Announcement, type Entry } from './rendezvous-entry.ts'
 
+/** Milliseconds within which two changes of a file may get the same time, on the coarsest file systems. */
+const FILE_TIME_MS = 2_000
+
 /**
  * Creates a rendezvous folder, its parent and its `roots/`, or checks that they are private.
  *
@@ -26,15 +29,33 @@ export async function openRendezvousFolder(folder: string): Promise<void> {
   await clearTemporaryFiles(folder, await readdir(folder))
 }
 
+/** The peer id whose entry has this file name. Undefined for any other name. */
+export function peerIdOfFile(name: string): string | undefined {
+  return /^([^.].*)\.json$/.exec(name)?.[1]
+}
+
+/** Tells the versions of a file or directory apart. Undefined if it is missing, or too new for its time to do that. */
+async function stampOf(path: string): Promise<string | undefined> {
+  const now = Date.now()
+  const stat = await lstat(path).catch(() => undefined)
+  return stat && Math.abs(now - stat.ctimeMs) > FILE_TIME_MS ? `${stat.ino} ${stat.ctimeMs}` : undefined
+}
+
+/** An entry as it was last read. */
+interface Seen {
+  readonly text: string
+  readonly entry: Entry
+  readonly stamp: string | undefined
+}
+
 /** One folder of a `Rendezvous`, with a file for each running root. */
 export class RendezvousDirectory {
   readonly roots: string
   /** Own entries by peer id, as they were announced. */
   readonly #own = new Map<string, string>()
-  /** The last text read for each peer id. */
-  readonly #seen = new Map<string, string>()
-  /** The last write under way; never rejects. */
-  #writing: Promise<void> = Promise.resolve()
+  readonly #seen = new Map<string, Seen>()
+  /** The last operation under way; never rejects. */
+  #turn: Promise<void> = Promise.resolve()
 
   constructor(folder: string) {
     this.roots = join(folder, 'roots')
@@ -63,36 +84,59 @@ export class RendezvousDirectory {
     })
   }
 
-  async entries(): Promise<Entry[]> {
-    const found: Entry[] = []
-    const names = (await namesIn(this.roots)).sort()
-    await clearTemporaryFiles(this.roots, names)
-    for (const name of names.slice(0, rendezvousLimits.entries)) {
-      if (name.startsWith('.') || !name.endsWith('.json')) continue
-      const peerId = name.slice(0, -'.json'.length)
-      if (this.#own.has(peerId)) continue
-      const text = await this.#read(peerId)
-      if (text === undefined) continue
-      const entry = readEntry(text, peerId)
-      // Start times are costly outside Linux, so each entry's is compared once.
-      const isChecked = this.#seen.get(peerId) === text
-      if (entry === undefined || !isRunning(entry.pid, isChecked ? null : entry.startedAt)) {
-        await this.#remove(peerId, text)
-        continue
-      }
-      this.#seen.set(peerId, text)
-      found.push(entry)
-    }
-    for (const peerId of this.#seen.keys()) {
-      if (!found.some((entry) => entry.peerId === peerId)) this.#seen.delete(peerId)
-    }
-    return found
+  /** The other roots, as last read. An entry that has not changed stays the same object. */
+  get known(): Entry[] {
+    return [...this.#seen.values()].map(({ entry }) => entry)
+  }
+
+  /** Changes when a file of the folder or of `roots/` is added, replaced or removed. Undefined if that is unknown. */
+  async stamp(): Promise<string | undefined> {
+    const stamps = await Promise.all([dirname(this.roots), this.roots].map(stampOf))
+    return stamps.includes(undefined) ? undefined : stamps.join()
+  }
+
+  /** Reads the files that are new, or with `'changed'` also replaced. Removes stale and invalid ones. */
+  async entries(which: 'new' | 'changed' = 'changed'): Promise<Entry[]> {
+    await this.#inTurn(async () => {
+      const names = (await namesIn(this.roots)).sort()
+      await clearTemporaryFiles(this.roots, names)
+      const listed = names.slice(0, rendezvousLimits.entries).flatMap((name) => peerIdOfFile(name) ?? [])
+      for (const peerId of new Set(this.#seen.keys()).difference(new Set(listed))) this.#seen.delete(peerId)
+      const peerIds = listed.filter((peerId) => which === 'changed' || !this.#seen.has(peerId))
+      const stamps = await Promise.all(peerIds.map((peerId) => stampOf(this.#file(peerId))))
+      for (const [index, peerId] of peerIds.entries()) await this.#load(peerId, stamps[index])
+    })
+    return this.known
+  }
+
+  /** Reads the files of these roots, and of those whose process has gone. */
+  async update(peerIds: Iterable<string>): Promise<void> {
+    await this.#inTurn(async () => {
+      const gone = this.known.filter(({ pid }) => !isPidInUse(pid)).map(({ peerId }) => peerId)
+      for (const peerId of new Set([...peerIds, ...gone])) await this.#load(peerId, undefined)
+    })
+  }
+
+  /** @param stamp the file's, taken before this read */
+  async #load(peerId: string, stamp: string | undefined): Promise<void> {
+    const seen = this.#seen.get(peerId)
+    if (seen === undefined && this.#seen.size >= rendezvousLimits.entries) return
+    if (this.#own.has(peerId)) return void this.#seen.delete(peerId)
+    const text = stamp !== undefined && stamp === seen?.stamp ? seen.text : await this.#read(peerId)
+    if (text === undefined) return void this.#seen.delete(peerId)
+    const isKnown = text === seen?.text
+    const entry = isKnown ? seen.entry : readEntry(text, peerId)
+    // Start times are costly outside Linux, so each entry's is compared once.
+    if (entry !== undefined && isRunning(entry.pid, isKnown ? null : entry.startedAt))
+      return void this.#seen.set(peerId, { text, entry, stamp })
+    this.#seen.delete(peerId)
+    await this.#remove(peerId, text)
   }
 
   async forget(peerId: string): Promise<void> {
     const seen = this.#seen.get(peerId)
     if (seen === undefined || this.#own.has(peerId)) return
-    await this.#remove(peerId, seen)
+    await this.#remove(peerId, seen.text)
   }
 
   async close(): Promise<void> {
@@ -102,10 +146,10 @@ export class RendezvousDirectory {
     })
   }
 
-  /** Serialises writes, so that a restore cannot race with a removal. */
-  async #inTurn(write: () => Promise<void>): Promise<void> {
-    const turn = this.#writing.then(write)
-    this.#writing = turn.catch(() => {})
+  /** Serialises operations, so that a restore cannot race with a removal, nor an older read with a newer one. */
+  async #inTurn(operation: () => Promise<void>): Promise<void> {
+    const turn = this.#turn.then(operation)
+    this.#turn = turn.catch(() => {})
     await turn
   }
 

@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { isDenied } from '../../node/files/private-files.ts'
-import { openRendezvousFolder, RendezvousDirectory } from './rendezvous-directory.ts'
+import { openRendezvousFolder, peerIdOfFile, RendezvousDirectory } from './rendezvous-directory.ts'
 import type { Announcement, Entry, ResidentRootOffer } from './rendezvous-entry.ts'
 
 export type { Entry } from './rendezvous-entry.ts'
@@ -14,7 +14,7 @@ export const RESCAN_MS = 2_000
 export interface RendezvousOptions {
   /** More folders to register in and to read. They may be missing or read-only. */
   readonly mirrors?: readonly string[]
-  /** Recreates other files of the main folder. Called at each rescan, once the folder exists and is private. */
+  /** Recreates other files of the main folder. Called at a rescan after it has changed, if it is private. */
   readonly afterRepair?: () => Promise<void>
   /** Default {@link RESCAN_MS}. */
   readonly rescan?: number
@@ -33,7 +33,7 @@ export class Rendezvous {
   #latest: readonly Entry[] | undefined
   #announced: Announcement | undefined
   #offer: Pick<Announcement, 'hostPeer'> = {}
-  #repairing: Promise<void> | undefined
+  #repairing: Promise<unknown> | undefined
   #isClosed = false
 
   constructor(folder: string, options: RendezvousOptions = {}) {
@@ -67,28 +67,50 @@ export class Rendezvous {
 
   /** The other running roots. Removes stale and invalid entries. */
   async entries(): Promise<Entry[]> {
+    for (const directory of this.#all) await directory.entries()
+    return this.known
+  }
+
+  /** The other roots as last read, which a {@link watch} keeps current. */
+  get known(): Entry[] {
     const found = new Map<string, Entry>()
-    for (const directory of this.#all)
-      for (const entry of await directory.entries()) if (!found.has(entry.peerId)) found.set(entry.peerId, entry)
+    for (const { known } of this.#all)
+      for (const entry of known) if (!found.has(entry.peerId)) found.set(entry.peerId, entry)
     return [...found.values()]
   }
 
   /** Calls back with the entries now and after each change, and recreates removed files. Returns a stop function. */
   watch(onChange: (entries: Entry[]) => void): () => void {
-    let last: string | undefined
-    const read = async (isRescan: boolean): Promise<Entry[]> => {
-      this.#repairing = this.#repair(isRescan)
-      await this.#repairing
-      return await this.entries()
+    let last: readonly Entry[] | undefined
+    const stamps = new Map<RendezvousDirectory, string | undefined>()
+    const rescan = async (rewatch: () => void): Promise<void> => {
+      const current = await Promise.all(this.#all.map((directory) => directory.stamp()))
+      for (const [index, directory] of this.#all.entries()) {
+        const stamp = current[index]
+        if (stamp !== undefined && stamp === stamps.get(directory)) continue
+        const isRepaired = await this.#repair(directory, true)
+        // A watch does not follow a directory that was removed and recreated.
+        if (directory === this.#main) rewatch()
+        // While programs keep starting, checking each file at each rescan would cost the square of their number.
+        await directory.entries(stamp === undefined && stamps.has(directory) ? 'new' : 'changed')
+        stamps.set(directory, isRepaired ? stamp : undefined)
+      }
     }
-    const unwatch = watchEntries(this.#main.roots, this.#options.rescan ?? RESCAN_MS, read, (entries) => {
-      const now = JSON.stringify(entries)
-      if (now === last) return
-      last = now
+    const update = async (peerIds: ReadonlySet<string>): Promise<void> => {
+      for (const directory of this.#all) {
+        if (peerIds.has(this.#announced?.peerId ?? '')) await this.#repair(directory, false)
+        await directory.update(peerIds)
+      }
+    }
+    const report = (): void => {
+      const entries = this.known
+      if (entries.length === last?.length && entries.every((entry, index) => entry === last?.[index])) return
+      last = entries
       onChange(entries)
       this.#latest = entries
       for (const listener of this.#listeners) listener(entries)
-    })
+    }
+    const unwatch = watchEntries(this.#main.roots, this.#options.rescan ?? RESCAN_MS, { rescan, update, report })
     const stop = (): void => {
       this.#watches.delete(stop)
       unwatch()
@@ -118,69 +140,87 @@ export class Rendezvous {
     for (const directory of this.#all.toReversed()) await directory.close()
   }
 
-  /** Restores this root's entry at each file event, and folders and other files at a rescan. */
-  async #repair(isRescan: boolean): Promise<void> {
-    for (const directory of this.#all) {
-      try {
-        if (isRescan) await openRendezvousFolder(dirname(directory.roots))
-        await directory.restore()
-        if (isRescan && directory === this.#main) await this.#options.afterRepair?.()
-      } catch (error) {
-        // After a logout the runtime directory is missing until the next login.
-        areaLog('discovery').debug(`${directory.roots} cannot be restored yet: ${describeError(error)}`)
-      }
+  /** Restores this root's entry, and at a rescan also folders and other files. Returns whether that worked. */
+  async #repair(directory: RendezvousDirectory, isRescan: boolean): Promise<boolean> {
+    const repair = async (): Promise<boolean> => {
+      if (this.#isClosed) return false
+      if (isRescan) await openRendezvousFolder(dirname(directory.roots))
+      await directory.restore()
+      if (isRescan && directory === this.#main) await this.#options.afterRepair?.()
+      return true
     }
+    return await (this.#repairing = repair().catch((error: unknown) => {
+      // After a logout the runtime directory is missing until the next login.
+      areaLog('discovery').debug(`${directory.roots} cannot be restored yet: ${describeError(error)}`)
+      return false
+    }))
   }
 }
 
+/** The steps of one read of a watch. */
+interface Reader {
+  /** Finds the changes that no file event reports. */
+  rescan(rewatch: () => void): Promise<void>
+  /** Takes the roots that file events have named. */
+  update(peerIds: ReadonlySet<string>): Promise<void>
+  report(): void
+}
+
 /**
- * Reads a directory now, at each file event and every `rescan` milliseconds, one read at a time. Returns a stop
- * function. Does not keep the process alive.
+ * Reads a directory now, at each file event and every `rescanMs`, one read at a time. Returns a stop function. Does not
+ * keep the process alive.
  */
-function watchEntries<Entries>(
-  directory: string,
-  rescan: number,
-  read: (isRescan: boolean) => Promise<Entries>,
-  deliver: (entries: Entries) => void,
-): () => void {
+function watchEntries(directory: string, rescanMs: number, reader: Reader): () => void {
   let stopped = false
   let reading = false
-  let again = false
   let isRescanDue = false
-  const run = async (): Promise<void> => {
-    if (stopped) return
-    again = reading
-    if (reading) return
-    reading = true
-    const isRescan = isRescanDue
+  let named = new Set<string>()
+  const read = async (): Promise<void> => {
+    const [isRescan, peerIds] = [isRescanDue, named]
     isRescanDue = false
-    // A failed read is retried at the next rescan.
-    const entries = await read(isRescan).catch(() => undefined)
-    reading = false
-    if (entries !== undefined && !stopped) deliver(entries)
-    if (again) await run()
+    named = new Set()
+    if (isRescan) await reader.rescan(rewatch)
+    await reader.update(peerIds)
   }
-  const wake = (): void => void run()
+  const run = async (): Promise<void> => {
+    if (reading || stopped || (!isRescanDue && named.size === 0)) return
+    reading = true
+    // The next rescan makes up for a failed read.
+    const isRead = await read().then(
+      () => true,
+      () => false,
+    )
+    reading = false
+    if (isRead && !stopped) reader.report()
+    await run()
+  }
+  const rescan = (): void => {
+    isRescanDue = true
+    void run()
+  }
+  const onEvent = (_: unknown, name: string | null): void => {
+    // Not every system names the file.
+    if (name === null) return rescan()
+    const peerId = peerIdOfFile(name)
+    if (peerId !== undefined) named.add(peerId)
+    void run()
+  }
   let watcher: ReturnType<typeof watch> | undefined
   const rewatch = (): void => {
-    watcher?.close()
+    if (stopped) return
+    const former = watcher
     try {
-      watcher = watch(directory, { persistent: false }, wake)
+      watcher = watch(directory, { persistent: false }, onEvent)
       // For example the inotify limit. Rescans still find changes.
       watcher.on('error', () => watcher?.close())
     } catch {
       watcher = undefined
     }
+    // Closing it first would lose the events that are on their way.
+    former?.close()
   }
-  rewatch()
-  const timer = setInterval(() => {
-    // A watch does not follow a directory that was removed and recreated.
-    rewatch()
-    isRescanDue = true
-    wake()
-  }, rescan)
-  timer.unref()
-  wake()
+  const timer = setInterval(rescan, rescanMs).unref()
+  rescan()
   return () => {
     stopped = true
     clearInterval(timer)

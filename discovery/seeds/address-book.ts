@@ -6,7 +6,7 @@ import { isExternalAddress, isRelayed } from '../../node/network/connections/mul
 import type { Discovery, Observation } from '../shell/discovery.ts'
 import { readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 import * as v from '../../node/input/shapes.ts'
-import type { Rendezvous } from '../rendezvous/rendezvous.ts'
+import type { Entry, Rendezvous } from '../rendezvous/rendezvous.ts'
 
 /** Maximum remote roots whose addresses are saved. @limit Other */
 export const MAX_KEPT_ROOTS = 64
@@ -32,7 +32,7 @@ export interface AddressBookOptions {
   readonly path: string
   readonly discovery: Pick<Discovery, 'hint' | 'onEvent' | 'state' | 'self'>
   /** Lists the local roots, which need not be saved. */
-  readonly rendezvous: Pick<Rendezvous, 'entries'>
+  readonly rendezvous: Pick<Rendezvous, 'entries' | 'known'>
 }
 
 /**
@@ -96,10 +96,16 @@ export class AddressBook {
   /** Saves one root of each machine, then the others. Live roots come before saved ones, and old ones before young. */
   async #write(): Promise<void> {
     const { path, discovery, rendezvous } = this.#options
-    const here = new Set([discovery.self.id, ...(await rendezvous.entries()).map(({ peerId }) => peerId)])
-    const present = [...discovery.state.registry.roots()]
-      .filter(({ peerId, addrs }) => !here.has(peerId) && hasOwnPort(addrs))
-      .sort((a, b) => a.inc - b.inc)
+    const others = [...discovery.state.registry.roots()].filter(
+      ({ peerId, addrs }) => peerId !== discovery.self.id && hasOwnPort(addrs),
+    )
+    const without = (entries: readonly Entry[]): typeof others => {
+      const here = new Set(entries.map(({ peerId }) => peerId))
+      return others.filter(({ peerId }) => !here.has(peerId))
+    }
+    if (without(rendezvous.known).length === 0) return
+    // The record of a local root may arrive before its entry has been read.
+    const present = without(await rendezvous.entries()).sort((a, b) => a.inc - b.inc)
     if (present.length === 0) return
     // The file has what other programs of this machine saw, and the memory has what could not be saved.
     const known = [...present, ...(await readAddressBook(path)), ...this.#kept].filter(

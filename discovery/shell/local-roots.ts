@@ -7,7 +7,7 @@ import type { Entry } from '../rendezvous/rendezvous.ts'
 const EXIT_CHECKS_MS = [0, 20, 100, 500]
 
 interface LocalRoot extends Pick<Entry, 'pid' | 'startedAt'> {
-  /** When its process was last seen running, in milliseconds since 1970. */
+  /** When its process was seen running, in milliseconds since 1970. */
   readonly seenAt: number
 }
 
@@ -15,6 +15,8 @@ interface LocalRoot extends Pick<Entry, 'pid' | 'startedAt'> {
 export class LocalRoots {
   readonly #isRegistered: (peerId: string) => boolean
   readonly #roots = new Map<string, LocalRoot>()
+  /** A watch checks the process of an entry in full only when it reads the file. */
+  readonly #seenAt = new WeakMap<Entry, number>()
   readonly #timers = new Set<NodeJS.Timeout>()
 
   constructor(isRegistered: (peerId: string) => boolean) {
@@ -24,7 +26,11 @@ export class LocalRoots {
   /** Takes the rendezvous entries. A dead root's entry disappears before its record, so registered roots are kept. */
   update(entries: readonly Entry[]): void {
     for (const peerId of this.#roots.keys()) if (!this.#isRegistered(peerId)) this.#roots.delete(peerId)
-    for (const { peerId, pid, startedAt } of entries) this.#roots.set(peerId, { pid, startedAt, seenAt: Date.now() })
+    for (const entry of entries) {
+      const seenAt = this.#seenAt.get(entry) ?? Date.now()
+      this.#seenAt.set(entry, seenAt)
+      this.#roots.set(entry.peerId, { pid: entry.pid, startedAt: entry.startedAt, seenAt })
+    }
   }
 
   /** The addresses at which to dial a peer. Only its own address refuses at once when it has died. */

@@ -73,18 +73,23 @@ export function ownStartTime(): string | null {
   return ownStart ?? null
 }
 
+/** Whether any process has this pid, perhaps a zombie. It costs far less than {@link isRunning}. */
+export function isPidInUse(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    // EPERM means that it runs as another user.
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
+  }
+}
+
 /**
  * Whether a process may still be running. False if it has ended, is a zombie, or another process has its pid.
  *
  * @param startedAt its {@link ownStartTime}. Null skips the check for a reused pid, which starts `ps` on macOS.
  */
 export function isRunning(pid: number, startedAt: string | null): boolean {
-  try {
-    process.kill(pid, 0)
-  } catch (error) {
-    // EPERM means that it runs as another user.
-    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false
-  }
+  if (!isPidInUse(pid)) return false
   if (isWindows) return startedAt === null || pipeExists(identityPipe(pid, startedAt))
   const status = statusByProc(pid) ?? (startedAt === null ? undefined : statusByPs(pid))
   return status === undefined || (!status.isZombie && (startedAt === null || status.startedAt === startedAt))

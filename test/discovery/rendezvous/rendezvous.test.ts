@@ -1,13 +1,18 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmod, mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, open as openFile, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { type Entry, Rendezvous } from '../../../discovery/rendezvous/rendezvous.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+
+vi.mock('node:fs/promises', async (original) => {
+  const real = await original<typeof import('node:fs/promises')>()
+  return { ...real, open: vi.fn<typeof real.open>(real.open) }
+})
 
 const runtime = useRuntimeDir()
 let runtimeDir: string
@@ -299,6 +304,34 @@ describe('watching', () => {
     await expect.poll(() => seen, patience).toEqual([1])
     await program.end('SIGKILL')
     await expect.poll(() => seen, patience).toEqual([1, 0])
+  })
+
+  test('reads only the file that has changed', async () => {
+    const [one, two] = [await open('demo', 60_000), await open()]
+    for (const peerId of ['a', 'b', 'c']) await two.announce(announcement(peerId))
+    let seen: Entry[] = []
+    one.watch((entries) => (seen = entries))
+    await expect.poll(() => seen, patience).toHaveLength(3)
+    vi.mocked(openFile).mockClear()
+    await two.announce({ ...announcement('b'), addrs: ['/new'] })
+    await expect.poll(() => seen.flatMap(({ addrs }) => addrs), patience).toContain('/new')
+    const names = vi.mocked(openFile).mock.calls.map(([path]) => basename(String(path)))
+    expect(new Set(names.filter((name) => name.endsWith('.json')))).toEqual(new Set(['b.json']))
+  })
+
+  test('finds new and replaced entries that no file event reports', async () => {
+    const one = await open()
+    const mirror = new Rendezvous(one.folders.at(-1)!)
+    opened.push(mirror)
+    let addrs: string[] = []
+    one.watch((entries) => (addrs = entries.flatMap((entry) => entry.addrs)))
+    await mirror.announce({ ...announcement('b'), addrs: ['/old'] })
+    await expect.poll(() => addrs, patience).toEqual(['/old'])
+    await mirror.announce({ ...announcement('b'), addrs: ['/new'] })
+    // The folder has to be quiet for two seconds first.
+    const realNow = Date.now
+    using _ = vi.spyOn(Date, 'now').mockImplementation(() => realNow() + 3_000)
+    await expect.poll(() => addrs, patience).toEqual(['/new'])
   })
 
   test('ends when it is stopped', async () => {

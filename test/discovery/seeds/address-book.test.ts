@@ -40,7 +40,7 @@ async function open(
     onEvent: (_: (event: Observation) => void) => () => {},
     state: { registry: { roots: () => roots.values() }, banned: new Set(banned) },
   }
-  const rendezvous = { entries: async () => await Promise.resolve(here) }
+  const rendezvous = { known: [], entries: async () => await Promise.resolve(here) }
   const book = await AddressBook.open({ path, discovery, rendezvous } as unknown as Parameters<
     typeof AddressBook.open
   >[0])
