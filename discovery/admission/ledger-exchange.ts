@@ -3,7 +3,7 @@ import { lpStream } from '@libp2p/utils'
 import { describeError } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { withLoopTimeout } from '../../node/scopes/loop-timer.ts'
 import type { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 import type { Ledger, LedgerPeer } from './ledger.ts'
@@ -68,8 +68,7 @@ export class LedgerExchange {
   /** Syncs with a connected root and returns whether that succeeded. Never rejects. */
   async compareWith(peer: string): Promise<boolean> {
     if (!this.#network.isConnected(peer)) return false
-    const signal = LoopTimer.signal(EXCHANGE_TIMEOUT_MS, this.#closing.signal)
-    try {
+    const exchange = async (signal: AbortSignal): Promise<void> => {
       const connection = await this.#network.connect(peer, [], signal)
       const stream = await connection.newStream(LEDGER_PROTOCOL, { signal })
       await this.#withFrames(stream, peer, signal, async (frames, from) => {
@@ -81,6 +80,9 @@ export class LedgerExchange {
         // The peer confirms once it has merged the update.
         await frames.read({ signal })
       })
+    }
+    try {
+      await withLoopTimeout(EXCHANGE_TIMEOUT_MS, exchange, { signal: this.#closing.signal })
       return true
     } catch (error) {
       areaLog('discovery').debug(`ledger exchange with ${peer.slice(-8)} failed: ${describeError(error)}`)
@@ -93,8 +95,7 @@ export class LedgerExchange {
   }
 
   async #answer(stream: Stream, peer: string): Promise<void> {
-    const signal = LoopTimer.signal(EXCHANGE_TIMEOUT_MS, this.#closing.signal)
-    try {
+    const exchange = async (signal: AbortSignal): Promise<void> => {
       await this.#withFrames(stream, peer, signal, async (frames, from) => {
         const theirs = readSummary((await frames.read({ signal })).subarray())
         const news = packUpdate(this.#newsFor(theirs, from))
@@ -103,6 +104,9 @@ export class LedgerExchange {
         this.#receive(told, theirs, from)
         await frames.write(encode('done').slice(), { signal })
       })
+    }
+    try {
+      await withLoopTimeout(EXCHANGE_TIMEOUT_MS, exchange, { signal: this.#closing.signal })
     } catch (error) {
       areaLog('discovery').debug(`ledger exchange started by ${peer.slice(-8)} failed: ${describeError(error)}`)
     }
