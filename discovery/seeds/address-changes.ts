@@ -14,7 +14,7 @@ import { sameStrings } from '../core/registry/version.ts'
 export const ADDRESS_CHECK_MS = 500
 
 export interface AddressChangesOptions {
-  readonly network: Pick<Network, 'addresses' | 'ends'>
+  readonly network: Pick<Network, 'addresses' | 'foundAddresses' | 'ends'>
   readonly discovery: Pick<Discovery, 'state' | 'onEvent'>
   /** Receives the actor's new addresses. */
   readonly onChange: (addresses: readonly string[]) => void
@@ -35,13 +35,15 @@ export class AddressChanges {
   #known: ReadonlySet<string>
   #missing: ReadonlySet<string> = new Set()
   #published: readonly string[]
+  /** The local and found addresses for which the published ones are known to be right. */
+  #polled: string | undefined
 
   /** @param told the addresses that are currently published */
   constructor(options: AddressChangesOptions, told: readonly string[]) {
     this.#options = options
     this.#published = told
     this.#known = this.#present()
-    const timer = setInterval(() => this.check(), ADDRESS_CHECK_MS)
+    const timer = setInterval(() => this.#poll(), ADDRESS_CHECK_MS)
     timer.unref()
     const { network, discovery } = options
     this.#stops = [
@@ -57,8 +59,13 @@ export class AddressChanges {
     for (const stop of this.#stops) stop()
   }
 
-  /** Polls the local addresses. */
+  /** Compares all addresses with the published ones. */
   check(): void {
+    this.#polled = undefined
+    this.#poll()
+  }
+
+  #poll(): void {
     const present = this.#present()
     const missing = [...this.#known].filter((address) => !present.has(address))
     const hasNew = [...present].some((address) => !this.#known.has(address))
@@ -71,7 +78,12 @@ export class AddressChanges {
       const count = this.#options.network.ends.abortStranded(gone)
       this.#log.info(`this machine no longer has ${[...gone].join(', ')}: closed ${count} connections`)
     }
-    if (doubtful.length === 0) this.#publish()
+    if (doubtful.length > 0) return
+    // Asking libp2p costs several times as much as this poll. A relayed address also depends on the relay's record.
+    const polled = [...present, ...this.#options.network.foundAddresses()].join()
+    if (polled === this.#polled && !this.#published.some(isRelayed)) return
+    this.#polled = polled
+    this.#publish()
   }
 
   #publish(): void {
@@ -80,6 +92,8 @@ export class AddressChanges {
     if (sameStrings(now, this.#published)) return
     this.#log.info(`the addresses of this actor are ${now.join(', ')} now`)
     this.#published = now
+    // libp2p reads the interfaces later than the poll, so the next poll confirms a change.
+    this.#polled = undefined
     onChange(now)
   }
 

@@ -89,6 +89,8 @@ export interface CallingNetwork
 
 /** One actor's libp2p node, reduced to what the layers above use. */
 export interface Network extends CallingNetwork {
+  /** The external addresses that port mapping and dial-back have found. They change without an event. */
+  foundAddresses(): string[]
   /** Addresses for processes on this machine. Announced ones may work only from outside. */
   nearby(): readonly string[]
   /** Only roots gossip. */
@@ -143,9 +145,11 @@ export async function startNetwork(given: NetworkOptions): Promise<Network> {
         ? []
         : mapper.addresses.map((one) => `${one}/p2p/${network.peerId}`)
     let dialledBack: DialBackClient | undefined
+    const foundAddresses = (): string[] => [...mapped(), ...(dialledBack?.found ?? [])]
     return {
       ...network,
-      addresses: () => announcedAddresses(node, parts.addressManager, [...mapped(), ...(dialledBack?.found ?? [])]),
+      addresses: () => announcedAddresses(node, parts.addressManager, foundAddresses()),
+      foundAddresses,
       nearby: () => nearbyAddresses(node, parts),
       stop: async () => {
         direct.close()

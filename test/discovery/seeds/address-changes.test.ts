@@ -19,17 +19,22 @@ function machine(...ips: readonly string[]) {
   const records = new Map<string, { addrs: string[] }>()
   let hear: (event: Observation) => void = () => {}
   let relayed: string[] = []
-  const addresses = (): string[] => [...[...interfaces.keys()].map(at), ...relayed]
+  const found: string[] = []
+  let onListening = (): void => {}
+  const addresses = vi.fn<() => string[]>(() => [...[...interfaces.keys()].map(at), ...relayed, ...found])
   const unlink = vi.fn<() => void>()
   const ends = {
     abortStranded: (gone: ReadonlySet<string>) => stranded.push([...gone]),
     abortAt: (peer: string, isGone: (address: string) => boolean) => left.push([peer, CONNECTIONS.filter(isGone)]),
     watchMoves: () => unlink,
-    onListening: () => unlink,
+    onListening: (listener: () => void) => {
+      onListening = listener
+      return unlink
+    },
   }
   const changes = new AddressChanges(
     {
-      network: { addresses, ends } as never,
+      network: { addresses, foundAddresses: () => found, ends } as never,
       discovery: {
         state: { profile: profiles.lan, registry: { get: (peer: string) => records.get(peer) } },
         onEvent: (listener: typeof hear) => {
@@ -44,13 +49,18 @@ function machine(...ips: readonly string[]) {
   )
   return {
     changes,
+    addresses,
+    found,
     told,
     stranded,
     left,
     records,
     unlink,
     hear: (event: unknown) => hear(event as Observation),
-    relay: (...through: string[]) => (relayed = through),
+    relay: (...through: string[]) => {
+      relayed = through
+      onListening()
+    },
     become: (...next: readonly string[]) => {
       interfaces = new Map(next.map((ip) => [ip, 'eth0']))
       vi.advanceTimersByTime(ADDRESS_CHECK_MS)
@@ -65,6 +75,17 @@ test('a replaced address is announced at the next poll, and its connections are 
   expect(stranded).toEqual([['192.0.2.1']])
   become('192.0.2.2')
   expect(told).toHaveLength(1)
+  changes.close()
+})
+
+test('a poll asks libp2p for its addresses only after a change, such as a mapped port', () => {
+  const { changes, addresses, found, told, become } = machine('192.0.2.1')
+  addresses.mockClear()
+  become('192.0.2.1')
+  expect(addresses).not.toHaveBeenCalled()
+  found.push(at('203.0.113.5'))
+  become('192.0.2.1')
+  expect(told).toEqual([[at('192.0.2.1'), at('203.0.113.5')]])
   changes.close()
 })
 
