@@ -3,6 +3,7 @@ import type { PendingProbe } from '../state/liveness.ts'
 import type { Ack, Nack } from '../state/messages.ts'
 import { refuteLate } from './refutation.ts'
 import { expireIndirectProbes, forwardAck } from './indirect-probes.ts'
+import { RINGS } from '../state/rings.ts'
 import { setTimer, setTimerBy, clearTimer, dropLink, ownRecord, send, type Turn } from '../state/state.ts'
 import { accuse, declareAllDeadIfIsolated } from './suspicion.ts'
 
@@ -20,6 +21,9 @@ const lateIntervals = 4
 /** The answer rate at which a cut-off actor returns to the normal reach. */
 const normalReachAbove = 0.5
 
+/** Milliseconds by which a real timer may fire early. Waiting for the rest would wake the process again. */
+const timerSlack = 2
+
 /** Starts or stops probing, depending on whether there are targets. */
 export function reviewProbes(turn: Turn): void {
   const { state, now, rng } = turn
@@ -34,21 +38,20 @@ export function reviewProbes(turn: Turn): void {
     return
   }
   if (liveness.nextProbeAt < Infinity) return
-  liveness.nextProbeAt = now + (rng() * state.profile.probe.interval) / targets.length
+  // The random phase keeps the monitors of a root from probing it at the same time.
+  liveness.nextProbeAt = now + rng() * state.profile.probe.interval
   setTimerBy(turn, 'probe', liveness.nextProbeAt)
 }
 
-/** Handles probe timeouts and probes the next target. */
+/** Handles probe timeouts and probes the next targets. */
 export function onProbeTimer(turn: Turn): void {
   const { state, now } = turn
   const { liveness } = state
   let next = expireIndirectProbes(turn)
-  for (const [seq, probe] of liveness.probes) {
-    if (now >= probe.dueAt) onProbeTimeout(turn, seq, probe)
-    next = Math.min(next, probe.dueAt)
-  }
+  for (const [seq, probe] of liveness.probes) if (now >= probe.dueAt) onProbeTimeout(turn, seq, probe)
   declareAllDeadIfIsolated(turn)
-  if (now >= liveness.nextProbeAt) probeNext(turn)
+  if (now + timerSlack >= liveness.nextProbeAt) probeNext(turn)
+  for (const { dueAt } of liveness.probes.values()) next = Math.min(next, dueAt)
   next = Math.min(next, liveness.nextProbeAt)
   if (next < Infinity) setTimer(turn, 'probe', Math.max(next, now + 1))
 }
@@ -57,7 +60,8 @@ export function onProbeTimer(turn: Turn): void {
 export function onAck(turn: Turn, from: string, message: Ack): void {
   const { state } = turn
   if (forwardAck(turn, from, message)) return
-  const { probes } = state.liveness
+  const { liveness } = state
+  const { probes, indirectProbes } = liveness
   const probe = probes.get(message.seq)
   if (probe === undefined) return
   const link = state.links.get(probe.target)
@@ -69,7 +73,10 @@ export function onAck(turn: Turn, from: string, message: Ack): void {
       recover(state, 1 / Math.max(1, targetsOf(turn).length))
     }
     if (noteAnswer(turn, true, targetsOf(turn).length)) refuteLate(turn)
-    if (state.liveness.health.cutOff) probeSoon(turn)
+    if (liveness.health.cutOff) probeSoon(turn)
+    // No timeout is left to wake up for.
+    if (probes.size + indirectProbes.size === 0 && liveness.nextProbeAt < Infinity)
+      setTimer(turn, 'probe', liveness.nextProbeAt)
   } else if (probe.phase === 'indirect' && probe.helpers.has(from)) {
     state.counters.acks++
     settle(turn, probe)
@@ -104,23 +111,27 @@ function probeNext(turn: Turn): void {
   // All roots were just declared dead. `reviewProbes` handles that.
   if (targets.length === 0) return
   const multiplier = healthMultiplier(state)
-  const step = (profile.probe.interval * multiplier) / targets.length
+  // Waking an idle process costs more than a probe, so a round leaves at once. Probes that may well fail leave one by
+  // one, or helpers would be asked for many at once.
+  const isHealthy = multiplier === 1 && !liveness.health.cutOff && targets.length <= RINGS
+  const batch = isHealthy ? targets : [targets[liveness.round++ % targets.length]!]
+  const step = (profile.probe.interval * multiplier * batch.length) / targets.length
   // Do not catch up on probes missed during a pause.
   liveness.nextProbeAt = Math.max(liveness.nextProbeAt + step, now + step / 2)
-  const target = targets[liveness.round++ % targets.length]
-  if (target === undefined || liveness.paused.has(target)) return
+  // Few targets mean few helpers, so a probe gets at least its share of the interval.
+  const dueAt = now + Math.max(profile.probe.timeout, profile.probe.interval / targets.length) * multiplier
+  for (const target of batch) startProbe(turn, target, dueAt)
+}
+
+function startProbe(turn: Turn, target: string, dueAt: number): void {
+  const { state, now } = turn
+  const { liveness } = state
+  if (liveness.paused.has(target)) return
   const linked = state.links.has(target)
   // Until a dial has failed, a missing link may only mean that the two have not connected yet.
   if (!linked && (state.dials.get(target)?.failures ?? 0) === 0) return
   const seq = ++liveness.seq
-  const probe: PendingProbe = {
-    target,
-    sentAt: now,
-    phase: 'direct',
-    dueAt: now + profile.probe.timeout * multiplier,
-    helpers: new Set(),
-    asked: 0,
-  }
+  const probe: PendingProbe = { target, sentAt: now, phase: 'direct', dueAt, helpers: new Set(), asked: 0 }
   liveness.probes.set(seq, probe)
   state.counters.probes++
   if (linked) {

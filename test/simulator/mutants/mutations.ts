@@ -236,7 +236,7 @@ export const mutations: readonly KnownMutation[] = [
   {
     rule: 'roots are probed',
     file: 'swim/probes.ts',
-    find: 'if (now >= liveness.nextProbeAt) probeNext(turn)',
+    find: 'if (now + timerSlack >= liveness.nextProbeAt) probeNext(turn)',
     replace: 'if (now >= liveness.nextProbeAt) liveness.nextProbeAt = now + state.profile.probe.interval',
     plan: { faults: ['powerLoss', 'edits'] },
     seed: 51,

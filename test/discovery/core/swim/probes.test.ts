@@ -58,6 +58,17 @@ describe('a root', () => {
     for (const peerId of probed) expect(core.state.links.has(peerId)).toBe(true)
   })
 
+  test('whose targets answer wakes once an interval to probe them', () => {
+    const core = rootAmong(6)
+    core.pass(probe.interval)
+    const times = new Set<number | undefined>()
+    for (let ms = 0; ms < 10 * probe.interval; ms += 10) {
+      core.pass(10)
+      times.add(core.state.timers.get('probe'))
+    }
+    expect(times.size).toBeLessThanOrEqual(11)
+  })
+
   test('accuses nobody who answers', () => {
     const core = rootAmong(6)
     expect(accused(core.pass(60_000))).toEqual([])
