@@ -1,18 +1,14 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmod, mkdir, open as openFile, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import fs, { chmod, mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { openMesh } from '../../../discovery/admission/mesh-files.ts'
 import { type Entry, Rendezvous } from '../../../discovery/rendezvous/rendezvous.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-
-vi.mock('node:fs/promises', async (original) => {
-  const real = await original<typeof import('node:fs/promises')>()
-  return { ...real, open: vi.fn<typeof real.open>(real.open) }
-})
 
 const runtime = useRuntimeDir()
 let runtimeDir: string
@@ -312,10 +308,15 @@ describe('watching', () => {
     let seen: Entry[] = []
     one.watch((entries) => (seen = entries))
     await expect.poll(() => seen, patience).toHaveLength(3)
-    vi.mocked(openFile).mockClear()
+    const openFile = vi.spyOn(fs, 'open')
+    syncBuiltinESMExports()
+    onTestFinished(() => {
+      openFile.mockRestore()
+      syncBuiltinESMExports()
+    })
     await two.announce({ ...announcement('b'), addrs: ['/new'] })
     await expect.poll(() => seen.flatMap(({ addrs }) => addrs), patience).toContain('/new')
-    const names = vi.mocked(openFile).mock.calls.map(([path]) => basename(String(path)))
+    const names = openFile.mock.calls.map(([path]) => basename(String(path)))
     expect(new Set(names.filter((name) => name.endsWith('.json')))).toEqual(new Set(['b.json']))
   })
 
