@@ -224,7 +224,7 @@ export const mutations: readonly KnownMutation[] = [
     find: "const late = via !== 'gossip' && !fromChild",
     replace: 'const late = false',
     plan: { nodes: 6, faults: ['partition', 'bridge', 'oneWay', 'flapping', 'ring'] },
-    seed: 1,
+    seed: 0,
   },
   {
     rule: 'a closed connection is a reason to dial, never a verdict',
@@ -253,7 +253,7 @@ export const mutations: readonly KnownMutation[] = [
     file: 'swim/probes.ts',
     find: 'if (suspicion === undefined) return',
     replace: 'if (suspicion === undefined || turn.now > 0) return',
-    seed: 19,
+    seed: 25,
   },
   {
     rule: 'nobody waits for the word of those who have died meanwhile',
@@ -261,7 +261,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'if (suspicion.since + suspicionTimeout(state, suspicion) < suspicion.deadline) schedule(turn, suspicion)',
     replace: 'continue',
     scenario: lostPower,
-    seed: 1,
+    seed: 3,
   },
   {
     rule: 'among a few who is answered refutes, also while the others are silent',
@@ -269,7 +269,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'health.cutOff && !(isSmallMesh(state) && isAnsweredAtTimes(state))',
     replace: 'health.cutOff',
     scenario: accusedSurvivor,
-    seed: 0,
+    seed: 3,
   },
   {
     rule: 'who hears nobody gives all others up at one moment',
@@ -341,7 +341,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'return fromChild && kept.record.parent === undefined',
     replace: 'return false',
     scenario: backAgain,
-    seed: 3,
+    seed: 2,
   },
   {
     rule: 'who was stopped gives others more time on waking',
@@ -349,7 +349,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'if (lag < timeout / 2) return',
     replace: 'if (lag < Infinity) return',
     scenario: sleptOverIt,
-    seed: 1,
+    seed: 0,
   },
   {
     rule: 'the addresses of the dead are kept, and dialled now and then',
@@ -413,7 +413,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'party === undefined || message.round <= party.round',
     replace: 'party === undefined',
     plan: { mode: 'liveness', faults: ['weather'] },
-    seed: 441,
+    seed: 98,
   },
   {
     rule: 'a leaving arbiter hands over who holds what',
@@ -437,7 +437,7 @@ export const mutations: readonly KnownMutation[] = [
     find: '  notifySuspect(turn, peerId)\n',
     replace: '',
     scenario: newLinks,
-    seed: 1,
+    seed: 0,
   },
   // firewalls and mixed profiles
   {
@@ -446,7 +446,7 @@ export const mutations: readonly KnownMutation[] = [
     find: 'state.exitedRoots.get(peerId) === end.inc && ',
     replace: '',
     plan: firewalls,
-    seed: 1,
+    seed: 15,
   },
   {
     rule: 'refusals free no claim',
@@ -456,7 +456,7 @@ export const mutations: readonly KnownMutation[] = [
       links.onDialled(turn, input.peerId, input.outcome)
       if (before && !state.registry.get(input.peerId)) claims.sendLastRenewal(turn, before.peerId, before.inc)\n`,
     plan: firewalls,
-    seed: 1,
+    seed: 7,
   },
   {
     rule: 'a root is declared dead for refusals only once',
