@@ -38,6 +38,7 @@ export type Command =
   | { readonly type: 'entity'; readonly what: 'many' | 'one' | 'sqlite' | 'postgres'; readonly windowMs: number }
   | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
+  | { readonly type: 'programs'; readonly what: 'start' | 'idle' | 'apart'; readonly windowMs: number }
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
@@ -106,6 +107,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair has no entities')
     case 'ship':
       throw new Error('this pair ships no code')
+    case 'programs':
+      throw new Error('this pair starts no programs')
     case 'step':
       return { us: coreStep(command.windowMs) }
     case 'profile':

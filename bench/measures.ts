@@ -2,6 +2,7 @@ import { CPU_MEASURES } from './cpu-measures.ts'
 import { ENTITY_MEASURES } from './entity/entity-measures.ts'
 import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
+import { PROGRAM_MEASURES } from './programs/program-measures.ts'
 import { TOPIC_MEASURES } from './topic/topic-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
 import { GRANT_MEASURES } from './grants/grant-measures.ts'
@@ -142,6 +143,7 @@ export const MEASURES: readonly Measure[] = [
   meshEvent('arbiter', ['a new arbiter after a kill is known to a root', '  known to the last of 15'], {
     worst: 1_200,
   }),
+  ...PROGRAM_MEASURES,
   ...POOL_MEASURES,
   ...TOPIC_MEASURES,
   ...SERVICE_MEASURES,

@@ -11,6 +11,7 @@ export const PAIRS = {
   metrics: { file: '../greenroom.ts', env: { GREENROOM_BENCH_METRICS: '127.0.0.1:0' } },
   unmetered: { file: '../greenroom.ts', env: {} },
   mesh: { file: '../mesh/mesh.ts', env: {} },
+  programs: { file: '../programs/programs.ts', env: {} },
   hosts: { file: '../hosts/hosts.ts', env: {} },
   topic: { file: '../topic/topic.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },

@@ -35,6 +35,7 @@ const HOSTS = MEASURES.map(({ id }) => id).filter((id) => id.startsWith('hosts-'
 const FAMILIES = [
   'network',
   'values',
+  'programs',
   'pool',
   'service',
   'guest',
@@ -71,6 +72,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
               pair === 'ship' ||
               pair === 'entity' ||
               pair === 'metrics' ||
+              pair === 'programs' ||
               pair === 'pool' ||
               pair === 'far-pool' ||
               pair === 'topic' ||
@@ -97,6 +99,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
     const numbers = rows.flatMap(({ id, ratio, cells }) => [
       ...(['beside-over-idle', 'step'].includes(id) ||
       LIVES.includes(id) ||
+      id.startsWith('programs-') ||
       id.startsWith('pool-') ||
       id.startsWith('topic-') ||
       /^transport-.+-(tcp|bare)$/.test(id) ||
