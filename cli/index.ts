@@ -24,17 +24,15 @@ async function start(): Promise<{ main: typeof Main }> {
   if (boot === undefined) return await import('./main.ts')
   const ofBundle = async (...path: string[]): Promise<unknown> =>
     await import(pathToFileURL(join(dirname(boot), ...path)).href)
-  await ofBundle('keep-compiled.mjs')
+  const { ownProcess } = (await ofBundle('loader.mjs')) as { ownProcess: (role: 'command') => void }
+  ownProcess('command')
   return (await ofBundle('cli', 'main.mjs')) as { main: typeof Main }
 }
 
 /** The package ships a bundle. In a source checkout, it is rebuilt when the sources change. */
 async function bootFile(): Promise<string | undefined> {
   const packaged = fileURLToPath(new URL('../boot/boot.mjs', import.meta.url))
-  if (existsSync(packaged)) {
-    const { whyNotBundle } = await import('../nursery/process/bundle-versions.ts')
-    return whyNotBundle(dirname(packaged)) === undefined ? packaged : undefined
-  }
+  if (existsSync(packaged)) return packaged
   const { findBootFile } = await import('../nursery/process/child-entry.ts')
   return await findBootFile()
 }

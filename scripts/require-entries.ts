@@ -7,20 +7,27 @@ const JEST = 'greenroom is an ES module: run jest with NODE_OPTIONS=--experiment
 const COMPILER =
   'greenroom is an ES module, and a loader such as tsx has compiled it to CommonJS: set "type": "module" in package.json, or give the files that import greenroom the extension .mts'
 
-const ENTRY = `try {
-  module.exports = require('./index.js')
+const entry = (module: string): string => `try {
+  module.exports = require('${module}')
 } catch (cause) {
   if (typeof jest === 'object' && (cause.code === 'ERR_REQUIRE_ESM' || cause.name === 'SyntaxError'))
     throw new Error(${JSON.stringify(JEST)}, { cause })
   if (cause.code === 'ERR_PACKAGE_PATH_NOT_EXPORTED') throw new Error(${JSON.stringify(COMPILER)}, { cause })
   throw cause
 }
+// A compiled copy would run beside the one that an actor has started from.
+if (typeof jest !== 'object' && !require('node:util').types.isModuleNamespaceObject(module.exports))
+  throw new Error(${JSON.stringify(COMPILER)})
 `
 
 /** @param dist the folder of the compiled package */
 export function writeRequireEntries(dist: string): void {
-  for (const folder of [dist, join(dist, 'testing')]) {
-    writeFileSync(join(folder, 'index.cjs'), ENTRY)
+  const entries = [
+    [dist, './boot/index.mjs'],
+    [join(dist, 'testing'), '../boot/testing/index.mjs'],
+  ] as const
+  for (const [folder, module] of entries) {
+    writeFileSync(join(folder, 'index.cjs'), entry(module))
     writeFileSync(join(folder, 'index.d.cts'), "export * from './index.js'\n")
   }
 }

@@ -56,7 +56,7 @@ export async function writeWebBundle(to: string): Promise<void> {
   const bundle = await rolldown({
     input: join(root, 'web', 'index.ts'),
     platform: 'browser',
-    plugins: [forBrowsers, packageList(root)],
+    plugins: [forBrowsers, packageList()],
     transform: {
       target: 'es2023',
       // The symbols that compilers use for `using` where a browser has none.

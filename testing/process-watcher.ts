@@ -156,6 +156,8 @@ function show({ pid, ppid, command }: LiveProcess): string {
  */
 export function watchLeftovers(ms = 5_000): () => Promise<void> {
   const processes = watchProcesses()
+  // Node opens these at their first use, and they would count as leftovers.
+  void [process.stdout, process.stderr]
   const before = countResources()
   return async () => {
     await processes.expectNoneLeft(ms)

@@ -9,7 +9,7 @@ import { isOwn, othersMay, runtimeDirectory, stateDirectory, userDirectory } fro
 import { describeFailure } from '../command-error.ts'
 import { readContexts } from '../mesh/contexts.ts'
 import { type Finding, note, ok, problem, warning } from './finding.ts'
-import { chooseBoot } from '../../nursery/process/child-entry.ts'
+import { runningBundle } from '../../nursery/process/child-entry.ts'
 
 /** An open file limit below this is too low for a large mesh. */
 export const LEAST_OPEN_FILES = 1_024
@@ -127,14 +127,14 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
   ]
 }
 
-/** Says whether child actors and the command load the boot bundle or the installed modules. */
-export async function judgeBoot(): Promise<Finding> {
-  const { reason } = await chooseBoot()
+/** Says whether this install's dependencies load as one script, or module by module. */
+export function judgeBoot(): Finding {
+  const reason = runningBundle === undefined ? 'the command runs without its bundle' : runningBundle.whyNotLinked
   if (reason === undefined) return ok('boot', 'actors load the bundle, which has the installed version of each package')
   return note(
     'boot',
     `actors load the installed modules, because ${reason}`,
-    "this is safe, but actors start more slowly; a greenroom packed after 'npm update' has a current bundle",
+    'this is safe, but each start takes longer; see "Updating dependencies" in docs/install.md',
   )
 }
 

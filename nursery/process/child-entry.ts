@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, utimesSync } from 'node:fs'
-import { dirname, extname, join } from 'node:path'
+import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { whyNotBundle } from './bundle-versions.ts'
+import { readEnv } from '../../node/input/environment.ts'
 
 /** Maximum cached bundles. Old ones are kept because running programs may still start children from them. */
 export const MAX_BUNDLES = 8
@@ -13,6 +13,21 @@ export const MAX_BUNDLES = 8
 interface Bundler {
   writeBootBundle(from: string, extension: '.ts', to: string): Promise<void>
 }
+
+/** The `import.meta` of code that runs from the bundle's library script. The bundle's loader adds to it. */
+export interface BundleMeta extends ImportMeta {
+  bundle?: {
+    /** Why Node loads the dependencies' modules one by one, if it does. */
+    readonly whyNotLinked: string | undefined
+    /** Variables for the loader of a child. */
+    readonly childEnv: NodeJS.ProcessEnv
+    /** Adds the functions that this process has compiled to the cache. */
+    saveCompiled(): void
+  }
+}
+
+/** Undefined if this process runs the library's separate modules. */
+export const { bundle: runningBundle }: BundleMeta = import.meta
 
 let entry: string | undefined
 
@@ -39,27 +54,21 @@ export function useChildEntry(file: string): void {
 
 /**
  * Finds the bundle that children boot from. The package ships one; a source checkout builds it when files change.
- * Without a bundle, children load separate modules. `GREENROOM_BOOT=modules` forces that, for debugging.
+ * Without a bundle, children load separate modules. In a checkout, `GREENROOM_BOOT=modules` forces that, for debugging.
  */
 export async function prepareChildEntry(): Promise<void> {
   entry ??= await findBootFile()
 }
 
-/** The file `boot.mjs` of the bundle, if there is one and it holds the installed versions of its packages. */
+/** The file `boot.mjs` of the bundle, if there is one. */
 export async function findBootFile(): Promise<string | undefined> {
-  return (await chooseBoot()).file
-}
-
-/** The bundle's boot file, or the reason why the installed modules are loaded instead. */
-export async function chooseBoot(): Promise<{ readonly file?: string; readonly reason?: string }> {
-  // This code runs from the bundle, which was checked before it was loaded.
-  const beside = fileURLToPath(new URL('./boot.mjs', import.meta.url))
-  if (existsSync(beside)) return { file: beside }
-  const library = fileURLToPath(new URL('../..', import.meta.url))
-  const file = extname(import.meta.url) === '.ts' ? await bundleOf(library) : join(library, 'boot', 'boot.mjs')
-  if (file === undefined || !existsSync(file)) return { reason: 'there is no bundle' }
-  const reason = whyNotBundle(dirname(file))
-  return reason === undefined ? { file } : { reason }
+  if (extname(import.meta.url) === '.ts')
+    return readEnv('GREENROOM_BOOT')?.toLowerCase() === 'modules'
+      ? undefined
+      : await bundleOf(fileURLToPath(new URL('../..', import.meta.url)))
+  // Not a literal URL, which a user's bundler would try to resolve.
+  const file = join(fileURLToPath(import.meta.url), runningBundle === undefined ? '../../../boot' : '..', 'boot.mjs')
+  return existsSync(file) ? file : undefined
 }
 
 async function bundleOf(library: string): Promise<string | undefined> {
@@ -114,7 +123,7 @@ function fingerprint(library: string): string {
         'package-lock.json',
         'scripts/boot-bundle.ts',
         'scripts/bundle/*.ts',
-        '{node,rpc,discovery,telemetry,nursery,features,patterns,startup,cli}/**/*.ts',
+        '{node,rpc,discovery,telemetry,nursery,features,patterns,startup,testing,cli}/**/*.ts',
       ],
       { cwd: library },
     )

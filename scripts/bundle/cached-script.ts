@@ -1,11 +1,7 @@
-// Prepended to the boot bundle's module that runs the library script.
+import { cacheFolders, readCache, release, writeCache } from './cache-folder.ts'
 
-// An import would evaluate every export, which makes `node:fs` load its streams and promises.
-const { accessSync, constants, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } =
-  process.getBuiltinModule('node:fs')
-const { getCompileCacheDir } = process.getBuiltinModule('node:module')
-const { pathToFileURL } = process.getBuiltinModule('node:url')
-const { Script } = process.getBuiltinModule('node:vm')
+const { Script, runInThisContext } = process.getBuiltinModule('node:vm')
+const { cachedDataVersionTag, setFlagsFromString } = process.getBuiltinModule('node:v8')
 
 /** How many processes extend the cache in turn. Each adds the functions that it compiled. */
 const GENERATIONS = 3
@@ -14,97 +10,72 @@ const WRITE_AFTER_MS = 2_000
 /** Tells worker threads that V8's flags were changed, so any cache that they read or write would be rejected. */
 const CHANGED_FLAGS = 'greenroom: changed flags'
 
+/** Each role runs different functions and has its own cache. */
+let role: 'child' | 'command' | 'program' = 'program'
+let folders: ReturnType<typeof cacheFolders> | undefined
+/** One for each script whose cache this process extends. */
+const writers: ((isComplete: boolean) => void)[] = []
+
+export function caches(): ReturnType<typeof cacheFolders> {
+  return (folders ??= cacheFolders(import.meta.dirname))
+}
+
+/** Also caches every other module, and writes at exit. Only for processes that are ours, or whose user has asked for it. */
+export function ownProcess(as: typeof role): void {
+  role = as
+  const { writable, all } = caches()
+  const folder = writable ?? all[0]
+  if (folder !== undefined) process.getBuiltinModule('node:module').enableCompileCache(folder)
+  // A failed process may have run little code, so its cache does not count as a generation.
+  process.once('exit', (code) => saveCompiled(code === 0))
+}
+
+/** Adds the functions that this process has compiled to the cache, once. */
+export function saveCompiled(isComplete = true): void {
+  for (const write of writers.splice(0)) write(isComplete)
+}
+
 /**
  * Evaluates a script, reusing the code that earlier processes compiled.
  *
- * @param file the script's name, in this folder
- * @param hash a hash of the source, because V8 checks only its length
+ * @param source ASCII text, which is released
+ * @param name names the cache. It includes a hash of the source, because V8 checks only its length.
  */
-export function runCached(file: string, hash: string): unknown {
-  const url = new URL(`./${file}`, import.meta.url)
-  const text = readFileSync(url, 'latin1')
-  const directory = getCompileCacheDir()
-  if (directory === undefined) return new Script(text, { filename: url.href }).runInThisContext()
-  const folder = pathToFileURL(`${directory}/`)
-  const role = roleOf(process.argv[1] ?? '')
-  const cache = new URL(`${file}-${role}-${hash}`, folder)
-  const kept = read(cache)
-  const script = new Script(text, {
-    filename: url.href,
-    cachedData: kept?.subarray(0, -1),
-  })
-  const isRefused = script.cachedDataRejected === true
-  const isNew = kept === undefined || isRefused
+export function runCached(source: Buffer, filename: string, name: string): unknown {
+  const text = source.toString('latin1')
+  release(source)
+  // jest gives each test its own globals, which only eval can reach.
+  // oxlint-disable-next-line no-eval
+  if (runInThisContext('globalThis') !== globalThis) return (0, eval)(`${text}\n//# sourceURL=${filename}`)
+  const { all, writable } = process.env['NODE_DISABLE_COMPILE_CACHE'] ? { all: [] } : caches()
+  const file = `${name}-${role}-${cachedDataVersionTag()}`
+  const kept = all.reduceRight<Buffer | undefined>((found, folder) => found ?? readCache(folder, file), undefined)
+  const script = new Script(text, { filename, cachedData: kept?.subarray(0, -1) })
+  const isNew = kept === undefined || script.cachedDataRejected === true
   const generation = isNew ? 0 : kept.at(-1)!
-  if (generation < GENERATIONS) {
+  const seen = kept?.at(-1) ?? 0
+  release(kept)
+  if (generation < GENERATIONS && writable !== undefined) {
     const { getEnvironmentData, isMainThread, setEnvironmentData } = process.getBuiltinModule('node:worker_threads')
     if (!isMainThread && getEnvironmentData(CHANGED_FLAGS) === true) return script.runInThisContext()
-    if (isRefused) remove(cache)
     // A root keeps its flags, because it may run thread actors and seldom exits by itself.
     const changesFlags = role === 'child' && isMainThread
     const keepBytecode = (keep: boolean): void => {
-      if (changesFlags) process.getBuiltinModule('node:v8').setFlagsFromString(`--${keep ? 'no-' : ''}flush-bytecode`)
+      if (changesFlags) setFlagsFromString(`--${keep ? 'no-' : ''}flush-bytecode`)
     }
     if (changesFlags) setEnvironmentData(CHANGED_FLAGS, true)
-    // Otherwise V8 would flush the start-up bytecode before the cache is written.
-    keepBytecode(true)
+    // Otherwise V8 would flush the start-up bytecode before the cache is written. The other script is compiled first.
+    if (changesFlags) queueMicrotask(() => keepBytecode(true))
     const write = (next: number): void => {
-      if ((read(cache)?.at(-1) ?? 0) > generation || !canWrite(folder)) return
+      // Another process has extended it meanwhile.
+      if ((readCache(writable, file)?.at(-1) ?? 0) > seen) return
       // V8 rejects a cache that was made with other flags.
       keepBytecode(false)
-      replace(cache, Buffer.concat([script.createCachedData(), Buffer.of(next)]))
+      writeCache(writable, file, Buffer.concat([script.createCachedData(), Buffer.of(next)]))
       keepBytecode(true)
     }
-    if (isNew) setTimeout(write, WRITE_AFTER_MS, generation).unref()
-    process.once('exit', (code) => {
-      if (code === 0) write(generation + 1)
-      // A failed process may have run little code, so its cache does not count as a generation.
-      else if (isNew) write(0)
-    })
+    if (isNew) process.getBuiltinModule('node:timers').setTimeout(write, WRITE_AFTER_MS, 0).unref()
+    writers.push((isComplete) => (isComplete || isNew) && write(isComplete ? generation + 1 : 0))
   }
   return script.runInThisContext()
-}
-
-/** Each role runs different functions and has its own cache. */
-function roleOf(program: string): 'child' | 'command' | 'program' {
-  if (program.endsWith('boot.mjs')) return 'child'
-  return /[\\/](greenroom|cli[\\/]index\.[jt]s)$/.test(program) ? 'command' : 'program'
-}
-
-function read(file: URL): Buffer | undefined {
-  try {
-    return readFileSync(file)
-  } catch {
-    return undefined
-  }
-}
-
-/** Avoids building a cache on a read-only file system. */
-function canWrite(folder: URL): boolean {
-  try {
-    mkdirSync(folder, { recursive: true })
-    accessSync(folder, constants.W_OK)
-    return true
-  } catch {
-    return false
-  }
-}
-
-function remove(file: URL): void {
-  try {
-    rmSync(file, { force: true })
-  } catch {
-    // The stale cache stays and is rejected again.
-  }
-}
-
-/** Writes atomically, because other processes may be reading. A failure only costs compile time. */
-function replace(file: URL, content: Buffer): void {
-  const aside = new URL(`${file.href}.${process.pid}-${Math.random().toString(36).slice(2)}`)
-  try {
-    writeFileSync(aside, content, { mode: 0o600 })
-    renameSync(aside, file)
-  } catch {
-    remove(aside)
-  }
 }

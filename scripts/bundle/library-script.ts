@@ -1,19 +1,25 @@
 import { createHash } from 'node:crypto'
 import { isBuiltin } from 'node:module'
+import { posix } from 'node:path'
 import { Script } from 'node:vm'
 import type { Plugin } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
-import { runtimeCode } from './runtime-code.ts'
+import { type Edit, edited, nameOf, toAscii } from './edit-code.ts'
 
 type Program = ReturnType<typeof parseAst>
 type Statement = Program['body'][number]
 type Import = Extract<Statement, { type: 'ImportDeclaration' }>
+/** Returns the declaration that replaces an import, if the loader provides it. */
+type Linked = (statement: Import) => string | undefined
 
 /** Files of the bundle: the library's code, and the module that runs it. */
 const SCRIPT = 'library.js'
 const MODULE = 'library.mjs'
+export const LOADER = 'loader.mjs'
+/** Never loaded. It names what the bundle needs, for tools that copy only the files that a program imports. */
+export const TRACED = 'traced.mjs'
 /** The parameters that the module passes to the script. */
-const PARAMETERS = ['$meta', '$import', '$builtin', '$modules'] as const
+const PARAMETERS = ['$meta', '$import', '$builtin', '$package', '$modules'] as const
 /** Node stores strings of at least this length outside V8's heap. The script is padded to it to keep the heap small. */
 const EXTERNAL_STRING_LENGTH = 0xfb_ee9
 /** The function that returns a chunk's imports from the library. */
@@ -24,8 +30,18 @@ const PART = '$part'
  *
  * Node caches a module before it runs, so every process recompiles its lazily compiled functions. That takes a third of
  * start-up. A script's cache can be written after those functions have run.
+ *
+ * @param packages receives the names that are imported from each package that the loader provides
+ * @param isLinked whether the loader provides this import
  */
-export function libraryScript(): Plugin {
+export function libraryScript(packages: Record<string, string[]>, isLinked: (from: string) => boolean): Plugin {
+  const linked: Linked = (statement) => {
+    const from = statement.source.value
+    if (!isLinked(from)) return undefined
+    const names = statement.specifiers.map((one) => [importedName(one), one.local.name] as const)
+    packages[from] = [...new Set([...(packages[from] ?? []), ...names.map(([name]) => name)])]
+    return `{${names.map(([name, local]) => `${JSON.stringify(name)}:${local}`).join()}}=$package(${JSON.stringify(from)})`
+  }
   return {
     name: 'library-script',
     generateBundle(_, files) {
@@ -36,12 +52,13 @@ export function libraryScript(): Plugin {
       const passedOn = new Map<string, string>()
       for (const chunk of chunks) {
         if (chunk === library) continue
+        chunk.code = withLinkedImports(chunk.code, chunk.fileName, linked)
         const names = importsFrom(MODULE, chunk.code)
         if (names.length === 0) continue
         if (chunk.moduleIds.length > 0) for (const name of names) passedOn.set(name, chunk.fileName)
         chunk.code = withPartImport(chunk.code, parts.push(names) - 1)
       }
-      const { script, module, changing } = scriptOf(toAscii(library.code), parts)
+      const { script, module, changing } = scriptOf(toAscii(library.code), parts, linked)
       // Imports become copies, so a chunk would miss later assignments to an exported `let`.
       for (const [name, fileName] of passedOn)
         if (changing.has(name)) throw new Error(`${fileName} imports '${changing.get(name)}', which changes`)
@@ -49,11 +66,6 @@ export function libraryScript(): Plugin {
       this.emitFile({ type: 'asset', fileName: SCRIPT, source: script.padEnd(EXTERNAL_STRING_LENGTH) })
     },
   }
-}
-
-/** One character outside Latin-1 would double the memory that the source takes in each process. */
-function toAscii(code: string): string {
-  return code.replaceAll(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
 interface LibraryScript {
@@ -64,7 +76,7 @@ interface LibraryScript {
 }
 
 /** @param parts the names that each other chunk imports */
-function scriptOf(code: string, parts: readonly (readonly string[])[]): LibraryScript {
+function scriptOf(code: string, parts: readonly (readonly string[])[], linked: Linked): LibraryScript {
   const { body } = parseAst(code)
   const edits = [...linesOf(body), ...editsIn(body)]
   const given: string[] = []
@@ -75,8 +87,9 @@ function scriptOf(code: string, parts: readonly (readonly string[])[]): LibraryS
     if (statement.type === 'ImportDeclaration') {
       const from = statement.source.value
       const builtin = isBuiltin(from)
-      const source = builtin ? `$builtin(${JSON.stringify(from)})` : `$modules[${modules.push(from) - 1}]`
-      given.push(...declarationsOf(statement, source, builtin))
+      const source = (): string =>
+        builtin ? `$builtin(${JSON.stringify(from)})` : `$modules[${modules.push(from) - 1}]`
+      given.push(linked(statement) ?? declarationsOf(statement, source(), builtin))
       edits.push({ ...statement, text: '' })
     } else if (statement.type === 'ExportNamedDeclaration') {
       for (const { local, exported: name } of statement.specifiers) exported.set(nameOf(name), nameOf(local))
@@ -96,12 +109,6 @@ function scriptOf(code: string, parts: readonly (readonly string[])[]): LibraryS
     module: moduleFor(script, modules),
     changing: new Map([...exported].filter(([, local]) => lets.has(local))),
   }
-}
-
-interface Edit {
-  readonly start: number
-  readonly end: number
-  readonly text: string
 }
 
 /** Puts each node on its own line. Node prints an error's source line, which could otherwise be 250 KB long. */
@@ -125,18 +132,8 @@ function editsIn(tree: unknown): Edit[] {
     : inside
 }
 
-function edited(code: string, edits: readonly Edit[]): string {
-  let at = 0
-  let text = ''
-  for (const edit of edits.toSorted((a, b) => a.start - b.start)) {
-    text += code.slice(at, edit.start) + edit.text
-    at = edit.end
-  }
-  return text + code.slice(at)
-}
-
 /** As in `{a: b} = source`; a built-in module is its own default export. */
-function declarationsOf({ specifiers }: Import, source: string, builtin: boolean): string[] {
+function declarationsOf({ specifiers }: Import, source: string, builtin: boolean): string {
   const whole: string[] = []
   const parts: string[] = []
   for (const specifier of specifiers) {
@@ -146,7 +143,22 @@ function declarationsOf({ specifiers }: Import, source: string, builtin: boolean
       parts.push(`${JSON.stringify(nameOf(specifier.imported))}:${name}`)
     else whole.push(`${name}=${builtin ? source : `${source}.default`}`)
   }
-  return parts.length === 0 ? whole : [...whole, `{${parts.join()}}=${source}`]
+  return [...whole, `{${parts.join()}}=${source}`].join()
+}
+
+function importedName(specifier: Import['specifiers'][number]): string {
+  if (specifier.type === 'ImportSpecifier') return nameOf(specifier.imported)
+  return specifier.type === 'ImportDefaultSpecifier' ? 'default' : '*'
+}
+
+/** Rewrites a chunk's imports of packages as calls to the loader. */
+function withLinkedImports(code: string, file: string, linked: Linked): string {
+  const edits = parseAst(code).body.flatMap((statement) => {
+    const declaration = statement.type === 'ImportDeclaration' ? linked(statement) : undefined
+    return declaration === undefined ? [] : { ...statement, text: `const${declaration};` }
+  })
+  const loader = posix.relative(posix.dirname(file), LOADER)
+  return edits.length === 0 ? code : `import{loadPackage as $package}from"./${loader}";${edited(code, edits)}`
 }
 
 /** Rewrites a chunk's library import as a call to `$part`. */
@@ -170,19 +182,13 @@ function importsFrom(file: string, code: string): string[] {
   )
 }
 
-function nameOf(name: { readonly type: string }): string {
-  return name.type === 'Literal'
-    ? (name as unknown as { value: string }).value
-    : (name as unknown as { name: string }).name
-}
-
 /** Generates the module that runs the script and exports `$part`. */
 function moduleFor(script: string, modules: readonly string[]): string {
   const hash = createHash('sha256').update(script).digest('hex').slice(0, 16)
-  const head = runtimeCode('cached-script.ts')
-  return `${head}
+  return `import { loadPackage, runLibrary } from './${LOADER}'
 ${modules.map((from, i) => `import * as m${i} from ${JSON.stringify(from)}`).join('\n')}
-export const ${PART} = runCached('${SCRIPT}', '${hash}')(
-  import.meta, (id) => import(id), process.getBuiltinModule, [${modules.map((_, i) => `m${i}`).join()}])
+const traced = () => import('./${TRACED}')
+export const ${PART} = runLibrary(import.meta, '${hash}')(
+  import.meta, (id) => import(id), process.getBuiltinModule, loadPackage, [${modules.map((_, i) => `m${i}`).join()}])
 `
 }

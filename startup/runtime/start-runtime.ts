@@ -1,6 +1,6 @@
 import { CancelScope, currentScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { isTrace, tracing } from '../../node/scopes/tracing.ts'
-import { prepareChildEntry } from '../../nursery/process/child-entry.ts'
+import { prepareChildEntry, runningBundle } from '../../nursery/process/child-entry.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import {
   activateRuntime,
@@ -68,6 +68,8 @@ async function runStages(boot: Boot): Promise<ActorRuntime> {
   // The search for the children's entry file overlaps with all stages.
   const childEntry = options.carriers === undefined ? prepareChildEntry() : undefined
   boot.teardown.add(() => boot.scope.close())
+  // A program is not our process, so it gets no exit listener that could do this.
+  if (options.depth === 0) boot.teardown.add(() => runningBundle?.saveCompiled())
   try {
     const network = await openNetwork(boot)
     const local = createActor(boot, network)

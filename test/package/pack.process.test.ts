@@ -3,7 +3,7 @@ import { appendFile, cp, readFile, realpath, rm, writeFile } from 'node:fs/promi
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
-import type { BundledPackage } from '../../nursery/process/bundle-versions.ts'
+import type { Header } from '../../scripts/bundle/installed-packages.ts'
 import { checkout as root, execute, INSTALL_MS, installTools, newProject, packedTarball } from '../support/installed.ts'
 import { COMMAND, describeOnNode, sceneLimit } from './support/on-node.ts'
 import { expectTelemetry, sdkPackages } from './support/opentelemetry.ts'
@@ -89,8 +89,9 @@ describe('the package', () => {
   test('has the full licence of every bundled package', async () => {
     const boot = join(project, 'node_modules/greenroom/dist/boot')
     const notices = await readFile(join(boot, 'THIRD-PARTY-LICENSES.txt'), 'utf8')
-    const [, ...packages] = JSON.parse(await readFile(join(boot, 'packages.json'), 'utf8')) as BundledPackage[]
-    expect(packages.map(({ name }) => name)).toEqual(expect.arrayContaining(['libp2p', '@noble/curves', 'commander']))
+    const script = await readFile(join(boot, 'packages.js'), 'utf8')
+    const [, ...packages] = (JSON.parse(script.slice(2, script.indexOf('\n'))) as Header).packages
+    expect(packages.map(({ name }) => name)).toEqual(expect.arrayContaining(['libp2p', '@noble/curves']))
     for (const { name, version } of packages) expect(notices).toContain(`\n${name} ${version} (`)
     expect(notices).toContain('END OF TERMS AND CONDITIONS')
   })
@@ -104,11 +105,8 @@ describe('the package', () => {
     return (JSON.parse(report) as DoctorReport).findings.find(({ check }) => check === 'boot')?.what
   }
 
-  test.each([
-    ['@libp2p/noise', 'node_modules/greenroom', 'dist/src/index.js'],
-    ['@noble/ciphers', 'node_modules/@libp2p/noise', 'chacha.js'],
-  ])('an update of %s reaches the program, its children and the command', async (name, importer, file) => {
-    expect(await bootFinding()).toContain('actors load the bundle')
+  test('an update of a nested package reaches the program, its children and the command', async () => {
+    const [name, importer, file] = ['@noble/ciphers', 'node_modules/@libp2p/noise', 'chacha.js']
     const updated = join(project, importer, 'node_modules', name)
     await cp(join(project, 'node_modules', name), updated, { recursive: true, force: false, errorOnExist: true })
     onTestFinished(async () => await rm(updated, { recursive: true }))
@@ -117,9 +115,9 @@ describe('the package', () => {
     const loads = join(updated, 'loads.txt')
     await appendFile(join(updated, file), `\nprocess.getBuiltinModule('fs').appendFileSync('${loads}', 'x')\n`)
 
-    expect(await execute(process.execPath, ['--import', 'greenroom/bundled', 'scene.ts'], project)).toBe(README_OUTPUT)
+    expect(await execute(process.execPath, ['scene.ts'], project)).toBe(README_OUTPUT)
     expect(await readFile(loads, 'utf8')).toBe('xxx')
-    expect(await bootFinding()).toContain(`actors load the installed modules, because ${name} 99.0.0 is installed`)
+    expect(await bootFinding()).toContain('actors load the bundle')
     expect(await readFile(loads, 'utf8')).toBe('xxxx')
   })
 

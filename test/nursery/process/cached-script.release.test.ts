@@ -1,6 +1,6 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -13,6 +13,8 @@ const SCRIPT = `(() => {
   return { ${Array.from({ length: 50 }, (_, i) => `f${i}`).join(', ')} }
 })`
 
+const withoutChecksum = (file: string): Buffer => readFileSync(file).subarray(0, -4)
+
 describe('the compile cache of the boot script', () => {
   let folder: string
   let cache: string
@@ -22,16 +24,18 @@ describe('the compile cache of the boot script', () => {
     folder = mkdtempSync(join(tmpdir(), 'greenroom-cached-script-'))
     cache = join(folder, 'compile-cache')
     home = join(folder, 'home')
-    copyFileSync(new URL('../../../scripts/bundle/cached-script.ts', import.meta.url), join(folder, 'cached-script.ts'))
+    for (const file of ['cached-script.ts', 'cache-folder.ts'])
+      copyFileSync(new URL(`../../../scripts/bundle/${file}`, import.meta.url), join(folder, file))
     writeFileSync(join(folder, 'library.js'), SCRIPT)
-    copyFileSync(new URL('../../../scripts/bundle/keep-compiled.ts', import.meta.url), join(folder, 'keep-compiled.ts'))
     writeFileSync(
       join(folder, 'boot.mjs'),
-      `import './keep-compiled.ts'
+      `import { readFileSync } from 'node:fs'
        import { once } from 'node:events'
        import { isMainThread, Worker } from 'node:worker_threads'
-       import { runCached } from './cached-script.ts'
-       const library = runCached('library.js', process.argv[3] ?? 'hash')()
+       import { ownProcess, runCached } from './cached-script.ts'
+       ownProcess(process.argv[1].endsWith('boot.mjs') ? 'child' : 'program')
+       const source = readFileSync(new URL('./library.js', import.meta.url))
+       const library = runCached(source, 'library.js', 'library-' + (process.argv[3] ?? 'hash'))()
        const run = (names) => names.split(',').filter(Boolean).forEach((name) => console.log(library[name](1)))
        run(process.argv[2])
        if (process.argv[4] === 'stay') {
@@ -54,13 +58,13 @@ describe('the compile cache of the boot script', () => {
   /** The caches of the script below a folder: Node keeps what it compiles itself beside them, and one is written aside first. */
   function filesIn(directory: string): string[] {
     const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    return files.filter((file) => /library\.js-[\w-]+$/.test(file)).map((file) => join(directory, file))
+    return files.filter((file) => /^library-[\w-]+$/.test(file)).map((file) => join(directory, file))
   }
 
   function kept(directory = cache): Buffer {
     const files = filesIn(directory)
     expect(files).toHaveLength(1)
-    return readFileSync(files[0]!)
+    return withoutChecksum(files[0]!)
   }
 
   const ALL = Array.from({ length: 50 }, (_, i) => `f${i}`).join(',')
@@ -85,7 +89,10 @@ describe('the compile cache of the boot script', () => {
     const env = { ...process.env, XDG_CACHE_HOME: home, NODE_COMPILE_CACHE: undefined }
     const staying = spawn(process.execPath, [join(folder, 'boot.mjs'), 'f0', 'hash', 'stay', ALL], { env })
     const ended = once(staying, 'exit')
-    await eventually('a process that goes on has written what there is', () => filesIn(folder).length === 1)
+    await eventually(
+      'a process that goes on has written what there is',
+      () => existsSync(cache) && filesIn(cache).length === 1,
+    )
     const before = kept()
     expect(before.at(-1)).toBe(0)
     staying.stdin.end()
@@ -98,7 +105,7 @@ describe('the compile cache of the boot script', () => {
     expect(kept().length).toBeGreaterThan(before.length * 1.5)
   })
 
-  test('is made anew when V8 refuses it, and is not that of another script', async () => {
+  test('is made anew when it is damaged, and is not that of another script', async () => {
     await boot('f0')
     const [file] = filesIn(cache)
     writeFileSync(file!, Buffer.concat([Buffer.alloc(1_000, 7), Buffer.of(3)]))
@@ -150,7 +157,7 @@ describe('the compile cache of the boot script', () => {
       await play()
       const caches = filesIn(cache).toSorted()
       expect(caches.map((file) => /-(\w+)-\w+$/.exec(file)?.[1])).toEqual(['child', 'program'])
-      expect(caches.map((file) => readFileSync(file).at(-1))).toEqual([generation, generation])
+      expect(caches.map((file) => withoutChecksum(file).at(-1))).toEqual([generation, generation])
     }
   })
 })

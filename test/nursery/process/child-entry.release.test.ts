@@ -108,7 +108,7 @@ describe('the bundle of a copy of the sources', () => {
     const folder = dirname(await entry())
     const chunks = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((file) => /\.m?js$/.test(file))
     const withRelay = chunks.filter((file) =>
-      readFileSync(join(folder, file), 'utf8').includes('libp2p:circuit-relay:server'),
+      readFileSync(join(folder, file), 'utf8').includes('$package("@libp2p/circuit-relay-v2")'),
     )
     expect(withRelay.map((file) => basename(file))).toEqual(['circuit-relay.mjs'])
   })

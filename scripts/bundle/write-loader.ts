@@ -1,0 +1,30 @@
+import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { readFileSync, realpathSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { build } from 'rolldown'
+import { findPackage, folderOf, type Header } from './installed-packages.ts'
+import { LOADER } from './library-script.ts'
+import { licenceNotices } from './licence-notices.ts'
+import type { Entries } from './link-packages.ts'
+
+/** Writes the bundle's loader and linker, the packages as they are installed now, and their licences. */
+export async function writeLoader(to: string, entries: Entries): Promise<void> {
+  const linker = join(to, 'link.mjs')
+  await write('link.ts', linker, { ENTRIES: JSON.stringify(entries) })
+  const hash = createHash('sha256').update(readFileSync(linker)).digest('hex')
+  await write('loader.ts', join(to, LOADER), { ENTRIES_HASH: JSON.stringify(hash) })
+  const script = execFileSync(process.execPath, [linker, '--portable'], { encoding: 'latin1', maxBuffer: Infinity })
+  writeFileSync(join(to, 'packages.js'), script)
+  const { packages } = JSON.parse(script.slice(2, script.indexOf('\n'))) as Header
+  const folders = packages.map((_, index) => folderOf(realpathSync(to), packages, index)).slice(1)
+  writeFileSync(
+    join(to, 'THIRD-PARTY-LICENSES.txt'),
+    licenceNotices([...folders, findPackage(import.meta.dirname, 'acorn')!]),
+  )
+}
+
+async function write(source: string, file: string, define: Record<string, string>): Promise<void> {
+  const input = join(import.meta.dirname, source)
+  await build({ input, platform: 'node', transform: { define }, output: { file, comments: false } })
+}
