@@ -37,6 +37,7 @@ export type Command =
   | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query' }
   | { readonly type: 'entity'; readonly what: 'many' | 'one' | 'sqlite' | 'postgres'; readonly windowMs: number }
   | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
+  | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'programs'; readonly what: 'start' | 'idle' | 'apart'; readonly windowMs: number }
   | { readonly type: 'step'; readonly windowMs: number }
@@ -109,6 +110,8 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair ships no code')
     case 'programs':
       throw new Error('this pair starts no programs')
+    case 'start':
+      throw new Error('this pair has no installed package')
     case 'step':
       return { us: coreStep(command.windowMs) }
     case 'profile':

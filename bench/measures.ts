@@ -10,6 +10,7 @@ import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 import { HISTORY_MEASURES } from './history/history-measures.ts'
 import { SHIP_MEASURES } from './ship/ship-measures.ts'
+import { START_MEASURES } from './start/start-measures.ts'
 import { TRANSPORT_MEASURES } from './transport/transport-measures.ts'
 import { GUEST_MEASURES } from './guest/guest-measures.ts'
 
@@ -153,6 +154,7 @@ export const MEASURES: readonly Measure[] = [
   ...HOSTS_MEASURES,
   ...HISTORY_MEASURES,
   ...SHIP_MEASURES,
+  ...START_MEASURES,
   ...ENTITY_MEASURES,
   {
     id: 'allocation',

@@ -21,6 +21,7 @@ export const PAIRS = {
   guest: { file: '../guest/guest.ts', env: {} },
   history: { file: '../history/history.ts', env: {} },
   ship: { file: '../ship/ship.ts', env: {} },
+  start: { file: '../start/start.ts', env: {} },
   entity: { file: '../entity/entity.ts', env: {} },
   'roots-tcp': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'tcp' } },
   'bare-tcp': { file: '../floors/tcp.ts', env: {} },

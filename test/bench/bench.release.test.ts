@@ -44,6 +44,7 @@ const FAMILIES = [
   'transport',
   'history',
   'ship',
+  'start',
   'entity',
 ]
   .map((family) =>
@@ -70,6 +71,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
               pair === 'mesh' ||
               pair === 'history' ||
               pair === 'ship' ||
+              pair === 'start' ||
               pair === 'entity' ||
               pair === 'metrics' ||
               pair === 'programs' ||
@@ -109,6 +111,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
       id.startsWith('discovery-') ||
       id.startsWith('history-') ||
       id.startsWith('ship-') ||
+      id.startsWith('start-') ||
       id.startsWith('entity-') ||
       id.startsWith('hosts-')
         ? []
