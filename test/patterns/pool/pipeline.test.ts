@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { openPool, type Pool, type PoolMapOptions, type PoolOptions, readVitals, sleep } from '../../../index.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
@@ -41,13 +42,14 @@ async function withFarPool(
 test('a far worker gets tasks ahead only if they are idempotent', async () => {
   await withFarPool({}, async (pool) => {
     const mostSent = async (options: PoolMapOptions): Promise<number> => {
-      const sent: number[] = []
-      const onProgress = (): void => void sent.push(tasksInWorker(pool) + 1)
-      await Array.fromAsync(pool.map(hold, SHORT, { ...options, onProgress }))
-      return Math.max(...sent)
+      const results = Array.fromAsync(pool.map(hold, SHORT, options))
+      let most = 0
+      while ((await Promise.race([results, nextTurn()])) === undefined) most = Math.max(most, tasksInWorker(pool))
+      return most
     }
-    expect(await mostSent({})).toBeLessThanOrEqual(2)
-    expect(await mostSent(IDEMPOTENT)).toBeGreaterThan(2)
+    expect(await mostSent({})).toBe(1)
+    // A stall makes the tasks look long for a while.
+    await eventually('tasks are sent ahead', async () => (await mostSent(IDEMPOTENT)) > 2)
   })
 })
 
