@@ -1,8 +1,9 @@
 import type { ActorRef, MemberSnapshot } from '../../index.ts'
+import { filterWhere } from '../mesh/choose-actors.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { labelsOf, showRef, visible } from '../output/text.ts'
-import { holds } from '../input/where.ts'
+import type { Condition } from '../input/where.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
 /** A live actor, as `actors --json` prints it. */
@@ -26,23 +27,21 @@ export interface ActorReport {
 /** Prints the live actors of a mesh. Returns the exit code. */
 export async function actors(options: InspectOptions['actors']): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
-    const all = readActors(meshView)
-    const chosen = all.filter(({ member, report }) => holds(options.where ?? [], member, report.root.name))
-    const reports = chosen.map(({ report }) => report)
+    const reports = readActors(meshView, options.where ?? [])
     if (output.json) await output.document(reports)
     else if (reports.length === 0) output.note('no actor matches')
     else for (const line of drawActors(reports)) await output.line(line)
   })
 }
 
-function readActors(meshView: MeshView): { readonly member: MemberSnapshot; readonly report: ActorReport }[] {
+function readActors(meshView: MeshView, where: readonly Condition[]): ActorReport[] {
   const members = meshView.members()
   const names = new Map(members.map(({ id, name }) => [id, name]))
   const arbiter = meshView.arbiter()?.id
-  return members.map((member) => {
+  return filterWhere(members, where).map((member) => {
     const { name, id, status, parent, modules, version, tags, groups, incarnation, addresses } = member
     const root = { name: names.get(member.root) ?? '', id: member.root }
-    const report = {
+    return {
       name,
       id,
       status,
@@ -56,7 +55,6 @@ function readActors(meshView: MeshView): { readonly member: MemberSnapshot; read
       startedAt: incarnation,
       addresses,
     }
-    return { member, report }
   })
 }
 

@@ -1,9 +1,17 @@
-import { failAfter } from '../../index.ts'
-import { DRAIN_WAIT_MS, END_MS } from '../mesh/act-timeouts.ts'
+import { type ActorRef, currentSignal, failAfter, type MemberSnapshot } from '../../index.ts'
+import { MAX_ASKED_AT_ONCE } from '../../features/observer/ask-all.ts'
+import { mapConcurrently } from '../../node/async/map-concurrently.ts'
+import { filterByName } from '../../node/input/names.ts'
+import { DRAIN_WAIT_MS, END_MS, SUCCESSOR_WAIT_MS } from '../mesh/act-timeouts.ts'
+import { awaitSuccessor, runOf } from '../mesh/await-successor.ts'
+import { chooseTargets, printTargets } from '../mesh/choose-actors.ts'
+import { findOne, splitNames } from '../mesh/find-one.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
+import type { Output } from '../output/output.ts'
 import { showRef } from '../output/text.ts'
 import type { ControlOptions } from '../declare/control.ts'
-import { CommandError, EXIT } from '../command-error.ts'
+import { badOption, CommandError, describeFailure, EXIT, exitCodeOf } from '../command-error.ts'
 
 /** An actor that was ended, as `cancel`, `drain` and `kill` print it with `--json`. */
 export interface EndReport {
@@ -13,40 +21,150 @@ export interface EndReport {
   readonly reason: string | null
 }
 
-export async function cancel(given: string, options: ControlOptions['cancel']): Promise<number> {
+/** One of several actors, in the array that `--json` prints. */
+interface EachReport extends EndReport {
+  /** Why it was not ended, or not replaced. */
+  readonly failure: string | null
+  readonly successor: ActorRef | null
+}
+
+type Act = EndReport['act']
+type EndOptions = ControlOptions['drain']
+
+const WORDS = {
+  cancel: { done: 'was asked to end', planned: 'would be asked to end' },
+  drain: { done: 'has finished its calls and is stopping', planned: 'would be drained' },
+  kill: { done: 'was killed', planned: 'would be killed' },
+} as const
+
+export async function cancel(given: readonly string[], options: ControlOptions['cancel']): Promise<number> {
   return await end('cancel', given, options)
 }
 
-export async function kill(given: string, options: ControlOptions['kill']): Promise<number> {
+export async function kill(given: readonly string[], options: ControlOptions['kill']): Promise<number> {
   return await end('kill', given, options)
 }
 
-/** The mesh events record the operator. Returns the exit code. */
-async function end(act: 'cancel' | 'kill', given: string, options: ControlOptions['cancel' | 'kill']): Promise<number> {
-  const { reason, timeout = END_MS } = options
+export async function drain(given: readonly string[], options: ControlOptions['drain']): Promise<number> {
+  if (options.wait !== undefined && options.rolling !== true) throw badOption('--wait requires --rolling')
+  return await end('drain', given, options)
+}
+
+/** The mesh events record the operator. Returns the exit code, which is that of the first failure. */
+async function end(act: Act, given: readonly string[], options: EndOptions): Promise<number> {
+  const { where, dryRun = false, rolling = false } = options
+  if (given.length === 0 && where === undefined)
+    throw new CommandError('WRONG_USAGE', EXIT.usage, `name the actors to ${act}, or choose them with --where`)
   return await withMesh(options, async (meshView, output) => {
-    const member = meshView.member(given)
-    const { name, id } = member
-    const why = reason === undefined ? {} : { reason }
-    await failAfter(timeout, async () => await meshView.observer[act](member, why))
-    if (output.json) await output.document({ name, id, act, reason: reason ?? null } satisfies EndReport)
-    else await output.line(`${showRef({ name, id })} ${act === 'kill' ? 'was killed' : 'was asked to end'}`)
+    const members = meshView.members()
+    const words = splitNames(
+      given,
+      members.map(({ name }) => name),
+    )
+    const named = words.flatMap((word) => {
+      // The workers of a pool and the actors of a deployment share a name.
+      const namesakes = rolling ? filterByName(members, word, ({ name }) => name) : []
+      return namesakes.length > 0 ? namesakes : findOne(members, word)
+    })
+    const targets = chooseTargets(given.length === 0 ? members : [...new Set(named)], where ?? [], members)
+    if (dryRun) return await printTargets(targets, WORDS[act].planned, output)
+    const ending = new Ending(act, options, meshView, output)
+    if (rolling) return await ending.inTurn(targets)
+    return words.length === 1 && where === undefined ? await ending.only(targets[0]!) : await ending.atOnce(targets)
   })
 }
 
-/** Drains an actor, which then stops. The mesh events record the operator. Returns the exit code. */
-export async function drain(given: string, options: ControlOptions['drain']): Promise<number> {
-  const { reason, within, timeout = DRAIN_WAIT_MS } = options
-  return await withMesh(options, async (meshView, output) => {
-    const member = meshView.member(given)
-    const { name, id } = member
+/** Ends actors in one way, and prints the outcome of each. */
+class Ending {
+  readonly #act: Act
+  readonly #options: EndOptions
+  readonly #meshView: MeshView
+  readonly #output: Output
+  #code: number = EXIT.done
+
+  constructor(act: Act, options: EndOptions, meshView: MeshView, output: Output) {
+    this.#act = act
+    this.#options = options
+    this.#meshView = meshView
+    this.#output = output
+  }
+
+  /** A failure is the command's error. */
+  async only(member: MemberSnapshot): Promise<void> {
+    await this.#end(member)
+    if (this.#output.json) await this.#output.document(this.#reportOf(member))
+  }
+
+  async atOnce(targets: readonly MemberSnapshot[]): Promise<number> {
+    const each = (member: MemberSnapshot): Promise<EachReport> => this.#attempt(member, () => this.#end(member))
+    return await this.#finish(await mapConcurrently(targets, MAX_ASKED_AT_ONCE, each))
+  }
+
+  /** Stops at the first failure, so that a release that cannot start takes down one actor only. */
+  async inTurn(targets: readonly MemberSnapshot[]): Promise<number> {
+    const reports: EachReport[] = []
+    for (const member of targets)
+      reports.push(
+        this.#code === EXIT.done
+          ? await this.#attempt(member, () => this.#replace(member))
+          : this.#failed(member, 'was left running, because of the failure before it'),
+      )
+    return await this.#finish(reports)
+  }
+
+  async #end(member: MemberSnapshot): Promise<void> {
+    const act = this.#act
+    const { observer } = this.#meshView
+    const { reason, within, timeout = act === 'drain' ? DRAIN_WAIT_MS : END_MS } = this.#options
     const how = { ...(reason === undefined ? {} : { reason }), ...(within === undefined ? {} : { drainMs: within }) }
-    const { complete } = await failAfter(timeout, async () => await meshView.observer.drain(member, how))
-    if (!complete) {
+    const outcome = await failAfter(timeout, async () => await observer[act](member, how))
+    if (outcome?.complete === false) {
       const message = `${showRef(member)} is stopping, but not all calls had finished or been confirmed (its log says which): --within gives them more time`
-      throw new CommandError('DRAIN_INCOMPLETE', EXIT.timeOver, message, { actor: { name, id } })
+      throw new CommandError('DRAIN_INCOMPLETE', EXIT.timeOver, message, {
+        actor: { name: member.name, id: member.id },
+      })
     }
-    if (output.json) await output.document({ name, id, act: 'drain', reason: reason ?? null } satisfies EndReport)
-    else await output.line(`${showRef(member)} has finished its calls and is stopping`)
-  })
+    await this.#say(`${showRef(member)} ${WORDS[act].done}`)
+  }
+
+  async #replace(member: MemberSnapshot): Promise<ActorRef | void> {
+    await this.#meshView.refresh()
+    const before = this.#meshView.members()
+    // A supervisor's strategy may have restarted it with an earlier one.
+    if (!before.some((live) => runOf(live) === runOf(member)))
+      return await this.#say(`${showRef(member)} has ended already`)
+    await this.#end(member)
+    const { name, id } = await awaitSuccessor(this.#meshView, member, before, this.#options.wait ?? SUCCESSOR_WAIT_MS)
+    await this.#say(`${showRef(member)} is replaced by ${showRef({ name, id })}`)
+    return { name, id }
+  }
+
+  async #attempt(member: MemberSnapshot, step: () => Promise<ActorRef | void>): Promise<EachReport> {
+    try {
+      return { ...this.#reportOf(member), failure: null, successor: (await step()) ?? null }
+    } catch (error) {
+      currentSignal().throwIfAborted()
+      if (this.#code === EXIT.done) this.#code = exitCodeOf(error)
+      return this.#failed(member, describeFailure(error))
+    }
+  }
+
+  #failed(member: MemberSnapshot, failure: string): EachReport {
+    const name = showRef(member)
+    if (!this.#output.json) this.#output.note(failure.startsWith(name) ? failure : `${name}: ${failure}`)
+    return { ...this.#reportOf(member), failure, successor: null }
+  }
+
+  #reportOf({ name, id }: MemberSnapshot): EndReport {
+    return { name, id, act: this.#act, reason: this.#options.reason ?? null }
+  }
+
+  async #say(line: string): Promise<void> {
+    if (!this.#output.json) await this.#output.line(line)
+  }
+
+  async #finish(reports: readonly EachReport[]): Promise<number> {
+    if (this.#output.json) await this.#output.document(reports)
+    return this.#code
+  }
 }

@@ -1,10 +1,11 @@
 import { styleText } from 'node:util'
-import type { FindOptions, LogLine, LogLevel } from '../../index.ts'
+import type { LogLine, LogLevel, MemberSnapshot } from '../../index.ts'
 import { readHosts } from '../../features/deploy/cli/hosts.ts'
 import { ANSWER_MS } from '../../features/observer/ask-all.ts'
 import { escapeLogText } from '../../node/actor/safe-text.ts'
 import { includesName } from '../../node/input/names.ts'
 import { EXIT } from '../command-error.ts'
+import { chooseTargets, printTargets } from '../mesh/choose-actors.ts'
 import { findEach, splitNames } from '../mesh/find-one.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
@@ -50,9 +51,15 @@ export async function setLevel(
   options: ControlOptions['level'],
 ): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
+    const { where, dryRun = false } = options
+    const members = meshView.members()
+    const targets = (): MemberSnapshot[] =>
+      chooseTargets(given.length === 0 ? members : findEach(members, given), where ?? [], members)
+    if (dryRun) return await printTargets(targets(), `and what is below it would write from ${level} on`, output)
+    const ids = given.length === 0 && where === undefined ? undefined : new Set(targets().map(({ id }) => id))
     const outcomes = await meshView.observer.setLogLevel(level, {
       ...(options.for === undefined ? {} : { forMs: options.for }),
-      ...chosen(meshView, given),
+      ...(ids && { where: ({ id }) => ids.has(id) }),
     })
     const reports = outcomes.map(({ actor: { name, id }, why }) => ({ name, id, level, silent: why ?? null }))
     if (output.json) await output.document(reports)
@@ -66,12 +73,6 @@ export async function setLevel(
     if (reports.length === 0) output.note('no level was set, because no such actor is visible')
     return reports.length > 0 && reports.every(({ silent }) => silent === null) ? EXIT.done : EXIT.failed
   })
-}
-
-function chosen(meshView: MeshView, given: readonly string[]): FindOptions {
-  if (given.length === 0) return {}
-  const ids = new Set(findEach(meshView.members(), given).map(({ id }) => id))
-  return { where: ({ id }) => ids.has(id) }
 }
 
 /** Keeps names, so that they also match actors that start later. Resolves id suffixes to full ids. */

@@ -1,6 +1,6 @@
 import { Argument, Option } from 'commander'
 import { LEVELS } from '../input/choices.ts'
-import { readCount } from '../input/read-option.ts'
+import { readConditions, readCount } from '../input/read-option.ts'
 import { readTimeout } from '../input/read-time.ts'
 import { commandGroup, type Declaration, type OptionsOf, STORE } from './declaration.ts'
 
@@ -18,6 +18,9 @@ export const controlCommands = commandGroup('Call and control actors:', declare,
 
 export type ControlOptions = OptionsOf<typeof declare>
 
+const WHERE = ['-w, --where <conditions>', "chooses actors, as for 'greenroom actors'", readConditions] as const
+const DRY_RUN = ['--dry-run', 'lists the chosen actors and changes nothing'] as const
+
 function declare(declaration: Declaration) {
   const calling = (name: string, description: string, examples: readonly string[]) =>
     declaration
@@ -27,12 +30,19 @@ function declare(declaration: Declaration) {
       .argument('[json...]', "arguments, each as JSON, but an entity's key as text; - reads one from standard input")
       .option('--timeout <time>', 'time limit, such as 500ms or 5s; default none', readTimeout)
       .option('--stack', 'prints the remote stack trace of an error, if the actor sends it')
-  const ending = (name: string, description: string, examples: readonly string[]) =>
+  const stopping = (name: string, description: string, examples: readonly string[]) =>
     declaration
       .ofMesh(name, description, examples)
-      .argument('<actor>', 'actor name, id or id suffix')
+      .argument('[actor...]', 'actor names, ids or id suffixes')
+      .option(...WHERE)
+      .option(...DRY_RUN)
       .option('-r, --reason <words>', 'reason, sent to the actor and recorded in the mesh events')
-      .option('--timeout <time>', 'how long to wait for the actor to exit; default 15s', readTimeout)
+  const ending = (name: string, description: string, examples: readonly string[]) =>
+    stopping(name, description, examples).option(
+      '--timeout <time>',
+      'how long to wait for an actor to exit; default 15s',
+      readTimeout,
+    )
   return {
     call: calling('call', "calls an actor's function and prints the result", [
       'greenroom call gretchen film#hi',
@@ -67,17 +77,22 @@ function declare(declaration: Declaration) {
       'greenroom cancel worker-3',
       "greenroom cancel GBRWcoNn --reason 'a new version is out'",
     ]),
-    drain: declaration
-      .ofMesh('drain', 'stops an actor after it has left its groups and finished its calls in flight', [
-        'greenroom drain shop-2',
-        "greenroom drain berlin --within 2m --reason 'kernel update'",
-      ])
-      .argument('<actor>', 'actor name, id or id suffix')
-      .option('-r, --reason <words>', 'reason, sent to the actor and recorded in the mesh events')
+    drain: stopping('drain', 'stops an actor after it has left its groups and finished its calls in flight', [
+      'greenroom drain shop-2',
+      "greenroom drain berlin --within 2m --reason 'kernel update'",
+      'greenroom drain --rolling --where group=shop',
+    ])
+      .option('--rolling', 'drains one by one, and waits for each successor; a name means all actors that have it')
+      .option('--wait <time>', 'with --rolling: how long to wait for a successor; default 1m', readTimeout)
       .option('--within <time>', "how long the calls may take; default the actor's drainMs, or 30s", readTimeout)
-      .option('--timeout <time>', 'how long to wait for the drain, which goes on afterwards; default 10m', readTimeout),
+      .option(
+        '--timeout <time>',
+        'how long to wait for each drain, which goes on afterwards; default 10m',
+        readTimeout,
+      ),
     kill: ending('kill', 'kills an actor with SIGKILL; its parent restarts it or fails, as after a crash', [
       'greenroom kill worker-3',
+      'greenroom kill --where version=1.2.0 --dry-run',
     ]),
     level: declaration
       .ofMesh('level', 'sets the log level of all actors, or of the given actors and their descendants', [
@@ -86,6 +101,8 @@ function declare(declaration: Declaration) {
       ])
       .addArgument(new Argument('<level>', 'lowest level to log').choices(LEVELS))
       .argument('[actor...]', 'actor names, ids or id suffixes; default all')
+      .option(...WHERE)
+      .option(...DRY_RUN)
       .option('--for <time>', 'restores the previous level after this time, at most 1d', readTimeout),
     bench: declaration
       .ofMesh('bench', 'benchmarks calls and streams between two resident roots, or from here to one', [

@@ -1,6 +1,6 @@
 import { EXIT } from '../../../cli/command-error.ts'
 import { chooseSpelling } from '../../../cli/input/choices.ts'
-import { holds } from '../../../cli/input/where.ts'
+import { filterWhere } from '../../../cli/mesh/choose-actors.ts'
 import { withMesh } from '../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import type { Column } from '../../../cli/output/table.ts'
@@ -41,10 +41,7 @@ export async function chaos(options: ChaosOptions['chaos']): Promise<number> {
   return await withMesh(options, async ({ observer }, output) => {
     const mesh = new ChaosMesh(observer, {
       killRoots,
-      select: (members) => {
-        const names = new Map(members.map(({ id, name }) => [id, name]))
-        return members.filter((member) => holds(where, member, names.get(member.root) ?? ''))
-      },
+      select: (members) => filterWhere(members, where),
     })
     const first = await mesh.open()
     const schedule = planFaults(first, { seed, kinds, pauseMs, maxFaultMs, forMs, count: MAX_FAULTS })
