@@ -2,7 +2,7 @@ import { checkMetadata, METADATA_OPTIONS, type MetadataOptions } from '../discov
 import { checkActorName } from '../node/input/actor-name.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
-import { readOptions, renamedTo, type OptionType, type OptionTypes } from '../node/input/read-options.ts'
+import { readOptions, showGiven, renamedTo, type OptionType, type OptionTypes } from '../node/input/read-options.ts'
 import { checkLogLevel, permanentLogLevel, type LogLevel } from '../node/actor/log.ts'
 import { MAX_TIMEOUT_MS } from '../node/scopes/timeouts.ts'
 import { checkModules, type ExposedModule } from '../rpc/functions/exposed.ts'
@@ -123,6 +123,12 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    * Default: a child of this process.
    */
   readonly on?: PlacementTarget | readonly PlacementTarget[]
+  /**
+   * With `on`: keeps the actor apart from the others of its first group that this actor has placed with `spread`.
+   * `'hosts'` spreads them over hosting roots, and `{ tag: 'zone' }` first over the values of tags such as `zone=eu`. A
+   * `one-for-one` supervisor also moves a `permanent` actor, by a drain, when an emptier place appears. Default: none.
+   */
+  readonly spread?: 'hosts' | { readonly tag: string }
   /** Memory, CPU and priority limits. Default: none. */
   readonly limits?: ActorLimits
   /**
@@ -133,7 +139,7 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
 }
 
 /** Options for `nursery.runInActor`: the actor's name, plus options as for `startActor`. */
-export interface OneShotOptions extends Omit<ActorOptions, 'modules' | 'restart' | keyof SetupOptions> {
+export interface OneShotOptions extends Omit<ActorOptions, 'modules' | 'restart' | 'spread' | keyof SetupOptions> {
   /** The actor's name, 1 to 256 bytes. */
   readonly name: string
 }
@@ -161,6 +167,15 @@ const NURSERY_OPTIONS: OptionTypes<NurseryOptions> = {
 }
 const graceType: OptionType<number> = (value, path) =>
   value === Infinity ? value : option.milliseconds(0)(value, path)
+const spreadType: OptionType<ActorOptions['spread'] & {}> = (value, path) => {
+  if (value === 'hosts') return value
+  const { tag } =
+    typeof value === 'object' ? option.nested<{ tag?: string }>({ tag: option.string() })(value, path) : {}
+  if (tag !== undefined && /^[^=]+$/.test(tag)) return { tag }
+  throw new InvalidArgument(
+    `${path} must be 'hosts', or the part of a tag before the =, as in { tag: 'zone' }, got ${showGiven(tag ?? value)}`,
+  )
+}
 const CHILD_OPTIONS: OptionTypes<Omit<OneShotOptions, 'name'>> = {
   on: option.checkedBy(hostSelection),
   ...METADATA_OPTIONS,
@@ -183,6 +198,7 @@ export const ACTOR_OPTIONS: OptionTypes<ActorOptions> = {
   ...TASK_OPTIONS,
   ...CHILD_OPTIONS,
   ...SETUP_OPTIONS,
+  spread: spreadType,
 }
 /** A one-shot serves the module of its main task, and is never restarted. */
 const ONE_SHOT_OPTIONS: OptionTypes<OneShotOptions> = { name: option.checkedBy(checkActorName), ...CHILD_OPTIONS }
@@ -247,7 +263,17 @@ export function actorSpec(
     stdio,
     limits,
     on,
+    spread: spreadSpec(options),
   }
+}
+
+function spreadSpec({ spread, on, groups: [group] = [] }: ActorOptions): ActorSpec['spread'] {
+  if (spread === undefined) return undefined
+  if (on === undefined)
+    throw new InvalidArgument("spread needs the option 'on': { where: {} } allows every hosting root")
+  if (group === undefined)
+    throw new InvalidArgument("spread keeps a group's actors apart: name it, as in groups: ['shop']")
+  return { group, tag: spread === 'hosts' ? undefined : spread.tag.normalize() }
 }
 
 /** Accepts a name or an options object. @throws InvalidArgument for an invalid or unknown option */

@@ -272,7 +272,10 @@ class NurseryBlock implements Nursery, LiveNursery {
           () => {},
         ),
       )
-      await adding.finally(unlink)
+      const { done } = await adding.finally(unlink)
+      // Under another strategy, a move would restart the other replicas too.
+      if (spec.spread !== undefined && actor.restart === 'permanent' && this.#settings.strategy === 'one-for-one')
+        void (await import('./placement/spread.ts')).spreadOf(this.#runtime).keepApart(actor, done)
       return this.#runtime.rpc.portal<never>(actor)
     }
     const { process, target } = await this.#boot(spec, recorder)

@@ -30,6 +30,7 @@ import { watchLocalHost } from './local-host.ts'
 import { moduleNames } from './module-name.ts'
 import { goneAfterMs, placementTimes } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH, type SpawnOrder, type PlacementEvent } from './spawn-protocol.ts'
+import { spreadOf } from './spread.ts'
 import { disown } from './vouching.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
@@ -156,11 +157,12 @@ export class PlacedCarrier implements Carrier, Shutdown {
     const { runtime, spec, avoid } = this.#options
     const on = hostsFor(runtime, this.#options.on, spec.modules)
     const { registry } = runtime.discovery.state
-    const hosts = rankHosts(registry, on, actorsOn(runtime), avoid)
+    const ranked = rankHosts(registry, on, actorsOn(runtime), avoid)
+    const hosts = spec.spread === undefined ? ranked : spreadOf(runtime).rank(ranked, spec, avoid)
     const tried: string[] = []
     for (const host of hosts) {
       if (this.#reason !== undefined) break
-      const forget = this.#countOn(host.peerId)
+      const forget = this.#countOn(host)
       let attempt: Attempt
       try {
         attempt = await this.#tryHost(host, await this.#prepare(host, order), forget, host === hosts.at(-1))
@@ -321,13 +323,16 @@ export class PlacedCarrier implements Carrier, Shutdown {
     this.#events.onExit(how, code)
   }
 
-  #countOn(host: string): () => void {
-    const { runtime } = this.#options
+  #countOn(record: ActorRecord): () => void {
+    const { runtime, spec } = this.#options
+    const { peerId: host } = record
+    const uncount = spec.spread && spreadOf(runtime).count(spec, record)
     let hosts = placedOn.get(runtime)
     if (hosts === undefined) placedOn.set(runtime, (hosts = new Map()))
     const placed = hosts.get(host) ?? new Set()
     hosts.set(host, placed.add(this))
     return () => {
+      uncount?.()
       placed.delete(this)
       if (placed.size === 0) hosts.delete(host)
     }

@@ -28,6 +28,8 @@ export interface ActorSpec {
   readonly limits: ActorLimits
   /** The hosting roots that it may run on, or `undefined` for a child of this process. */
   readonly on: HostSelection | undefined
+  /** The group whose replicas it stays apart from: on another value of the tag, or else on another hosting root. */
+  readonly spread?: { readonly group: string; readonly tag: string | undefined } | undefined
   /** Features' settings that replace the inherited ones. */
   readonly settings?: object | undefined
 }

@@ -24,8 +24,8 @@ const EXIT_NOTICE_MS = 500
 export class SupervisedActor implements Supervised, Target, RestartState {
   readonly restart: RestartPolicy
   readonly recorder: ChildRecorder
+  readonly spec: ActorSpec
   readonly #runtime: ActorRuntime
-  readonly #spec: ActorSpec
   readonly #onGone: (id: string, exit: ActorExit) => void
   #process: ActorProcess | undefined
   #target: Target | undefined
@@ -51,13 +51,13 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   ) {
     this.#runtime = runtime
     this.#onGone = onGone
-    this.#spec = restart === 'temporary' ? spec : { ...spec, statespace: snapshot(spec.statespace) }
+    this.spec = restart === 'temporary' ? spec : { ...spec, statespace: snapshot(spec.statespace) }
     this.restart = restart
     this.recorder = recorder
   }
 
   get name(): string {
-    return this.#spec.name
+    return this.spec.name
   }
 
   get id(): string {
@@ -85,7 +85,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   /** Cancels a pending restart, unless the actor is permanent. Returns whether the actor was down. */
   giveUp(): boolean {
     // A set-up can take minutes, so the cancel does not wait for it.
-    const isSettingUp = this.#spec.setup !== undefined && this.#process?.id !== this.id
+    const isSettingUp = this.spec.setup !== undefined && this.#process?.id !== this.id
     if (!this.#isDown && !isSettingUp) return false
     if (this.restart === 'permanent') return true
     this.isGivenUp = true
@@ -111,7 +111,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   }
 
   foundNoHost(error: unknown): boolean {
-    return error instanceof BootFailed && this.#spec.on !== undefined && this.#process?.host === undefined
+    return error instanceof BootFailed && this.spec.on !== undefined && this.#process?.host === undefined
   }
 
   async drain(): Promise<void> {
@@ -130,19 +130,19 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   /** A remote actor's exit is certain only when its hosting root reports it or has timed out. */
   #noticeMs({ host }: ActorProcess): number {
     if (host === undefined) return EXIT_NOTICE_MS
-    return goneAfterMs(placementTimes(profiles[this.#runtime.options.profile]), this.#spec.graceMs)
+    return goneAfterMs(placementTimes(profiles[this.#runtime.options.profile]), this.spec.graceMs)
   }
 
   async start(onExit: (exit: ChildExit) => void): Promise<void> {
     this.#stopping = false
     this.#isDown = false
-    const process = spawnActor(this.#runtime, this.#spec, this.recorder, this.#lostHost)
+    const process = spawnActor(this.#runtime, this.spec, this.recorder, this.#lostHost)
     this.#process = process
     let target: Target
     try {
-      target = await untilReady(this.#runtime, process, this.recorder, this.#spec.setup)
+      target = await untilReady(this.#runtime, process, this.recorder, this.spec.setup)
     } catch (error) {
-      if (this.#spec.setup === undefined) throw error
+      if (this.spec.setup === undefined) throw error
       this.#lostHost = process.host?.id
       const isRestart = this.#target !== undefined && !this.#stopping
       const exit = isRestart ? this.#stopOnRequest(await process.exited, error) : undefined

@@ -37,7 +37,7 @@ const bounds = option.nested<PoolSize>({
   max: count,
   idleMs: option.milliseconds(0),
 })
-const { restart: _restart, ...WORKER_OPTIONS } = ACTOR_OPTIONS
+const { restart: _restart, spread: _spread, ...WORKER_OPTIONS } = ACTOR_OPTIONS
 const POOL_OPTIONS: OptionTypes<Partial<PoolOptions>> = {
   name: option.checkedBy(checkActorName),
   size: (value, path) => (typeof value === 'object' ? bounds(value, path) : count(value, path)),

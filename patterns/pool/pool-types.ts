@@ -15,7 +15,10 @@ export interface PoolSize {
 }
 
 /** Options for `openPool`. Those of `startActor` apply to each worker. */
-export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit<ActorOptions<Args>, 'restart'> {
+export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit<
+  ActorOptions<Args>,
+  'restart' | 'spread'
+> {
   /** The modules that the workers serve. */
   readonly modules: NonNullable<ActorOptions['modules']>
   /** The name of the pool and of its workers. Default `pool`. */
