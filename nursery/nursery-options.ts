@@ -113,7 +113,7 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    *
    * - `inherit`: to this process's streams.
    * - `prefix`: to this process's streams, with the actor's name before each line.
-   * - `log`: to the log, stdout at `info` and stderr at `warn`.
+   * - `log`: to the log, stdout at `info` and stderr at `warn`. `greenroom logs NAME` shows both at any level.
    */
   readonly stdio?: ActorStdio
   /**

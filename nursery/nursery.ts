@@ -136,6 +136,11 @@ export async function openNursery<T>(
   return await runtime.track(block, async () => await block.run(body))
 }
 
+/** Makes trees show a nursery as a part of a pool. */
+export function markAsPool(nursery: Nursery, name: string): void {
+  ;(nursery as NurseryBlock).recorder.pool = name
+}
+
 class NurseryBlock implements Nursery, LiveNursery {
   readonly #runtime: ActorRuntime
   readonly scope: CancelScope

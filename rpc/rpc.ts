@@ -16,7 +16,7 @@ import { TreeAuth, type StackPolicy } from './wire/tree-auth.ts'
 import { Violations } from './wire/violations.ts'
 import { Portal } from './caller/portal.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
-import { type ActiveCalls, type CountedStream, Stats, type StreamOf } from './stats/stats.ts'
+import { type ActiveCalls, type CountedStream, type FunctionError, Stats, type StreamOf } from './stats/stats.ts'
 import { libp2pWire, type PeerTraffic, type Wire, WireOwners } from './wire/wire.ts'
 
 export interface RpcOptions {
@@ -95,6 +95,8 @@ export interface Rpc
   activeCalls(): ActiveCalls
   /** Reads the counters. `brief` omits the per-function counts. */
   stats(brief: boolean): ActorStats
+  /** The latest errors of the functions that it serves, the newest first. */
+  errors(): FunctionError[]
   /** The counters of each peer, by its id. */
   readonly traffic: ReadonlyMap<string, Readonly<PeerTraffic>>
   /** Streams of calls that are open, the oldest first. */
@@ -155,6 +157,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     onViolation: (listener) => void (violations.onViolation = listener),
     activeCalls: () => ({ made: caller.lanes.activeCalls(), served: callee.activeCalls() }),
     stats: (brief) => stats.read(brief),
+    errors: () => stats.readErrors(),
     traffic: owners.traffic,
     openStreams: () => stats.openStreams().flatMap(openStreamOf),
     close: async (readMs) => {

@@ -1,12 +1,13 @@
 import { EXIT } from '../command-error.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { type ActorDescription, readActor } from '../mesh/read-actor.ts'
+import type { ErrorsView } from '../mesh/read-errors.ts'
 import type { ActorStats, FunctionStats, StreamVitals } from '../../index.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
-import { shortId, showBytes, showMs, showRef, showUs, visible } from '../output/text.ts'
+import { shortId, showBytes, showMs, showRef, showTime, showUs, visible } from '../output/text.ts'
 
 /** Default timeout in milliseconds. */
 const DESCRIBE_MS = 2_000
@@ -32,7 +33,7 @@ async function drawActor(actor: ActorDescription, output: Output): Promise<void>
     ['round trip', rttMs === null ? '' : showMs(rttMs)],
     ['parent', parent === null ? '' : showRef(parent)],
     ['root', parent === null ? '' : showRef(actor.root)],
-    ...(vitals === null ? [] : factsOf(vitals)),
+    ...(vitals === null ? [] : factsOf(vitals, actor.id)),
     ['version', visible(actor.version ?? '')],
     ['tags', visible(actor.tags.join(' '))],
     ['groups', visible(actor.groups.join(' '))],
@@ -50,9 +51,17 @@ async function drawActor(actor: ActorDescription, output: Output): Promise<void>
   if (stats === null || vitals === null) return await advise(actor, output)
   if (actor.functions.length === 0) await output.line('it serves no functions')
   else await output.table(COLUMNS, countedFunctions(actor.functions, stats))
+  if (actor.errors !== null) await drawErrors(actor.errors, output)
   if (vitals.streams.length === 0) return
   await output.line('')
   await output.table(streamColumns(vitals.at), vitals.streams)
+}
+
+async function drawErrors({ recent, missing }: ErrorsView, output: Output): Promise<void> {
+  if (missing !== null) output.note(missing)
+  if (recent.length === 0) return
+  await output.line('')
+  await output.table(ERROR_COLUMNS, recent)
 }
 
 async function advise({ id, parent }: ActorDescription, output: Output): Promise<void> {
@@ -64,7 +73,7 @@ async function advise({ id, parent }: ActorDescription, output: Output): Promise
   else await output.line("'greenroom doctor' looks whether its machine can be reached")
 }
 
-function factsOf(vitals: Vitals): readonly (readonly [string, string])[] {
+function factsOf(vitals: Vitals, id: string): readonly (readonly [string, string])[] {
   return [
     ['process', showProcess(vitals)],
     ['shipped code', visible(shortVersion(vitals.code ?? ''))],
@@ -72,7 +81,7 @@ function factsOf(vitals: Vitals): readonly (readonly [string, string])[] {
     ['timers late', showDelay(vitals.eventLoop.delayMs)],
     ['memory', showMemory(vitals.memory)],
     ['children', showChildren(vitals.children)],
-    ['log', `from ${vitals.logLevel} on`],
+    ['log', `from ${vitals.logLevel} on; 'greenroom logs ${shortId(id)}' prints it`],
   ]
 }
 
@@ -149,6 +158,14 @@ const COLUMNS: readonly Column<CountedFunction>[] = [
   { title: 'FAILED', cell: ({ stats }) => String(stats?.failed ?? 0), right: true },
   { title: 'P50', cell: ({ stats }) => showLatency(stats, 'p50Us'), right: true },
   { title: 'P99', cell: ({ stats }) => showLatency(stats, 'p99Us'), right: true },
+]
+
+const ERROR_COLUMNS: readonly Column<ErrorsView['recent'][number]>[] = [
+  { title: 'LAST FAILED', cell: ({ at }) => showTime(at) },
+  { title: 'FUNCTION', cell: ({ functionId }) => visible(functionId) },
+  { title: 'CALLER', cell: ({ caller }) => showRef(caller) },
+  { title: 'TIMES', cell: ({ count }) => String(count), right: true },
+  { title: 'ERROR', cell: ({ text }) => visible(text) },
 ]
 
 function showLatency(stats: FunctionStats | undefined, quantile: 'p50Us' | 'p99Us'): string {

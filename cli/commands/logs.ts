@@ -4,6 +4,7 @@ import { readHosts } from '../../features/deploy/cli/hosts.ts'
 import { ANSWER_MS } from '../../features/observer/ask-all.ts'
 import { escapeLogText } from '../../node/actor/safe-text.ts'
 import { includesName } from '../../node/input/names.ts'
+import { outputId } from '../../nursery/runtime/kept-output.ts'
 import { EXIT } from '../command-error.ts'
 import { chooseTargets, printTargets } from '../mesh/choose-actors.ts'
 import { findEach, splitNames } from '../mesh/find-one.ts'
@@ -39,7 +40,8 @@ export async function logs(given: readonly string[], options: InspectOptions['lo
       if (output.json) await output.item(line)
       else await output.line('text' in line ? showLine(line) : `${showTime(line.at)} ${showGap(line)}`)
     }
-    if (isSilent && !output.json) output.note('no log line matches')
+    if (isSilent && !output.json)
+      output.note("no log line matches; what an actor prints is kept if it is deployed, or started with stdio: 'log'")
     return isRefused && !hasLines ? EXIT.failed : EXIT.done
   })
 }
@@ -84,7 +86,11 @@ async function namesOf(meshView: MeshView, given: readonly string[]): Promise<{ 
     const hosts = await readHosts(meshView, ANSWER_MS).catch(() => undefined)
     for (const { deployments } of hosts?.answers ?? []) names.push(...deployments.map(({ name }) => name))
   }
-  return { actors: splitNames(given, names).map((one) => (includesName(names, one) ? one : meshView.member(one).id)) }
+  const idsOf = ({ id, name, parent }: MemberSnapshot): string[] =>
+    parent === null ? [id] : [id, outputId(name, parent)]
+  return {
+    actors: splitNames(given, names).flatMap((one) => (includesName(names, one) ? one : idsOf(meshView.member(one)))),
+  }
 }
 
 const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', error: 'red' } as const

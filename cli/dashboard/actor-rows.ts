@@ -123,7 +123,7 @@ export function linksOf(model: MeshModel): TreeLink[] {
 }
 
 export function actorDetail(
-  { member, rttMs }: ActorView,
+  { member, rttMs, errors }: ActorView,
   vitals: ActorVitals,
   exposed: readonly FunctionDescription[],
 ): ActorDetail {
@@ -148,6 +148,14 @@ export function actorDetail(
       const { started = 0, failed = 0, inFlight = 0, latency } = called.get(id) ?? {}
       return { id: visible(id), kind, started, failed, inFlight, ...latencyOf(latency) }
     }),
+    errors: (errors?.recent ?? []).map(({ functionId, text, count, at, caller }) => ({
+      functionId: visible(functionId),
+      text: visible(text),
+      count,
+      at,
+      caller: refOf(caller),
+    })),
+    errorsMissing: errors?.missing ?? undefined,
     streams: vitals.streams.map(({ functionId, peer, role, itemsSent, itemsReceived, credit, queued }) => ({
       functionId: visible(functionId),
       peer: refOf(peer),

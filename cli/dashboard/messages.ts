@@ -77,6 +77,16 @@ export interface ActorDetail {
     readonly p50Ms: number | undefined
     readonly p99Ms: number | undefined
   }[]
+  /** The newest first. */
+  readonly errors: readonly {
+    readonly functionId: string
+    readonly text: string
+    readonly count: number
+    readonly at: number
+    readonly caller: Ref
+  }[]
+  /** Why `errors` is empty although calls have failed. */
+  readonly errorsMissing: string | undefined
   readonly streams: readonly {
     readonly functionId: string
     readonly peer: Ref

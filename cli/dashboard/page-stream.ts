@@ -27,7 +27,7 @@ export class PageStream implements Viewer {
   readonly #changed = new Wakeup()
   readonly #log = new LogFollower(
     () => this.notify(),
-    (actor) => this.#feed.model.actor(actor)?.member.root,
+    (actor) => this.#feed.model.actor(actor)?.member,
   )
   /** The JSON that was last sent for each field. */
   readonly #sent = new Map<string, string>()

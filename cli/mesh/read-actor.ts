@@ -10,6 +10,7 @@ import {
 import { askAll } from '../../features/observer/ask-all.ts'
 import type { MeshView } from './mesh-view.ts'
 import { roundTrip } from './measure.ts'
+import { type ErrorsView, readErrors } from './read-errors.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 
 /** Milliseconds for which CPU and event loop are sampled. */
@@ -37,6 +38,8 @@ export interface ActorDescription {
   /** Its exposed functions. */
   readonly functions: readonly FunctionDescription[]
   readonly stats: ActorStats | null
+  /** The latest errors of its functions; null without `stats`. */
+  readonly errors: ErrorsView | null
   /** Its process, memory, CPU, event loop, connections and open streams. */
   readonly vitals: Omit<ActorVitals, 'name' | 'id' | 'root' | 'parent' | 'stats'> | null
 }
@@ -56,12 +59,19 @@ export async function readActor(meshView: MeshView, given: string, timeoutMs: nu
       if (!isNotGranted(error)) throw error
     })
     const [functions, rttMs, reading] = await Promise.all([portal.describe(), roundTrip(portal), sampled])
-    if (reading === undefined) return { silent: null, rttMs, functions, stats: null, vitals: null }
+    if (reading === undefined) return { silent: null, rttMs, functions, stats: null, errors: null, vitals: null }
     const { name: _name, id: _id, root: _root, parent: _parent, stats, ...vitals } = reading
-    return { silent: null, rttMs, functions, stats, vitals }
+    return { silent: null, rttMs, functions, stats, errors: await readErrors(portal, stats), vitals }
   }
   const answer = (await askAll([member], ask, timeoutMs))[0]!
-  const report = answer.value ?? { silent: answer.silent!, rttMs: null, functions: [], stats: null, vitals: null }
+  const report = answer.value ?? {
+    silent: answer.silent!,
+    rttMs: null,
+    functions: [],
+    stats: null,
+    errors: null,
+    vitals: null,
+  }
   const refOf = (id: string): ActorRef => ({ name: members.find((one) => one.id === id)?.name ?? '', id })
   const { name, id, status, parent, root, version, tags, groups, addresses, modules, incarnation } = member
   return {
@@ -80,7 +90,7 @@ export async function readActor(meshView: MeshView, given: string, timeoutMs: nu
   }
 }
 
-type SelfReport = Pick<ActorDescription, 'silent' | 'rttMs' | 'functions' | 'stats' | 'vitals'>
+type SelfReport = Pick<ActorDescription, 'silent' | 'rttMs' | 'functions' | 'stats' | 'errors' | 'vitals'>
 
 /** Reads until the timer delay is known. It is null in the first reading, and stays null while the actor gets no CPU. */
 async function sampleVitals(portal: Portal): Promise<ActorVitals> {

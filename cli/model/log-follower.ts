@@ -1,6 +1,7 @@
-import { type LogLine, type MeshObserver, sleep } from '../../index.ts'
+import { type LogLine, type MemberSnapshot, type MeshObserver, sleep } from '../../index.ts'
 import { raceTasks } from '../../node/async/race-tasks.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { outputId } from '../../nursery/runtime/kept-output.ts'
 import { describeFailure } from '../command-error.ts'
 import { showGap } from '../output/show-event.ts'
 import { Wakeup } from './wakeup.ts'
@@ -21,18 +22,18 @@ export interface FollowedLog {
   total: number
 }
 
-/** Follows the log of the one actor that a view shows. */
+/** Follows the log and the kept output of the one actor that a view shows. */
 export class LogFollower {
   /** Replaced whenever a log is read from its start. */
   log: FollowedLog | undefined
   readonly #onChange: () => void
-  readonly #rootOf: (actor: string) => string | undefined
+  readonly #memberOf: (actor: string) => MemberSnapshot | undefined
   readonly #switched = new Wakeup()
   #observer: MeshObserver | undefined
 
-  constructor(onChange: () => void, rootOf: (actor: string) => string | undefined) {
+  constructor(onChange: () => void, memberOf: (actor: string) => MemberSnapshot | undefined) {
     this.#onChange = onChange
-    this.#rootOf = rootOf
+    this.#memberOf = memberOf
   }
 
   follow(observer: MeshObserver | undefined, actor: string | undefined): void {
@@ -72,16 +73,18 @@ export class LogFollower {
 
   async *#read(observer: MeshObserver, actor: string): AsyncGenerator<ShownLine> {
     let isFirst = true
-    const root = this.#rootOf(actor)
-    for await (const line of observer.logs({ actors: [actor], recent: MAX_LOG_LINES - 1, follow: true })) {
+    const { root, name = '', parent = null } = this.#memberOf(actor) ?? {}
+    const actors = parent === null ? [actor] : [actor, outputId(name, parent)]
+    for await (const line of observer.logs({ actors, recent: MAX_LOG_LINES - 1, follow: true })) {
       if ('text' in line) {
         if (isFirst && line.seq > 1) yield { at: line.at, missing: `${line.seq - 1} earlier lines are not kept` }
         isFirst = false
         yield line
       } else {
         // The observer reports the gaps of every tree.
-        const tree = line.actor && (this.#rootOf(line.actor.id) ?? line.actor.id)
-        if (tree === undefined || tree === (root ?? this.#rootOf(actor))) yield { at: line.at, missing: showGap(line) }
+        const tree = line.actor && (this.#memberOf(line.actor.id)?.root ?? line.actor.id)
+        if (tree === undefined || tree === (root ?? this.#memberOf(actor)?.root))
+          yield { at: line.at, missing: showGap(line) }
       }
     }
   }

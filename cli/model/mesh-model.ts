@@ -1,4 +1,5 @@
 import type { ActorVitals, ArbiterSnapshot, MemberSnapshot, MeshEvent } from '../../index.ts'
+import type { ErrorsView } from '../mesh/read-errors.ts'
 import type { DeploymentsView } from './deployment-reader.ts'
 import { type Rates, ratesBetween } from './rates.ts'
 import { type Repeat, REPEAT_MS, repeatKey } from './repeats.ts'
@@ -18,6 +19,8 @@ export interface ActorView {
   readonly silent: string | undefined
   /** With `silent`: the actor answered, but this machine lacks the right to see it. */
   readonly isRefused?: boolean | undefined
+  /** Read only for an actor in a detail view. */
+  readonly errors?: ErrorsView | undefined
   /** Measured only for roots. */
   readonly rttMs: number | undefined
   /** Computed from the last two readings. */
@@ -110,6 +113,11 @@ export class MeshModel {
     if (known === undefined) return
     const rates = known.vitals === undefined ? undefined : ratesBetween(known.vitals, vitals)
     this.#actors.set(id, { ...known, vitals, silent: undefined, rates, askedAt: at })
+  }
+
+  takeErrors(id: string, errors: ErrorsView): void {
+    const known = this.#actors.get(id)
+    if (known !== undefined) this.#actors.set(id, { ...known, errors })
   }
 
   takeSilence(id: string, why: string, at: number, isRefused?: boolean): void {

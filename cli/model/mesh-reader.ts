@@ -1,6 +1,7 @@
 import { type MemberSnapshot, readVitals } from '../../index.ts'
 import { askAll, unanswered } from '../../features/observer/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
+import { readErrors } from '../mesh/read-errors.ts'
 import { MeshModel } from './mesh-model.ts'
 
 /** Maximum actors polled per round, which bounds the load on a mesh of any size. */
@@ -127,6 +128,7 @@ export class MeshReader {
       const portal = this.#meshView.portal(member)
       const vitals = await readVitals(portal, { brief: !full })
       model.takeVitals(id, vitals, Date.now())
+      if (full) model.takeErrors(id, await readErrors(portal, vitals.stats))
       if (this.#isPingDue(member)) model.takeRoundTrip(id, await portal.ping())
     } finally {
       clearTimeout(late)

@@ -10,6 +10,7 @@ import {
   showName,
   showRate,
   showShare,
+  showTime,
   showUs,
   visible,
 } from '../output/text.ts'
@@ -35,6 +36,7 @@ export function detailLines(id: string, seen: ScreenData, columns: number): Line
   return [
     ...factLines(actor, seen),
     ...table('functions that were called', FUNCTION_COLUMNS, functions, columns),
+    ...section('latest errors', errorLines(actor, seen.now), columns),
     ...table('pools, services and topics', PATTERN_COLUMNS.slice(1), patternRowsOf(actor), columns),
     ...section('entities', entityLines(actor), columns),
     ...table('streams', streamColumns(seen.now).slice(1), streams, columns),
@@ -109,7 +111,7 @@ function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
         'mesh',
         `knows ${showCount(discovery.actors, 'actor')}, ${showCount(discovery.links, 'neighbour')}, hears ${showShare(discovery.heard)}`,
       ],
-      ['log', `from ${vitals.logLevel} on`],
+      ['log', `from ${vitals.logLevel} on; l follows it`],
       ...(vitals.staleCode ?? []).map((stale) => ['stale code', showStaleCode(stale)] as const),
     )
   }
@@ -130,6 +132,15 @@ const FUNCTION_COLUMNS: readonly GridColumn<FunctionStats>[] = [
   numeric('P50', { width: 7, rank: 5 }, ({ latency }) => showUs(latency.count === 0 ? undefined : latency.p50Us)),
   numeric('P99', { width: 7, rank: 4 }, ({ latency }) => showUs(latency.count === 0 ? undefined : latency.p99Us)),
 ]
+
+function errorLines({ errors }: ActorView, now: number): Line[] {
+  if (errors === undefined) return []
+  if (errors.missing !== null) return [[span(`  ${errors.missing}`, 'warn')]]
+  return errors.recent.flatMap(({ at, functionId, caller, count, text }): Line[] => [
+    [span(`  ${showTime(at, now)} ${visible(functionId)} for ${showName(caller)}, ${showCount(count, 'time')}`, 'dim')],
+    [span(`    ${visible(text)}`, 'bad')],
+  ])
+}
 
 function treeLines(tree: ActorTree, now: number, columns: number): Line[] {
   const age = (since: number): string => showMs(Math.max(0, now - since))

@@ -32,7 +32,7 @@ export class MeshWatcher {
     this.#meshView = meshView
     this.#feed = new MeshFeed(meshView, { intervalMs, onFailure: 'retry', onChange })
     this.#reader = this.#feed.reader
-    this.#logs = new LogFollower(onChange, (id) => this.#reader.model.actor(id)?.member.root)
+    this.#logs = new LogFollower(onChange, (id) => this.#reader.model.actor(id)?.member)
     this.#view = view
     this.#onChange = onChange
   }

@@ -12,7 +12,7 @@ import { shortVersion } from '../code/format/manifest.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
 import { projectPath } from '../code/user-paths.ts'
 import { DeployedActor } from './deployed-actor.ts'
-import { DeployedOutput } from './deployed-output.ts'
+import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import {
   type Change,
   type DeploymentRecord,
@@ -47,7 +47,7 @@ export class Deployer {
   readonly #entries = new Map<string, Entry>()
   readonly #unreadable = new Map<string, string>()
   readonly #actors = new Map<string, DeployedActor>()
-  readonly #outputs = new Map<string, DeployedOutput>()
+  readonly #outputs = new Map<string, KeptOutput>()
   /** The end of the latest change. Each belongs to a call, so the limit on calls bounds them. */
   readonly #changes = new Map<string, Promise<unknown>>()
 
@@ -208,7 +208,7 @@ export class Deployer {
   }
 
   #newActor(name: string, release: Release): DeployedActor {
-    const output = this.#outputs.get(name) ?? new DeployedOutput(this.#runtime, name)
+    const output = this.#outputs.get(name) ?? new KeptOutput(this.#runtime, name, this.#runtime.self.id, 'always')
     this.#outputs.set(name, output)
     return new DeployedActor(this.#runtime, this.#store, name, release, output.write)
   }

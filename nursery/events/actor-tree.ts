@@ -56,6 +56,8 @@ export interface ServedCall {
 
 /** An open nursery. */
 export interface NurseryTree {
+  /** The name of the pool that it is a part of, if any. A pool has a nursery for its body, and one for each worker. */
+  readonly pool?: string
   readonly since: number
   /** Who cancelled the nursery and why, if it was cancelled. */
   readonly cancelled: string | undefined

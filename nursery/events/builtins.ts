@@ -1,6 +1,6 @@
 // The built-ins that observe an actor.
 import { checkLevelMs, checkLogLevel, LOG_LEVELS } from '../../node/actor/log.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import * as v from '../../node/input/shapes.ts'
 import type { Need } from '../../rpc/access/needs.ts'
@@ -28,6 +28,28 @@ export const VITALS = defineBuiltin({
     ['brief?', isTrue],
   ],
   result: returns<ActorVitals>(),
+})
+
+/** The calls of one function that have failed with the same text. */
+export interface RecentError {
+  readonly functionId: string
+  readonly text: string
+  readonly count: number
+  /** The time of the latest, in milliseconds since the epoch. */
+  readonly at: number
+  /** The caller of the latest. Its name is empty if it is no live actor. */
+  readonly caller: ActorRef
+}
+
+/** Errors in one answer. @limit Observing */
+export const MAX_LISTED_ERRORS = 100
+
+/** Returns the latest errors of the actor's functions, the newest first, as `{ functionId, text, count, at, caller }`. */
+export const ERRORS = defineBuiltin({
+  name: 'errors',
+  needs: 'logs',
+  args: [],
+  result: returns<readonly RecentError[]>(),
 })
 
 /**

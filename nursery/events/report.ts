@@ -227,6 +227,8 @@ export class ChildRecorder {
 export class NurseryRecorder {
   readonly #actor: string
   readonly startedAt = Date.now()
+  /** The name of the pool that it is a part of. */
+  pool: string | undefined
   readonly #children = new Set<ChildRecorder>()
   /** Those of them that have ended, in that order. */
   readonly #ended = new Fifo<ChildRecorder>()

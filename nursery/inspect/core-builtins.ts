@@ -14,7 +14,7 @@ import { CHECK_CALL, DRAIN, INVOKE, INVOKE_STREAM } from '../../rpc/builtins.ts'
 import { BANS } from '../../discovery/admission/builtins.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import { DRAIN_TREE, END_CHILD, KILL, MEMBER_DRAINING, USE_SERVICE, WITNESS } from '../runtime/builtins.ts'
-import { OBSERVE, SET_LOG_LEVEL, TREE, VITALS } from '../events/builtins.ts'
+import { ERRORS, MAX_LISTED_ERRORS, OBSERVE, SET_LOG_LEVEL, TREE, VITALS } from '../events/builtins.ts'
 import type { FunctionKind } from '../../rpc/functions/exposed.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { readAuditCopy, sendAuditCopies } from '../runtime/cancel-requests.ts'
@@ -50,6 +50,15 @@ export const core: Feature = {
   builtins: [
     serve(TREE, (runtime, _peer, timeoutMs) => describeActor(runtime, { timeoutMs, children: MAX_TREE_CHILDREN })),
     serve(VITALS, (runtime, _peer, roundTripMs, brief) => readVitalsOf(runtime, roundTripMs, brief)),
+    serve(ERRORS, ({ rpc, discovery }) =>
+      rpc
+        .errors()
+        .slice(0, MAX_LISTED_ERRORS)
+        .map(({ peer, ...error }) => ({
+          ...error,
+          caller: { name: discovery.state.registry.get(peer)?.name ?? '', id: peer },
+        })),
+    ),
     serve(LOOK, ({ discovery }, _peer, options) => takeSnapshot(discovery, (options ?? {}) as SnapshotOptions)),
     serve(BANS, ({ options }) => options.files?.ledger.banned.map(bannedMemberOf) ?? []),
     serve(OBSERVE, (runtime, _peer, request) => observe(runtime, request)),

@@ -154,6 +154,7 @@ async function describeNurseries(nurseries: readonly LiveNursery[], bounds: Tree
   const below = { timeoutMs: bounds.timeoutMs, children: share(room), entries: share(entries) }
   return await Promise.all(
     chosen.map(async ({ nursery, shown, ended, leftOut }) => ({
+      ...(nursery.recorder.pool !== undefined && { pool: nursery.recorder.pool }),
       since: nursery.recorder.startedAt,
       cancelled: cancelOf(nursery.scope.reason),
       children: await Promise.all(shown.map(async (recorder) => await describeChild(recorder, below))),

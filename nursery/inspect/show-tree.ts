@@ -31,14 +31,24 @@ function actorBranches(tree: ActorTree): Branch[] {
     ...serves.map(({ functionId, caller, since }) =>
       leaf(`runs ${oneLine(functionId)} for ${oneLine(caller.name) || showId(caller.id)} (${age(tree, since)})`),
     ),
-    ...nurseries.map((nursery) => nurseryBranch(tree, nursery)),
+    ...joinPools(nurseries).map((nursery) => nurseryBranch(tree, nursery)),
     ...more(leftOut),
   ]
 }
 
-function nurseryBranch(tree: ActorTree, { since, cancelled, children, ended, leftOut }: NurseryTree): Branch {
+/** Joins the nurseries of each pool into its first one, since users know only the pool. */
+function joinPools(nurseries: readonly NurseryTree[]): NurseryTree[] {
+  return Array.from(Map.groupBy(nurseries, (nursery) => nursery.pool ?? nursery).values(), (parts) => ({
+    ...parts[0]!,
+    children: parts.flatMap(({ children }) => children),
+    ended: parts.flatMap(({ ended }) => ended),
+    leftOut: parts.reduce((sum, { leftOut }) => sum + leftOut, 0),
+  }))
+}
+
+function nurseryBranch(tree: ActorTree, { pool, since, cancelled, children, ended, leftOut }: NurseryTree): Branch {
   return {
-    text: `nursery (open for ${age(tree, since)})${showCancel(cancelled)}`,
+    text: `${pool === undefined ? 'nursery' : `pool ${oneLine(pool)}`} (open for ${age(tree, since)})${showCancel(cancelled)}`,
     below: [
       ...children.map((child) => childBranch(tree, child)),
       ...more(leftOut),

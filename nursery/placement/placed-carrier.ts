@@ -18,7 +18,7 @@ import { decode, encode } from '../../rpc/codec/codec.ts'
 import { decodeFailure } from '../../rpc/codec/error-codec.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
-import { passOutput } from '../process/actor-output.ts'
+import { type OutputListener, passOutput } from '../process/actor-output.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { type BootMessage, isParentRequest, type ParentMessage } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
@@ -50,6 +50,7 @@ export interface PlacedCarrierOptions {
   readonly on: HostSelection
   /** Peer id of a hosting root that was just lost. */
   readonly avoid: string | undefined
+  readonly onOutput?: OutputListener | undefined
 }
 
 /**
@@ -87,7 +88,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
   constructor(options: PlacedCarrierOptions, events: CarrierEvents) {
     this.#options = options
     this.#events = events
-    this.#output = outputOf(options.spec)
+    this.#output = outputOf(options)
   }
 
   get pid(): number | undefined {
@@ -401,11 +402,14 @@ function actorsOn(runtime: ActorRuntime): (host: string) => number {
   }
 }
 
-function outputOf({ name, stdio }: ActorSpec): { write: (fd: 1 | 2, bytes: Uint8Array) => void; end: () => void } {
+function outputOf({ spec: { name, stdio }, onOutput }: PlacedCarrierOptions): {
+  write: (fd: 1 | 2, bytes: Uint8Array) => void
+  end: () => void
+} {
   if (stdio === 'inherit')
     return { write: (fd, bytes) => void (fd === 1 ? process.stdout : process.stderr).write(bytes), end: () => {} }
   const [stdout, stderr] = [new PassThrough(), new PassThrough()]
-  void passOutput(name, stdio, stdout, stderr)
+  void passOutput(name, stdio, stdout, stderr, onOutput)
   return {
     write: (fd, bytes) => void (fd === 1 ? stdout : stderr).write(bytes),
     end: () => {

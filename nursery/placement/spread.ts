@@ -4,9 +4,9 @@ import { describeError, showActor } from '../../node/errors/errors.ts'
 import { sameName } from '../../node/input/names.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import type { RestartState, Target } from '../../rpc/caller/target.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
-import type { SupervisedActor } from '../supervision/supervised-actor.ts'
 import { HOSTS_GROUP, hostsFor, rankHosts } from './host-choice.ts'
 
 /** Wait before each move of a replica, so that hosts which return together are all known. @limit Supervision */
@@ -19,6 +19,11 @@ export function spreadOf(runtime: ActorRuntime): Spread {
   let spread = spreads.get(runtime)
   if (spread === undefined) spreads.set(runtime, (spread = new Spread(runtime)))
   return spread
+}
+
+/** A supervised actor, across its restarts. */
+interface Replica extends Target, RestartState {
+  readonly spec: ActorSpec
 }
 
 /** How many other replicas share a place with an actor: a tag's value first, and then the hosting root. */
@@ -35,7 +40,7 @@ export class Spread {
   /** The hosting root of each replica that runs or is starting. A spec serves one actor, through all its restarts. */
   readonly #placed = new Map<ActorSpec, ActorRecord>()
   /** The replicas that may be moved, with the runs of the hosting roots that have not taken them. */
-  readonly #movable = new Map<SupervisedActor, Set<string>>()
+  readonly #movable = new Map<Replica, Set<string>>()
   #unlisten: (() => void) | undefined
   #timer: ReturnType<typeof startTimer> | undefined
   #isMoving = false
@@ -63,7 +68,7 @@ export class Spread {
   }
 
   /** Moves an actor to emptier hosts as they appear, until `done` resolves. Its supervisor must restart it alone. */
-  async keepApart(actor: SupervisedActor, done: Promise<void>): Promise<void> {
+  async keepApart(actor: Replica, done: Promise<void>): Promise<void> {
     this.#movable.set(actor, new Set())
     this.#unlisten ??= this.#runtime.discovery.onEvent((event) => {
       if ((event.type === 'up' || event.type === 'updated') && event.record.meta.groups?.includes(HOSTS_GROUP) === true)
@@ -124,7 +129,7 @@ export class Spread {
   }
 
   /** Returns why the actor is no better off. */
-  async #move(actor: SupervisedActor): Promise<string | undefined> {
+  async #move(actor: Replica): Promise<string | undefined> {
     const { spec } = actor
     const from = this.#placed.get(spec)!
     const portal = this.#runtime.rpc.portal(actor)

@@ -43,11 +43,11 @@ function newWorker({ name, stdio, limits }: CarrierOptions): Worker {
   })
 }
 
-function carrierOf(worker: Worker, { name, stdio, limits }: CarrierOptions, events: CarrierEvents): Carrier {
+function carrierOf(worker: Worker, { name, stdio, onOutput, limits }: CarrierOptions, events: CarrierEvents): Carrier {
   let gone = false
   let passed = Promise.resolve()
   if (typeof stdio === 'function') stdio(worker.stdout, worker.stderr)
-  else if (stdio !== 'inherit') passed = passOutput(name, stdio, worker.stdout, worker.stderr)
+  else if (stdio !== 'inherit') passed = passOutput(name, stdio, worker.stdout, worker.stderr, onOutput)
   worker.on('message', (message) => events.onMessage(message as ChildMessage))
   /** Set if the thread ended for lack of memory. */
   let outOfMemory: string | undefined

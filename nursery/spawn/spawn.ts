@@ -12,6 +12,8 @@ import { MAX_DEPTH } from '../process/orphan-guard.ts'
 import { checkSpareFiles } from '../process/spare-files.ts'
 import { type BootRequest, inheritedSettings, makeBootMessage } from '../runtime/make-boot-message.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
+import type { OutputListener } from '../process/actor-output.ts'
+import { loggedOutput } from '../runtime/kept-output.ts'
 import type { PlacedCarrier } from '../placement/placed-carrier.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { endWithBoot, spawnSpan } from '../runtime/telemetry.ts'
@@ -23,6 +25,7 @@ import { featuresOf, spawnedData } from '../runtime/feature.ts'
 interface Spawn {
   readonly spec: ActorSpec
   readonly recorder: ChildRecorder
+  readonly onOutput: OutputListener | undefined
   /** The settings that it inherits from features. */
   readonly settings: object
   readonly trace: string | undefined
@@ -52,7 +55,9 @@ export function spawnActor(
 ): ActorProcess {
   const span = spawnSpan(spec, runtime.self, recorder.restartCount)
   const settings = { ...inheritedSettings(runtime), ...spec.settings }
-  const spawn = { spec, recorder, settings, trace: span?.trace }
+  const keep: OutputListener = (fd, lines) =>
+    loggedOutput(runtime, spec.name, process.host?.id ?? runtime.self.id).write(fd, lines)
+  const spawn = { spec, recorder, settings, trace: span?.trace, onOutput: spec.stdio === 'log' ? keep : spec.onOutput }
   const process = spec.on === undefined ? spawnLocal(runtime, spawn) : spawnRemote(runtime, spawn, avoid)
   recorder.spawned(process)
   void process.ready.then(
@@ -63,9 +68,9 @@ export function spawnActor(
   return process
 }
 
-function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace }: Spawn): ActorProcess {
+function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace, onOutput }: Spawn): ActorProcess {
   const { self, options: own, carriers } = runtime
-  const { name, startMethod, stdio, onOutput, limits } = spec
+  const { name, startMethod, stdio, limits } = spec
   if (own.depth + 1 > MAX_DEPTH)
     throw new InvalidArgument(
       `'${name}' would be ${own.depth + 1} levels below its root, but the limit is ${MAX_DEPTH}`,
@@ -100,12 +105,16 @@ function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace }: 
 }
 
 /** The remote actor gets a new tree key, so that its hosting root cannot read this tree's error stacks. */
-function spawnRemote(runtime: ActorRuntime, { spec, recorder, settings, trace }: Spawn, avoid?: string): ActorProcess {
+function spawnRemote(
+  runtime: ActorRuntime,
+  { spec, recorder, settings, trace, onOutput }: Spawn,
+  avoid?: string,
+): ActorProcess {
   const { PlacedCarrier: Carrier } = placing!
   const treeKey = new Uint8Array(randomBytes(TREE_KEY_BYTES))
   let carrier: PlacedCarrier
   return new ActorProcess(
-    (events) => (carrier = new Carrier({ runtime, spec, on: spec.on!, avoid }, events)),
+    (events) => (carrier = new Carrier({ runtime, spec, on: spec.on!, avoid, onOutput }, events)),
     makeBootMessage(runtime, { ...requestFrom(runtime, spec), treeKey, trace }, settings),
     spec,
     'process',

@@ -1,6 +1,6 @@
 import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
-import { openNursery } from '../../nursery/nursery.ts'
+import { markAsPool, openNursery } from '../../nursery/nursery.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { loadPlacement } from '../../nursery/spawn/spawn.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
@@ -17,7 +17,8 @@ export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T |
   const runtime = currentRuntime()
   const settings = poolSettings(options, runtime)
   // The nursery ties the pool to its actor, whatever scope the caller is in.
-  return await openNursery(async function pool() {
+  return await openNursery(async function pool(nursery) {
+    markAsPool(nursery, settings.name)
     if (settings.on !== undefined) await loadPlacement(runtime)
     const scope = new CancelScope(currentScope())
     const scheduler = new Scheduler(runtime, settings, scope)

@@ -3,7 +3,7 @@ import { pollUntil } from '../../node/async/poll-until.ts'
 import { ActorDied, type ActorRef, BootFailed, describeError } from '../../node/errors/errors.ts'
 import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
-import { type Nursery, openNursery } from '../../nursery/nursery.ts'
+import { markAsPool, type Nursery, openNursery } from '../../nursery/nursery.ts'
 import type { ActorProcess } from '../../nursery/process/actor-process.ts'
 import { JournalReader } from './batch-journal.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -173,6 +173,7 @@ export class Worker {
 
   async #start(nursery: Nursery, hostId: string | undefined): Promise<void> {
     const { name, actor, concurrency } = this.#settings
+    markAsPool(nursery, name)
     const portal = await nursery.startActor(name, hostId === undefined ? actor : { ...actor, on: { id: hostId } })
     const process = this.#runtime.children.find(portal.id)
     if (process === undefined) throw new BootFailed(name, 'it ended right after its start')

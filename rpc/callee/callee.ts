@@ -31,6 +31,7 @@ import type { CallKind, FunctionDescription } from '../wire/protocol.ts'
 import { ServedLane } from './served-lane.ts'
 import type { Dispatcher, GuestLoad } from './dispatcher.ts'
 import { heldUntil, Task } from './task.ts'
+import { RecentErrors } from '../stats/recent-errors.ts'
 import type { CallServed, CallCounter, CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
 import { LatestCalls } from './time-slice.ts'
@@ -104,7 +105,7 @@ export class Callee {
       cancelActor: (reason, peer) => options.onCancelActor(reason, peer),
       isSilent: (reason) => reason !== undefined && reason === this.#silent,
       began: (task) => this.#began(task),
-      ended: (task, outcome) => this.#ended(task, outcome),
+      ended: (task, outcome, error) => this.#ended(task, outcome, error),
     }
   }
 
@@ -161,10 +162,10 @@ export class Callee {
     const task = new Task(parent, parent instanceof Task ? parent.id : 0, functionId, peer)
     this.#began(task)
     this.#invoked.set(task, peer)
-    const ended = (outcome: CallOutcome): void => {
+    const ended = (outcome: CallOutcome, error?: unknown): void => {
       task.close()
       this.#invoked.delete(task)
-      this.#ended(task, outcome)
+      this.#ended(task, outcome, error)
     }
     return kind === 'stream' ? runStream(task, call, args, ended) : runValue(task, call, args, ended)
   }
@@ -277,7 +278,8 @@ export class Callee {
     return isBuiltin(functionId) ? undefined : stats.unnamed
   }
 
-  #ended({ counter, began }: Task, outcome: CallOutcome): void {
+  #ended({ counter, began, peer }: Task, outcome: CallOutcome, error: unknown): void {
+    if (outcome === 'failed' && counter !== undefined) (counter.errors ??= new RecentErrors()).add(error, peer)
     if (counter !== undefined && began !== undefined) this.#options.stats.servedEnded(counter, began, outcome)
     this.#running -= 1
     if (this.#options.guests !== undefined) this.#options.guests.load.unanswered -= 1
@@ -352,14 +354,14 @@ async function runValue(
   task: Task,
   call: AnyFunction,
   args: readonly unknown[],
-  ended: (outcome: CallOutcome) => void,
+  ended: (outcome: CallOutcome, error?: unknown) => void,
 ): Promise<unknown> {
   try {
     const value: unknown = await task.run(async () => await call(...args))
     ended('succeeded')
     return value
   } catch (error) {
-    ended(isCancellationError(error, task.reason) ? 'cancelled' : 'failed')
+    ended(isCancellationError(error, task.reason) ? 'cancelled' : 'failed', error)
     throw error
   }
 }
@@ -368,9 +370,10 @@ async function* runStream(
   task: Task,
   call: AnyFunction,
   args: readonly unknown[],
-  ended: (outcome: CallOutcome) => void,
+  ended: (outcome: CallOutcome, error?: unknown) => void,
 ): AsyncGenerator<unknown> {
   let outcome: CallOutcome = 'cancelled'
+  let failure: unknown
   const items = task.run(() => (call(...args) as AsyncIterable<unknown>)[Symbol.asyncIterator]())
   try {
     for (;;) {
@@ -384,12 +387,13 @@ async function* runStream(
     }
   } catch (error) {
     if (!isCancellationError(error, task.reason)) outcome = 'failed'
+    failure = error
     throw error
   } finally {
     try {
       await task.run(async () => await items.return?.())
     } finally {
-      ended(outcome)
+      ended(outcome, failure)
     }
   }
 }

@@ -51,5 +51,5 @@ export interface Dispatcher {
   /** Whether calls that this cancel ends get no reply, because the actor is dying. */
   isSilent(reason: Cancelled | undefined): boolean
   began(task: Task): void
-  ended(task: Task, outcome: CallOutcome): void
+  ended(task: Task, outcome: CallOutcome, error?: unknown): void
 }

@@ -156,10 +156,11 @@ export class Replies {
   }
 
   #end(task: Task, outcome: CallOutcome, raised?: unknown): void {
-    if (task.span !== undefined) task.span.end(outcome, SourceRaised.is(raised) ? raised.cause : raised)
+    const error = raised !== undefined && SourceRaised.is(raised) ? raised.cause : raised
+    task.span?.end(outcome, error)
     task.close()
     this.#tasks.delete(task.id)
-    this.#dispatcher.ended(task, outcome)
+    this.#dispatcher.ended(task, outcome, error)
   }
 }
 

@@ -1,6 +1,7 @@
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { ActorStats, CallStats, FunctionStats } from '../../node/actor/actor-stats.ts'
 import { LatencyHistogram } from './latency-histogram.ts'
+import type { CountedError, RecentErrors } from './recent-errors.ts'
 
 /** Per-function counters. Further functions share the counter `*`. */
 export const MAX_COUNTED_FUNCTIONS = 512
@@ -19,6 +20,8 @@ export class CallCounter {
   readonly latency = new LatencyHistogram()
   /** Calls that ended in the current batch and have no recorded latency yet. */
   untimed = 0
+  /** Made at the first failure of a served call. */
+  errors: RecentErrors | undefined
 
   begin(): void {
     this.started += 1
@@ -70,6 +73,10 @@ export interface CountedStream {
   readonly since: number
   readonly credit: { readonly items: number; readonly bytes: number }
   readonly queued: number
+}
+
+export interface FunctionError extends CountedError {
+  readonly functionId: string
 }
 
 interface CountedFunction {
@@ -188,6 +195,14 @@ export class Stats {
         peersDropped: this.peersDropped,
       },
     }
+  }
+
+  /** The latest errors of served calls, the newest first. Calls of functions that are not served have the id `?`. */
+  readErrors(): FunctionError[] {
+    return [...this.#functions.values(), { id: '?', calls: this.unnamed }]
+      .flatMap(({ id, calls }) => calls.errors?.read().map((error) => ({ functionId: id, ...error })) ?? [])
+      .reverse()
+      .sort((a, b) => b.at - a.at)
   }
 
   #time(): void {

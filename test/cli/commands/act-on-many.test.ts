@@ -70,7 +70,6 @@ test('a rolling drain replaces the replicas of a service, and no call fails', as
       const singers = service('singers')
       let isRolling = true
       const calling = (async () => {
-        // oxlint-disable-next-line no-unmodified-loop-condition -- the test ends it
         while (isRolling) await singers.call('troupe#hi')
       })()
       const reports = await json<Report[]>('drain', '--rolling', '--where', 'group=singers')

@@ -154,6 +154,17 @@ describe('the screen', () => {
     expect(show({ tab: 'patterns', filter: 'shop' })).not.toContain('thumbs')
   })
 
+  test("an actor's details show its latest errors as text, or why they are missing", () => {
+    const model = meshOf()
+    const show = (): string =>
+      textAt({ ...START, detail: { actor: member('globe'), offset: 0 } }, 100, 40, { ...seen, model })
+    const error = { functionId: 'shop#pay', text: 'no\npaper', count: 14, at: NOW, caller: member('opera') }
+    model.takeErrors('id-globe', { recent: [error], missing: null })
+    expect(show()).toMatch(/latest errors[^]*shop#pay for opera, 14 times\s+no\\x0apaper/)
+    model.takeErrors('id-globe', { recent: [], missing: 'it needs a right' })
+    expect(show()).toContain('it needs a right')
+  })
+
   test("an actor's details show its entities with their rates, and keys and errors as text", () => {
     const model = meshOf()
     const key = `\u001b[2J${'k'.repeat(1_000)}`

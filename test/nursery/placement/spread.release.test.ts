@@ -27,8 +27,10 @@ test.each(['SIGKILL', 'SIGTERM'] as const)(
       beta.kill(signal)
       await beta.waitForExit()
       await areOn('alpha,alpha,alpha,alpha')
+      const before = groupMembers('shop').map(({ id }) => id)
       await startHosts('beta')
       await areOn('alpha,alpha,beta,beta')
+      expect(groupMembers('shop').filter(({ id }) => before.includes(id))).toHaveLength(2)
       nursery.cancel()
     }, swift)
   },

@@ -12,8 +12,10 @@ expectNothingLeft()
 const ANYWHERE = { where: {} }
 const REPLICA = { modules, on: ANYWHERE, groups: ['shop'], spread: 'hosts' } satisfies ActorOptions
 
-const hostsOf = ({ report }: Nursery, prefix = 'shop'): (string | undefined)[] =>
-  report.children.flatMap(({ name, hostingRoot }) => (name.startsWith(prefix) ? hostingRoot?.name : [])).toSorted()
+const hostsOf = ({ report }: Nursery, prefix = 'shop'): string[] =>
+  report.children
+    .flatMap(({ name, hostingRoot }) => (name.startsWith(prefix) ? (hostingRoot?.name ?? '') : []))
+    .toSorted()
 const startReplicas = async (nursery: Nursery, count: number, options: ActorOptions = REPLICA) =>
   await Promise.all(Array.from({ length: count }, (_, i) => nursery.startActor(`shop-${i}`, options)))
 const known = async (count: number) =>

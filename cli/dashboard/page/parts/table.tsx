@@ -15,6 +15,8 @@ interface TableProps<T> {
   /** Names the choices that hold the page and the order, where a view has several tables. */
   readonly name?: string
   readonly size?: number
+  /** The titles of the columns that a phone leaves out, unless one of them sorts the rows. */
+  readonly minor?: readonly string[]
   readonly empty: string
   readonly keyOf?: (row: T) => string
   readonly classOf?: (row: T) => string
@@ -34,33 +36,39 @@ export function numeric<T>(
 }
 
 /** A table in pages, which a click on a numeric column sorts. */
-export function Table<T>({ columns, rows, name = '', size = 10, empty, keyOf, classOf }: TableProps<T>): VNode {
+export function Table<T>({ columns, rows, name = '', size = 10, minor, empty, keyOf, classOf }: TableProps<T>): VNode {
   if (rows.length === 0) return <p class="nothing">{empty}</p>
   const [sort, page] = name === '' ? ['sort', 'page'] : [`${name}-sort`, `${name}-page`]
   const order = columns.find(({ title }) => title === route.value.choices[sort])?.value
   const [shown, pager] = paged(order ? rows.toSorted((a, b) => (order(b) ?? -1) - (order(a) ?? -1)) : rows, size, page)
+  const classesOf = ({ title, value }: Column<T>): string =>
+    `${value ? 'number' : ''} ${minor?.includes(title) && !(value && value === order) ? 'minor' : ''}`
   return (
     <>
       <div class="scroll">
         <table>
           <thead>
             <tr>
-              {columns.map(({ title, value }) =>
-                value === undefined ? (
-                  <th>{title}</th>
-                ) : (
-                  <th class="number" aria-sort={value === order ? 'descending' : undefined}>
-                    <a href={hrefWith({ [sort]: value === order ? undefined : title, [page]: undefined })}>{title}</a>
+              {columns.map((column) => {
+                const { title, value } = column
+                const isSorted = value !== undefined && value === order
+                return (
+                  <th class={classesOf(column)} aria-sort={isSorted ? 'descending' : undefined}>
+                    {value ? (
+                      <a href={hrefWith({ [sort]: isSorted ? undefined : title, [page]: undefined })}>{title}</a>
+                    ) : (
+                      title
+                    )}
                   </th>
-                ),
-              )}
+                )
+              })}
             </tr>
           </thead>
           <tbody>
             {shown.map((row) => (
               <tr key={keyOf?.(row)} class={classOf?.(row)}>
-                {columns.map(({ cell, value }) => (
-                  <td class={value && 'number'}>{cell(row)}</td>
+                {columns.map((column) => (
+                  <td class={classesOf(column)}>{column.cell(row)}</td>
                 ))}
               </tr>
             ))}

@@ -94,6 +94,7 @@ export function ActorList(): VNode {
           columns={COLUMNS}
           rows={rows}
           size={ACTORS_A_PAGE}
+          minor={['Root', 'Groups and tags', 'Trend', 'Made/s', 'p99', 'CPU', 'Memory', 'Age']}
           empty="No actor matches."
           keyOf={({ actor }) => actor.id}
           classOf={({ actor: { reading, silent } }) =>

@@ -10,6 +10,7 @@ import { textMatcher } from '../search.ts'
 import { hello, isLive, log } from '../state.ts'
 
 const LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent']
+const NO_LINES = "No lines yet. What an actor prints appears here if it is deployed, or started with stdio: 'log'."
 const TONES: Readonly<Record<string, Tone>> = { info: 'good', warn: 'warn', gap: 'warn', error: 'bad' }
 
 /** An actor's log. It follows new lines, and holds still while it is scrolled up. */
@@ -37,7 +38,7 @@ export function ActorLog({ id, level }: { id: string; level: string | undefined 
     <Card title="Log" aside={controls}>
       <div class="log" ref={box} tabIndex={0} onScroll={onScroll}>
         {dropped > 0 && <p class="muted">{plural(dropped, 'older line')} dropped</p>}
-        {shown.length === 0 && <div class="nothing">{lines.length > 0 ? 'No line matches.' : 'No lines yet.'}</div>}
+        {shown.length === 0 && <div class="nothing">{lines.length > 0 ? 'No line matches.' : NO_LINES}</div>}
         {shown.map((line) => (
           <p key={line}>
             <time>{showTime(line.at)}</time>

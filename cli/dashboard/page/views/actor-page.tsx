@@ -55,6 +55,20 @@ const FUNCTIONS: readonly Column<ActorDetail['functions'][number]>[] = [
   numeric('Median', ({ p50Ms }) => p50Ms, duration),
   numeric('p99', ({ p99Ms }) => p99Ms, duration),
 ]
+const ERRORS: readonly Column<ActorDetail['errors'][number]>[] = [
+  {
+    title: 'Error',
+    cell: ({ text, functionId, caller, at }) => (
+      <div class="failure">
+        <span class="bad toned">{text}</span>
+        <small>
+          <code>{functionId}</code>, last at {clock(at)} for <ActorLink actor={caller} />
+        </small>
+      </div>
+    ),
+  },
+  numeric('Times', (error) => error.count, count),
+]
 const STREAMS: readonly Column<ActorDetail['streams'][number]>[] = [
   {
     title: 'Function',
@@ -144,13 +158,31 @@ function Running({ actor }: { actor: ActorRow }): VNode {
             <Table
               name="functions"
               columns={FUNCTIONS}
+              minor={['Running', 'Median']}
               rows={known?.functions ?? []}
               empty={empty('It exposes no functions.')}
             />
           </Card>
+          {known && (known.errors.length > 0 || known.errorsMissing) && (
+            <Card title="Latest errors">
+              <Table
+                name="errors"
+                columns={ERRORS}
+                rows={known.errors}
+                size={5}
+                empty={`Not shown: ${known.errorsMissing}.`}
+              />
+            </Card>
+          )}
           <ActorLog id={id} level={known?.logLevel} />
           <Card title="Streams">
-            <Table name="streams" columns={STREAMS} rows={known?.streams ?? []} empty={empty('No stream is open.')} />
+            <Table
+              name="streams"
+              columns={STREAMS}
+              minor={['Credit', 'Queued']}
+              rows={known?.streams ?? []}
+              empty={empty('No stream is open.')}
+            />
           </Card>
           {Boolean(known?.leftOut) && (
             <p class="note">The actor has {count(known?.leftOut)} more streams and connections than it lists.</p>

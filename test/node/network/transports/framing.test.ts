@@ -51,7 +51,10 @@ test('a WebSocket dialler sends only ciphertext, and masks it at random on the p
   const sent: Buffer[] = []
   await using tap = createServer((socket) => {
     socket.on('data', (bytes: Buffer) => sent.push(bytes)).on('error', () => {})
-    socket.pipe(upstream).pipe(socket).on('close', () => upstream.destroy())
+    socket
+      .pipe(upstream)
+      .pipe(socket)
+      .on('close', () => upstream.destroy())
   }).listen(0, '127.0.0.1')
   await once(tap, 'listening')
   await using client = await echoHost()

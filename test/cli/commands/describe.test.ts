@@ -1,0 +1,72 @@
+import { expect, test } from 'vitest'
+import type { ActorDescription } from '../../../cli/mesh/read-actor.ts'
+import { joinMesh, openNursery, openPool } from '../../../index.ts'
+import { MAX_ERROR_TEXT, MAX_RECENT_ERRORS } from '../../../rpc/stats/recent-errors.ts'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { troupe } from '../fixtures/troupe.ts'
+import { greenroom } from '../support/greenroom.ts'
+import { json, mesh, patiently } from '../support/shown.ts'
+
+useRuntimeDir()
+expectNothingLeft()
+
+const ACTOR = { modules: [troupe], startMethod: 'thread' } as const
+const ROOT = { mesh: 'shown', name: 'opera', logLevel: 'silent' } as const
+const isKnown = async (name: string) =>
+  await eventually(`${name} is known`, async () => (await json<unknown[]>('actors', '-w', `name=${name}`)).length > 0)
+
+test("describe shows each function's latest errors as text, counted and bounded", async () => {
+  await using _ = await joinMesh(ROOT)
+  await openNursery(async (nursery) => {
+    const lion = await nursery.startActor('lion', ACTOR)
+    await isKnown('lion')
+    const errors = async () => (await json<ActorDescription>('describe', 'lion', ...patiently)).errors!
+    expect(await errors()).toEqual({ recent: [], missing: null })
+
+    const began = Date.now()
+    const texts = [...Array.from({ length: 50 }, (_one, i) => `order ${i}`), 'x'.repeat(2_000_000), 'no\u001B[2J']
+    for (const why of [...texts, 'no\u001B[2J']) await lion.call('troupe#fail', why).catch(() => {})
+    await lion
+      .with({ timeoutMs: 50 })
+      .call('troupe#dawdle')
+      .catch(() => {})
+    const { recent } = await errors()
+    expect(recent).toHaveLength(MAX_RECENT_ERRORS)
+    expect(recent[0]).toMatchObject({ functionId: 'troupe#fail', count: 2, caller: { name: 'opera' } })
+    expect(recent[0]!.at).toBeGreaterThanOrEqual(began)
+    expect(recent.slice(1, 3).map(({ text }) => text.length)).toEqual([MAX_ERROR_TEXT, 'RangeError: order 49'.length])
+
+    await greenroom('call', 'lion', 'troupe#fail', '"by hand"', ...mesh)
+    const { stdout } = await greenroom('describe', 'lion', ...patiently, ...mesh)
+    expect(stdout).toMatch(/ 1 +RangeError: by hand\n.* troupe#fail +opera \(\w+\) +2 +RangeError: no\\x1b\[2J/)
+    nursery.cancel()
+  })
+})
+
+test("logs shows what an actor with stdio 'log' has printed, by its name or id", async () => {
+  await using _ = await joinMesh(ROOT)
+  await openNursery(async (nursery) => {
+    const lion = await nursery.startActor('lion', { ...ACTOR, stdio: 'log' })
+    await nursery.startActor('clown', ACTOR)
+    await Promise.all([isKnown('lion'), isKnown('clown'), lion.call('troupe#shout', 'roar')])
+    for (const given of ['lion', lion.id])
+      await eventually('the line is kept', async () =>
+        /INFO +lion \(\w+\) stdout: roar/.test((await greenroom('logs', given, ...mesh)).stdout),
+      )
+    expect(await greenroom('logs', 'clown', ...mesh)).toMatchObject({
+      stdout: '',
+      stderr: expect.stringContaining("stdio: 'log'"),
+    })
+    nursery.cancel()
+  })
+})
+
+test('tree shows a pool by its name, with its workers below it', async () => {
+  await using _ = await joinMesh(ROOT)
+  await openPool({ ...ACTOR, name: 'chorus', size: 2 }, async () => {
+    const { stdout } = await greenroom('tree', ...patiently, ...mesh)
+    expect(stdout.match(/(?:pool|nursery|actor) \S+/g)).toEqual(['pool chorus', 'actor chorus', 'actor chorus'])
+  })
+})
