@@ -18,6 +18,7 @@ import { showStore } from '../../features/store/store-url.ts'
 import { alreadyUp } from '../../startup/root/resident-root-lock.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
+import { describeDroppedFlags, storeFlags } from './up-flags.ts'
 import { badOption, CommandError, EXIT, type ExitCode } from '../command-error.ts'
 import { readDashboardAddress } from '../dashboard/read-address.ts'
 import type { Dashboard } from '../dashboard/server.ts'
@@ -67,7 +68,8 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   const { pid, logFile, hasSecret } = await residentRootOf(mesh)
   if (pid !== undefined) throw alreadyUp(pid, mesh)
   const notStarted = options.allowCode === true ? undefined : await describeNotStarted(mesh)
-  if (notStarted !== undefined) openOutput(false).note(notStarted)
+  for (const note of [await describeDroppedFlags(mesh, options), notStarted])
+    if (note !== undefined) openOutput(false).note(note)
   if (options.detach === true) await upInBackground(mesh, logFile, invitation, options.json === true)
   else await upHere(mesh, !hasSecret, { ...options, ...(store && { store }) })
 }
@@ -90,6 +92,7 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
   const main = async (): Promise<void> => {
     const { name, id, addresses, signal, metricsUrl, gatewayAddresses: gateway } = currentActor()
     await recordAddress(peer, isNamedAfterHost)
+    await storeFlags(mesh, options)
     const open = addresses.filter((one) => !one.startsWith('/unix/') || isSp(one))
     const metrics = metricsUrl === undefined ? {} : { metrics: metricsUrl }
     const report: UpReport = {

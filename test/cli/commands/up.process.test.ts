@@ -5,6 +5,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { machine } from '../support/detached-peer.ts'
+import { startGreenroom } from '../support/greenroom.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -18,6 +19,19 @@ test('up stops in order after a SIGTERM that arrives during its start', async ()
   })
   expect(await peer.waitForExit()).toEqual({ code: 143, signal: null })
   expect(peer.stderr.join('\n')).not.toContain('the function given to run()')
+})
+
+test('up names the flags that its last start had, once', async () => {
+  const notesOf = async (...args: string[]): Promise<string> => {
+    await using peer = await startGreenroom('up', '--mesh', 'studio', '--listen', '127.0.0.1:0', ...args)
+    await peer.waitForLine('is up in mesh')
+    peer.kill('SIGTERM')
+    await peer.waitForExit()
+    return peer.stderr.filter((line) => line.includes('last start')).join()
+  }
+  expect(await notesOf('--allow-spawn', '--tag', 'gpu,eu', '--no-history', '--name', 'a')).toBe('')
+  expect(await notesOf('--name', 'b', '--no-history')).toMatch(/also had --allow-spawn --tag gpu eu; this one runs/)
+  expect(await notesOf('--name', 'b', '--no-history')).toBe('')
 })
 
 test.each([[[]], [['--json']]])(
