@@ -7,10 +7,11 @@ import { packageAround } from '../../rpc/functions/package-path.ts'
 import { checkModuleName } from '../../nursery/placement/module-name.ts'
 import { parseShippedName } from '../code/shipped.ts'
 import { treeFolder } from '../code/store/layout.ts'
+import { workspaceFolder } from './workspaces.ts'
 
 /**
  * Resolves a module name from a spawn order to a file URL. `./path` is relative to `directory`. Other names are tried
- * in the enclosing package, then in node_modules, then with Node's resolver.
+ * in the enclosing package, then in node_modules, with Node's resolver, and in the workspaces of `directory`.
  *
  * @param directory an absolute path
  * @param store the folder of the code store, if the order is for shipped code
@@ -22,7 +23,9 @@ export function resolveModule(name: string, directory: string, store?: string): 
     return pathToFileURL(join(treeFolder(store, shipped.tree), checkModuleName(shipped.path))).href
   checkModuleName(name)
   const candidates = name.startsWith('./') ? [join(directory, name)] : candidatePaths(name, directory)
-  const file = candidates.find(isFile) ?? (name.startsWith('./') ? undefined : resolvedByNode(name, directory))
+  const file =
+    candidates.find(isFile) ??
+    (name.startsWith('./') ? undefined : (resolvedByNode(name, directory) ?? inWorkspace(name, directory)))
   if (file !== undefined) return pathToFileURL(file).href
   // The owner names a module of an unnamed package this way.
   const cure = name.startsWith('./')
@@ -31,8 +34,19 @@ export function resolveModule(name: string, directory: string, store?: string): 
   throw new InvalidArgument(`module '${name}' was not found: looked for ${candidates.join(', ')}${cure}`)
 }
 
-function candidatePaths(name: string, directory: string): string[] {
+function splitName(name: string): [packageName: string, path: string] {
   const [, packageName = name, path = ''] = /^((?:@[^/]+\/)?[^/]+)\/(.+)$/.exec(name) ?? []
+  return [packageName, path]
+}
+
+function inWorkspace(name: string, directory: string): string | undefined {
+  const [packageName, path] = splitName(name)
+  const folder = workspaceFolder(directory, packageName)
+  return folder !== undefined && isFile(join(folder, path)) ? join(folder, path) : undefined
+}
+
+function candidatePaths(name: string, directory: string): string[] {
+  const [packageName, path] = splitName(name)
   const candidates: string[] = []
   const own = packageAround(directory)
   if (own?.name === packageName) candidates.push(join(own.folder, path))

@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { describeError } from '../../node/errors/errors.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { threadEnvironment } from '../../node/system/platform.ts'
 import { findBootFile } from '../../nursery/process/child-entry.ts'
 import {
   type BulkStore,
@@ -110,7 +111,7 @@ class SqliteThread implements AsyncDisposable {
       lockMs: SQLITE_LOCK_MS,
     }
     // The program's options and variables would bring in its preloads. Node 22 warns that SQLite is experimental.
-    const options = { execArgv: ['--disable-warning=ExperimentalWarning'], env: { ...process.env, NODE_OPTIONS: '' } }
+    const options = { execArgv: ['--disable-warning=ExperimentalWarning'], env: threadEnvironment() }
     this.#worker = outsideScopes(
       () => new Worker(THREAD_CODE, { name: 'greenroom store', eval: true, workerData: { url, settings }, ...options }),
     )

@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto'
-import { constants, type Stats } from 'node:fs'
-import { link, lstat, mkdir, open, readdir, rename, rm, unlink, writeFile } from 'node:fs/promises'
+import { constants, fdatasync, fsync, type Stats } from 'node:fs'
+import { type FileHandle, link, lstat, mkdir, open, readdir, rename, rm, unlink, writeFile } from 'node:fs/promises'
 import { constants as system } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { GreenroomError, describeError } from '../errors/errors.ts'
 import { isOwn, isRunning, isSharingViolation, othersMay, ownStartTime } from '../system/platform.ts'
 import { shortageOf } from '../system/shortage.ts'
@@ -170,11 +171,16 @@ export function howToWrite(folder: string, error: unknown): string {
   return isDiskFull(error) ? `free some space on the disk of ${folder}` : `make ${folder} writable`
 }
 
+/** Writes a file through to the disk. Yarn's Plug'n'Play replaces `open`, and its handles cannot `sync`. */
+export async function flushFile({ fd }: FileHandle, what: 'all' | 'data' = 'all'): Promise<void> {
+  await promisify(what === 'all' ? fsync : fdatasync)(fd)
+}
+
 /** A file's new name survives a power cut only once its directory is flushed. */
 export async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, constants.O_RDONLY)
   try {
-    await handle.sync()
+    await flushFile(handle)
   } catch (error) {
     // Not every system can flush a directory.
     if (!['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error

@@ -189,3 +189,8 @@ function pipeExists(path: string): boolean {
     return (error as NodeJS.ErrnoException).code !== 'ENOENT'
   }
 }
+
+/** The variables of one of our own threads, without the program's preloads. Under Plug'n'Play, those find our files. */
+export function threadEnvironment(): NodeJS.ProcessEnv {
+  return process.versions['pnp'] === undefined ? { ...process.env, NODE_OPTIONS: '' } : { ...process.env }
+}

@@ -7,6 +7,7 @@ import { visible } from '../../../node/actor/safe-text.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
 import { isDiskFull } from '../../../node/files/private-files.ts'
 import { outsideScopes } from '../../../node/scopes/cancel-scope.ts'
+import { threadEnvironment } from '../../../node/system/platform.ts'
 import { childEntry } from '../../../nursery/process/child-entry.ts'
 import { Disk } from './disk.ts'
 import type { StorePlace } from './trees.ts'
@@ -29,7 +30,7 @@ export class DiskThread {
     const library = extname(entry) === '.mjs' ? dirname(entry) : join(entry, '..', '..', '..')
     const url = pathToFileURL(join(library, 'features', 'code', 'store', `disk-thread${extname(entry)}`)).href
     // The options and variables would bring in the program's preloads.
-    const options = { eval: true, workerData: { url, place }, execArgv: [], env: { ...process.env, NODE_OPTIONS: '' } }
+    const options = { eval: true, workerData: { url, place }, execArgv: [], env: threadEnvironment() }
     this.#worker = outsideScopes(() => new Worker(THREAD_CODE, { name: 'greenroom code store', ...options }))
     this.#worker.on('message', (reply: Reply) => {
       const waiting = this.#waiting.shift()

@@ -9,6 +9,7 @@ import { threadId, Worker, type WorkerOptions } from 'node:worker_threads'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
 import { outsideScopes } from '../../../node/scopes/cancel-scope.ts'
 import { withLoopTimeout } from '../../../node/scopes/loop-timer.ts'
+import { threadEnvironment } from '../../../node/system/platform.ts'
 import type { Target } from '../../../rpc/caller/target.ts'
 import type { ActorProcess } from '../../../nursery/process/actor-process.ts'
 import { childEntry } from '../../../nursery/process/child-entry.ts'
@@ -97,7 +98,7 @@ function workerOptions(
     workerData: { url, config: serialize(config).toString('base64') },
     // Keeps the program's preloads out of this thread.
     execArgv: [],
-    env: { ...process.env, NODE_OPTIONS: '' },
+    env: threadEnvironment(),
     stdout: true,
     stderr: true,
   }

@@ -1,4 +1,4 @@
-import { open, rm, writeFile } from 'node:fs/promises'
+import { open, rm } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { isDiskFull } from '../../../node/files/private-files.ts'
@@ -53,8 +53,9 @@ async function capture(
       )
     })
     try {
-      await using destination = handle
-      await copy((chunks) => writeFile(destination, chunks))
+      await copy(async (chunks) => {
+        for await (const chunk of chunks) await handle.appendFile(chunk)
+      }).finally(() => handle.close())
     } catch (error) {
       await rm(file, { force: true })
       if (!isDiskFull(error)) throw error

@@ -3,6 +3,7 @@ import { open, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import {
   clearTemporaryFiles,
+  flushFile,
   namesIn,
   replacePrivateFile,
   syncDirectory,
@@ -106,7 +107,7 @@ export class SegmentLog {
     const file = await open(path, 'a', 0o600)
     try {
       await file.appendFile(batches)
-      await file.datasync()
+      await flushFile(file, 'data')
     } catch (error) {
       await truncate(path, isNew ? 0 : last.size)
       throw error

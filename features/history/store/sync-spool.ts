@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { syncDirectory, unlessMissing } from '../../../node/files/private-files.ts'
+import { flushFile, syncDirectory, unlessMissing } from '../../../node/files/private-files.ts'
 import { SEALING_FILE, SPOOL_FILE } from '../../../node/history/spool.ts'
 
 let running: Promise<unknown> = Promise.resolve()
@@ -25,7 +25,7 @@ async function sync(directory: string): Promise<void> {
   for (const name of [SPOOL_FILE, SEALING_FILE]) {
     const file = await unlessMissing(open(join(directory, name), 'r+'))
     try {
-      await file?.datasync()
+      if (file !== undefined) await flushFile(file, 'data')
     } finally {
       await file?.close()
     }

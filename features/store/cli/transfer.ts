@@ -9,7 +9,7 @@ import { currentIo } from '../../../cli/io.ts'
 import { allWritten } from '../../../cli/output/output.ts'
 import { showCount, visible } from '../../../cli/output/text.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
-import { howToWrite, isDenied, syncDirectory } from '../../../node/files/private-files.ts'
+import { flushFile, howToWrite, isDenied, syncDirectory } from '../../../node/files/private-files.ts'
 import { currentScope, currentSignal } from '../../../node/scopes/cancel-scope.ts'
 import { StoreFailed } from '../store.ts'
 import type { StoreOptions } from './declare.ts'
@@ -42,13 +42,15 @@ export async function exportEntities(file: string | undefined, options: StoreOpt
 async function writeNewFile(path: string, pages: AsyncIterable<string>): Promise<void> {
   const partial = `${path}.${randomBytes(4).toString('hex')}.partial`
   try {
-    {
-      await using file = await open(partial, 'wx', 0o600)
+    const file = await open(partial, 'wx', 0o600)
+    try {
       for await (const text of pages) {
         await currentScope().checkpoint()
         await file.appendFile(`${text}\n`)
       }
-      await file.sync()
+      await flushFile(file)
+    } finally {
+      await file.close()
     }
     // Unlike a rename, a link never replaces a file. Not every file system has links.
     await link(partial, path).catch(async () => {

@@ -1,4 +1,12 @@
-import { mkdirSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import callbacks, {
+  fstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
@@ -29,7 +37,8 @@ async function keptFor(name: string): Promise<string> {
 describe('a vote file', () => {
   test('is flushed, renamed, and its directory flushed, before a write resolves', async () => {
     const file = await openFor('a')
-    const { open, rename, writeFile } = fs
+    const { rename, writeFile } = fs
+    const { fsync } = callbacks
     const steps: string[] = []
     vi.spyOn(fs, 'writeFile').mockImplementation(async (path, data, options) => {
       await writeFile(path, data, options)
@@ -39,12 +48,12 @@ describe('a vote file', () => {
       await rename(from, to)
       steps.push('renamed')
     })
-    vi.spyOn(fs, 'open').mockImplementation(async (path, ...rest) => {
-      const handle = await open(path, ...rest)
-      const sync = handle.sync.bind(handle)
-      if (path === dirname(file.path)) handle.sync = () => sync().then(() => void steps.push('directory flushed'))
-      return handle
-    })
+    vi.spyOn(callbacks, 'fsync').mockImplementation((fd, done) =>
+      fsync(fd, (error) => {
+        if (fstatSync(fd).ino === statSync(dirname(file.path)).ino) steps.push('directory flushed')
+        done(error)
+      }),
+    )
     syncBuiltinESMExports()
     onTestFinished(() => {
       vi.restoreAllMocks()

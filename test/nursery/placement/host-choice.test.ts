@@ -70,6 +70,7 @@ describe('host choice', () => {
 })
 
 describe('a module on another host', () => {
+  const MONOREPOS = ['yarn', 'classic', 'pnpm', 'flow']
   let directory = ''
   beforeAll(() => {
     directory = mkdtempSync(join(tmpdir(), 'greenroom-modules-'))
@@ -82,6 +83,20 @@ describe('a module on another host', () => {
     write('app/node_modules/kit/package.json', '{"name":"kit","exports":{"./tool":"./inner/tool.js"}}')
     write('app/node_modules/kit/inner/tool.js')
     write('node_modules/above/x.js')
+    write('yarn/package.json', '\uFEFF{"workspaces":["parts/*/"]}')
+    write('classic/package.json', '{"workspaces":{"packages":["./parts/**", "!parts/old"]}}')
+    write(
+      'pnpm/pnpm-workspace.yaml',
+      "# ours\r\npackages:\r\n  - 'x/*' # none\r\n\r\n  - parts/*\r\n  - '!parts/old'\r\nother:\r\n  - a",
+    )
+    write('flow/pnpm-workspace.yaml', 'packages: ["x", parts/shop]')
+    for (const root of MONOREPOS) {
+      write(`${root}/parts/broken/package.json`, '{')
+      for (const part of ['shop', 'old', '../a']) {
+        write(`${root}/parts/${part}/package.json`, `{"name":"@me/${part === 'shop' ? 'shop' : 'old'}"}`)
+        write(`${root}/parts/${part}/lib/till.js`)
+      }
+    }
   })
   afterAll(() => rmSync(directory, { recursive: true }))
 
@@ -98,6 +113,13 @@ describe('a module on another host', () => {
     ['above/x.js', 'node_modules/above/x.js'],
   ])('%s is found', (name, file) => {
     expect(resolveModule(name, join(directory, 'app/lib'))).toBe(pathToFileURL(join(directory, file)).href)
+  })
+
+  test.each(MONOREPOS)('is found in a workspace from the root of the monorepo %s', (name) => {
+    const root = join(directory, name)
+    expect(resolveModule('@me/shop/lib/till.js', root)).toBe(pathToFileURL(join(root, 'parts/shop/lib/till.js')).href)
+    expect(() => resolveModule('@me/shop/missing.js', root)).toThrow('was not found')
+    if (name !== 'yarn') expect(() => resolveModule('@me/old/lib/till.js', root)).toThrow('was not found')
   })
 
   test.each(['./missing.js', 'kit/missing.js', 'nobody/x.js', './..', '', 'a:b', 'a\\b', 'x'.repeat(600)])(
