@@ -55,8 +55,10 @@ async function capture(
     try {
       await copy(async (chunks) => {
         for await (const chunk of chunks) await handle.appendFile(chunk)
-      }).finally(() => handle.close())
+      })
+      await handle.close()
     } catch (error) {
+      await handle.close().catch(() => {})
       await rm(file, { force: true })
       if (!isDiskFull(error)) throw error
       throw new CommandError('NOT_WRITTEN', EXIT.failed, `the disk of ${file} is full: give --output a file on another`)

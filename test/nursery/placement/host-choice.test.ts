@@ -83,7 +83,7 @@ describe('a module on another host', () => {
     write('app/node_modules/kit/package.json', '{"name":"kit","exports":{"./tool":"./inner/tool.js"}}')
     write('app/node_modules/kit/inner/tool.js')
     write('node_modules/above/x.js')
-    write('yarn/package.json', '\uFEFF{"workspaces":["parts/*/"]}')
+    write('yarn/package.json', '\uFEFF{"workspaces":["parts/*/", "!parts/old"]}')
     write('classic/package.json', '{"workspaces":{"packages":["./parts/**", "!parts/old"]}}')
     write(
       'pnpm/pnpm-workspace.yaml',
@@ -119,7 +119,7 @@ describe('a module on another host', () => {
     const root = join(directory, name)
     expect(resolveModule('@me/shop/lib/till.js', root)).toBe(pathToFileURL(join(root, 'parts/shop/lib/till.js')).href)
     expect(() => resolveModule('@me/shop/missing.js', root)).toThrow('was not found')
-    if (name !== 'yarn') expect(() => resolveModule('@me/old/lib/till.js', root)).toThrow('was not found')
+    expect(() => resolveModule('@me/old/lib/till.js', root)).toThrow('was not found')
   })
 
   test.each(['./missing.js', 'kit/missing.js', 'nobody/x.js', './..', '', 'a:b', 'a\\b', 'x'.repeat(600)])(
