@@ -1,11 +1,10 @@
 import { type ActorRef, currentSignal, failAfter, type MemberSnapshot } from '../../index.ts'
 import { MAX_ASKED_AT_ONCE } from '../../features/observer/ask-all.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
-import { filterByName } from '../../node/input/names.ts'
 import { DRAIN_WAIT_MS, END_MS, SUCCESSOR_WAIT_MS } from '../mesh/act-timeouts.ts'
 import { awaitSuccessor, runOf } from '../mesh/await-successor.ts'
 import { chooseTargets, printTargets } from '../mesh/choose-actors.ts'
-import { findOne, splitNames } from '../mesh/find-one.ts'
+import { findEach, splitNames } from '../mesh/find-one.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { Output } from '../output/output.ts'
@@ -61,12 +60,8 @@ async function end(act: Act, given: readonly string[], options: EndOptions): Pro
       given,
       members.map(({ name }) => name),
     )
-    const named = words.flatMap((word) => {
-      // The workers of a pool and the actors of a deployment share a name.
-      const namesakes = rolling ? filterByName(members, word, ({ name }) => name) : []
-      return namesakes.length > 0 ? namesakes : findOne(members, word)
-    })
-    const targets = chooseTargets(given.length === 0 ? members : [...new Set(named)], where ?? [], members)
+    const named = given.length === 0 ? members : findEach(members, given, rolling || where !== undefined)
+    const targets = chooseTargets(named, where ?? [], members)
     if (dryRun) return await printTargets(targets, WORDS[act].planned, output)
     const ending = new Ending(act, options, meshView, output)
     if (rolling) return await ending.inTurn(targets)

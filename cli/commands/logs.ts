@@ -56,7 +56,7 @@ export async function setLevel(
     const { where, dryRun = false } = options
     const members = meshView.members()
     const targets = (): MemberSnapshot[] =>
-      chooseTargets(given.length === 0 ? members : findEach(members, given), where ?? [], members)
+      chooseTargets(given.length === 0 ? members : findEach(members, given, where !== undefined), where ?? [], members)
     if (dryRun) return await printTargets(targets(), `and what is below it would write from ${level} on`, output)
     const ids = given.length === 0 && where === undefined ? undefined : new Set(targets().map(({ id }) => id))
     const outcomes = await meshView.observer.setLogLevel(level, {

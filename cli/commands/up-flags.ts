@@ -43,9 +43,7 @@ function flagsOf(options: MembershipOptions['up']): string[][] {
   return Object.entries({ ...options, store: options.store && showStore(options.store) }).flatMap(([name, value]) => {
     if (NOT_SETTINGS.has(name) || value === undefined || value === DEFAULTS[name]) return []
     const flag = name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
-    return [
-      typeof value === 'boolean' ? [`--${value ? '' : 'no-'}${flag}`] : [`--${flag}`, ...[value].flat().map(String)],
-    ]
+    return [typeof value === 'boolean' ? [`--${value ? '' : 'no-'}${flag}`] : [`--${flag}`, [value].flat().join()]]
   })
 }
 

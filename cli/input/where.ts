@@ -1,5 +1,5 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { includesName, printedId, sameName } from '../../node/input/names.ts'
+import { filterByIdEnd, includesName, sameName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { chooseSpelling } from './choices.ts'
@@ -59,7 +59,7 @@ export function holds(conditions: readonly Condition[], actor: MemberSnapshot, r
       case 'name':
         return matches(value, actor.name)
       case 'root':
-        return matches(value, rootName) || (value.length >= 4 && actor.root.endsWith(printedId(value) ?? value))
+        return matches(value, rootName) || filterByIdEnd([{ name: rootName, id: actor.root }], value, 4).length > 0
     }
     return false
   })

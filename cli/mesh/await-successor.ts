@@ -49,7 +49,7 @@ export async function awaitSuccessor(
   } catch {
     currentSignal().throwIfAborted()
     const why = failure === undefined ? '' : ` (${describeFailure(failure)})`
-    const message = `${showRef(drained)} was drained, but no successor has answered in ${showMs(waitMs)}${why}: check that something restarts it, or give a longer --wait`
+    const message = `${showRef(drained)} was drained, but no successor has answered in ${showMs(waitMs)}${why}: 'greenroom events' or 'greenroom deployments' shows why; if it is only slow, give a longer --wait`
     throw new CommandError('NO_SUCCESSOR', EXIT.timeOver, message, { actor: { name: drained.name, id: drained.id } })
   }
 }

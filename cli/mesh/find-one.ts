@@ -1,5 +1,5 @@
 import type { ActorRef } from '../../index.ts'
-import { filterByName, includesName, printedId } from '../../node/input/names.ts'
+import { filterByIdEnd, filterByName, includesName, readPrinted } from '../../node/input/names.ts'
 import { splitList, unquote } from '../../node/input/unquote.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { visible, showRef } from '../output/text.ts'
@@ -18,19 +18,28 @@ export function findOne<Actor extends ActorRef>(actors: readonly Actor[], given:
   const byId = actors.find(({ id }) => id === given)
   if (byId !== undefined) return byId
   const byName = filterByName(actors, given, ({ name }) => name)
-  const suffix = printedId(given) ?? given
-  const found =
-    byName.length > 0 || suffix.length < MIN_ID_CHARACTERS ? byName : actors.filter(({ id }) => id.endsWith(suffix))
+  const found = byName.length > 0 ? byName : filterByIdEnd(actors, given, MIN_ID_CHARACTERS)
   if (found.length === 1) return found[0]!
   if (found.length > 1) throw ambiguous(found, given)
   if (unquote(given) !== given) return findOne(actors, unquote(given))
   throw noSuchActor(actors, given)
 }
 
-/** Applies {@link findOne} to each argument, and lists no actor twice. */
-export function findEach<Actor extends ActorRef>(actors: readonly Actor[], given: readonly string[]): Actor[] {
+/**
+ * Applies {@link findOne} to each argument, and lists no actor twice.
+ *
+ * @param takesNamesakes whether a name means all that have it, such as a pool's workers
+ */
+export function findEach<Actor extends ActorRef>(
+  actors: readonly Actor[],
+  given: readonly string[],
+  takesNamesakes = false,
+): Actor[] {
   const names = actors.map(({ name }) => name)
-  return [...new Set(splitNames(given, names).map((one) => findOne(actors, one)))]
+  const found = splitNames(given, names).flatMap((one) =>
+    takesNamesakes && includesName(names, one) ? filterByName(actors, one, ({ name }) => name) : [findOne(actors, one)],
+  )
+  return [...new Set(found)]
 }
 
 /** Splits arguments at commas, except those that are known names. Never returns fewer, since none would mean all. */
@@ -41,7 +50,7 @@ export function splitNames(given: readonly string[], known: readonly string[]): 
 /** Everything that arguments may mean, for a search among actors that may be gone. */
 export function possibleNames(given: readonly string[]): string[] {
   const parts = splitNames(given, [])
-  return [...new Set([...given, ...parts, ...parts.flatMap((part) => printedId(part) ?? [])])]
+  return [...new Set([...given, ...parts, ...parts.flatMap((part) => readPrinted(part)?.idEnd ?? [])])]
 }
 
 function ambiguous(found: readonly ActorRef[], given: string): CommandError {

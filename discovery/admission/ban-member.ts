@@ -1,5 +1,5 @@
 import { GreenroomError, InvalidArgument, type ActorRef } from '../../node/errors/errors.ts'
-import { filterByName, printedId, sameName } from '../../node/input/names.ts'
+import { filterByIdEnd, filterByName, sameName } from '../../node/input/names.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
 import { MAX_BAN_REASON, bannedMemberOf, type BannedMember } from '../records/ban.ts'
@@ -92,9 +92,7 @@ function rootOf(member: string, seen: readonly ActorRef[]): ActorRef {
 /** Finds exactly one member by id or name, or else by id suffix. */
 function only(member: string, all: readonly ActorRef[], what: string): ActorRef {
   const named = filterByName(all, String(member), ({ id, name }) => (id === member ? id : name))
-  const suffix = typeof member === 'string' ? (printedId(member) ?? member) : ''
-  const isEnd = named.length === 0 && suffix.length >= MIN_ID_CHARACTERS
-  const found = isEnd ? all.filter(({ id }) => id.endsWith(suffix)) : named
+  const found = named.length > 0 || typeof member !== 'string' ? named : filterByIdEnd(all, member, MIN_ID_CHARACTERS)
   if (found.length === 1) return found[0]!
   const shown = showGiven(member)
   const ids = found.map(({ id }) => id)

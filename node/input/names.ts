@@ -3,10 +3,23 @@ export function sameName(a: string, b: string): boolean {
   return a === b || a.normalize() === b.normalize()
 }
 
-/** The end of a peer id in a text as greenroom prints it: `…JKStZXZo` or `tenor (JKStZXZo)`. */
-export function printedId(text: string): string | undefined {
-  const [, bare, bracketed] = /^(?:(?:…|\.{3})(\w+)|.*\((?:…|\.{3})?(\w+)\))$/s.exec(text.trim()) ?? []
-  return bare ?? bracketed
+/** Splits an actor as greenroom prints it, `…JKStZXZo` or `tenor (JKStZXZo)`. Undefined for any other text. */
+export function readPrinted(text: string): { readonly name: string; readonly idEnd: string } | undefined {
+  const [, bare, name = '', bracketed] = /^(?:(?:…|\.{3})(\w+)|(.*)\((?:…|\.{3})?(\w+)\))$/s.exec(text.trim()) ?? []
+  const idEnd = bare ?? bracketed
+  return idEnd === undefined ? undefined : { name: name.trim(), idEnd }
+}
+
+/** The actors whose id ends as given, in at least `minLength` characters. A name before the id must match too. */
+export function filterByIdEnd<
+  T extends { readonly name: string; readonly id: string; readonly parent?: string | null },
+>(actors: readonly T[], given: string, minLength: number): T[] {
+  const { name, idEnd } = readPrinted(given) ?? { name: '', idEnd: given }
+  if (idEnd.length < minLength) return []
+  const named = name === '' ? actors : filterByName(actors, name, (actor) => actor.name)
+  const found = named.filter(({ id }) => id.endsWith(idEnd))
+  // `logs` shows what an actor has printed beside the id of its parent.
+  return found.length > 0 || name === '' ? found : named.filter(({ parent }) => parent?.endsWith(idEnd) === true)
 }
 
 /** Whether a list has a name, up to Unicode normalisation. */

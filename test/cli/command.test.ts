@@ -45,6 +45,12 @@ describe('with one root', () => {
         expect(await names('rtt', given, '-n', '1', ...patiently)).toEqual(['tenor'])
     })
 
+    test("a name beside its parent's id, as in logs, never chooses the parent", async () => {
+      const end = (await json<Named>('describe', 'opera')).id.slice(-8)
+      expect(await names('kill', `tenor (${end})`, '--dry-run')).toEqual(['tenor'])
+      expect(await greenroom('kill', `nobody (${end})`, '--dry-run', ...mesh)).toMatchObject({ code: 4 })
+    })
+
     test('actors and event types are listed with commas, in any letter case for the types', async () => {
       expect(await names('rtt', 'tenor,lion', 'clown,', '-n', '1', ...patiently)).toEqual(['tenor', 'lion', 'clown'])
       const { stdout } = await greenroom('events', 'tenor, lion', '--type', 'Spawned,ENDED', ...patiently, ...mesh)

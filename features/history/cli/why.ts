@@ -2,7 +2,7 @@ import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOp
 import { type MeshCommandOptions, withMeshName } from '../../../cli/mesh/with-mesh.ts'
 import { describeEntry, showActor, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'
 import { shortId } from '../../../cli/output/text.ts'
-import { printedId } from '../../../node/input/names.ts'
+import { readPrinted } from '../../../node/input/names.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 
 /** Prints why an actor ended. Returns the exit code. */
@@ -10,7 +10,7 @@ export async function why(actor: string, options: MeshCommandOptions): Promise<n
   return await withMeshName(options, async (mesh, output) => {
     const source = { mesh, timeoutMs: options.timeout }
     const explanation = await explainActor(actor, source).catch(async (error: unknown) => {
-      const bare = printedId(unquote(actor)) ?? unquote(actor)
+      const bare = readPrinted(unquote(actor))?.idEnd ?? unquote(actor)
       if (bare === actor) throw error
       return await explainActor(bare, source)
     })

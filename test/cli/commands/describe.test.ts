@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ActorDescription } from '../../../cli/mesh/read-actor.ts'
 import { joinMesh, openNursery, openPool } from '../../../index.ts'
-import { MAX_ERROR_TEXT, MAX_RECENT_ERRORS } from '../../../rpc/stats/recent-errors.ts'
+import { MAX_ERROR_TEXT, MAX_RECENT_ERRORS, RecentErrors } from '../../../rpc/stats/recent-errors.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -43,6 +43,27 @@ test("describe shows each function's latest errors as text, counted and bounded"
     expect(stdout).toMatch(/ 1 +RangeError: by hand\n.* troupe#fail +opera \(\w+\) +2 +RangeError: no\\x1b\[2J/)
     nursery.cancel()
   })
+})
+
+test('a kept error names its causes, and any thrown value has a text', () => {
+  const loop = new Error('again')
+  loop.cause = loop
+  const errors = new RecentErrors()
+  const thrown = [
+    new Error('fetch failed', { cause: new RangeError('refused') }),
+    { code: 42 },
+    loop,
+    { big: 1n },
+    undefined,
+  ]
+  for (const error of thrown) errors.add(error, 'caller')
+  expect(errors.read().map(({ text }) => text)).toEqual([
+    'Error: fetch failed; caused by RangeError: refused',
+    '{"code":42}',
+    'Error: again',
+    '[object Object]',
+    'undefined',
+  ])
 })
 
 test("logs shows what an actor with stdio 'log' has printed, by its name or id", async () => {

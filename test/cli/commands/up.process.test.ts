@@ -30,7 +30,7 @@ test('up names the flags that its last start had, once', async () => {
     return peer.stderr.filter((line) => line.includes('last start')).join()
   }
   expect(await notesOf('--allow-spawn', '--tag', 'gpu,eu', '--no-history', '--name', 'a')).toBe('')
-  expect(await notesOf('--name', 'b', '--no-history')).toMatch(/also had --allow-spawn --tag gpu eu; this one runs/)
+  expect(await notesOf('--name', 'b', '--no-history')).toMatch(/also had --allow-spawn --tag gpu,eu; this one runs/)
   expect(await notesOf('--name', 'b', '--no-history')).toBe('')
 })
 
