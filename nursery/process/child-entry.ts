@@ -1,5 +1,15 @@
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, utimesSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+} from 'node:fs'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { GreenroomError } from '../../node/errors/errors.ts'
@@ -30,6 +40,12 @@ export interface BundleMeta extends ImportMeta {
 export const { bundle: runningBundle }: BundleMeta = import.meta
 
 let entry: string | undefined
+let checkoutEnv: NodeJS.ProcessEnv | undefined
+
+/** Variables that spare a child the comparison of its packages with the install. */
+export function childEnv(): NodeJS.ProcessEnv | undefined {
+  return runningBundle?.childEnv ?? checkoutEnv
+}
 
 /**
  * Returns the file that a child runs. Call {@link prepareChildEntry} first, to use the bundle: it loads about five
@@ -78,6 +94,9 @@ async function bundleOf(library: string): Promise<string | undefined> {
     const file = join(folder, 'boot.mjs')
     if (!existsSync(file)) await makeBundle(library, cache, folder)
     else utimesSync(folder, new Date(), new Date())
+    // The fingerprint covers the lockfile. The script's first line is a comment with its header.
+    const [header] = readFileSync(join(folder, 'packages.js'), 'latin1').split('\n', 1)
+    checkoutEnv = { GREENROOM_CHECKED_PACKAGES: (JSON.parse(header!.slice(2)) as { hash: string }).hash }
     return file
   } catch (error) {
     areaLog('nursery').debug('no bundle to boot from', error)

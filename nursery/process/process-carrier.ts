@@ -5,7 +5,7 @@ import type { Readable } from 'node:stream'
 import { type ActorStdio, OUTPUT_REST_MS, type OutputListener, passOutput } from './actor-output.ts'
 import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import { type Carrier, type CarrierEvents, failedCarrier } from './carrier.ts'
-import { childEntry, runningBundle } from './child-entry.ts'
+import { childEntry, childEnv } from './child-entry.ts'
 import { guardSocketsForChild, killOrder } from './orphan-guard.ts'
 import { type ActorLimits, overLimit } from './limits.ts'
 import { nodeOptions, relativeStartupFiles, startupAdvice } from './node-options.ts'
@@ -36,7 +36,7 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
     child = spawn(process.execPath, [...nodeOptions(name, limits), childEntry()], {
       stdio: ['ignore', out, out, 'ipc', ...guardSocketsForChild()],
       serialization: 'advanced',
-      env: { ...environment(), ...runningBundle?.childEnv },
+      env: { ...environment(), ...childEnv() },
       cwd,
     })
   } catch (error) {

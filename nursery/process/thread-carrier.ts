@@ -3,7 +3,7 @@ import { type ResourceLimits, Worker } from 'node:worker_threads'
 import { passOutput } from './actor-output.ts'
 import type { ChildMessage } from './boot-message.ts'
 import { type Carrier, type CarrierEvents, failedCarrier } from './carrier.ts'
-import { childEntry, runningBundle } from './child-entry.ts'
+import { childEntry, childEnv } from './child-entry.ts'
 import { watchHeap } from './heap-watch.ts'
 import { type ActorLimits, LIMIT_SIGNALS, overLimit } from './limits.ts'
 import { hasInputType, startupAdvice } from './node-options.ts'
@@ -36,7 +36,7 @@ function newWorker({ name, stdio, limits }: CarrierOptions): Worker {
     name,
     eval: asText,
     workerData,
-    env: { ...process.env, ...runningBundle?.childEnv },
+    env: { ...process.env, ...childEnv() },
     stdout: piped,
     stderr: piped,
     resourceLimits: roomFor(limits),
