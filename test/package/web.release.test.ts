@@ -1,4 +1,4 @@
-import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { appendFile, cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -30,6 +30,11 @@ test("Vite builds the example to less than 120 KiB with gzip, without the actor'
 test("the example and the guide type-check without Node's types", async () => {
   const guide = await readFile(join(checkout, 'docs/web.md'), 'utf8')
   const snippets = [...guide.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, code]) => code)
+  // The guide's entity is not in the example.
+  const cart = `export interface Cart { items: string[] }
+export declare function add(self: import('greenroom').Self<Cart>, item: string): void`
+  await appendFile(join(project, 'shop.ts'), cart)
+  snippets.push('declare function render(cart: Shop.Cart): void')
   const wrong = ["await shop.run(price, 'two')", 'for await (const step of shop.run(brew, 2)) step.trim()']
   await writeFile(
     join(project, 'guide.ts'),
