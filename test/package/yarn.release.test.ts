@@ -85,7 +85,9 @@ describe.each(['pnp', 'node-modules'])('a Yarn monorepo with the linker %s', (no
         expect(await greenroom('history', '--verify')).toContain('no change was found')
         expect(JSON.parse(await greenroom('profile', 'rex', '--for', '100ms', '-o', '-'))).toHaveProperty('nodes')
         await greenroom('profile', 'rex', '--for', '100ms', '-o', join(runtime.path, 'rex.cpuprofile'))
-        expect(await greenroom('doctor')).not.toMatch(/not implemented/i)
+        const { findings } = JSON.parse(await greenroom('doctor', '--json')) as { findings: { severity: string }[] }
+        expect(findings.length).toBeGreaterThan(0)
+        expect(findings.filter(({ severity }) => severity === 'problem')).toEqual([])
         await greenroom('entities', 'export', join(runtime.path, 'export.jsonl'))
         expect(
           await greenroom(
