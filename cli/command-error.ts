@@ -1,4 +1,5 @@
 import { visible } from '../node/actor/safe-text.ts'
+import { describeCauses, describeError } from '../node/errors/errors.ts'
 
 /** The command's exit codes. */
 export const EXIT = {
@@ -78,9 +79,10 @@ export function reportOf(error: unknown): ErrorReport {
   return { error: { code: codeOf(error) ?? 'ERROR', message, exitCode: exitCodeOf(error), details: detailsOf(error) } }
 }
 
-/** An error's message, with control characters escaped. */
+/** An error's message, with control characters escaped. A called function's error also names its causes. */
 export function describeFailure(error: unknown): string {
-  return (error instanceof Error ? error.message : String(error)).split('\n').map(visible).join('\n')
+  const causes = codeOf(error) === 'REMOTE_ACTOR_ERROR' ? describeCauses((error as Error).cause) : ''
+  return `${error instanceof Error ? error.message : String(error)}${causes}`.split('\n').map(visible).join('\n')
 }
 
 function detailsOf(error: unknown): Readonly<Record<string, unknown>> {
@@ -97,7 +99,7 @@ function detailsOf(error: unknown): Readonly<Record<string, unknown>> {
 }
 
 function describeCause(cause: unknown): object {
-  if (!(cause instanceof Error)) return { message: String(cause) }
+  if (!(cause instanceof Error)) return { message: describeError(cause) }
   const code = codeOf(cause)
   return { name: cause.name, message: cause.message, ...(code === undefined ? {} : { code }) }
 }

@@ -253,14 +253,41 @@ export class InvalidArgument extends GreenroomError {
   }
 }
 
+/** Characters that are shown of a thrown object, and of each error among causes. */
+const SHOWN_ERROR_TEXT = 300
+const PLAIN = '[object Object]'
+
 /** Describes any thrown value. Never throws, even for a value that cannot be converted to a string. */
 export function describeError(error: unknown): string {
   try {
-    if (!isError(error)) return String(error)
+    if (!isError(error)) return describeValue(error)
     const name = error.name === 'Error' ? (error.constructor?.name ?? 'Error') : error.name
     return error.message === '' ? name : `${name}: ${error.message}`
   } catch {
     return 'a value that cannot be shown'
+  }
+}
+
+/** An object without a text of its own is shown by its fields. */
+function describeValue(value: unknown): string {
+  const text = typeof value === 'object' && value !== null && !('toString' in value) ? PLAIN : String(value)
+  if (text !== PLAIN) return text
+  return cut(JSON.stringify(value, (_, field: unknown) => (typeof field === 'bigint' ? `${field}n` : field)))
+}
+
+function cut(text: string): string {
+  return text.length > SHOWN_ERROR_TEXT ? `${text.slice(0, SHOWN_ERROR_TEXT - 1)}…` : text
+}
+
+/** Up to two causes that an error's message lacks, each after `; caused by`. `fetch failed` alone explains nothing. */
+export function describeCauses(error: unknown, causesLeft = 2): string {
+  try {
+    if (!isError(error) || error.cause === undefined || causesLeft === 0) return ''
+    const cause = cut(describeError(error.cause))
+    const isKnown = describeError(error).includes(cause)
+    return `${isKnown ? '' : `; caused by ${cause}`}${describeCauses(error.cause, causesLeft - 1)}`
+  } catch {
+    return ''
   }
 }
 

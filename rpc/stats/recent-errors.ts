@@ -1,7 +1,6 @@
 import { truncate } from '../../node/actor/safe-text.ts'
 import { setNewest } from '../../node/async/ring.ts'
-import { describeError } from '../../node/errors/errors.ts'
-import { isError } from '../../node/errors/is-error.ts'
+import { describeCauses, describeError } from '../../node/errors/errors.ts'
 
 /** Different errors kept for each function, and characters of each. @limit Observing, with MAX_ERROR_TEXT */
 export const MAX_RECENT_ERRORS = 5
@@ -23,24 +22,12 @@ export class RecentErrors {
 
   add(error: unknown, peer: string): void {
     // The copy lets go of the whole message, which a slice would keep.
-    const text = Buffer.from(truncate(textOf(error), MAX_ERROR_TEXT)).toString()
+    const text = Buffer.from(truncate(describeError(error) + describeCauses(error), MAX_ERROR_TEXT)).toString()
     const count = (this.#errors.get(text)?.count ?? 0) + 1
     setNewest(this.#errors, text, { text, count, at: Date.now(), peer }, MAX_RECENT_ERRORS)
   }
 
   read(): CountedError[] {
     return [...this.#errors.values()]
-  }
-}
-
-/** An error with up to two causes, since `fetch failed` alone explains nothing. */
-function textOf(error: unknown, causesLeft = 2): string {
-  try {
-    if (!isError(error)) return (typeof error === 'object' && JSON.stringify(error)) || describeError(error)
-    const text = truncate(describeError(error), MAX_ERROR_TEXT)
-    const cause = error.cause === undefined || causesLeft === 0 ? '' : textOf(error.cause, causesLeft - 1)
-    return text.includes(cause) ? text : `${text}; caused by ${cause}`
-  } catch {
-    return describeError(error)
   }
 }

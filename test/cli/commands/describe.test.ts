@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ActorDescription } from '../../../cli/mesh/read-actor.ts'
-import { joinMesh, openNursery, openPool } from '../../../index.ts'
+import { expose, joinMesh, openNursery, openPool } from '../../../index.ts'
 import { MAX_ERROR_TEXT, MAX_RECENT_ERRORS, RecentErrors } from '../../../rpc/stats/recent-errors.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -45,6 +45,22 @@ test("describe shows each function's latest errors as text, counted and bounded"
   })
 })
 
+test('call shows the causes of an error, and the fields of a thrown object', async () => {
+  const failing = expose(
+    import.meta,
+    {
+      caused: () => Promise.reject(new Error('fetch failed', { cause: new RangeError('refused') })),
+      plain: () => Promise.reject({ code: 42 }),
+    },
+    'failing',
+  )
+  await using _ = await joinMesh({ ...ROOT, modules: [failing] })
+  expect((await greenroom('call', 'opera', 'failing#caused', ...mesh)).stderr).toMatch(
+    /raised Error: fetch failed; caused by RangeError: refused$/,
+  )
+  expect((await greenroom('call', 'opera', 'failing#plain', ...mesh)).stderr).toMatch(/raised \{"code":42\}$/)
+})
+
 test('a kept error names its causes, and any thrown value has a text', () => {
   const loop = new Error('again')
   loop.cause = loop
@@ -61,7 +77,7 @@ test('a kept error names its causes, and any thrown value has a text', () => {
     'Error: fetch failed; caused by RangeError: refused',
     '{"code":42}',
     'Error: again',
-    '[object Object]',
+    '{"big":"1n"}',
     'undefined',
   ])
 })

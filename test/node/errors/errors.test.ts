@@ -72,9 +72,17 @@ test.each([
   [new RangeError(), 'RangeError'],
   ['text', 'text'],
   [undefined, 'undefined'],
-  [{ a: 1 }, '[object Object]'],
+  [{ a: 1, b: 2n }, '{"a":1,"b":"2n"}'],
+  [{ a: 'x'.repeat(1_000) }, `{"a":"${'x'.repeat(293)}…`],
+  [new URL('https://example.com/'), 'https://example.com/'],
   [Symbol('s'), 'Symbol(s)'],
-  [Object.create(null), 'a value that cannot be shown'],
+  [Object.create(null), '{}'],
 ])('describeError shows any thrown value in one line: %s', (thrown, line) => {
   expect(describeError(thrown)).toBe(line)
+})
+
+test('describeError does not throw for a value that contains itself', () => {
+  const loop = { self: {} }
+  loop.self = loop
+  expect(describeError(loop)).toBe('a value that cannot be shown')
 })
