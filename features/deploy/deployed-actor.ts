@@ -4,9 +4,9 @@ import { areaLog } from '../../node/actor/log.ts'
 import { Cancelled, describeDeath } from '../../node/errors/errors.ts'
 import { type ChildRecorder, NurseryRecorder } from '../../nursery/events/report.ts'
 import { actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
-import type { OutputListener } from '../../nursery/process/actor-output.ts'
 import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
 import { type ChildExit, type Supervised, Supervisor } from '../../nursery/supervision/supervisor.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
@@ -39,6 +39,7 @@ export class DeployedActor implements Supervised {
   /** Why it last failed. It stays after a restart. */
   problem: string | undefined
   readonly #runtime: ActorRuntime
+  readonly #output: KeptOutput
   readonly #checkTree: () => Promise<void>
   readonly #nursery: NurseryRecorder
   readonly #actor: SupervisedActor
@@ -48,13 +49,14 @@ export class DeployedActor implements Supervised {
   #endedFor: Cancelled | undefined
   #ended: Promise<unknown> | undefined
 
-  constructor(runtime: ActorRuntime, store: CodeStore, name: string, release: Release, onOutput: OutputListener) {
+  constructor(runtime: ActorRuntime, store: CodeStore, name: string, release: Release, output: KeptOutput) {
     this.name = name
     this.#runtime = runtime
+    this.#output = output
     this.#checkTree = async () => await store.check(release.version)
     this.#nursery = new NurseryRecorder(runtime.self.name, (fact) => runtime.events.emit(fact))
     this.recorder = this.#nursery.open('actor', name)
-    const spec = { ...specOf(name, release, store.folder), onOutput }
+    const spec = { ...specOf(name, release, store.folder), onOutput: output.write }
     this.#actor = new SupervisedActor(runtime, spec, 'permanent', this.recorder, () => {})
     this.#supervisor = new Supervisor({
       actor: runtime.self.name,
@@ -119,6 +121,7 @@ export class DeployedActor implements Supervised {
       await this.#actor.start(exited)
       if (!hasExited) this.state = 'running'
     } catch (error) {
+      if (this.#endedFor === undefined) this.#output.writeError(describeDeath(error, this.name))
       if (!this.#retriesFirstStart && this.state === 'starting') throw error
       exited({ kind: 'abnormal', error })
     }

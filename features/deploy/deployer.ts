@@ -210,7 +210,7 @@ export class Deployer {
   #newActor(name: string, release: Release): DeployedActor {
     const output = this.#outputs.get(name) ?? new KeptOutput(this.#runtime, name, this.#runtime.self.id, 'always')
     this.#outputs.set(name, output)
-    return new DeployedActor(this.#runtime, this.#store, name, release, output.write)
+    return new DeployedActor(this.#runtime, this.#store, name, release, output)
   }
 
   async #read(name: string): Promise<void> {

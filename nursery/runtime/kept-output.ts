@@ -55,6 +55,11 @@ export class KeptOutput {
     })
   }
 
+  /** Adds an error of the actor that it could not print itself, such as a failed start. */
+  writeError(text: string): void {
+    this.#lines.write({ at: Date.now(), level: 'error', area: 'nursery', text: truncate(text, MAX_LINE_TEXT) })
+  }
+
   readonly write: OutputListener = (fd, lines) => {
     const [level, area] = fd === 1 ? (['info', 'stdout'] as const) : (['warn', 'stderr'] as const)
     for (const line of lines) {

@@ -20,6 +20,7 @@ import {
   type DeploymentRow,
   deploymentRows,
   distinctHosts,
+  findHost,
   type HostDeployments,
 } from '../deployment-rows.ts'
 import { readDeployments } from '../shapes.ts'
@@ -37,11 +38,14 @@ export interface Hosts {
   readonly members: readonly MemberSnapshot[]
   readonly answers: readonly HostDeployments[]
   readonly silent: readonly Unanswered<MemberSnapshot>[]
+  /** The roots that accept no code. */
+  readonly others: readonly MemberSnapshot[]
 }
 
 /** @throws CommandError `NOT_GRANTED` if every host refuses */
 export async function readHosts(meshView: MeshView, timeoutMs = LIST_MS): Promise<Hosts> {
-  const members = meshView.members().filter(({ parent, groups }) => parent === null && groups.includes(CODE_GROUP))
+  const roots = meshView.members().filter(({ parent }) => parent === null)
+  const members = roots.filter(({ groups }) => groups.includes(CODE_GROUP))
   const list = async (member: MemberSnapshot): Promise<HostDeployments> => ({
     host: { name: member.name, id: member.id },
     deployments: readDeployments(await ask(meshView.portal(member), DEPLOYMENTS)),
@@ -50,7 +54,8 @@ export async function readHosts(meshView: MeshView, timeoutMs = LIST_MS): Promis
   const silent = unanswered(all)
   if (silent.length > 0 && silent.length === all.length && silent.every(({ isRefused }) => isRefused))
     throw failureOn(silent[0]!.actor, silent[0]!.error)
-  return { members, answers: all.flatMap(({ value }) => value ?? []), silent }
+  const others = roots.filter((root) => !members.includes(root))
+  return { members, answers: all.flatMap(({ value }) => value ?? []), silent, others }
 }
 
 /** The hosts that have a deployment or should have it. */
@@ -98,9 +103,10 @@ export function portalTo(meshView: MeshView, hosts: Hosts, { id }: HostRef, drai
 }
 
 /** Why a host was not asked. */
-export function whyAbsent({ silent }: Hosts, { id }: HostRef): string {
-  const why = silent.find(({ actor }) => actor.id === id)?.silent
-  return why === undefined ? 'is away' : `has not answered (${why})`
+export function whyAbsent({ silent, others }: Hosts, host: HostRef): string {
+  const why = silent.find(({ actor }) => actor.id === host.id)?.silent
+  if (why !== undefined) return `has not answered (${why})`
+  return findHost(others, host) === undefined ? 'is away' : 'is up, but runs without --allow-code'
 }
 
 /** An error that names the host, with the code of the host's own error. @throws Cancelled after Ctrl-C */

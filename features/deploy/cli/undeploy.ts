@@ -28,7 +28,9 @@ export async function undeploy(given: string, options: DeployOptions['undeploy']
     const undeployed: HostRef[] = []
     const problems = away
       .filter(isChosen)
-      .map((host) => `${showName(host)} ${whyAbsent(hosts, host)}: if it returns, undeploy ${name} there too`)
+      .map(
+        (host) => `${showName(host)} ${whyAbsent(hosts, host)}: once it accepts code again, undeploy ${name} there too`,
+      )
     for (const { host, status } of deployment.records) {
       if (status.state === 'unreadable' && !isChosen(host)) continue
       const action = isChosen(host) || status.state === 'undeployed' ? removal : 'update'

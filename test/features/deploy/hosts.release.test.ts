@@ -57,8 +57,8 @@ class Host implements AsyncDisposable {
     this.#flags = flags
   }
 
-  async start(): Promise<this> {
-    const flags = ['--name', this.#name, '--listen', LISTEN, '--profile', 'lan', '--allow-code', ...this.#flags]
+  async start(code = ['--allow-code']): Promise<this> {
+    const flags = ['--name', this.#name, '--listen', LISTEN, '--profile', 'lan', ...code, ...this.#flags]
     this.program = await this.machine.start('up', ...flags)
     await this.program.waitForLine('is up', 30_000)
     await eventually('the laptop sees it', () => findActors(this.#name).length > 0, 20_000)
@@ -139,6 +139,9 @@ test('a host that was away is named, is then behind, and catches up with the nex
   await beta.stop('SIGKILL')
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'away' })
   expect((await deploy(1, project.write('two'))).stderr).toContain('beta is away')
+  await beta.start([])
+  expect((await deploy(1, project.file)).stderr).toContain('beta is up, but runs without --allow-code')
+  await beta.stop()
   await beta.start()
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
   expect((await deploy(0, project.file)).stdout).toMatch(/alpha: shop already runs.*\nbeta: shop now runs/)

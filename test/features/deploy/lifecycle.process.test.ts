@@ -27,6 +27,7 @@ test('a deployment is replaced, outlasts a broken version and its root, and is r
     expect(stderr).toContain('no till')
     expect(stderr).toContain(`${pathToFileURL(project.file).href}:3`)
     expect(stdout).toMatch(/shop +alpha +[\da-f]{12} +running/)
+    expect((await command(0, 'logs', 'shop')).stdout).toMatch(/ERROR shop .*no till/)
     expect(await ask()).toBe('two')
   }
   await using _alpha = await joinMesh(ALPHA)
