@@ -57,7 +57,7 @@ export async function setLevel(
     const members = meshView.members()
     const targets = (): MemberSnapshot[] =>
       chooseTargets(given.length === 0 ? members : findEach(members, given, where !== undefined), where ?? [], members)
-    if (dryRun) return await printTargets(targets(), `and what is below it would write from ${level} on`, output)
+    if (dryRun) return await printTargets(targets(), `and its descendants would log at level ${level}`, output)
     const ids = given.length === 0 && where === undefined ? undefined : new Set(targets().map(({ id }) => id))
     const outcomes = await meshView.observer.setLogLevel(level, {
       ...(options.for === undefined ? {} : { forMs: options.for }),
@@ -69,7 +69,7 @@ export async function setLevel(
       for (const { name, id, silent } of reports)
         await output.line(
           silent === null
-            ? `${showRef({ name, id })} and what is below it write from ${level} on`
+            ? `${showRef({ name, id })} and its descendants log at level ${level}`
             : `${showRef({ name, id })} did not answer: ${visible(silent)}`,
         )
     if (reports.length === 0) output.note('no level was set, because no such actor is visible')

@@ -5,6 +5,8 @@ import { resolve } from 'node:path'
 import { givenStore } from '../../features/store/cli/given-store.ts'
 import { hasSignals } from '../../node/system/platform.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
+import { openOutput } from '../output/output.ts'
+import { visible } from '../output/text.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import type { ControlOptions } from '../declare/control.ts'
 
@@ -18,6 +20,10 @@ export async function runProgram(
 ): Promise<number> {
   const path = programAt(file)
   const mesh = chooseMesh(options)
+  if ((options.mesh ?? options.context) === undefined && args.some((word) => /^--(mesh|context)(=|$)/.test(word)))
+    openOutput(false).note(
+      `greenroom: options after the file go to the program, so the mesh is '${visible(mesh)}': to choose another, put --mesh before the file`,
+    )
   const child = spawn(process.execPath, [...nodeOptions(), path, ...args], {
     stdio: 'inherit',
     env: {

@@ -10,6 +10,9 @@ type Parser = (text: string, before: unknown) => unknown
 /** The placeholders for which `-` is replaced here. Files, invitations and messages are read by their subcommands. */
 const TEXTS = /[<[](?:actor|peer|hosts|member|holder|grant|rights?|words|text)(?:\.\.\.)?[>\]]/
 
+/** A line of `actors` or `--dry-run`, with the actor as its group. */
+const PRINTED_ACTOR = /^(?:\*\s+)?(.+? \(\w{8}\))(?:$| {2}|, a root, | would | and )/
+
 /** Lets fixed choices have any letter case, and several of them commas. */
 export function loosenChoices(command: CommandUnknownOpts): void {
   for (const declared of [...command.options, ...command.registeredArguments]) {
@@ -37,9 +40,9 @@ export async function readDashes(command: CommandUnknownOpts): Promise<void> {
     const text = (await readInput()).trim()
     // An empty list would mean all actors.
     if (text === '') throw wrongUsage(`the standard input is empty, but '-' reads ${usage} from it`)
-    return Array.isArray(value)
-      ? value.flatMap((one) => (one === '-' ? text.split(/\s*\n\s*/) : (one as string)))
-      : text
+    const entryOf = (line: string): string => (usage === '<actor>' ? (PRINTED_ACTOR.exec(line)?.[1] ?? line) : line)
+    if (!Array.isArray(value)) return text.includes('\n') ? text : entryOf(text)
+    return value.flatMap((one) => (one === '-' ? text.split(/\s*\n\s*/).map(entryOf) : (one as string)))
   }
   const values = command.processedArgs as unknown[]
   for (const [i, argument] of command.registeredArguments.entries())

@@ -20,7 +20,7 @@ export function findOne<Actor extends ActorRef>(actors: readonly Actor[], given:
   const byName = filterByName(actors, given, ({ name }) => name)
   const found = byName.length > 0 ? byName : filterByIdEnd(actors, given, MIN_ID_CHARACTERS)
   if (found.length === 1) return found[0]!
-  if (found.length > 1) throw ambiguous(found, given)
+  if (found.length > 1) throw ambiguous(found, given, actors)
   if (unquote(given) !== given) return findOne(actors, unquote(given))
   throw noSuchActor(actors, given)
 }
@@ -53,8 +53,11 @@ export function possibleNames(given: readonly string[]): string[] {
   return [...new Set([...given, ...parts, ...parts.flatMap((part) => readPrinted(part)?.idEnd ?? [])])]
 }
 
-function ambiguous(found: readonly ActorRef[], given: string): CommandError {
-  const lines = found.slice(0, MAX_CANDIDATES).map(({ name, id }) => `  ${visible(name)}  ${visible(id)}`)
+function ambiguous(found: readonly ActorRef[], given: string, actors: readonly ActorRef[]): CommandError {
+  const lines = found.slice(0, MAX_CANDIDATES).map((actor) => {
+    const root = actors.find(({ id }) => 'root' in actor && id === actor.root && id !== actor.id)
+    return `  ${visible(actor.name)}  ${visible(actor.id)}${root === undefined ? '' : `  under ${visible(root.name)}`}`
+  })
   const more = found.length > MAX_CANDIDATES ? [`  … and ${found.length - MAX_CANDIDATES} more`] : []
   return new CommandError(
     'AMBIGUOUS',

@@ -53,7 +53,7 @@ export function showEvent(event: MeshEvent): string {
     case 'spawned':
       return `${showRef(event.actor)} has started ${showRef(event.child)}${event.pid === undefined ? '' : `, process ${event.pid}`}${event.restarts === 0 ? '' : ` again, ${event.restarts === 1 ? 'once' : `${event.restarts} times`} so far`}`
     case 'restarting':
-      return `${showRef(event.actor)} starts ${showRef(event.child)} again in ${showMs(event.delayMs)}: ${visible(event.why)}`
+      return `${showRef(event.actor)} starts ${showRef(event.child)} again${event.delayMs > 0 ? ` in ${showMs(event.delayMs)}` : ''}: ${visible(event.why)}`
     case 'forced':
       return `${showRef(event.actor)} ends ${showRef(event.child)} by ${event.signal}: ${visible(event.why)}`
     case 'ended':

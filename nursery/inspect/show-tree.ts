@@ -48,13 +48,18 @@ function joinPools(nurseries: readonly NurseryTree[]): NurseryTree[] {
 
 function nurseryBranch(tree: ActorTree, { pool, since, cancelled, children, ended, leftOut }: NurseryTree): Branch {
   return {
-    text: `${pool === undefined ? 'nursery' : `pool ${oneLine(pool)}`} (open for ${age(tree, since)})${showCancel(cancelled)}`,
+    text: `${pool === undefined ? 'nursery' : showPool(pool)} (open for ${age(tree, since)})${showCancel(cancelled)}`,
     below: [
       ...children.map((child) => childBranch(tree, child)),
       ...more(leftOut),
       ...ended.map((child) => endedBranch(tree, child)),
     ],
   }
+}
+
+/** The default name is `pool` too. */
+function showPool(name: string): string {
+  return name === 'pool' ? name : `pool ${oneLine(name)}`
 }
 
 function childBranch(tree: ActorTree, child: ChildTree): Branch {

@@ -63,6 +63,15 @@ describe('with one root', () => {
       expect(await piped([], 'level', 'trace', '-')).toMatchObject({ code: 2, stderr: expect.stringMatching(/empty/) })
     })
 
+    test('a dash reads the lines that actors and --dry-run print', async () => {
+      for (const listing of [['actors'], ['kill', '--dry-run'], ['level', 'trace', '--dry-run']])
+        for (const name of ['lion', 'opera']) {
+          const lines = (await greenroom(...listing, '--where', `name=${name}`, ...mesh)).stdout.split('\n')
+          expect(JSON.parse((await piped(lines, 'kill', '-', '--dry-run', '--json')).stdout)).toMatchObject([{ name }])
+          expect(await piped(lines, 'tree', '-', ...patiently)).toMatchObject({ code: 0 })
+        }
+    })
+
     test('a dash reads actors and messages from standard input', async () => {
       const { stdout } = await piped(['tenor\r', '', 'lion'], 'rtt', '-', '-n', '1', '--json', ...patiently)
       expect(JSON.parse(stdout)).toMatchObject([{ name: 'tenor' }, { name: 'lion' }])

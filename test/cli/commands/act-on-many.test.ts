@@ -86,7 +86,10 @@ test('a rolling drain replaces the replicas of a service, and no call fails', as
 test('a rolling drain replaces all workers of a pool by their name', async () => {
   await openPool({ ...ACTOR, name: 'chorus', size: 2 }, async (pool) => {
     await eventually('both are known', async () => (await live('name=chorus')).length === 2)
-    expect(await greenroom('kill', 'chorus', '--dry-run', ...mesh)).toMatchObject({ code: 4 })
+    expect(await greenroom('kill', 'chorus', '--dry-run', ...mesh)).toMatchObject({
+      code: 4,
+      stderr: expect.stringMatching(/chorus +\w+ +under opera$/),
+    })
     expect(await json('kill', 'chorus', '--where', 'root=opera', '--dry-run')).toHaveLength(2)
     const reports = await json<Report[]>('drain', '--rolling', 'chorus')
     const successors = reports.map(({ successor }) => successor!.id)

@@ -40,7 +40,9 @@ test("arguments after the file reach the program unchanged, as in the help's exa
   const given = example.split(' ').map((word) => (word === 'worker.ts' ? file : word))
   expect(JSON.parse((await greenroomProcess(...given)).stdout)).toEqual(['--verbose'])
   const words = ['--mesh', 'other', '--', '--json', '--help']
-  expect(JSON.parse((await greenroomProcess('run', file, ...words)).stdout)).toEqual(words)
+  const { stdout, stderr } = await greenroomProcess('run', file, ...words)
+  expect(JSON.parse(stdout)).toEqual(words)
+  expect(stderr).toContain("the mesh is 'default'")
 })
 
 test('greenroom run forwards SIGTERM to its program', async () => {

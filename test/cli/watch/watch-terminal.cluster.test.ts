@@ -153,7 +153,7 @@ describe('greenroom watch on a mesh of three roots with ten actors', () => {
     // The observer's root may learn of it by gossip.
     await eventually('it is no member any more', async () => (await memberOf('chorus'))?.id !== id)
     await shows(wide, 'its end is told', /an observer, kills chorus/)
-    await shows(wide, 'and that it is there again', /opera \(\w{8}\) starts chorus \(\w{8}\) again in /)
+    await shows(wide, 'and that it is there again', /opera \(\w{8}\) starts chorus \(\w{8}\) again\b/)
   })
 
   test('cancels an actor after two confirmations, and shows why it ended', async () => {
