@@ -63,9 +63,9 @@ export async function readStack(session: Inspector, actor: string, places: CodeP
 export async function* captureProfile({ config }: AgentContext, ms: number): AsyncGenerator<string> {
   const session = new InspectorSession(config.threadId)
   try {
-    if (config.byParent !== undefined) await deoptimise(session)
     await session.post('Profiler.enable')
-    await session.post('Profiler.start')
+    if (config.byParent === undefined) await session.post('Profiler.start')
+    else await startInLoop(session)
     await sleep(ms)
     const { profile } = await session.post<Profiler.StopReturnType>('Profiler.stop')
     if (config.shipped !== undefined) {
@@ -79,8 +79,11 @@ export async function* captureProfile({ config }: AgentContext, ms: number): Asy
   }
 }
 
-/** The profiler cannot name a loop that was optimised before it started. One step discards that code. */
-async function deoptimise(session: InspectorSession): Promise<void> {
+/**
+ * Starts the profiler, which cannot name a loop that was optimised before. One step discards that code. The actor stays
+ * paused until the profiler runs, because V8 optimises the loop again within milliseconds.
+ */
+async function startInLoop(session: InspectorSession): Promise<void> {
   let wasPaused = false
   let onPaused = (): void => void (wasPaused = true)
   session.onEvent = ({ method }) => method === 'Debugger.paused' && onPaused()
@@ -90,8 +93,9 @@ async function deoptimise(session: InspectorSession): Promise<void> {
       session.send(command, {})
       await waitAtMost(STEP_MS, new Promise<void>((resolve) => (onPaused = resolve)))
     }
-    session.send('Debugger.resume', {})
   }
+  await session.post('Profiler.start')
+  if (!wasPaused) session.send('Debugger.resume', {})
   await session.post('Debugger.disable')
 }
 
