@@ -86,7 +86,7 @@ test.each([...[STEADY, SPAWNING, LIVES, MESH, ...FAMILIES].map((ids) => ({ ids }
                 ? 'greenroom'
                 : pair,
             )
-            .filter((pair) => !/^(roots|bare)-/.test(pair) && pair !== 'stock' && pair !== 'unmetered')
+            .filter((pair) => !/^(roots|bare)-/.test(pair) && !['stock', 'embedded', 'unmetered'].includes(pair))
             .toSorted(),
           targets: targets?.length ?? 0,
         })),
