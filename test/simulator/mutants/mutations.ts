@@ -6,6 +6,7 @@ import {
   briefArbiter,
   committeeGrows,
   cutOffTogether,
+  exitBeforeRecord,
   heardNobody,
   longerHolder,
   lostPower,
@@ -372,8 +373,8 @@ export const mutations: readonly KnownMutation[] = [
     file: 'core.ts',
     find: '  state.exited.add(peerId)\n',
     replace: '',
-    plan: { nodes: 3, faults: ['briefChild'] },
-    seed: 238,
+    scenario: exitBeforeRecord,
+    seed: 0,
   },
   // elections while the committee changes
   {

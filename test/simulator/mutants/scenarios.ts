@@ -68,6 +68,25 @@ export const newLinks: Scenario = (seed, core) => {
   return new Broken('a suspect hears of it as soon as there is a link to it', `${accused.id} has refuted nothing`)
 }
 
+/** A parent learns of its child's exit while the child's first record is still on its way. */
+export const exitBeforeRecord: Scenario = (seed, core) => {
+  const simulation = meshOf(3, seed, core)
+  const parent = simulation.roots()[0]!
+  const child = simulation.startChild(`${parent.id}.brief`, parent)
+  const give = simulation.give.bind(simulation)
+  let isListed = false
+  simulation.give = (actor, input) => {
+    if (actor !== parent || input.type !== 'message' || input.from !== child.id) return give(actor, input)
+    simulation.give = give
+    simulation.crash(child)
+    give(parent, { type: 'childExited', peerId: child.id })
+    give(parent, input)
+    isListed = parent.core.registry.get(child.id) !== undefined
+  }
+  simulation.clock.runUntil(simulation.now + 1_000)
+  return isListed ? new Broken('a parent never lists a child that has exited', `${child.id} is listed`) : undefined
+}
+
 /** Three of five hosts lose power at one moment. */
 export const lostPower: Scenario = (seed, core) => {
   const simulation = meshOf(5, seed, core)
