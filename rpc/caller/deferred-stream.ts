@@ -114,6 +114,8 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
       if (wasRefused(error)) await stream.return().catch(() => {})
       throw error
     }
+    // A cancel that crossed the producer's end has still dropped unread items. The call must fail to explain that.
+    currentScope().throwIfCancelled()
   }
 
   #leave(reason: Cancelled): void {
