@@ -55,7 +55,9 @@ describe('the text of several failures', () => {
     expect(many).toContain(`└─ … and ${5_000 - MAX_TREE_LINES + 2} more of 5000`)
     const circle: Error = new Error('round')
     circle.cause = new Error('and', { cause: circle })
-    expect(tree(circle, Object.create(null)).split('\n').length).toBeLessThanOrEqual(MAX_TREE_CAUSES + 3)
-    expect(tree(circle, Object.create(null))).toContain('a value that cannot be shown')
+    const unprintable = { self: {} }
+    unprintable.self = unprintable
+    expect(tree(circle, unprintable).split('\n').length).toBeLessThanOrEqual(MAX_TREE_CAUSES + 3)
+    expect(tree(circle, unprintable)).toContain('a value that cannot be shown')
   })
 })
