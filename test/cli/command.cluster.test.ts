@@ -107,7 +107,7 @@ describe('greenroom call', () => {
   test('lists the candidates for an ambiguous name, and accepts an id suffix', async () => {
     const { stderr, code } = await greenroom('call', 'gretchen', 'troupe#hi', ...mesh)
     expect(code).toBe(4)
-    const ids = [...stderr.matchAll(/^ {2}gretchen {2}(\w+)$/gm)].map(([, id]) => id!)
+    const ids = [...stderr.matchAll(/^ {2}gretchen {2}(\w+) {2}under \w+$/gm)].map(([, id]) => id!)
     expect(ids).toHaveLength(2)
     expect((await greenroom('call', ids[0]!.slice(-8), 'troupe#hi', ...mesh)).stdout).toBe('Hi my name is gretchen')
   })
