@@ -10,7 +10,7 @@ type Parser = (text: string, before: unknown) => unknown
 /** The placeholders for which `-` is replaced here. Files, invitations and messages are read by their subcommands. */
 const TEXTS = /[<[](?:actor|peer|hosts|member|holder|grant|rights?|words|text)(?:\.\.\.)?[>\]]/
 
-/** A line of `actors` or `--dry-run`, with the actor as its group. */
+/** Captures `name (id)` at the start of a line that `actors` or `--dry-run` has printed. */
 const PRINTED_ACTOR = /^(?:\*\s+)?(.+? \(\w{8}\))(?:$| {2}|, a root, | would | and )/
 
 /** Lets fixed choices have any letter case, and several of them commas. */
@@ -40,7 +40,7 @@ export async function readDashes(command: CommandUnknownOpts): Promise<void> {
     const text = (await readInput()).trim()
     // An empty list would mean all actors.
     if (text === '') throw wrongUsage(`the standard input is empty, but '-' reads ${usage} from it`)
-    const entryOf = (line: string): string => (usage === '<actor>' ? (PRINTED_ACTOR.exec(line)?.[1] ?? line) : line)
+    const entryOf = (line: string): string => (usage === '<actor>' ? actorIn(line) : line)
     if (!Array.isArray(value)) return text.includes('\n') ? text : entryOf(text)
     return value.flatMap((one) => (one === '-' ? text.split(/\s*\n\s*/).map(entryOf) : (one as string)))
   }
@@ -52,6 +52,11 @@ export async function readDashes(command: CommandUnknownOpts): Promise<void> {
     const value = await replace(given, option.flags)
     if (value !== given) command.setOptionValue(option.attributeName(), value)
   }
+}
+
+/** A line with two ids is left whole, because its actor's name may look like another actor. */
+function actorIn(line: string): string {
+  return line.match(/\(\w{8}\)/g)?.length === 1 ? (PRINTED_ACTOR.exec(line)?.[1] ?? line) : line
 }
 
 function usageOf(argument: Argument): string {

@@ -68,6 +68,8 @@ describe('with one root', () => {
         for (const name of ['lion', 'opera']) {
           const lines = (await greenroom(...listing, '--where', `name=${name}`, ...mesh)).stdout.split('\n')
           expect(JSON.parse((await piped(lines, 'kill', '-', '--dry-run', '--json')).stdout)).toMatchObject([{ name }])
+          const lookalike = lines[0]!.replace(/\).*/, ') and more (12345678)')
+          expect(await piped([lookalike], 'kill', '-', '--dry-run')).toMatchObject({ code: 4 })
           expect(await piped(lines, 'tree', '-', ...patiently)).toMatchObject({ code: 0 })
         }
     })
