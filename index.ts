@@ -103,7 +103,7 @@ export {
   type StoreResult,
   type StoreWrite,
   type TimerEntry,
-} from './features/store/store.ts'
+} from './patterns/entity/store/store.ts'
 
 // # Topics
 // See docs/topics.md.

@@ -5,7 +5,7 @@ import { debugCommands } from '../features/debug/cli/declare.ts'
 import { deployCommands } from '../features/deploy/cli/declare.ts'
 import { grantsCommands } from '../features/grant-admin/cli/declare.ts'
 import { historyCommands } from '../features/history/cli/declare.ts'
-import { storeCommands } from '../features/store/cli/declare.ts'
+import { storeCommands } from '../patterns/entity/store/cli/declare.ts'
 // Importing index.ts would make --help load the library.
 import { GREENROOM_VERSION } from '../node/system/version.ts'
 import { controlCommands } from './declare/control.ts'

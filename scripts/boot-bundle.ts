@@ -10,11 +10,17 @@ import { libraryScript, LOADER, TRACED } from './bundle/library-script.ts'
 import { writeLoader } from './bundle/write-loader.ts'
 
 /** The modules that a child may import. */
-const LIBRARY = ['index', 'testing/index', '{node,rpc,discovery,telemetry,nursery,features,patterns,startup}/**/*']
+const LIBRARY = [
+  'index',
+  'testing/index',
+  '{node,rpc,discovery,telemetry,nursery,features,patterns}/**/*',
+  'startup/*',
+  'startup/{runtime,root,child}/**/*',
+]
 /** The command's entry point. Its lazy imports become separate files. */
 const COMMAND = 'cli/main'
 /** The command's own modules, and those that features add to it. */
-const OF_COMMAND = /^[\\/](features[\\/][^\\/]+[\\/])?cli[\\/]/
+const OF_COMMAND = /^[\\/]((features|patterns)[\\/].+[\\/])?cli[\\/]/
 /** Packages that Node loads: the command's, which starts without the others, and those that few processes use. */
 const LEFT_TO_NODE = new Set([
   'commander',

@@ -24,9 +24,9 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   rpc: ['stats', 'codec', ['wire', 'flow', 'functions', 'access', 'streams'], 'guest', 'tracing', ['callee', 'caller']],
   discovery: ['records', 'core', 'rendezvous', 'shell', 'seeds', 'lookup', 'arbiter', 'admission'],
   nursery: ['events', 'process', 'runtime', 'placement', 'spawn', 'supervision', 'inspect'],
-  features: ['store', 'grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
+  features: ['grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
   patterns: ['operators', 'service'],
-  startup: ['runtime', 'root', 'child'],
+  startup: ['bundle', 'runtime', 'root', 'child'],
   cli: ['output', 'input', 'mesh', 'model', 'nng', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
 }
 
@@ -84,5 +84,5 @@ export const IMPORT_ORDER: readonly OxlintOverride[] = [
     ),
   ),
   // A feature's commands belong to the command's layer.
-  restrictImports('features/*/cli/**', forbiddenIn('cli')),
+  restrictImports('{features,patterns}/**/cli/**', forbiddenIn('cli')),
 ]

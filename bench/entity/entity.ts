@@ -3,8 +3,15 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type BulkStore, type DumpEntry, pack, pathOf, STORE_PAGE, toBytes } from '../../features/store/format.ts'
-import { openStore } from '../../features/store/open-store.ts'
+import {
+  type BulkStore,
+  type DumpEntry,
+  pack,
+  pathOf,
+  STORE_PAGE,
+  toBytes,
+} from '../../patterns/entity/store/format.ts'
+import { openStore } from '../../patterns/entity/store/open-store.ts'
 import { type Nursery, openNursery, type Portal, run } from '../../index.ts'
 import { startPostgres } from '../../test/support/postgres.ts'
 import { type Reading, serve } from '../driver.ts'

@@ -1,5 +1,5 @@
 import { types } from 'node:util'
-import { pathOf, storedText } from '../../features/store/format.ts'
+import { pathOf, storedText } from './store/format.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'

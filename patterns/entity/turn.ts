@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { pack } from '../../features/store/format.ts'
+import { pack } from './store/format.ts'
 import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isPortal } from '../../rpc/access/loans.ts'

@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 import { Script } from 'node:vm'
 import type { Plugin } from 'rolldown'
 import { parseAst } from 'rolldown/parseAst'
-import { type Edit, edited, nameOf, toAscii } from './edit-code.ts'
+import { type Edit, edited, nameOf, toAscii } from '../../startup/bundle/edit-code.ts'
 
 type Program = ReturnType<typeof parseAst>
 type Statement = Program['body'][number]

@@ -3,10 +3,10 @@ import { createHash } from 'node:crypto'
 import { readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'rolldown'
-import { findPackage, folderOf, type Header } from './installed-packages.ts'
+import { findPackage, folderOf, type Header } from '../../startup/bundle/installed-packages.ts'
 import { LOADER } from './library-script.ts'
 import { licenceNotices } from './licence-notices.ts'
-import type { Entries } from './link-packages.ts'
+import type { Entries } from '../../startup/bundle/link-packages.ts'
 
 /** Writes the bundle's loader and linker, the packages as they are installed now, and their licences. */
 export async function writeLoader(to: string, entries: Entries): Promise<void> {
@@ -25,6 +25,6 @@ export async function writeLoader(to: string, entries: Entries): Promise<void> {
 }
 
 async function write(source: string, file: string, define: Record<string, string>): Promise<void> {
-  const input = join(import.meta.dirname, source)
+  const input = join(import.meta.dirname, '../../startup/bundle', source)
   await build({ input, platform: 'node', transform: { define }, output: { file, comments: false } })
 }

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { execute } from '../support/installed.ts'
 import { writeFiles } from './support/workspace.ts'
 
-const LINKER = new URL('../../scripts/bundle/link-packages.ts', import.meta.url).href
+const LINKER = new URL('../../startup/bundle/link-packages.ts', import.meta.url).href
 const LINKED = `import { linkPackages } from '${LINKER}'
 const script = (0, eval)(linkPackages(import.meta.dirname, { a: ['result'] }, false))
 console.log(JSON.stringify(await script().a().result))`

@@ -3,7 +3,7 @@ import { appendFile, cp, readFile, realpath, rm, writeFile } from 'node:fs/promi
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
-import type { Header } from '../../scripts/bundle/installed-packages.ts'
+import type { Header } from '../../startup/bundle/installed-packages.ts'
 import { checkout as root, execute, INSTALL_MS, installTools, newProject, packedTarball } from '../support/installed.ts'
 import { COMMAND, describeOnNode, sceneLimit } from './support/on-node.ts'
 import { expectTelemetry, sdkPackages } from './support/opentelemetry.ts'

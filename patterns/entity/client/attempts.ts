@@ -1,4 +1,4 @@
-import { StoreFailed } from '../../../features/store/store.ts'
+import { StoreFailed } from '../store/store.ts'
 import { backoffMs, jitter } from '../../../node/async/backoff.ts'
 import { pause } from '../../../node/async/wait-at-most.ts'
 import {

@@ -1,5 +1,5 @@
-import { pack } from '../../../features/store/format.ts'
-import { StoreFailed } from '../../../features/store/store.ts'
+import { pack } from '../store/format.ts'
+import { StoreFailed } from '../store/store.ts'
 import { Condition } from '../../../node/async/condition.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../../node/scopes/clock.ts'

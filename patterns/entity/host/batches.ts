@@ -1,15 +1,8 @@
 // Gathers the loads and commits of many keys, so that each costs a share of one request to the store.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { toBytes } from '../../../features/store/format.ts'
-import type {
-  Store,
-  StoredReceipt,
-  StoredTimer,
-  StoreRequest,
-  StoreResult,
-  StoreWrite,
-} from '../../../features/store/store.ts'
-import { StoreFailed } from '../../../features/store/store.ts'
+import { toBytes } from '../store/format.ts'
+import type { Store, StoredReceipt, StoredTimer, StoreRequest, StoreResult, StoreWrite } from '../store/store.ts'
+import { StoreFailed } from '../store/store.ts'
 import { Condition } from '../../../node/async/condition.ts'
 import { Semaphore } from '../../../node/async/semaphore.ts'
 import { describeError, LimitExceeded } from '../../../node/errors/errors.ts'

@@ -1,5 +1,5 @@
-import { fromBytes, pack, toBytes, unpack } from '../../../features/store/format.ts'
-import type { Store, StoredReceipt, StoreResult, StoreWrite, TimerEntry } from '../../../features/store/store.ts'
+import { fromBytes, pack, toBytes, unpack } from '../store/format.ts'
+import type { Store, StoredReceipt, StoreResult, StoreWrite, TimerEntry } from '../store/store.ts'
 import { pause } from '../../../node/async/wait-at-most.ts'
 import { InvalidArgument, NotExposed } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'

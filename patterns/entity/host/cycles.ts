@@ -1,4 +1,4 @@
-import { splitPath } from '../../../features/store/format.ts'
+import { splitPath } from '../store/format.ts'
 import { backoffMs } from '../../../node/async/backoff.ts'
 import { pause, waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'

@@ -1,15 +1,7 @@
 import { MAX_GROUPS } from '../../../discovery/records/metadata.ts'
-import {
-  escapeText,
-  fromBytes,
-  pathOf,
-  splitPath,
-  storedText,
-  TIMER_PREFIX,
-  unescapeText,
-} from '../../../features/store/format.ts'
-import { openActorStore } from '../../../features/store/open-store.ts'
-import type { Store, StoredRow, TimerEntry } from '../../../features/store/store.ts'
+import { escapeText, fromBytes, pathOf, splitPath, storedText, TIMER_PREFIX, unescapeText } from '../store/format.ts'
+import { openActorStore } from '../store/open-store.ts'
+import type { Store, StoredRow, TimerEntry } from '../store/store.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../../node/errors/errors.ts'

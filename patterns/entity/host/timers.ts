@@ -1,5 +1,5 @@
-import { PURGE_SLICE, splitPath, STORE_PAGE } from '../../../features/store/format.ts'
-import type { Store, TimerEntry } from '../../../features/store/store.ts'
+import { PURGE_SLICE, splitPath, STORE_PAGE } from '../store/format.ts'
+import type { Store, TimerEntry } from '../store/store.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { backoffMs } from '../../../node/async/backoff.ts'
 import { Condition } from '../../../node/async/condition.ts'

@@ -7,8 +7,8 @@ import {
   TIMER_PREFIX,
   toBytes,
   unpack,
-} from '../../../features/store/format.ts'
-import type { StoredTimer } from '../../../features/store/store.ts'
+} from '../store/format.ts'
+import type { StoredTimer } from '../store/store.ts'
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import * as option from '../../../node/input/option-types.ts'
 import { showGiven } from '../../../node/input/read-options.ts'

@@ -25,7 +25,7 @@ describe('the compile cache of the boot script', () => {
     cache = join(folder, 'compile-cache')
     home = join(folder, 'home')
     for (const file of ['cached-script.ts', 'cache-folder.ts'])
-      copyFileSync(new URL(`../../../scripts/bundle/${file}`, import.meta.url), join(folder, file))
+      copyFileSync(new URL(`../../../startup/bundle/${file}`, import.meta.url), join(folder, file))
     writeFileSync(join(folder, 'library.js'), SCRIPT)
     writeFileSync(
       join(folder, 'boot.mjs'),

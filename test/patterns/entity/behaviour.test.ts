@@ -1,4 +1,4 @@
-import { newFile } from '../../features/store/support.ts'
+import { newFile } from './store/support.ts'
 import { entityBehaviour, sharedStoreBehaviour } from './behaviour.ts'
 
 entityBehaviour('memory', () => 'memory:')

@@ -1,5 +1,5 @@
 import { describe, expect, expectTypeOf, test } from 'vitest'
-import { openStore } from '../../../features/store/open-store.ts'
+import { openStore } from '../../../patterns/entity/store/open-store.ts'
 import {
   currentActor,
   entity,
@@ -14,7 +14,7 @@ import {
   StoreFailed,
 } from '../../../index.ts'
 import { fakeClock, openTestMesh } from '../../../testing/index.ts'
-import { newFile, receipt, write } from '../../features/store/support.ts'
+import { newFile, receipt, write } from './store/support.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'

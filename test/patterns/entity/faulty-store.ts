@@ -1,6 +1,6 @@
 // A store module in memory, whose commits a test can intercept.
 import { randomUUID } from 'node:crypto'
-import { openMemory } from '../../../features/store/memory.ts'
+import { openMemory } from '../../../patterns/entity/store/memory.ts'
 import type { Store } from '../../../index.ts'
 
 type Fault = (commit: () => Promise<string[]>) => Promise<string[]>

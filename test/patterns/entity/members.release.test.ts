@@ -1,7 +1,7 @@
 // Members in processes of their own.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Nursery, openNursery, run } from '../../../index.ts'
-import { newFile } from '../../features/store/support.ts'
+import { newFile } from './store/support.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'

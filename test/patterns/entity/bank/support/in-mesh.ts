@@ -1,7 +1,7 @@
 // The bank in a test mesh. The seed fixes the orders and the faults, not the scheduling.
 import { randomUUID } from 'node:crypto'
-import { openStore } from '../../../../../features/store/open-store.ts'
-import type { Store } from '../../../../../features/store/store.ts'
+import { openStore } from '../../../../../patterns/entity/store/open-store.ts'
+import type { Store } from '../../../../../patterns/entity/store/store.ts'
 import { cutOff, openTestMesh, type TestActor } from '../../../../../testing/index.ts'
 import { seeded, shuffled, wholeBetween } from '../../../../simulator/rng.ts'
 import { eventually } from '../../../../support/eventually.ts'

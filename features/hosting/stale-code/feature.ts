@@ -1,0 +1,67 @@
+import { InvalidArgument } from '../../../node/errors/errors.ts'
+import { readEnv } from '../../../node/input/environment.ts'
+import * as option from '../../../node/input/option-types.ts'
+import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { type Feature, LazyState, settingsOf } from '../../../nursery/runtime/feature.ts'
+import { serveWith } from '../../../rpc/functions/define-builtin.ts'
+import { shipsCode } from '../../code/feature.ts'
+import { COMPARE_CODE } from './builtins.ts'
+import type { HostCopies } from './host-copies.ts'
+import type { OwnerCheck } from './owner-check.ts'
+
+export interface StaleCodeFeatureOptions {
+  /**
+   * What to do when a host's copy of a module, or of your files that it imports, differs from this program's or cannot
+   * be compared. `'refuse'` warns and tries the next host, and `'allow'` compares nothing. Children and placed actors
+   * inherit it. Default `GREENROOM_STALE_CODE`, or else `'warn'`.
+   */
+  readonly staleCode?: 'warn' | 'refuse' | 'allow'
+}
+
+interface StaleCodeSettings {
+  readonly staleCode?: StaleCodeFeatureOptions['staleCode'] | undefined
+}
+
+const policy = option.oneOf(['warn', 'refuse', 'allow'])
+
+const checks = new LazyState<OwnerCheck>(async () => (await import('./owner-check.ts')).OwnerCheck)
+const copies = new LazyState<HostCopies>(async () => (await import('./host-copies.ts')).HostCopies)
+/** The actors that have begun a comparison beside a start. */
+const comparing = new WeakSet<ActorRuntime>()
+
+/** Compares the code that is installed on a host with the owner's. */
+export const staleCode: Feature<StaleCodeFeatureOptions, StaleCodeSettings, StaleCodeSettings> = {
+  options: { staleCode: policy },
+  configure(options) {
+    const given = options.staleCode ?? readEnv('GREENROOM_STALE_CODE')?.toLowerCase()
+    return given === undefined ? {} : { staleCode: policy(given, 'GREENROOM_STALE_CODE') }
+  },
+  inherit: (own, _runtime, sent) => ({ staleCode: (sent ?? own).staleCode }),
+  placement: {
+    prepare(attempt, runtime) {
+      const { staleCode: chosen = 'warn' } = settingsOf<StaleCodeSettings>(runtime)
+      const { modules } = attempt.spec
+      if (chosen === 'allow' || modules.every((one) => typeof one === 'string') || shipsCode(runtime, modules))
+        return undefined
+      const loading = checks.load(runtime)
+      if (chosen === 'refuse') return loading.then(async (check) => await check.requireSame(attempt))
+      // A warning need not delay the boot. `childReady` waits for it, and reports a failure to load.
+      comparing.add(runtime)
+      loading.then((check) => check.begin(attempt)).catch(() => {})
+      return undefined
+    },
+    send: (child) => ({ staleCode: child.staleCode }),
+    read: (order) => (order.staleCode === undefined ? {} : { staleCode: policy(order.staleCode, 'staleCode') }),
+  },
+  builtins: [serveWith(copiesOf, COMPARE_CODE, (loaded, ...call) => loaded.compare(...call))],
+  vitals: (runtime) => copies.of(runtime)?.vitals(),
+  childReady: ({ process }, runtime) =>
+    process.host !== undefined && comparing.has(runtime)
+      ? checks.load(runtime).then(async (check) => await check.finish(process))
+      : undefined,
+}
+
+async function copiesOf(runtime: ActorRuntime): Promise<HostCopies> {
+  if (settingsOf<{ hosting: object }>(runtime).hosting !== undefined) return await copies.load(runtime)
+  throw new InvalidArgument(`${runtime.self.name} does not host actors (allowSpawn is off)`)
+}

@@ -1,0 +1,131 @@
+// What entities need of a database. docs/store-format.md describes how the built-in stores keep it.
+import { GreenroomError } from '../../../node/errors/errors.ts'
+
+/**
+ * The durable storage of entities. All text is well formed and has no NUL, and is ordered by its UTF-8 bytes. Times are
+ * milliseconds since 1970. Every method rejects with {@link StoreFailed} within a bounded time.
+ */
+export interface Store extends AsyncDisposable {
+  /** 1 to 64 letters, digits, `-` or `_`. It is chosen at random with the data, and stored with it. */
+  readonly id: string
+  /** Names the store in messages. It has no password. */
+  readonly location: string
+  /** Returns one result for each request, in order. The parts of a result come from one snapshot. */
+  load(wanted: readonly StoreRequest[]): Promise<StoreResult[]>
+  /**
+   * Applies each write whole or not at all, and returns the paths of those that it applied. They are durable by then.
+   * A path occurs at most once. After a rejection, any of them may have been applied.
+   */
+  commit(writes: readonly StoreWrite[]): Promise<string[]>
+  /** Returns the first 1,000 timers of these kinds with `due <= until`, ordered by `due` and `id`. */
+  due(kinds: readonly string[], until: number, after?: Pick<StoredTimer, 'due' | 'id'>): Promise<TimerEntry[]>
+  /** Returns up to 1,000 timers of these kinds with `attempts > 0`. */
+  failing(kinds: readonly string[]): Promise<TimerEntry[]>
+  /** Sets a timer's `due`, `attempts` and `error`, unless it is gone or has another `id` by now. */
+  postpone(timer: TimerEntry): Promise<void>
+  /**
+   * Returns the first rows whose paths begin with `prefix` and come after the path `after`, in order. A page has at
+   * most 1,000 rows, and ends with the row that passes 4 MiB. Only an empty page means the end.
+   */
+  list(prefix: string, after?: string): Promise<StoredRow[]>
+  /**
+   * Deletes up to 5,000 receipts with `expires <= before`, the oldest first. In the same transaction it raises `purged`
+   * to the highest `expires` among them. Returns their number.
+   */
+  purge(before: number): Promise<number>
+}
+
+/** The state of one entity. */
+export interface StoredRow {
+  /** `kind/key`. */
+  readonly path: string
+  /** A random integer, 1 to 2^52. */
+  readonly rev: number
+  /** The number of migrations that the state has had. */
+  readonly version: number
+  readonly state: Uint8Array
+}
+
+/** Shows that a call has committed. `id` and `path` identify it. */
+export interface StoredReceipt {
+  readonly id: string
+  readonly expires: number
+  readonly result: Uint8Array
+}
+
+/** A timer or a send, without its body. `path` and `name` identify it. */
+export interface TimerEntry {
+  readonly path: string
+  /** `timer:` and the user's name, or `send:` and the id. */
+  readonly name: string
+  /** Unique. It changes when a timer is set again. */
+  readonly id: string
+  readonly due: number
+  /** How often it has failed. */
+  readonly attempts: number
+  /** The last failure, or an empty string. */
+  readonly error: string
+}
+
+/** A call that is due later. */
+export interface StoredTimer extends TimerEntry {
+  /** The encoded array of the function's name and its arguments. */
+  readonly body: Uint8Array
+}
+
+/** What to load of one entity. */
+export interface StoreRequest {
+  readonly path: string
+  /** The id of a receipt. */
+  readonly id?: string | undefined
+  /** The name of a timer. */
+  readonly timer?: string | undefined
+  /** If the row has this revision, its state is left out. */
+  readonly knownRev?: number | undefined
+}
+
+/** The answer to a {@link StoreRequest}. Without a row, `rev` and `version` are 0. */
+export interface StoreResult {
+  readonly rev: number
+  readonly version: number
+  readonly state: Uint8Array | undefined
+  /** The `result` of the receipt. */
+  readonly receipt: Uint8Array | undefined
+  readonly timer: StoredTimer | undefined
+  /** The highest `expires` of any purged receipt, or 0. */
+  readonly purged: number
+}
+
+/**
+ * The changes of one entity. A store refuses them if the row's revision is not `base`, if one of the receipts exists, or
+ * if one has `expires <= purged`.
+ */
+export interface StoreWrite {
+  readonly path: string
+  /** The revision that was read; 0 if there was no row. */
+  readonly base: number
+  /** The new revision. `base` leaves the row as it is, and otherwise 0 deletes it. The rest applies in either case. */
+  readonly rev: number
+  readonly version: number
+  /** Set unless the row is left or deleted. */
+  readonly state: Uint8Array | undefined
+  readonly receipts: readonly StoredReceipt[]
+  /** Whether to delete the timers of this path whose names begin with `timer:`. It does not affect `setTimers`. */
+  readonly clearsTimers: boolean
+  /** The names of timers of this path to delete. None of them is in `setTimers`. */
+  readonly deleteTimers: readonly string[]
+  /** Timers to insert or replace. A send has the path of its target. */
+  readonly setTimers: readonly StoredTimer[]
+}
+
+/** The store of entities is down, full, damaged or too new. The message names the cure. Code `STORE_FAILED`. */
+export class StoreFailed extends GreenroomError {
+  /** Whether it may pass by itself, as a restart or a lock does. Calls are then repeated until their deadline. */
+  readonly isTransient: boolean
+
+  constructor(message: string, options: ErrorOptions & { readonly isTransient?: boolean } = {}) {
+    const { isTransient = false, ...rest } = options
+    super('STORE_FAILED', message, rest)
+    this.isTransient = isTransient
+  }
+}
