@@ -1,7 +1,7 @@
 import './node/system/check-node-version.ts'
 import './node/system/check-launcher.ts'
 
-// docs/api.md is generated from these exports. Each `# Title` below starts one of its sections.
+// docs/reference/api.md is generated from these exports. Each `# Title` below starts one of its sections.
 
 // # Roots
 export { run, type RunOptions } from './startup/root/run.ts'
@@ -18,7 +18,7 @@ export type { StartMethod } from './nursery/events/start-method.ts'
 export type { StackPolicy } from './rpc/wire/tree-auth.ts'
 
 // # Nurseries
-// See docs/actors.md and docs/supervision.md.
+// See docs/guides/actors.md and docs/guides/supervision.md.
 export { openNursery, type LocalTask, type Nursery } from './nursery/nursery.ts'
 export type { ActorOptions, NurseryOptions, OneShotOptions, TaskOptions } from './nursery/nursery-options.ts'
 export type { Backoff, RestartPolicy, Strategy } from './nursery/supervision/restart-policy.ts'
@@ -35,7 +35,7 @@ export {
 } from './nursery/events/report.ts'
 
 // # Calls
-// See docs/calls.md.
+// See docs/guides/calls.md.
 export { expose, type AnyFunction, type ExposedModule, type FunctionKind } from './rpc/functions/exposed.ts'
 export type { Portal } from './rpc/caller/portal.ts'
 export type { CallOptions } from './rpc/caller/call-options.ts'
@@ -45,7 +45,7 @@ export type { FunctionDescription } from './rpc/wire/protocol.ts'
 export type { ActorStats, CallStats, FunctionStats, Latency } from './node/actor/actor-stats.ts'
 
 // # Streams
-// See docs/streams.md and docs/operators.md.
+// See docs/guides/streams.md and docs/guides/operators.md.
 export type { RemoteStream } from './rpc/caller/remote-stream.ts'
 export type { Context, ContextStream } from './rpc/streams/context.ts'
 export type { RemoteContext } from './rpc/caller/remote-context.ts'
@@ -62,7 +62,7 @@ export { merge } from './patterns/operators/merge.ts'
 export { share, type SharedStream } from './patterns/operators/share.ts'
 
 // # Pools
-// See docs/pools.md.
+// See docs/guides/pools.md.
 export { openPool } from './patterns/pool/open-pool.ts'
 export type {
   Pool,
@@ -77,12 +77,12 @@ export type {
 } from './patterns/pool/pool-types.ts'
 
 // # Services
-// See docs/services.md.
+// See docs/guides/services.md.
 export { type Service, service, type ServiceResult, type ServiceStream } from './patterns/service/service.ts'
 export type { ServiceOptions } from './patterns/service/service-options.ts'
 
 // # Entities
-// See docs/entities.md and docs/stores.md.
+// See docs/guides/entities.md and docs/operations/stores.md.
 export { entity } from './patterns/entity/entity.ts'
 export type {
   Entity,
@@ -106,12 +106,12 @@ export {
 } from './patterns/entity/store/store.ts'
 
 // # Topics
-// See docs/topics.md.
+// See docs/guides/topics.md.
 export type { TopicSubscribeOptions } from './patterns/topic/subscription.ts'
 export { topic, type Topic } from './patterns/topic/topic.ts'
 
 // # Cancellation
-// See docs/cancellation.md.
+// See docs/guides/cancellation.md.
 export {
   cancelScope,
   failAfter,
@@ -125,7 +125,7 @@ export { currentSignal } from './node/scopes/cancel-scope.ts'
 export type { CallRef } from './node/scopes/cancel-scope.ts'
 
 // # Finding actors
-// See docs/finding.md.
+// See docs/guides/finding.md.
 export { findActor, findActors, waitForActor } from './discovery/lookup/find.ts'
 export { watchActors, type ActorChange } from './discovery/lookup/watch.ts'
 export { joinGroup, groupMembers, watchGroup, type GroupMembership } from './discovery/lookup/groups.ts'
@@ -151,7 +151,7 @@ export { knownMeshes, type KnownMesh } from './discovery/admission/known-meshes.
 export { rotateSecret, type RotateResult, type RotateOptions } from './discovery/admission/rotate-secret.ts'
 
 // # Grants
-// See docs/grants.md.
+// See docs/operations/grants.md.
 export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './features/grant-admin/grants.ts'
 export type { GrantInfo } from './features/grants/grant-info.ts'
 export type {
@@ -163,7 +163,7 @@ export type {
 } from './features/grant-admin/grant-options.ts'
 
 // # Observing
-// `events` and `logs` yield a `Gap` where items may be missing; see docs/observing.md#when-a-root-fails.
+// `events` and `logs` yield a `Gap` where items may be missing; see docs/operations/observing.md#when-a-root-fails.
 export { getConsoleLog, type Log, type LogLevel } from './node/actor/log.ts'
 export type { LogLine } from './node/actor/log-buffer.ts'
 export { setLogLevel, type LogLevelOptions } from './features/observer/set-log-level.ts'
@@ -214,7 +214,7 @@ export type { EntityStats } from './telemetry/entity-stats.ts'
 export type { PatternStats, PoolStats, ServiceStats, TopicStats } from './telemetry/pattern-stats.ts'
 
 // # History
-// See docs/history.md. The readers also work outside an actor.
+// See docs/operations/history.md. The readers also work outside an actor.
 export type { HistoryEntry } from './node/history/history-entry.ts'
 export { explainActor, readHistory, recordHistory, verifyHistory } from './features/history/history.ts'
 export type {
@@ -226,7 +226,7 @@ export type {
 } from './features/history/history-types.ts'
 
 // # Errors
-// See docs/errors.md.
+// See docs/reference/errors.md.
 export { registerError, type ErrorClass } from './node/errors/error-classes.ts'
 export {
   ActorDied,

@@ -18,7 +18,7 @@ import { topicCommands } from './declare/topics.ts'
 import { EXIT_CODES_HELP } from './command-error.ts'
 import { currentIo } from './io.ts'
 
-/** Every subcommand, in the order of `--help`. Completion and docs/cli.md follow from this list. */
+/** Every subcommand, in the order of `--help`. Completion and docs/reference/cli.md follow from this list. */
 const GROUPS: readonly CommandGroup[] = [
   inspectCommands,
   historyCommands,

@@ -2,7 +2,7 @@
 import * as errors from '../node/errors/errors.ts'
 
 // # greenroom/web
-// For browsers; see docs/web.md.
+// For browsers; see docs/guides/browsers.md.
 export { registerError } from '../node/errors/error-classes.ts'
 export {
   ActorDied,

@@ -134,7 +134,7 @@ export function judgeBoot(): Finding {
   return note(
     'boot',
     `actors load the installed modules, because ${reason}`,
-    'this is safe, but each start takes longer; see "Updating dependencies" in docs/install.md',
+    'this is safe, but each start takes longer; see "Updating dependencies" in docs/start/install.md',
   )
 }
 

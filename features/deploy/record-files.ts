@@ -1,4 +1,4 @@
-// The deployment records of a host: one file for each. docs/deployments.md describes the format.
+// The deployment records of a host: one file for each. docs/operations/deployments.md describes the format.
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { unescape } from 'node:querystring'

@@ -1,6 +1,6 @@
 import type { ActorRef } from '../errors/errors.ts'
 
-/** What an entry says. docs/history-format.md lists the fields of each type. */
+/** What an entry says. docs/internals/history-format.md lists the fields of each type. */
 export interface HistoryFact {
   /** Such as `spawned`, `cancel`, `ended`, `error`, `act` or `custom`. Later releases may add types. */
   readonly type: string

@@ -14,7 +14,7 @@ import * as v from '../../node/input/shapes.ts'
 /** A peer refuses this protocol if it has another version or does not host actors. */
 export const SPAWN_PROTOCOL = '/greenroom/spawn/1'
 
-/** Frame types from the owner, first element of each frame; docs/protocol.md has their shapes. */
+/** Frame types from the owner, first element of each frame; docs/internals/protocol.md has their shapes. */
 export const SPAWN = 1
 export const RESUME = 2
 export const END = 3

@@ -44,7 +44,7 @@ const LIST_OPTIONS: OptionTypes<EntityListOptions> = { prefix: option.string(), 
  * Declares a kind of entity: durable state under each key, with functions that run on it as transactions.
  *
  * Calls to one key run in turn, and each commits once, whatever dies. But **a function may run twice**, so effects on
- * the outside world belong in a timer, keyed by `self.callId`. See docs/entities.md.
+ * the outside world belong in a timer, keyed by `self.callId`. See docs/guides/entities.md.
  *
  * @param meta the module's own `import.meta`
  * @param kind 1 to 64 letters, digits, `_`, `.` or `-`. It is stored with the data, and is the functions' namespace.

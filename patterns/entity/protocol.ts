@@ -1,4 +1,4 @@
-// What callers and members of a kind send each other. See "Entities" in docs/protocol.md.
+// What callers and members of a kind send each other. See "Entities" in docs/internals/protocol.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 
 /** The default timeout of a call, and the timeout of a timer or send. @limit Entities */

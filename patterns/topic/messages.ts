@@ -1,4 +1,4 @@
-// What actors send each other for topics; see docs/protocol.md. A position counts one sender's messages on one topic.
+// What actors send each other for topics; see docs/internals/protocol.md. A position counts one sender's messages on one topic.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
 import { type Batch, isBatch } from './batch.ts'

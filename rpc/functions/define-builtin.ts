@@ -73,7 +73,7 @@ export type ValueBuiltin = Builtin<readonly Argument[], unknown, 'value'>
 
 /**
  * Declares a built-in. Export it from the `builtins.ts` of the feature that owns it. That file must not import the
- * implementation, because callers load it too. Its docstring becomes a row of docs/protocol.md.
+ * implementation, because callers load it too. Its docstring becomes a row of docs/internals/protocol.md.
  *
  * @example
  * export const GREET = defineBuiltin({

@@ -1,4 +1,4 @@
-// What a guest and its gateway add to the call protocol; see docs/protocol.md. Browsers run this file too.
+// What a guest and its gateway add to the call protocol; see docs/internals/protocol.md. Browsers run this file too.
 import { Cancelled, GreenroomError, ProtocolError, type RemoteActorError } from '../../node/errors/errors.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import type { Wire } from '../wire/wire.ts'

@@ -7,7 +7,7 @@ import { readCause } from '../../node/history/causes.ts'
 export const LANE_PROTOCOL = '/greenroom/lane/1'
 export const STREAM_PROTOCOL = '/greenroom/stream/1'
 
-/** Frame types of the call lane, first element of each frame; docs/protocol.md has their shapes. */
+/** Frame types of the call lane, first element of each frame; docs/internals/protocol.md has their shapes. */
 export const CALL = 1
 export const CANCEL = 2
 export const CANCEL_ACTOR = 3

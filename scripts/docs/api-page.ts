@@ -1,4 +1,4 @@
-// The sections of docs/api.md, from the entry files' exports and their docstrings.
+// The sections of docs/reference/api.md, from the entry files' exports and their docstrings.
 import { docstringOf, requireDocstring, sentencesOf, withoutExamples } from './docstring.ts'
 import { type Export, type Section, sectionsOf } from './exports.ts'
 import { code, replaceGenerated, table } from './markdown.ts'

@@ -1,4 +1,4 @@
-// The table of built-ins in docs/protocol.md, from their declarations and docstrings.
+// The table of built-ins in docs/internals/protocol.md, from their declarations and docstrings.
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -32,7 +32,7 @@ export async function declaredBuiltins(): Promise<Declared[]> {
 
 export async function withBuiltinTable(page: string): Promise<string> {
   const [before, after] = page.split(MARK)
-  if (after === undefined) throw new Error(`docs/protocol.md lacks the line ${MARK}`)
+  if (after === undefined) throw new Error(`docs/internals/protocol.md lacks the line ${MARK}`)
   const rows = (await declaredBuiltins()).map(rowOf)
   const head = ['Function', 'Arguments', 'Needs', 'Effect and result']
   return `${before}${MARK}\n\n${table(head, rows)}\n${after.replace(/^\n+(?:\|.*\n)*/, '')}`

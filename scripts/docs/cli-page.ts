@@ -1,4 +1,4 @@
-// The subcommand sections of docs/cli.md.
+// The subcommand sections of docs/reference/cli.md.
 import type { CommandUnknownOpts as Command, Option } from 'commander'
 import { greenroomCommand } from '../../cli/program.ts'
 import { code, replaceGenerated } from './markdown.ts'

@@ -1,4 +1,4 @@
-// Runs the examples of docs/cli.md on a real mesh of three roots and a resident root.
+// Runs the examples of docs/reference/cli.md on a real mesh of three roots and a resident root.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'

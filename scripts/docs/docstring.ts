@@ -26,7 +26,7 @@ function parse(comment: string): Docstring {
   }
 }
 
-/** Joins lines, and turns `{@link name}` into code and a path such as docs/pools.md into a link. */
+/** Joins lines, and turns `{@link name}` into code and a path such as docs/guides/pools.md into a link. */
 export function toMarkdown(text: string): string {
   return text
     .replaceAll(/\s+/g, ' ')

@@ -1,6 +1,6 @@
-// The tables of docs/limits.md, from the constants whose docstring ends in `@limit <section>`.
+// The tables of docs/reference/limits.md, from the constants whose docstring ends in `@limit <section>`.
 // `@limit <section>, with B C` puts the constants B and C of that file into the same row.
-// `@limit Option` gives no row, because docs/api.md or docs/cli.md shows the number with its option.
+// `@limit Option` gives no row, because docs/reference/api.md or docs/reference/cli.md shows the number with its option.
 // Nor does `@limit Internal`. `@limit Protocol` and `@limit Other` give only the name and the value.
 import { globSync, readFileSync } from 'node:fs'
 import { constantValue } from './constant-value.ts'
@@ -103,7 +103,7 @@ function checkThrownLimits(files: ReadonlyMap<string, string>, rows: readonly Ro
 }
 
 function untagged(path: string, name: string): Error {
-  return new Error(`${path}: ${name} is not in docs/limits.md. End its docstring with "@limit <section>".`)
+  return new Error(`${path}: ${name} is not in docs/reference/limits.md. End its docstring with "@limit <section>".`)
 }
 
 function cells({ constants, meaning }: Row): string[] {

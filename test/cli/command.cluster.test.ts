@@ -333,7 +333,7 @@ describe('completion', () => {
   })
 })
 
-describe('docs/cli.md', () => {
+describe('docs/reference/cli.md', () => {
   /** Paths of the fields that only one of two values has. The first item of a list in `a` must match some item in `b`. */
   const differences = (a: unknown, b: unknown, at = ''): string[] => {
     if (Array.isArray(a) && Array.isArray(b)) {
@@ -350,7 +350,7 @@ describe('docs/cli.md', () => {
         : [`${at}.${name}`],
     )
   }
-  const page = readFileSync(new URL('../../docs/cli.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/reference/cli.md', import.meta.url), 'utf8')
 
   test('a list item must match one of the documented shapes', () => {
     const shown = [{ arbiter: null }, { arbiter: { name: 'opera' } }]

@@ -12,8 +12,8 @@ function referenceOf(entry: string, other = ''): string {
   return apiPage('', [parseSource('sample/index.ts', `// # Sample\n${entry}`)])
 }
 
-test('docs/api.md names every value that the package exports, and every option that a root accepts', () => {
-  const page = readProjectFile('docs/api.md')
+test('docs/reference/api.md names every value that the package exports, and every option that a root accepts', () => {
+  const page = readProjectFile('docs/reference/api.md')
   const roots = page.slice(page.indexOf('## Roots'), page.indexOf('## Nurseries'))
   expect(Object.keys({ ...greenroom, ...testing }).filter((name) => !new RegExp(`\`${name}\\b`).test(page))).toEqual([])
   expect(Object.keys(MESH_OPTIONS).filter((name) => !new RegExp(`\n\\|\`${name}[:\`]`).test(roots))).toEqual([])

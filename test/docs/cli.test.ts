@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { greenroomCommand } from '../../cli/program.ts'
 import { EXAMPLES } from '../../scripts/docs/command-examples.ts'
 
-const page = readFileSync(new URL('../../docs/cli.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../docs/reference/cli.md', import.meta.url), 'utf8')
 const commands = greenroomCommand().commands.filter((one) => one.name() !== 'help')
 /** The section of one subcommand. */
 const sectionOf = (name: string): string =>
@@ -11,7 +11,7 @@ const sectionOf = (name: string): string =>
 
 const HIDDEN = ['--mesh', '--context', '--json']
 
-describe('docs/cli.md', () => {
+describe('docs/reference/cli.md', () => {
   test.each(commands.map((one) => [one.name(), one] as const))('has a section on %s, with its options', (name, one) => {
     const section = sectionOf(name)
     const options = one.options.map(({ long }) => long ?? '').filter((long) => !HIDDEN.includes(long))

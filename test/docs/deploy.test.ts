@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
-const files = ['docs/deploy.md', ...globSync('examples/deploy/*', { cwd: root })]
+const files = ['docs/operations/hosts.md', ...globSync('examples/deploy/*', { cwd: root })]
 const texts = new Map(files.map((file) => [file, readFileSync(join(root, file), 'utf8')]))
-const page = texts.get('docs/deploy.md')!
+const page = texts.get('docs/operations/hosts.md')!
 const sources = globSync('{node,nursery,features,startup,discovery,cli}/**/*.ts', { cwd: root })
   .map((file) => readFileSync(join(root, file), 'utf8'))
   .join('\n')

@@ -18,7 +18,7 @@ const PROXY_TIMEOUT_MS = 1.5 * WEBSOCKET_PING_MS
 
 /** Runs nginx in one process, with the server block of the guide. */
 async function startNginx({ directory }: Machines, host: Host): Promise<Tool> {
-  const guide = readFileSync(new URL('../../docs/websocket.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../docs/operations/websocket.md', import.meta.url), 'utf8')
   const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`)
   writeFileSync(
     join(directory, 'nginx.conf'),

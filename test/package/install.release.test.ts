@@ -1,4 +1,4 @@
-// The commands of docs/install.md, with the newest dependencies that the version ranges allow.
+// The commands of docs/start/install.md, with the newest dependencies that the version ranges allow.
 import { existsSync } from 'node:fs'
 import { cp, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-// Follows the last chapter of docs/tutorial.md on the installed package, with the commands that the page shows.
+// Follows the last chapter of docs/start/tutorial.md on the installed package, with the commands that the page shows.
 import { readFileSync } from 'node:fs'
 import { cp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { startProgram } from '../support/program.ts'
 
-const tutorial = readFileSync(join(checkout, 'docs/tutorial.md'), 'utf8')
+const tutorial = readFileSync(join(checkout, 'docs/start/tutorial.md'), 'utf8')
 const reason = whyNoNetwork() ?? whyNoPostgres() ?? (hasChromium ? undefined : 'needs chromium')
 const STEP_MS = 60_000
 const UP_ALPHA = 'greenroom up --mesh shop --name alpha --allow-code --detach'

@@ -1,4 +1,4 @@
-// Follows docs/tutorial.md on the installed package, with the programs and commands that the page shows.
+// Follows docs/start/tutorial.md on the installed package, with the programs and commands that the page shows.
 import { readFileSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -11,7 +11,7 @@ import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { type Program, startProgram } from '../support/program.ts'
 
-const page = readFileSync(new URL('../../docs/tutorial.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../docs/start/tutorial.md', import.meta.url), 'utf8')
 const reason = whyNoNetwork()
 const CALL = `greenroom call --mesh tutorial worker 'words#count' '"one two three"'`
 const TREE = 'greenroom tree --mesh tutorial service'

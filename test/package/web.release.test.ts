@@ -28,7 +28,7 @@ test("Vite builds the example to less than 120 KiB with gzip, without the actor'
 })
 
 test("the example and the guide type-check without Node's types", async () => {
-  const guide = await readFile(join(checkout, 'docs/web.md'), 'utf8')
+  const guide = await readFile(join(checkout, 'docs/guides/browsers.md'), 'utf8')
   const snippets = [...guide.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, code]) => code)
   // The guide's entity is not in the example.
   const cart = `export interface Cart { items: string[] }

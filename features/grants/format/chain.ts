@@ -1,4 +1,4 @@
-// A grant is a chain of signed links, each from the holder of the one before. docs/grant-format.md has the bytes.
+// A grant is a chain of signed links, each from the holder of the one before. docs/internals/grant-format.md has the bytes.
 import { createHash, randomBytes } from 'node:crypto'
 import { findInvitation, INVITATION_PREFIX, invitationLine } from '../../../node/input/find-invitation.ts'
 import * as v from '../../../node/input/shapes.ts'

@@ -1,4 +1,4 @@
-// A batch is a seal line followed by one line for each entry. The layout is fixed: see docs/history-format.md.
+// A batch is a seal line followed by one line for each entry. The layout is fixed: see docs/internals/history-format.md.
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { isSignedBy, signBytes } from '../../../discovery/records/signing.ts'

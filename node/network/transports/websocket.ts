@@ -57,7 +57,7 @@ async function connect(address: Multiaddr, { signal, onProgress }: DialTransport
 
 /**
  * `ws` masks byte by byte, at three times the cipher's cost, but skips a mask of zeros. Masks protect caches that
- * intercept plain HTTP, so they stay random on its port. See docs/security.md.
+ * intercept plain HTTP, so they stay random on its port. See docs/operations/security.md.
  */
 export function needsMask(url: string): boolean {
   const { protocol, port } = new URL(url)

@@ -1,4 +1,4 @@
-// What entities need of a database. docs/store-format.md describes how the built-in stores keep it.
+// What entities need of a database. docs/internals/store-format.md describes how the built-in stores keep it.
 import { GreenroomError } from '../../../node/errors/errors.ts'
 
 /**

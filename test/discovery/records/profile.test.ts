@@ -20,8 +20,9 @@ describe.each(Object.values(profiles))('the times of $name', (profile) => {
   })
 })
 
-test('docs/discovery.md gives the times of each profile', () => {
-  const [, table = ''] = /^## Profiles\n\n.*\n.*\n((?:\|.*\n)+)/m.exec(readProjectFile('docs/discovery.md')) ?? []
+test('docs/internals/discovery.md gives the times of each profile', () => {
+  const [, table = ''] =
+    /^## Profiles\n\n.*\n.*\n((?:\|.*\n)+)/m.exec(readProjectFile('docs/internals/discovery.md')) ?? []
   const units: Record<string, number> = { ms: 1, s: 1_000, min: 60_000 }
   const documented = table
     .trim()

@@ -203,7 +203,7 @@ test('history --type lists the documented types when a name is neither a type no
   const { code, stdout, stderr } = await greenroom('history', '--mesh', 'studio', '--type', 'deploy,exit,ended')
   expect({ code, stdout }).toEqual({ code: 0, stdout: expect.stringContaining('recorded deploy') })
   expect(stderr).toContain(`no built-in type is called 'exit': --type takes ${ENTRY_TYPES.join(', ')}`)
-  const guide = readFileSync(new URL('../../../docs/history-format.md', import.meta.url), 'utf8')
+  const guide = readFileSync(new URL('../../../docs/internals/history-format.md', import.meta.url), 'utf8')
   const table = /^\|`type`\|Meaning.*\n((?:\|.*\n)+)/im.exec(guide)![1]!
   expect(
     new Set(

@@ -1,4 +1,4 @@
-// A full disk, and the backup that docs/stores.md describes.
+// A full disk, and the backup that docs/operations/stores.md describes.
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { chownSync, mkdtempSync, rmSync } from 'node:fs'

@@ -15,7 +15,7 @@ import { plotsOf, readMeasured, withNewer } from './write-docs.ts'
 const docs = new URL('../../../docs/', import.meta.url)
 const page = readFileSync(new URL('discovery.md', docs), 'utf8')
 
-describe('docs/discovery.md and the README', () => {
+describe('docs/internals/discovery.md and the README', () => {
   test('show the latest measurements, each row for at least its default sizes', () => {
     const measured = readMeasured()
     expect(page).toContain(summaryOf(measured))

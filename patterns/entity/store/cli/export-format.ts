@@ -1,4 +1,4 @@
-// The lines of an export. docs/store-format.md describes them.
+// The lines of an export. docs/internals/store-format.md describes them.
 import { randomInt } from 'node:crypto'
 import { CommandError, EXIT } from '../../../../cli/command-error.ts'
 import { parseJson } from '../../../../cli/input/parse-json.ts'
