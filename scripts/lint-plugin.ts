@@ -1,0 +1,39 @@
+// The project's own lint rules. oxlint.config.ts turns them on.
+
+/** The part of a syntax tree's node that the rules read. */
+interface SyntaxNode {
+  readonly type: string
+  readonly parent: SyntaxNode
+  /** Set in a `for` statement: its condition. */
+  readonly test?: SyntaxNode | null
+}
+
+interface RuleContext {
+  report(problem: { node: SyntaxNode; message: string }): void
+}
+
+type Visitors = Record<string, (node: SyntaxNode) => void>
+
+/** Forbids the comma operator, and any use of an assignment's value. Both hide an effect inside another statement. */
+function checkOneEffect(context: RuleContext): Visitors {
+  return {
+    SequenceExpression(node) {
+      context.report({ node, message: 'Do not use the comma operator: give each effect a statement of its own.' })
+    },
+    AssignmentExpression(node) {
+      if (standsAlone(node)) return
+      context.report({ node, message: 'Do not use the value of an assignment: make it a statement of its own.' })
+    },
+  }
+}
+
+function standsAlone(assignment: SyntaxNode): boolean {
+  const { parent } = assignment
+  if (parent.type === 'ForStatement') return parent.test !== assignment
+  return parent.type === 'ExpressionStatement'
+}
+
+export default {
+  meta: { name: 'greenroom' },
+  rules: { 'one-effect': { create: checkOneEffect } },
+}
