@@ -94,8 +94,12 @@ function execute(command, args, cwd) {
     const shell = windows && command === 'npm'
     const [file, words] = shell ? [[command, ...args].join(' '), []] : [command, args]
     const child = spawn(file, words, { cwd, shell, env: machineEnvironment(), stdio: ['ignore', 'pipe', 'pipe'] })
-    child.stdout.on('data', (chunk) => (output += chunk))
-    child.stderr.on('data', (chunk) => (output += chunk))
+    child.stdout.on('data', (chunk) => {
+      output += chunk
+    })
+    child.stderr.on('data', (chunk) => {
+      output += chunk
+    })
     child.on('error', (error) => resolve({ ok: false, output: String(error) }))
     child.on('close', (code) => resolve({ ok: code === 0, output }))
     running = child

@@ -65,7 +65,9 @@ describe('the bounds of the command', () => {
       call: async (_what: string, _ms: number, brief: unknown) => void asked.push([id, brief]),
     })
     const sight = {
-      refresh: async () => void (looks += 1),
+      refresh: async () => {
+        looks += 1
+      },
       members: () => members,
       arbiter: () => null,
       portal,

@@ -66,7 +66,9 @@ describe.skipIf(reason !== undefined)(`an address change${reason === undefined ?
     const before = moving.address
     const calls = [a.call('h2', 20_000), a.call('actor2', 20_000), b.call('h1', 20_000)]
     let undisturbed = true
-    const between = c.call('h1', 60_000).finally(() => (undisturbed = false))
+    const between = c.call('h1', 60_000).finally(() => {
+      undisturbed = false
+    })
     between.catch(() => {})
     // they are under way
     await expectFoundEverywhere(members, names)

@@ -27,7 +27,9 @@ async function strangeSights(
 ): Promise<string[]> {
   const strange: string[] = []
   let over = false
-  const ended = during.finally(() => (over = true))
+  const ended = during.finally(() => {
+    over = true
+  })
   while (!over) {
     for (const sight of await Promise.all(of.map((member) => member.sight())))
       if (!names.every((name) => sight.actors.some((actor) => actor.name === name))) strange.push(namesIn(sight))

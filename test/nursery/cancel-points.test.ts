@@ -68,7 +68,9 @@ describe('every wait is a cancel point that throws the reason of its scope', () 
       await cancelScope(async (scope) => {
         scope.cancel()
         let others = false
-        setTimeout(() => (others = true), 1)
+        setTimeout(() => {
+          others = true
+        }, 1)
         for (let round = 0; round < 100_000 && !others; round++) await wait(portal).catch(() => {})
         expect(others).toBe(true)
       })
@@ -116,7 +118,9 @@ describe('the result of', () => {
         scope.cancel('the scene is over')
         expect(await waiting).toBe(scope.signal.reason)
         let others = false
-        setTimeout(() => (others = true), 1)
+        setTimeout(() => {
+          others = true
+        }, 1)
         for (let round = 0; round < 100_000 && !others; round++) await child.result().catch(() => {})
         expect(others).toBe(true)
       })

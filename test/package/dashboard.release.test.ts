@@ -12,7 +12,9 @@ let project: string
 let node: string
 
 useRuntimeDir()
-beforeAll(async () => void ([project, node] = await Promise.all([newProject(), nodeBinary('22.18.0')])), INSTALL_MS)
+beforeAll(async () => {
+  ;[project, node] = await Promise.all([newProject(), nodeBinary('22.18.0')])
+}, INSTALL_MS)
 afterAll(async () => await rm(project, { recursive: true, force: true }))
 
 test.each(['', 'modules'])(

@@ -120,7 +120,14 @@ describe.skipIf(reason !== undefined)(
           .map(({ host, state, behind }) => `${host.name} ${state}${behind ? ' behind' : ''}`)
           .join(', ')
       const until = async (expected: string): Promise<unknown> =>
-        await eventually(expected, async () => (expect(await states()).toBe(expected), true), STEP_MS)
+        await eventually(
+          expected,
+          async () => {
+            expect(await states()).toBe(expected)
+            return true
+          },
+          STEP_MS,
+        )
       expect(await deploy(hosts, 1, 'alpha', 'beta')).toMatchObject({ code: 0 })
 
       hosts.machines.network.killProcesses(hosts.host('beta'))

@@ -18,7 +18,9 @@ afterAll(async () => {
   await mesh[Symbol.asyncDispose]()
   await expectNothingLeft()
 })
-beforeEach(() => void (state.started = 0))
+beforeEach(() => {
+  state.started = 0
+})
 
 type Signalled = { readonly signal: AbortSignal }
 type Call = (outer: Signalled, inner: Signalled, pool: Pool) => Promise<unknown>

@@ -155,8 +155,13 @@ export class Network {
     for (let copy = 0; copy < copies; copy++) {
       let at = now + link.distance + this.jitter(from.place, to.place)
       if (weather !== undefined && weather.delay > 0) at += between(this.#rng, 0, weather.delay)
-      else if (from === link.a) at = link.arrivalAtB = Math.max(at, link.arrivalAtB)
-      else at = link.arrivalAtA = Math.max(at, link.arrivalAtA)
+      else if (from === link.a) {
+        at = Math.max(at, link.arrivalAtB)
+        link.arrivalAtB = at
+      } else {
+        at = Math.max(at, link.arrivalAtA)
+        link.arrivalAtA = at
+      }
       this.#clock.at(at, () => {
         if (link.up || (link.last?.from === from && this.#clock.now <= link.last.until)) deliver()
       })

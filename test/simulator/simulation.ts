@@ -74,7 +74,9 @@ export class Simulation implements World {
     this.electorate = this.quorum === undefined ? 'elastic' : 'quorum'
     this.rng = seeded(seed)
     this.countBytes = options.countBytes === true
-    this.#stopped = new Stopped(this.clock, this.rng, () => (this.#troubleAt = this.now))
+    this.#stopped = new Stopped(this.clock, this.rng, () => {
+      this.#troubleAt = this.now
+    })
     this.#places = new Places(this.rng, options.skewed === true)
     this.#rendezvous = new Rendezvous(this.rng, options.seeds)
     this.#disks = new Disks(this.clock, this.rng, (actor, input) => this.give(actor, input))

@@ -89,7 +89,8 @@ export class SoakHost {
   }
 
   async #nextReply(what: string): Promise<unknown> {
-    const { promise, reject } = (this.#reply = Promise.withResolvers())
+    this.#reply = Promise.withResolvers()
+    const { promise, reject } = this.#reply
     const timer = setTimeout(() => reject(new Error(`'${what}' hangs on ${this.name}`)), COMMAND_MS)
     return await promise.finally(() => clearTimeout(timer))
   }

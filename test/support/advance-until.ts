@@ -15,7 +15,10 @@ export async function advanceUntil(
   maxMs = 60_000,
 ): Promise<number> {
   let isSettled = false
-  if (typeof goal !== 'function') void Promise.allSettled([goal]).then(() => (isSettled = true))
+  if (typeof goal !== 'function')
+    void Promise.allSettled([goal]).then(() => {
+      isSettled = true
+    })
   const isReached = typeof goal === 'function' ? goal : () => isSettled
   for (let ms = 0; ms <= maxMs; ms += STEP_MS) {
     await clock.advance(ms === 0 ? 0 : STEP_MS)

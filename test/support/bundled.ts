@@ -8,6 +8,7 @@ let bootFile: Promise<string | undefined> | undefined
  * take most of a short test's CPU time.
  */
 export async function bundled(): Promise<string[]> {
-  const boot = await (bootFile ??= findBootFile())
+  bootFile ??= findBootFile()
+  const boot = await bootFile
   return boot === undefined ? [] : ['--import', new URL('./bundled.mjs', pathToFileURL(boot)).href]
 }

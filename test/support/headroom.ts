@@ -19,7 +19,8 @@ const VARIABLE = 'TEST_HEADROOM'
  * in each file would depend on what its neighbour did in that instant.
  */
 function headroom(): number {
-  return Number((process.env[VARIABLE] ??= String(measure())))
+  process.env[VARIABLE] ??= String(measure())
+  return Number(process.env[VARIABLE])
 }
 
 /** A deadline, or a bound for a measured time, in milliseconds on an idle machine, scaled to this one. */

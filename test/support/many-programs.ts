@@ -76,7 +76,9 @@ export class ManyPrograms implements AsyncDisposable {
       env: { ...process.env, ...env },
       stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
     })
-    child.stderr?.on('data', (data) => (this.stderr += String(data)))
+    child.stderr?.on('data', (data) => {
+      this.stderr += String(data)
+    })
     this.#programs.push({ child, exited: once(child, 'exit') })
     const addresses = await this.#answerOf<string[]>(child)
     if (this.#seeds.length === 0) this.#seeds = addresses.filter((address) => address.includes('/tcp/'))

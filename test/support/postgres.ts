@@ -173,8 +173,16 @@ async function startServer([command = '', ...args]: string[], cwd: string, ready
   const child = spawn(command, args, { cwd, stdio: ['ignore', 'ignore', 'pipe'] })
   let log = ''
   let hasEnded = false
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (log = (log + text).slice(-10_000)))
-  child.on('error', (error) => (log += error.message)).on('close', () => (hasEnded = true))
+  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    log = (log + text).slice(-10_000)
+  })
+  child
+    .on('error', (error) => {
+      log += error.message
+    })
+    .on('close', () => {
+      hasEnded = true
+    })
   try {
     await eventually('the server is ready', () => hasEnded || ready.test(log), 30_000)
     if (hasEnded) throw new Error(`the server has ended: ${log}`)

@@ -19,7 +19,9 @@ export function startTool(...[command = '', ...args]: readonly string[]): Tool {
   const closed = once(child, 'close')
   let output = ''
   for (const stream of [child.stdout, child.stderr])
-    stream.setEncoding('utf8').on('data', (text: string) => (output += text))
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      output += text
+    })
   return {
     waitFor: async (pattern) =>
       await eventually(`${command} prints ${pattern}`, () => {

@@ -23,7 +23,9 @@ async function ask(path: string, method = 'GET', host?: string): Promise<{ statu
   const headers = host === undefined ? {} : { host }
   const asked = request({ hostname, port, path, method, headers, agent: false }, (response) => {
     let text = ''
-    response.setEncoding('utf8').on('data', (part: string) => (text += part))
+    response.setEncoding('utf8').on('data', (part: string) => {
+      text += part
+    })
     response.on('end', () => resolve({ status: response.statusCode ?? 0, text }))
   })
   asked.on('error', reject)

@@ -131,7 +131,9 @@ describe('a fake clock', () => {
       using clock = fakeClock()
       const sleeping = sleep(1_000)
       let other = false
-      setTimeout(() => (other = true), 1_000)
+      setTimeout(() => {
+        other = true
+      }, 1_000)
       await clock.advance(1_000)
       await sleeping
       expect(other).toBe(false)
@@ -244,7 +246,9 @@ describe('cutOff', () => {
     await donny.portal.run(hi)
     const partition = cutOff(donny)
     let answer: string | undefined
-    const call = donny.portal.run(hi).then((text) => (answer = text))
+    const call = donny.portal.run(hi).then((text) => {
+      answer = text
+    })
     const childs = await donny.act(() =>
       openNursery(async (nursery) => await (await nursery.runInActor({ name: 'child' }, hi)).result()),
     )

@@ -181,7 +181,13 @@ describe.skipIf(!hasChromium)('a page in Chromium (needs chromium)', () => {
       const controller = new AbortController()
       const news = mesh.topic<number>('news')
       let [missed, read] = [0, 1]
-      const slow = await news.subscribe({ buffer: 1, onLag: (count) => (missed += count), signal: controller.signal })
+      const slow = await news.subscribe({
+        buffer: 1,
+        onLag: (count) => {
+          missed += count
+        },
+        signal: controller.signal,
+      })
       const fast = await news.subscribe()
       await Promise.all(Array.from({ length: 100 }, (_, index) => news.publish(index)))
       for await (const message of fast) if (message === 99) break

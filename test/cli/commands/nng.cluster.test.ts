@@ -58,7 +58,9 @@ function rawClient(
   let received = ''
   socket
     .setEncoding('hex')
-    .on('data', (chunk: string) => (received += chunk))
+    .on('data', (chunk: string) => {
+      received += chunk
+    })
     .write(header, 'hex')
   const frame = (ids: string, body: string) =>
     (ids.length / 2 + body.length).toString(16).padStart(16, '0') + ids + hex(body)

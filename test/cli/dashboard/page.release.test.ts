@@ -25,7 +25,9 @@ async function stop(page: Page, name: 'Kill' | 'Cancel' | 'Drain', reason: strin
 describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
   let browser: Browser
   useRuntimeDir()
-  beforeAll(async () => void (browser = await launchBrowser()))
+  beforeAll(async () => {
+    browser = await launchBrowser()
+  })
   afterAll(async () => await browser.close())
 
   test(

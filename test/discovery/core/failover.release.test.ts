@@ -124,10 +124,12 @@ describe('when a partition of an elastic mesh heals', () => {
     const before = verdicts()
     mend()
     const missed = new Set<string>()
-    for (let ms = 0; ms < 20_000; ms += 5, pass(5))
+    for (let ms = 0; ms < 20_000; ms += 5) {
       for (const side of sides)
         for (const { id, core } of side)
           for (const other of side) if (core.registry.get(other.id) === undefined) missed.add(`${id} ${other.id}`)
+      pass(5)
+    }
     expect([...missed]).toEqual([])
     expect(verdicts()).toEqual(before)
     expect(roots.map(({ core }) => core.registry.rootCount)).toEqual(roots.map(() => 10))

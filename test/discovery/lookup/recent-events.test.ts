@@ -5,7 +5,12 @@ import type { Discovery, Observation } from '../../../discovery/shell/discovery.
 test('a root keeps recent mesh-wide events, but not events of its own links', () => {
   let tell: (observed: Observation) => void = () => {}
   const registry = { stored: () => undefined }
-  const discovery = { state: { registry }, onEvent: (listener: typeof tell) => (tell = listener) }
+  const discovery = {
+    state: { registry },
+    onEvent: (listener: typeof tell) => {
+      tell = listener
+    },
+  }
   const news = keepRecentEvents(discovery as unknown as Discovery)
   for (let term = 1; term <= MAX_KEPT_NEWS + 2; term++) {
     tell({ type: 'stands', term })

@@ -109,7 +109,10 @@ describe('a signed record', () => {
 
   // Security: Forge another actor's record
   test("does not open when it was signed with another actor's key", async () => {
-    const forged = await forge((fields) => (fields[3] = fields[6] = otherId))
+    const forged = await forge((fields) => {
+      fields[3] = otherId
+      fields[6] = otherId
+    })
     expect(() => openRecord(forged, 'demo')).toThrow(`the signature is not by ${otherId}`)
   })
 
@@ -129,42 +132,211 @@ describe('a signed record', () => {
 
 describe('every field is checked', () => {
   const bad: [string, (fields: unknown[]) => void, string][] = [
-    ['tag', (fields) => (fields[0] = 'other'), "not 'greenroom/record'"],
-    ['layout', (fields) => (fields[1] = 2), 'layout is 2, not 1'],
+    [
+      'tag',
+      (fields) => {
+        fields[0] = 'other'
+      },
+      "not 'greenroom/record'",
+    ],
+    [
+      'layout',
+      (fields) => {
+        fields[1] = 2
+      },
+      'layout is 2, not 1',
+    ],
     ['number of fields', (fields) => fields.push(1), '15 fields'],
-    ['mesh', (fields) => (fields[2] = 1), 'mesh is 1'],
-    ['peerId', (fields) => (fields[3] = 'QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N'), 'peerId is'],
-    ['spelling of peerId', (fields) => (fields[3] = peerIdFromPrivateKey(key).toCID().toString()), 'peerId is'],
-    ['name', (fields) => (fields[4] = ''), 'name has 0 bytes'],
-    ['long name', (fields) => (fields[4] = 'é'.repeat(129)), 'name has 258 bytes'],
-    ['parent', (fields) => (fields[5] = 'nobody'), 'parent is'],
-    ['parent of a root', (fields) => (fields[5] = otherId), 'a root has no parent'],
-    ['root of a child', (fields) => (fields[6] = otherId), 'a root has no parent'],
-    ['inc', (fields) => (fields[7] = -1), 'inc is -1'],
-    ['rev', (fields) => (fields[8] = 1.5), 'rev is 1.5'],
-    ['seq', (fields) => (fields[9] = 2 ** 53), 'seq is'],
-    ['addrs', (fields) => (fields[10] = 'x'), 'addrs is'],
-    ['number of addrs', (fields) => (fields[10] = Array(9).fill('/x')), 'addrs has 9 entries'],
-    ['an address', (fields) => (fields[10] = [1]), 'addrs[0] is 1'],
-    ['status', (fields) => (fields[11] = 'dead'), "status is 'dead'"],
-    ['modules', (fields) => (fields[12] = Array(65).fill('m')), 'modules has 65 entries'],
-    ['meta', (fields) => (fields[13] = null), 'meta is null, not a list'],
-    ['an entry of meta', (fields) => (fields[13] = [['tags']]), 'meta[0] has 1 fields, not 2'],
-    ['number of entries of meta', (fields) => (fields[13] = Array(33).fill(['a', 1])), 'meta has 33 entries'],
-    ['tags', (fields) => (fields[13] = [['tags', 'gpu']]), "meta.tags is 'gpu', not a list"],
-    ['a tag', (fields) => (fields[13] = [['tags', ['gpu', 1]]]), 'meta.tags[1] is 1'],
-    ['number of tags', (fields) => (fields[13] = [['tags', Array(33).fill('t')]]), 'meta.tags has 33 entries'],
-    ['a long tag', (fields) => (fields[13] = [['tags', ['t'.repeat(129)]]]), 'meta.tags[0] has 129 bytes'],
-    ['a group', (fields) => (fields[13] = [['groups', ['']]]), 'meta.groups[0] has 0 bytes'],
-    ['number of groups', (fields) => (fields[13] = [['groups', Array(17).fill('g')]]), 'meta.groups has 17 entries'],
-    ['version', (fields) => (fields[13] = [['version', 'v'.repeat(65)]]), 'meta.version has 65 bytes'],
+    [
+      'mesh',
+      (fields) => {
+        fields[2] = 1
+      },
+      'mesh is 1',
+    ],
+    [
+      'peerId',
+      (fields) => {
+        fields[3] = 'QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N'
+      },
+      'peerId is',
+    ],
+    [
+      'spelling of peerId',
+      (fields) => {
+        fields[3] = peerIdFromPrivateKey(key).toCID().toString()
+      },
+      'peerId is',
+    ],
+    [
+      'name',
+      (fields) => {
+        fields[4] = ''
+      },
+      'name has 0 bytes',
+    ],
+    [
+      'long name',
+      (fields) => {
+        fields[4] = 'é'.repeat(129)
+      },
+      'name has 258 bytes',
+    ],
+    [
+      'parent',
+      (fields) => {
+        fields[5] = 'nobody'
+      },
+      'parent is',
+    ],
+    [
+      'parent of a root',
+      (fields) => {
+        fields[5] = otherId
+      },
+      'a root has no parent',
+    ],
+    [
+      'root of a child',
+      (fields) => {
+        fields[6] = otherId
+      },
+      'a root has no parent',
+    ],
+    [
+      'inc',
+      (fields) => {
+        fields[7] = -1
+      },
+      'inc is -1',
+    ],
+    [
+      'rev',
+      (fields) => {
+        fields[8] = 1.5
+      },
+      'rev is 1.5',
+    ],
+    [
+      'seq',
+      (fields) => {
+        fields[9] = 2 ** 53
+      },
+      'seq is',
+    ],
+    [
+      'addrs',
+      (fields) => {
+        fields[10] = 'x'
+      },
+      'addrs is',
+    ],
+    [
+      'number of addrs',
+      (fields) => {
+        fields[10] = Array(9).fill('/x')
+      },
+      'addrs has 9 entries',
+    ],
+    [
+      'an address',
+      (fields) => {
+        fields[10] = [1]
+      },
+      'addrs[0] is 1',
+    ],
+    [
+      'status',
+      (fields) => {
+        fields[11] = 'dead'
+      },
+      "status is 'dead'",
+    ],
+    [
+      'modules',
+      (fields) => {
+        fields[12] = Array(65).fill('m')
+      },
+      'modules has 65 entries',
+    ],
+    [
+      'meta',
+      (fields) => {
+        fields[13] = null
+      },
+      'meta is null, not a list',
+    ],
+    [
+      'an entry of meta',
+      (fields) => {
+        fields[13] = [['tags']]
+      },
+      'meta[0] has 1 fields, not 2',
+    ],
+    [
+      'number of entries of meta',
+      (fields) => {
+        fields[13] = Array(33).fill(['a', 1])
+      },
+      'meta has 33 entries',
+    ],
+    [
+      'tags',
+      (fields) => {
+        fields[13] = [['tags', 'gpu']]
+      },
+      "meta.tags is 'gpu', not a list",
+    ],
+    [
+      'a tag',
+      (fields) => {
+        fields[13] = [['tags', ['gpu', 1]]]
+      },
+      'meta.tags[1] is 1',
+    ],
+    [
+      'number of tags',
+      (fields) => {
+        fields[13] = [['tags', Array(33).fill('t')]]
+      },
+      'meta.tags has 33 entries',
+    ],
+    [
+      'a long tag',
+      (fields) => {
+        fields[13] = [['tags', ['t'.repeat(129)]]]
+      },
+      'meta.tags[0] has 129 bytes',
+    ],
+    [
+      'a group',
+      (fields) => {
+        fields[13] = [['groups', ['']]]
+      },
+      'meta.groups[0] has 0 bytes',
+    ],
+    [
+      'number of groups',
+      (fields) => {
+        fields[13] = [['groups', Array(17).fill('g')]]
+      },
+      'meta.groups has 17 entries',
+    ],
+    [
+      'version',
+      (fields) => {
+        fields[13] = [['version', 'v'.repeat(65)]]
+      },
+      'meta.version has 65 bytes',
+    ],
     [
       'a repeated key of meta',
-      (fields) =>
-        (fields[13] = [
+      (fields) => {
+        fields[13] = [
           ['a', 'b'],
           ['a', 'c'],
-        ]),
+        ]
+      },
       'meta has a name twice',
     ],
   ]

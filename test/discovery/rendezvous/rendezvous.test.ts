@@ -306,7 +306,9 @@ describe('watching', () => {
     const [one, two] = [await open('demo', 60_000), await open()]
     for (const peerId of ['a', 'b', 'c']) await two.announce(announcement(peerId))
     let seen: Entry[] = []
-    one.watch((entries) => (seen = entries))
+    one.watch((entries) => {
+      seen = entries
+    })
     await expect.poll(() => seen, patience).toHaveLength(3)
     const openFile = vi.spyOn(fs, 'open')
     syncBuiltinESMExports()
@@ -325,7 +327,9 @@ describe('watching', () => {
     const mirror = new Rendezvous(one.folders.at(-1)!)
     opened.push(mirror)
     let addrs: string[] = []
-    one.watch((entries) => (addrs = entries.flatMap((entry) => entry.addrs)))
+    one.watch((entries) => {
+      addrs = entries.flatMap((entry) => entry.addrs)
+    })
     await mirror.announce({ ...announcement('b'), addrs: ['/old'] })
     await expect.poll(() => addrs, patience).toEqual(['/old'])
     await mirror.announce({ ...announcement('b'), addrs: ['/new'] })

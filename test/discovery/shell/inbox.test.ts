@@ -59,7 +59,10 @@ afterEach(() => {
 test('a small message is read at once', () => {
   // a clock that only this process moves: on a busy machine the turn may be over meanwhile
   let now = 0
-  vi.spyOn(performance, 'now').mockImplementation(() => (now += 0.01))
+  vi.spyOn(performance, 'now').mockImplementation(() => {
+    now += 0.01
+    return now
+  })
   expect(intake.receive('a', 'stream', page(1), 300)).toBe('taken')
   expect(taken).toHaveLength(1)
 })

@@ -13,7 +13,9 @@ function isConfirmed(pid: number, peerId: string, inc: number): boolean {
   const roots = new LocalRoots(() => true)
   roots.update([{ peerId: 'local', name: 'local', addrs: [], pid, startedAt: null }])
   let confirmed = false
-  roots.confirmExit(record(peerId, { inc }), () => (confirmed = true))
+  roots.confirmExit(record(peerId, { inc }), () => {
+    confirmed = true
+  })
   vi.runAllTimers()
   return confirmed
 }

@@ -142,7 +142,14 @@ describe('a vote file', () => {
     const path = await keptFor('a')
     writeFileSync(path, Buffer.alloc(MAX_VOTE_FILE_BYTES + 1))
     expect(await failureOf(openFor('a'))).toMatchObject({ code: 'VOTES_UNUSABLE' })
-    mkdirSync((await openFor('b').then(async (file) => (await file.close(), file))).path)
+    mkdirSync(
+      (
+        await openFor('b').then(async (file) => {
+          await file.close()
+          return file
+        })
+      ).path,
+    )
     expect(await failureOf(openFor('b'))).toMatchObject({ code: 'VOTES_UNUSABLE' })
   })
 })

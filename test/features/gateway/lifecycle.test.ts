@@ -105,7 +105,11 @@ test("a gateway's drain waits for forwarded calls, and then refuses new ones", a
   const early = failureOf(shop.with({ signal: stop.signal }).invoke('shop#hang'), 60_000)
   await untilRunning(1)
   let isDrained = false
-  const drained = gateway.act(() => currentRuntime().drain.run(120_000)).finally(() => (isDrained = true))
+  const drained = gateway
+    .act(() => currentRuntime().drain.run(120_000))
+    .finally(() => {
+      isDrained = true
+    })
   await using late = await shop.openContext(doubler, '')
   expect(await shop.run(price, 1)).toBe(3)
   stop.abort('enough')

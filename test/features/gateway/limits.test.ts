@@ -21,7 +21,9 @@ expectNothingLeft()
 
 // Vitest cannot parse `using` in a file with mocks.
 let stack: AsyncDisposableStack
-beforeEach(() => void (stack = new AsyncDisposableStack()))
+beforeEach(() => {
+  stack = new AsyncDisposableStack()
+})
 afterEach(() => stack.disposeAsync())
 
 const GATEWAY = { mesh: 'market', gateway: '127.0.0.1:0' }

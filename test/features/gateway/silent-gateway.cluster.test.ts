@@ -15,7 +15,9 @@ expectNothingLeft()
 
 // Vitest cannot parse `using` in a file with mocks.
 let stack: AsyncDisposableStack
-beforeEach(() => void (stack = new AsyncDisposableStack()))
+beforeEach(() => {
+  stack = new AsyncDisposableStack()
+})
 afterEach(() => stack.disposeAsync())
 
 /** On a slow machine, the short probe may also close a sound connection. */

@@ -37,7 +37,9 @@ describe('rotateSecret', () => {
       const call = called
         .run(rest)
         .catch(() => {})
-        .finally(() => (ended = true))
+        .finally(() => {
+          ended = true
+        })
       await eventually('the frozen one was seen by all', async () => await sees(one, 'away'))
       away.freeze()
       const { confirmed, epoch } = await rotateSecret({ overlapMs: 1_000 })

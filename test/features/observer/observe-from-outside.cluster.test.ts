@@ -288,6 +288,13 @@ describe('an observer from outside', () => {
 
 async function eventuallyGiven<T>(what: string, read: () => Promise<T>, holds: (value: T) => boolean): Promise<T> {
   let value = await read()
-  await eventually(what, async () => holds((value = await read())), 20_000)
+  await eventually(
+    what,
+    async () => {
+      value = await read()
+      return holds(value)
+    },
+    20_000,
+  )
   return value
 }

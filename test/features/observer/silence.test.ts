@@ -117,7 +117,10 @@ test('every request to a frozen root ends with its cancel, and is not reported a
     let cancelledAt = 0
     const { cancelled } = await rita.act(() =>
       cancelScope(async (scope) => {
-        setTimeout(() => ((cancelledAt = performance.now()), scope.cancel()), 200)
+        setTimeout(() => {
+          cancelledAt = performance.now()
+          return scope.cancel()
+        }, 200)
         await request()
       }),
     )

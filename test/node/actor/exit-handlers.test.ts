@@ -34,7 +34,9 @@ describe('exit handlers', () => {
     const undo = redirectLogs((line) => void lines.push(line))
     const exits = new ExitHandlers()
     let released = false
-    exits.add(() => void (released = true))
+    exits.add(() => {
+      released = true
+    })
     exits.add(() => {
       throw new RangeError('stuck lid')
     })
@@ -59,7 +61,9 @@ describe('exit handlers', () => {
   test('run before the timeout even if a later one hangs', async () => {
     const exits = new ExitHandlers()
     let inTime = false
-    exits.add(() => void (inTime = !currentSignal().aborted))
+    exits.add(() => {
+      inTime = !currentSignal().aborted
+    })
     exits.add(() => new Promise(() => {}))
     await exits.run(200)
     expect(inTime).toBe(true)

@@ -42,6 +42,8 @@ test(`${MAX_STREAMS_EXPECTED} streams wait for a handler, and one more is refuse
   await eventually('the last one was refused', () => refused.status !== 'open')
   expect(waiting.map(({ status }) => status)).toEqual(waiting.map(() => 'open'))
   let taken = 0
-  await there.handle(PROTOCOL, () => void (taken += 1))
+  await there.handle(PROTOCOL, () => {
+    taken += 1
+  })
   expect(taken).toBe(MAX_STREAMS_EXPECTED)
 })

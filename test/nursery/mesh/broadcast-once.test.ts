@@ -8,7 +8,9 @@ import { holdNursery } from '../../support/hold-nursery.ts'
 import { counted, runAndCall, runAndWait, runs } from '../fixtures/counted.ts'
 
 expectNothingLeft()
-beforeEach(() => void (runs.length = 0))
+beforeEach(() => {
+  runs.length = 0
+})
 
 /** Starts a root with two workers, so that a broadcast from another tree is relayed. */
 async function startWorkers(mesh: TestMesh): Promise<TestActor> {

@@ -190,7 +190,11 @@ describe('among several roots', () => {
     const orb = await queen.act(() => claim('orb'))
     await mesh.act(() => currentRuntime().network.stop())
     let granted = false
-    const waiting = heir.act(() => claim('crown')).finally(() => (granted = true))
+    const waiting = heir
+      .act(() => claim('crown'))
+      .finally(() => {
+        granted = true
+      })
     for (let ms = 0; ms < claimLease + 2 * lease; ms += 100) {
       expect([granted, await prince.run(isHeld, 'crown'), orb.held]).toEqual([false, true, true])
       await clock.advance(100)

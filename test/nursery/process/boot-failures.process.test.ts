@@ -119,8 +119,20 @@ test.each(['one-cancels-all', 'one-for-one'] as const)(
 )
 
 test.each([
-  ['there is no such program', 'ENOENT', () => (process.execPath = '/nowhere/node')],
-  ['the environment is too large', 'E2BIG', () => (process.env['GREENROOM_TEST_BALLAST'] = 'x'.repeat(2 ** 21))],
+  [
+    'there is no such program',
+    'ENOENT',
+    () => {
+      process.execPath = '/nowhere/node'
+    },
+  ],
+  [
+    'the environment is too large',
+    'E2BIG',
+    () => {
+      process.env['GREENROOM_TEST_BALLAST'] = 'x'.repeat(2 ** 21)
+    },
+  ],
 ])('a failed spawn is reported with the system error: %s', async (_, code, spoil) => {
   const { execPath } = process
   try {

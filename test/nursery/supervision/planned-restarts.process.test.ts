@@ -27,7 +27,10 @@ test('actors that are drained together boot again only a few at a time', async (
     ),
   )
   let booting = 0
-  const counts = Array.from(readFileSync(log, 'utf8'), (sign) => (booting += sign === '+' ? 1 : -1))
+  const counts = Array.from(readFileSync(log, 'utf8'), (sign) => {
+    booting += sign === '+' ? 1 : -1
+    return booting
+  })
   expect(counts).toHaveLength(2 * names.length)
   expect(Math.max(...counts)).toBeLessThanOrEqual(MAX_PLANNED_BOOTS)
 })

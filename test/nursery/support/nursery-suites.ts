@@ -138,7 +138,8 @@ function carriers(startMethod: StartMethod): void {
             const { pid } = await portal.run(whoAmI)
             const call = failureOf(portal.run(sleepLong))
             process.kill(pid, 'SIGKILL')
-            throw (heard = await call)
+            heard = await call
+            throw heard
           }),
         )
         expect(heard).toBe(error)

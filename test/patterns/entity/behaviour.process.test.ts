@@ -4,7 +4,9 @@ import { entityBehaviour, sharedStoreBehaviour } from './behaviour.ts'
 
 describe.skipIf(whyNoPostgres() !== undefined)('with PostgreSQL installed', () => {
   let server: Postgres
-  beforeAll(async () => void (server = await startPostgres()))
+  beforeAll(async () => {
+    server = await startPostgres()
+  })
   afterAll(async () => await server[Symbol.asyncDispose]())
 
   entityBehaviour('PostgreSQL', async () => await server.newDatabase())

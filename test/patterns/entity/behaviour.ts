@@ -52,13 +52,20 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
         const blocks = changeThen(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60))
         expect(await failureOf(ada.with({ timeoutMs: 30 }).run(actNow, blocks))).toBeInstanceOf(DeadlineExceeded)
         const { cancelled } = await cancelScope(async (scope) => {
-          const cancels = changeThen(async () => (scope.cancel(), await sleep(60_000).catch(() => {})))
+          const cancels = changeThen(async () => {
+            scope.cancel()
+            return await sleep(60_000).catch(() => {})
+          })
           await ada.run(act, cancels)
         })
         expect(cancelled).toBe(true)
-        const grows = changeThen((self) => void (self.state.value = 'x'.repeat(1024 * 1024)))
+        const grows = changeThen((self) => {
+          self.state.value = 'x'.repeat(1024 * 1024)
+        })
         expect(await thrownBy(ada.run(act, grows))).toBeInstanceOf(LimitExceeded)
-        const keepsFunction = changeThen((self) => void (self.state.value = add))
+        const keepsFunction = changeThen((self) => {
+          self.state.value = add
+        })
         expect(await thrownBy(ada.run(act, keepsFunction))).toMatchObject({
           message: expect.stringContaining('state.value'),
         })
@@ -223,7 +230,12 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
           while (seen.at(-1) !== count) seen.push((await states.next()).value!.count)
         }
         await until(0)
-        await thrownBy(inBox(key, (self) => ((self.state.count = -1), JSON.parse('{'))))
+        await thrownBy(
+          inBox(key, (self) => {
+            self.state.count = -1
+            return JSON.parse('{')
+          }),
+        )
         for (const _ of range(30)) await boxes.get(key).run(add, 1)
         await until(30)
         expect(seen.length).toBeLessThan(5)

@@ -54,7 +54,10 @@ describe('a call', () => {
   test('sends the arguments that it was given, also if it has to wait for a member', async () => {
     const { mesh } = await meshOf('memory:', 0)
     const amounts = [1]
-    const sum = (self: Self<Box>, all: number[]): number => (self.state.count = all.length)
+    const sum = (self: Self<Box>, all: number[]): number => {
+      self.state.count = all.length
+      return all.length
+    }
     const sums = entity(import.meta, 'sum', { sum }, { initial })
     const result = mesh.act(() => sums.get('a').run(sum, amounts))
     amounts.push(2)
@@ -90,7 +93,9 @@ describe('a call', () => {
       const forgets = inBox('a', () => void inBox('b', () => sleep(60_000)).catch(() => {}))
       expect(await thrownBy(forgets)).toEqual(saying('await it, or use self.send'))
       let kept: Self<Box> | undefined
-      await inBox('b', (self) => void (kept = self))
+      await inBox('b', (self) => {
+        kept = self
+      })
       expect(() => kept!.setTimer('late', 0, add, 1)).toThrow('has returned')
       const tooMany = inBox('a', (self) => Array.from({ length: 10_001 }, () => self.send(boxes.get('b'), add, 1)))
       expect(await thrownBy(tooMany)).toBeInstanceOf(LimitExceeded)
@@ -151,7 +156,9 @@ describe('calls that wait for each other', () => {
 
 describe('migrations', () => {
   const get = (self: Self<unknown>): unknown => self.state
-  const set = (self: Self<unknown>, state: unknown): void => void (self.state = state)
+  const set = (self: Self<unknown>, state: unknown): void => {
+    self.state = state
+  }
   const declare = (migrations: ((old: string) => unknown)[]): ReturnType<typeof entity<unknown>> =>
     entity<unknown>({ url: import.meta.url }, 'user', { get, set }, { initial: () => 'new', migrations })
 
@@ -316,7 +323,11 @@ describe('a failing store', () => {
       throw new StoreFailed('no answer', { isTransient: true })
     })
     await mesh.act(async () => {
-      const failsLater = inBox('a', (self) => (held === undefined ? (self.state.count += 1) : JSON.parse('{')))
+      const failsLater = inBox('a', (self) => {
+        if (held !== undefined) return JSON.parse('{')
+        self.state.count += 1
+        return self.state.count
+      })
       expect(await thrownBy(failsLater)).toBeInstanceOf(SyntaxError)
       expect(await held!()).toEqual([])
       expect(await countOf('a')).toBe(0)

@@ -8,7 +8,11 @@ let fault: Fault | undefined
 
 export function faults(next: Fault): Disposable {
   fault = next
-  return { [Symbol.dispose]: () => (fault = undefined) }
+  return {
+    [Symbol.dispose]: () => {
+      fault = undefined
+    },
+  }
 }
 
 export default function open(): Store {

@@ -68,7 +68,9 @@ describe('on SQLite', () => {
 // A frozen member could hold SQLite's lock.
 describe.skipIf(whyNoPostgres() !== undefined)('with PostgreSQL installed', () => {
   let server: Postgres
-  beforeAll(async () => void (server = await startPostgres()))
+  beforeAll(async () => {
+    server = await startPostgres()
+  })
   afterAll(async () => await server[Symbol.asyncDispose]())
   expectNothingLeft()
 

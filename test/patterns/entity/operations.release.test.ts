@@ -41,7 +41,9 @@ async function fillThenGrow(store: string, disk: string): Promise<unknown> {
         .run(put, randomBytes(500_000))
         .then(
           () => stored++,
-          (thrown: unknown) => (error = thrown),
+          (thrown: unknown) => {
+            error = thrown
+          },
         )
     execFileSync('mount', ['-o', 'remount,size=200m', disk])
     expect(await Array.fromAsync(boxes.list(), ({ key }) => key)).toHaveLength(stored)

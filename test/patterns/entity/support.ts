@@ -19,7 +19,8 @@ export function hook(body: (self: Self<Box>) => unknown): string {
 }
 
 export function add(self: Self<Box>, amount: number): number {
-  return (self.state.count += amount)
+  self.state.count += amount
+  return self.state.count
 }
 export function read(self: Self<Box>): Box {
   return self.state

@@ -163,7 +163,9 @@ test('draining a worker with waiting tasks fails none and runs none twice', asyn
 test('a worker has a bounded number of tasks, however many wait', async () => {
   await withFarPool({}, async (pool) => {
     let most = 0
-    const onProgress = (): void => void (most = Math.max(most, tasksInWorker(pool)))
+    const onProgress = (): void => {
+      most = Math.max(most, tasksInWorker(pool))
+    }
     const inputs = Array.from({ length: 10_000 }, (_, n) => n)
     expect(await Array.fromAsync(pool.map(echo<number>, inputs, { onProgress }))).toEqual(inputs)
     expect(most).toBeGreaterThan(100)

@@ -19,7 +19,9 @@ test('a call that waits for a member is woken only by a change of its own group'
     const list = new MemberList(currentRuntime(), 'ours')
     expect(list.select()).toEqual([])
     let isWoken = false
-    const waiting = list.untilChanged(60_000, currentScope()).then(() => (isWoken = true))
+    const waiting = list.untilChanged(60_000, currentScope()).then(() => {
+      isWoken = true
+    })
     const enter = async (group: string): Promise<void> => {
       joinGroup(group)
       await eventually(`${group} has a member`, () => groupMembers(group).length === 1)

@@ -19,7 +19,9 @@ function fail(): never {
 }
 async function wait(): Promise<void> {
   waiting += 1
-  await sleep(600_000).finally(() => (waiting -= 1))
+  await sleep(600_000).finally(() => {
+    waiting -= 1
+  })
 }
 async function* doubleAll(numbers: AsyncIterable<number>, portal?: Portal): AsyncGenerator<number> {
   for await (const n of numbers) yield (await portal?.run(double, n)) ?? 2 * n

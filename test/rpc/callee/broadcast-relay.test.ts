@@ -147,7 +147,13 @@ describe('a relay', () => {
 describe('serving relay requests', () => {
   const desk = (line: (id: string) => Promise<unknown> = async () => await Promise.resolve('done')) => {
     let refused = 0
-    const made = new BroadcastRelay({ self: { name: 'r', id: 'r' }, call: line, refused: () => (refused += 1) })
+    const made = new BroadcastRelay({
+      self: { name: 'r', id: 'r' },
+      call: line,
+      refused: () => {
+        refused += 1
+      },
+    })
     return { made, refused: () => refused }
   }
   const request = (...args: unknown[]): ReadyRequest => ({

@@ -320,13 +320,22 @@ describe('MAX_CALLS_IN_FLIGHT', () => {
     const calls: PendingCall[] = []
     for (let i = 0; i < MAX_CALLS_IN_FLIGHT; i++) calls.push(await start())
     const order: string[] = []
-    const first = start().then((call) => (order.push('first'), call))
-    const second = start().then((call) => (order.push('second'), call))
+    const first = start().then((call) => {
+      order.push('first')
+      return call
+    })
+    const second = start().then((call) => {
+      order.push('second')
+      return call
+    })
     await Promise.resolve()
     expect(sent()).toHaveLength(MAX_CALLS_IN_FLIGHT)
     reply(RESULT, calls[0]!.id, 1)
     // a newcomer does not overtake those that wait
-    const third = start().then((call) => (order.push('third'), call))
+    const third = start().then((call) => {
+      order.push('third')
+      return call
+    })
     reply(RESULT, calls[1]!.id, 1)
     reply(RESULT, calls[2]!.id, 1)
     await within('the waiting calls', Promise.all([first, second, third]))

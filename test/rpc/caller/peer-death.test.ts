@@ -172,7 +172,9 @@ describe('when an actor is asked to end', () => {
     await begun('deaf began')
     b.scope.cancel('the scene is over')
     let closed = false
-    const closing = b.rpc.close().then(() => (closed = true))
+    const closing = b.rpc.close().then(() => {
+      closed = true
+    })
     await a.portalTo(b).describe()
     expect(closed).toBe(false)
     gate.resolve()
@@ -189,7 +191,9 @@ describe('when an actor is asked to end', () => {
     slow.say([CALL, 1, 'stage#add', [1, 2], 0, 'value'])
     await eventually('it is answered', () => slow.frames.length === 1)
     let closed = false
-    const closing = b.rpc.close(60_000).then(() => (closed = true))
+    const closing = b.rpc.close(60_000).then(() => {
+      closed = true
+    })
     await eventually('it has ended its side', () => slow.stream.remoteWriteStatus === 'closed')
     expect(closed).toBe(false)
     await slow.stream.close()
@@ -219,7 +223,9 @@ describe('when an actor is asked to end', () => {
       await b.die()
     })
     let over = false
-    void dying.finally(() => (over = true))
+    void dying.finally(() => {
+      over = true
+    })
     while (!over) {
       calls.push(portal.run(hang), portal.run(once).next())
       for (const call of calls.slice(-2)) call.catch(() => {})

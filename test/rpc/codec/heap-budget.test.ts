@@ -81,7 +81,8 @@ describe('the calls of an actor that has 1 MiB left', () => {
   let taken: number
   beforeAll(async () => {
     mesh = await meshInProcess([stage])
-    valueBudget.hold((taken = valueBudget.free - MIB))
+    taken = valueBudget.free - MIB
+    valueBudget.hold(taken)
     vi.spyOn(v8, 'getHeapStatistics').mockReturnValue({ ...v8.getHeapStatistics(), used_heap_size: Infinity })
     syncBuiltinESMExports()
   })

@@ -144,7 +144,9 @@ describe('receive windows', () => {
       let credit = WINDOW_BYTES
       const window = new ReceiveWindow(
         link.near.link,
-        (_, bytes) => void (credit += bytes),
+        (_, bytes) => {
+          credit += bytes
+        },
         () => {},
       )
       for (let i = 0; i < 500; i++) {

@@ -96,7 +96,9 @@ describe('an item larger than a piece', () => {
     await turn()
     expect(sent()).toEqual([])
     let granted = false
-    budget.of('peer')(MAX_ASSEMBLING_BYTES, () => (granted = true))()
+    budget.of('peer')(MAX_ASSEMBLING_BYTES, () => {
+      granted = true
+    })()
     expect(granted).toBe(true)
     const item = Promise.resolve(channel.next())
     await turn()
@@ -135,7 +137,9 @@ describe('an item larger than a piece', () => {
     const reading = channel.next() as Promise<unknown>
     for (const piece of pieces(bytes(5 * MIB)).slice(0, 4)) wire.onData?.(framed(piece))
     let granted = false
-    budget.of('peer')(MAX_ASSEMBLING_BYTES, () => (granted = true))
+    budget.of('peer')(MAX_ASSEMBLING_BYTES, () => {
+      granted = true
+    })
     expect(granted).toBe(false)
     const boom = new Error('boom')
     channel.abort(boom)
@@ -250,7 +254,9 @@ describe('the assembly budget', () => {
       held += size
       most = Math.max(most, held)
       granted()
-      return () => void (held -= size)
+      return () => {
+        held -= size
+      }
     }
     const [near, far] = memoryWires()
     const [a, b] = [new Channel(near), new Channel(far, {}, reserve)]

@@ -224,7 +224,12 @@ describe('streamable arguments', () => {
     let cancelled = false
     let next = 0
     const source = new ReadableStream<number>(
-      { pull: (controller) => controller.enqueue(next++), cancel: () => void (cancelled = true) },
+      {
+        pull: (controller) => controller.enqueue(next++),
+        cancel: () => {
+          cancelled = true
+        },
+      },
       { highWaterMark: 0 },
     )
     expect(await within('the call', a.portalTo(b).run(cancelReader, source))).toBe(0)
@@ -471,7 +476,13 @@ describe('a call that is cancelled ends its sources and its consumer', () => {
     const refused = a.portalTo(b).run(take, oneThenWait(), (() => {}) as unknown as number)
     await expect(refused).rejects.toThrow('args[1] is a function')
     let destroyed = false
-    const readable = new Readable({ read: () => {}, destroy: (_, done) => done(((destroyed = true), null)) })
+    const readable = new Readable({
+      read: () => {},
+      destroy: (_, done) => {
+        destroyed = true
+        done(null)
+      },
+    })
     await expect(a.portalTo(b).call('listeners#unknown', readable)).rejects.toMatchObject({
       cause: { code: 'NOT_EXPOSED' },
     })

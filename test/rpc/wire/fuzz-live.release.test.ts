@@ -116,7 +116,9 @@ describe(`a hostile peer (GREENROOM_FUZZ_SEED=${seed}) disturbs no other peer by
   test.each(Object.keys(attacks) as (keyof typeof attacks)[])('%s', async (name) => {
     log.length = 0
     let over = false
-    const attacking = attack(name).finally(() => (over = true))
+    const attacking = attack(name).finally(() => {
+      over = true
+    })
     const streaming = within('an honest stream', stream())
     const { took: during, cpu } = await call(Number.POSITIVE_INFINITY, () => !over)
     await streaming

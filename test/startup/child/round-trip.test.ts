@@ -75,7 +75,10 @@ test.each([150, 50_000])('a ring of %i nodes arrives as a ring', async (count) =
   await withChild(async (portal) => {
     const first = (await portal.run(echo, nodes[0])) as (typeof nodes)[0]
     let node = first
-    for (let index = 0; index < count; index++, node = node.next as typeof first) deepStrictEqual(node.index, index)
+    for (let index = 0; index < count; index++) {
+      deepStrictEqual(node.index, index)
+      node = node.next as typeof first
+    }
     expect(node === first).toBe(true)
   })
 })

@@ -47,7 +47,9 @@ test('a daemon that stops reading a stream argument closes its source', async ()
     const portal = await nursery.startActor('listener', { modules: [listeners] })
     const taken = portal.run(
       take<number>,
-      numbers(() => (left += 1)),
+      numbers(() => {
+        left += 1
+      }),
       3,
     )
     expect(await within('the items', taken)).toEqual([1, 2, 3])

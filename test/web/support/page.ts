@@ -26,7 +26,8 @@ let folder: RuntimeDir, browser: Browser, uncaught: Error[]
 export async function startGateway(): Promise<void> {
   root = await joinMesh({ mesh: MESH, name: 'shop', modules: [Shop.shop], gateway: '/ip4/127.0.0.1/tcp/0/ws' })
   invitation = await invite(MESH, { can: CAN })
-  site.gatewayPort = port = Number(readGuestInvitation(invitation).addresses[0]!.split('/')[4])
+  port = Number(readGuestInvitation(invitation).addresses[0]!.split('/')[4])
+  site.gatewayPort = port
 }
 
 export async function join(options: { offlineWaitMs?: number } = {}, text = invitation): Promise<void> {

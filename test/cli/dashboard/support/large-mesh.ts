@@ -62,7 +62,9 @@ export class LargeMesh {
             text: `line ${i + 1}`,
           })),
         ]),
-      leave: async () => void (this.observers -= 1),
+      leave: async () => {
+        this.observers -= 1
+      },
     }
     this.observers += 1
     return new MeshView(observer as unknown as MeshObserver, snapshot, members)

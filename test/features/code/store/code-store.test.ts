@@ -27,7 +27,9 @@ function overwrite(path: string, text: string): void {
 
 describe('one store', () => {
   let host: StoreHost
-  beforeAll(async () => void (host = await StoreHost.start()))
+  beforeAll(async () => {
+    host = await StoreHost.start()
+  })
   afterAll(async () => await host[Symbol.asyncDispose]())
 
   test('a version arrives as read-only trees that link to each other and to greenroom', async () => {

@@ -124,7 +124,9 @@ test('a connection stays open while its pings are queued behind data on a slow l
   const bytes = 120_000
   let received = 0
   await listener.network.handle('/sink', (stream) =>
-    stream.addEventListener('message', ({ data }) => (received += data.byteLength)),
+    stream.addEventListener('message', ({ data }) => {
+      received += data.byteLength
+    }),
   )
   const connection = await dialler.network.connect(listener.id, [])
   const streams = await Promise.all([connection.newStream('/sink'), connection.newStream('/sink')])

@@ -31,7 +31,9 @@ test.each([
     )
     let received = 0
     await own.handle('/sink', (stream) => {
-      stream.addEventListener('message', ({ data }) => (received += data.byteLength))
+      stream.addEventListener('message', ({ data }) => {
+        received += data.byteLength
+      })
       stream.addEventListener('remoteCloseWrite', () => void stream.close())
     })
     const first = await own.reach(old.peerId, [])
@@ -42,7 +44,10 @@ test.each([
     const stream = await worn.newStream('/sink')
     let sent = 0
     await eventually('the released peer prefers a new connection', async () => {
-      for (let frame = 0; frame < 20; frame++, sent++) stream.send(Uint8Array.of(1))
+      for (let frame = 0; frame < 20; frame++) {
+        stream.send(Uint8Array.of(1))
+        sent++
+      }
       return (await best()) !== worn
     })
     await stream.close()

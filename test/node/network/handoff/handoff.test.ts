@@ -36,7 +36,10 @@ async function send(...pieces: Buffer[]): Promise<{ answer: string; wanted: stri
       await nextTurn()
     }
     let answer = ''
-    for await (const chunk of socket) if ((answer += String(chunk)).endsWith('\n')) break
+    for await (const chunk of socket) {
+      answer += String(chunk)
+      if (answer.endsWith('\n')) break
+    }
     return { answer, wanted }
   } finally {
     socket.destroy()

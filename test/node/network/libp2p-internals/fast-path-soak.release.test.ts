@@ -48,7 +48,9 @@ class Received {
     }
     if (rng() < 0.5) onBytes(stream, take)
     else stream.addEventListener('message', (event) => take(event.data.subarray()))
-    stream.addEventListener('remoteCloseWrite', () => (this.ended = true))
+    stream.addEventListener('remoteCloseWrite', () => {
+      this.ended = true
+    })
   }
 }
 

@@ -169,7 +169,10 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     const waiting: Promise<unknown>[] = []
     let sent = 0
     for (const [near] of streams) {
-      while (near.send(piece)) expect((sent += piece.byteLength)).toBeLessThan(64 * MAX_STREAM_WINDOW)
+      while (near.send(piece)) {
+        sent += piece.byteLength
+        expect(sent).toBeLessThan(64 * MAX_STREAM_WINDOW)
+      }
       sent += piece.byteLength
       waiting.push(once(near as unknown as EventTarget, 'drain'))
     }
@@ -243,7 +246,10 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     far.addEventListener('message', (event) => seen.push(Buffer.from(event.data.subarray()).toString()))
     far.addEventListener('remoteCloseWrite', () => seen.push('end'))
     const held: Buffer[] = []
-    recut(pair.far, (read) => (held.push(read), []))
+    recut(pair.far, (read) => {
+      held.push(read)
+      return []
+    })
     near.send(Buffer.from('one'))
     near.send(Buffer.from('two'))
     await near.close()
@@ -263,7 +269,10 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     let mode: 'in two' | 'byte by byte' | 'held' = 'in two'
     const held: Buffer[] = []
     const cut = (read: Buffer): Uint8Array[] => {
-      if (mode === 'held') return (held.push(read), [])
+      if (mode === 'held') {
+        held.push(read)
+        return []
+      }
       if (mode === 'byte by byte') return Array.from(read, (byte) => Uint8Array.of(byte))
       cutAt += 1
       return [read.subarray(0, cutAt % read.byteLength), read.subarray(cutAt % read.byteLength)]
@@ -328,7 +337,10 @@ describe.each(PAIRS)('%s', (_, dialler, listener) => {
     const [near, far] = await pair.open()
     const sink = new Sink(far)
     const held: Buffer[] = []
-    recut(pair.far, (read) => (held.push(read), []))
+    recut(pair.far, (read) => {
+      held.push(read)
+      return []
+    })
     const sent = Array.from({ length: 10 }, (_each, i) => randomBytes(100 + i * 500))
     for (const message of sent) near.send(message)
     const total = sent.reduce((sum, { byteLength }) => sum + byteLength, 0)

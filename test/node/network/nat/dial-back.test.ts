@@ -172,7 +172,9 @@ test('a failed dial-back is reported only after DIAL_BACK_MS, so timing reveals 
   })
   let answer: boolean | undefined
   const asked = asking(handler, [INSIDE], INSIDE)
-  const answered = asked.ask().then((reached) => (answer = reached))
+  const answered = asked.ask().then((reached) => {
+    answer = reached
+  })
   await eventually('it was refused', () => refused === 1)
   await expect(asked.ask()).rejects.toThrow(/./)
   expect(answer).toBeUndefined()

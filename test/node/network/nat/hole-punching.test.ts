@@ -116,9 +116,11 @@ test(`a refused dial is retried for at most PUNCH_MS (${PUNCH_MS} ms)`, async ()
   })
   using a = new End('203.0.113.1')
   using b = new End('203.0.113.2')
-  a.onDial = b.onDial = () => {
+  const refuse = (): never => {
     throw new Error('connect ECONNREFUSED')
   }
+  a.onDial = refuse
+  b.onDial = refuse
   const done = a.begin(two, await b.answer(one))
   await eventually('both go on', () => a.dials.length > 2 && b.dials.length > 2)
   over.get(PUNCH_MS)!.abort(new Error('it is late'))

@@ -44,7 +44,9 @@ function actor(giving: Set<string>) {
     ends: {
       onListening: (listener: () => void) => {
         changed = listener
-        return () => (changed = () => {})
+        return () => {
+          changed = () => {}
+        }
       },
     } as never,
   }

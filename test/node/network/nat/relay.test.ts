@@ -35,7 +35,9 @@ describe('a root that relays', () => {
     await using caller = await host()
     let received = ''
     await child.handle(PROTOCOL, (stream) =>
-      stream.addEventListener('message', ({ data }) => (received += Buffer.from(data.subarray()).toString())),
+      stream.addEventListener('message', ({ data }) => {
+        received += Buffer.from(data.subarray()).toString()
+      }),
     )
     const connection = await caller.connect(child.peerId, [relayedBy(relay)])
     // The relay's own streams carry the bytes after it has removed its layer of encryption.
@@ -64,7 +66,9 @@ describe('a root that relays', () => {
     const received = Promise.withResolvers<{ bytes: number; peer: string }>()
     await child.handle(PROTOCOL, (stream, peer) => {
       let bytes = 0
-      stream.addEventListener('message', ({ data }) => void (bytes += data.byteLength))
+      stream.addEventListener('message', ({ data }) => {
+        bytes += data.byteLength
+      })
       stream.addEventListener('remoteCloseWrite', () => received.resolve({ bytes, peer }))
     })
     const connection = await caller.connect(child.peerId, [relayedBy(relay)])
@@ -92,7 +96,9 @@ describe('a root that relays', () => {
     await using caller = await host()
     let received = 0
     await child.handle(PROTOCOL, (inbound) =>
-      inbound.addEventListener('message', ({ data }) => void (received += data.byteLength)),
+      inbound.addEventListener('message', ({ data }) => {
+        received += data.byteLength
+      }),
     )
     const stream = await (await caller.connect(child.peerId, [relayedBy(relay)])).newStream(PROTOCOL)
     const before = held()

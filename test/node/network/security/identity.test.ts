@@ -10,7 +10,8 @@ function memoryStore(key?: Uint8Array): KeyStore & { key: Uint8Array | undefined
     load: () => Promise.resolve(store.key),
     store: (offered: Uint8Array) => {
       store.stores += 1
-      return Promise.resolve((store.key ??= offered))
+      store.key ??= offered
+      return Promise.resolve(store.key)
     },
   }
   return store

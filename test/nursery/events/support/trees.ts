@@ -10,7 +10,14 @@ export const childOf = ({ nurseries }: ActorTree, name: string): ChildTree | und
 /** A tree that fulfils a condition, within a bound: calls and actors come up one after the other. */
 export async function treeIn(what: string, condition: (tree: ActorTree) => boolean): Promise<ActorTree> {
   let tree = await describeTree()
-  await eventually(what, async () => condition((tree = await describeTree())), 20_000)
+  await eventually(
+    what,
+    async () => {
+      tree = await describeTree()
+      return condition(tree)
+    },
+    20_000,
+  )
   return tree
 }
 

@@ -2,7 +2,8 @@
 import { entity, expose, openNursery, run, type Self, sleep } from '../../../../index.ts'
 
 function deposit(self: Self<{ cents: number }>, cents: number): number {
-  return (self.state.cents += cents)
+  self.state.cents += cents
+  return self.state.cents
 }
 
 export const accounts = entity(import.meta, 'account', { deposit }, { initial: () => ({ cents: 0 }) })

@@ -187,7 +187,10 @@ export function storeContract(name: string, newUrl: () => string | Promise<strin
       await Promise.all(
         range(6).map(async (writer) => {
           let seed = writer + 1
-          const draw = (below: number): number => (seed = (seed * 48_271) % 2_147_483_647) % below
+          const draw = (below: number): number => {
+            seed = (seed * 48_271) % 2_147_483_647
+            return seed % below
+          }
           const store = handles[writer % 2]!
           for (const _ of range(30)) {
             const wanted = [draw(2), 2 + draw(2)].map((key) => ({ path: `a/${key}`, id: `r${draw(40)}` }))

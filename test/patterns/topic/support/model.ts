@@ -131,8 +131,10 @@ class Model {
     const parent = this.#pick(this.#running.filter((actor) => actor.kind === 'root'))
     this.steps.push(`start ${name}${kind === 'child' ? ` under ${parent!.name}` : ''}`)
     let top: Top
-    if (kind === 'child') await (top = parent!.top).perform('startChild', [name])
-    else if (kind === 'guest')
+    if (kind === 'child') {
+      top = parent!.top
+      await top.perform('startChild', [name])
+    } else if (kind === 'guest')
       top = await this.#world.start(name, { join: (await this.#ask(this.#gateway, 'invite')) as string })
     else {
       const drain = this.#random.chance(0.5) ? { drainMs: 30_000 } : {}
@@ -164,7 +166,8 @@ class Model {
   }
 
   #send(actor: Actor, topics: number, each: number, bytes: number): void {
-    const counts = (actor.started = actor.started.map((count, i) => (i < topics ? count + each : count)))
+    const counts = actor.started.map((count, i) => (i < topics ? count + each : count))
+    actor.started = counts
     actor.busy = actor.busy.then(async () => {
       await this.#ask(actor, 'publish', topics, each, bytes)
       if (!actor.hasEnded) actor.finished = counts
@@ -248,7 +251,9 @@ class Model {
     this.#readers = this.#readers.filter((reader) => !reader.actor.hasEnded)
     const ended = actor.kind === 'child' ? actor.top.perform('endChild', [actor.name, how]) : actor.top.end(how)
     let isOver = false
-    void Promise.allSettled([ended]).then(() => (isOver = true))
+    void Promise.allSettled([ended]).then(() => {
+      isOver = true
+    })
     await this.#until(`${actor.name} has ended`, async () => isOver)
     await ended
   }
@@ -257,7 +262,8 @@ class Model {
   async #settle(): Promise<void> {
     this.steps.push('heal and check')
     this.heal?.()
-    this.heal = this.#cut = undefined
+    this.#cut = undefined
+    this.heal = undefined
     for (const { id, actor } of this.#readers) await this.#ask(actor, 'setSpeed', id, 'fast')
     // Each reader has topic 0, so this also waits until all can reach each other.
     for (const actor of this.#running) this.#send(actor, 1, 1, 0)
@@ -266,8 +272,10 @@ class Model {
       let lack: string | undefined
       await this.#until(
         () => lack!,
-        async () =>
-          (lack = this.#check(reader, (await this.#ask(reader.actor, 'report', reader.id)) as Seen[])) === undefined,
+        async () => {
+          lack = this.#check(reader, (await this.#ask(reader.actor, 'report', reader.id)) as Seen[])
+          return lack === undefined
+        },
       )
     }
     for (const actor of this.#running) {

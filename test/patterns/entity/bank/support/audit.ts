@@ -179,7 +179,8 @@ class Audit {
   }
 
   #find(law: Law, text: string): void {
-    const cases = (this.findings[law] ??= [])
+    this.findings[law] ??= []
+    const cases = this.findings[law]
     if (cases.length < CASES_SHOWN) cases.push(text)
   }
 }

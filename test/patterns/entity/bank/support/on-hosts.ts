@@ -122,7 +122,8 @@ export class Bank {
   static async open(setup: Setup): Promise<Bank> {
     const bank = new Bank(setup)
     const { address, command } = bank.#hosts.host('database')
-    const postgres = (bank.#postgres = await startPostgres({ address, namespace: command }))
+    const postgres = await startPostgres({ address, namespace: command })
+    bank.#postgres = postgres
     onTestFinished(() => postgres[Symbol.asyncDispose]())
     bank.#store = setup.store?.(postgres.url) ?? postgres.url
     for (const name of HOSTS) await bank.#up(name)
@@ -188,7 +189,10 @@ export class Bank {
     const goal = results() + RECOVERED
     await eventually(
       `calls succeed after: ${this.happened.join(', ')}`,
-      async () => (await delay(500), results() >= goal),
+      async () => {
+        await delay(500)
+        return results() >= goal
+      },
       STEP_MS,
     )
   }
