@@ -45,7 +45,7 @@ export type { FunctionDescription } from './rpc/wire/protocol.ts'
 export type { ActorStats, CallStats, FunctionStats, Latency } from './node/actor/actor-stats.ts'
 
 // # Streams
-// See docs/guides/streams.md and docs/guides/operators.md.
+// See docs/guides/streams.md.
 export type { RemoteStream } from './rpc/caller/remote-stream.ts'
 export type { Context, ContextStream } from './rpc/streams/context.ts'
 export type { RemoteContext } from './rpc/caller/remote-context.ts'

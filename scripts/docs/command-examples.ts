@@ -63,7 +63,8 @@ export async function runExamples(): Promise<Map<string, readonly string[]>> {
     return outputs
   } finally {
     for (const child of children) child.kill('SIGTERM')
-    await Promise.all(children.map(async (child) => child.exitCode ?? child.signalCode ?? (await once(child, 'exit'))))
+    const running = children.filter((child) => child.exitCode === null && child.signalCode === null)
+    await Promise.all(running.map((child) => once(child, 'exit')))
   }
 }
 
@@ -89,7 +90,11 @@ async function startAndWait(args: string[], words: string): Promise<void> {
 async function run(args: readonly string[]): Promise<{ readonly text: string; readonly code: number | null }> {
   const child = spawn(process.execPath, [command, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] })
   let text = ''
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (part) => (text += part))
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.setEncoding('utf8').on('data', (part) => {
+      text += part
+    })
+  }
   const late = setTimeout(() => child.kill('SIGKILL'), LIMIT_MS)
   const [code] = (await once(child, 'close')) as [number | null]
   clearTimeout(late)

@@ -1,4 +1,9 @@
+import { posix } from 'node:path'
 import type { Declared } from './source.ts'
+
+/** The folder of the pages that show docstrings. Links are relative to it. */
+const REFERENCE = 'docs/reference'
+const PAGE_PATH = /`?(docs\/[\w-]+\/([\w-]+)\.md)(?:#([\w-]+))?`?/g
 
 export interface Docstring {
   /** The description, as one line of Markdown. */
@@ -31,10 +36,14 @@ export function toMarkdown(text: string): string {
   return text
     .replaceAll(/\s+/g, ' ')
     .replaceAll(/\{@link ([^ }]+) ?([^}]*)\}/g, (_, name: string, label: string) => label || `\`${name}\``)
-    .replaceAll(/`?docs\/(([\w-]+)\.md(?:#([\w-]+))?)`?/g, (_, link: string, page: string, anchor?: string) => {
-      return `[${(anchor ?? page).replaceAll('-', ' ')}](${link})`
-    })
+    .replaceAll(PAGE_PATH, (_, path: string, page: string, anchor?: string) => linkTo(path, page, anchor))
     .trim()
+}
+
+function linkTo(path: string, page: string, anchor: string | undefined): string {
+  const label = (anchor ?? page).replaceAll('-', ' ')
+  const file = posix.relative(REFERENCE, path)
+  return anchor === undefined ? `[${label}](${file})` : `[${label}](${file}#${anchor})`
 }
 
 /** A full stop ends a sentence if a space follows. */

@@ -19,7 +19,7 @@ export function quoteExamples(text: string): string {
 
 /** Absolute paths of the pages that may quote examples. */
 export function quotingPages(): string[] {
-  return globSync(['README.md', 'docs/*.md'], { cwd: root }).map((page) => fileURLToPath(new URL(page, root)))
+  return globSync(['README.md', 'docs/**/*.md'], { cwd: root }).map((page) => fileURLToPath(new URL(page, root)))
 }
 
 /** The quotations in `text`, with the code as the page shows it. */

@@ -1,26 +1,35 @@
 import { readFileSync } from 'node:fs'
-import { basename } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { apiPage } from './api-page.ts'
 import { withBuiltinTable } from './builtin-table.ts'
 import { cliPage } from './cli-page.ts'
 import { limitsPage } from './limits-page.ts'
 import { quoteExamples, quotingPages } from './quote-examples.ts'
+import { projectRoot } from './source.ts'
 
-/** The generator of each page in docs/ that has one. It takes the page's text and returns the current text. */
-const GENERATORS: Record<string, (page: string) => string | Promise<string>> = {
-  'api.md': apiPage,
-  'cli.md': cliPage,
-  'limits.md': limitsPage,
-  'protocol.md': withBuiltinTable,
-}
+/** Takes a page's text and returns the current text. */
+type Generator = (page: string) => string | Promise<string>
+
+const GENERATORS = new Map<string, Generator>([
+  [absolute('docs/reference/api.md'), apiPage],
+  [absolute('docs/reference/cli.md'), cliPage],
+  [absolute('docs/reference/limits.md'), limitsPage],
+  [absolute('docs/internals/protocol.md'), withBuiltinTable],
+])
 
 /** The pages whose generated parts differ from the source: each one's path, and the text that it should have. */
 export async function stalePages(): Promise<Map<string, string>> {
   const stale = new Map<string, string>()
-  for (const path of quotingPages()) {
+  // The generated pages are read by name, so that moving one fails here instead of leaving it stale.
+  for (const path of new Set([...GENERATORS.keys(), ...quotingPages()])) {
     const page = readFileSync(path, 'utf8')
-    const current = quoteExamples((await GENERATORS[basename(path)]?.(page)) ?? page)
+    const generated = await GENERATORS.get(path)?.(page)
+    const current = quoteExamples(generated ?? page)
     if (current !== page) stale.set(path, current)
   }
   return stale
+}
+
+function absolute(path: string): string {
+  return fileURLToPath(new URL(path, projectRoot))
 }

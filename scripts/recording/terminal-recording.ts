@@ -76,7 +76,9 @@ export async function recordTerminal(options: RecordingOptions): Promise<Recordi
   }
   try {
     let over = false
-    const untilOver = ended.then(() => (over = true))
+    const untilOver = ended.then(() => {
+      over = true
+    })
     while (!over) {
       await Promise.race([delay(SNAPSHOT_MS), untilOver])
       snapshot()

@@ -56,7 +56,7 @@ describe('the recipes for real machines', () => {
   })
 
   test('tell of every file that is beside them', () => {
-    for (const file of files.slice(1)) expect(page).toContain(`](../${file})`)
+    for (const file of files.slice(1)) expect(page).toContain(`](../../${file})`)
   })
 
   test.runIf(isThere('systemd-analyze'))('have a unit that systemd takes', () => {

@@ -1,31 +1,30 @@
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import * as greenroom from '../../index.ts'
 import { checkout, execute } from '../support/installed.ts'
 
 const GUIDES = [
-  'across-hosts',
-  'actors',
-  'calls',
-  'cancellation',
-  'chaos',
-  'embedding',
-  'entities',
-  'finding',
-  'history',
-  'lifetimes',
-  'observing',
-  'operators',
-  'pools',
-  'services',
-  'shipping',
-  'streams',
-  'supervision',
-  'telemetry',
-  'testing',
-  'topics',
+  'guides/across-hosts',
+  'guides/actors',
+  'guides/calls',
+  'guides/cancellation',
+  'guides/chaos',
+  'guides/embedding',
+  'guides/entities',
+  'guides/finding',
+  'guides/lifetimes',
+  'guides/pools',
+  'guides/services',
+  'guides/shipping',
+  'guides/streams',
+  'guides/supervision',
+  'guides/testing',
+  'guides/topics',
+  'operations/history',
+  'operations/observing',
+  'operations/telemetry',
 ]
 
 /** Names that a snippet may use without declaring them. */
@@ -43,7 +42,7 @@ test('the snippets in the guides type-check', async () => {
     const snippets = [...readFileSync(join(checkout, `docs/${guide}.md`), 'utf8').matchAll(/^```ts\n([^]*?)^```/gm)]
     expect(snippets).not.toEqual([])
     for (const [index, [, code]] of snippets.entries())
-      writeFileSync(join(project, `${guide}-${index + 1}.mts`), `${PRELUDE}${code}`)
+      writeFileSync(join(project, `${basename(guide)}-${index + 1}.mts`), `${PRELUDE}${code}`)
   }
   // The telemetry guide names an exporter that this project does not install.
   writeFileSync(join(project, 'exporter.d.mts'), 'export declare const OTLPTraceExporter: any')

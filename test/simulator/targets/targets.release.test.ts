@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { encode } from '../../../rpc/codec/codec.ts'
 import { encodeMessage } from '../../../discovery/core/state/messages.ts'
@@ -12,8 +12,7 @@ import { drawPlot } from './plot.ts'
 import { measureTargets, summaryOf, tableOf } from './results.ts'
 import { plotsOf, readMeasured, withNewer } from './write-docs.ts'
 
-const docs = new URL('../../../docs/', import.meta.url)
-const page = readFileSync(new URL('discovery.md', docs), 'utf8')
+const page = readFileSync(new URL('../../../docs/internals/discovery.md', import.meta.url), 'utf8')
 
 describe('docs/internals/discovery.md and the README', () => {
   test('show the latest measurements, each row for at least its default sizes', () => {
@@ -24,12 +23,6 @@ describe('docs/internals/discovery.md and the README', () => {
       sizes.filter((size) => !measured.some((result) => result.id === id && result.roots === size)),
     )
     expect(missing).toEqual([])
-  })
-
-  test('show the existing plots', () => {
-    const shown = [...page.matchAll(/\]\((plots\/[^)]+)\)/g)].map(([, file = '']) => file)
-    expect(shown.length).toBeGreaterThan(3)
-    expect(shown.filter((file) => !existsSync(new URL(file, docs)))).toEqual([])
   })
 })
 

@@ -19,7 +19,7 @@ export function writeDocs(newer: readonly Result[]): void {
   const results = withNewer(readMeasured(), newer)
   writeFileSync(measured, `${JSON.stringify(results, null, 2)}\n`)
   writeTable(new URL('../README.md', import.meta.url), tableOf(results))
-  writeTable(new URL('discovery.md', docs), summaryOf(results))
+  writeTable(new URL('internals/discovery.md', docs), summaryOf(results))
   mkdirSync(new URL('plots/', docs), { recursive: true })
   for (const [name, svg] of plotsOf(results)) writeFileSync(new URL(`plots/${name}.svg`, docs), svg)
 }
