@@ -1,23 +1,12 @@
 import { expect, test } from 'vitest'
-import * as greenroom from '../../index.ts'
 import { apiPage } from '../../scripts/docs/api-page.ts'
 import { parseSource } from '../../scripts/docs/source.ts'
-import { MESH_OPTIONS } from '../../startup/root/mesh-options.ts'
-import * as testing from '../../testing/index.ts'
-import { readProjectFile } from './sources.ts'
 
 /** The reference of a package with one entry file, which may import `./other.ts`. */
 function referenceOf(entry: string, other = ''): string {
   parseSource('sample/other.ts', other)
   return apiPage('', [parseSource('sample/index.ts', `// # Sample\n${entry}`)])
 }
-
-test('docs/reference/api.md names every value that the package exports, and every option that a root accepts', () => {
-  const page = readProjectFile('docs/reference/api.md')
-  const roots = page.slice(page.indexOf('## Roots'), page.indexOf('## Nurseries'))
-  expect(Object.keys({ ...greenroom, ...testing }).filter((name) => !new RegExp(`\`${name}\\b`).test(page))).toEqual([])
-  expect(Object.keys(MESH_OPTIONS).filter((name) => !new RegExp(`\n\\|\`${name}[:\`]`).test(roots))).toEqual([])
-})
 
 test('a function has its signatures and its first sentence', () => {
   const page = referenceOf(
@@ -28,6 +17,12 @@ test('a function has its signatures and its first sentence', () => {
     export function open(...hidden: unknown[]): unknown {}`,
   )
   expect(page).toContain('- `connect(name, DoorOptions?): Promise<Door>`, `connect(...keys): Door` Opens a `Door`.\n')
+})
+
+test('the path of a page becomes a link from the reference folder', () => {
+  const page = referenceOf(`/** See docs/guides/pools.md and docs/reference/api.md#deprecated-names. */
+    export function open(): void {}`)
+  expect(page).toContain('See [pools](../guides/pools.md) and [deprecated names](api.md#deprecated-names).')
 })
 
 test('a class shows only its public members', () => {

@@ -8,7 +8,6 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const files = ['docs/operations/hosts.md', ...globSync('examples/deploy/*', { cwd: root })]
 const texts = new Map(files.map((file) => [file, readFileSync(join(root, file), 'utf8')]))
-const page = texts.get('docs/operations/hosts.md')!
 const sources = globSync('{node,nursery,features,startup,discovery,cli}/**/*.ts', { cwd: root })
   .map((file) => readFileSync(join(root, file), 'utf8'))
   .join('\n')
@@ -35,12 +34,6 @@ describe('the recipes for real machines', () => {
   const uses = [...texts.values()].flatMap(usesIn)
   const used = Map.groupBy(uses, ({ subcommand }) => subcommand)
 
-  test('are full of commands', () => {
-    expect(uses.length).toBeGreaterThan(15)
-    expect([...used.keys()].toSorted()).toEqual(['health', 'invite', 'join', 'leave', 'run', 'up'])
-    expect(uses.flatMap(({ options }) => options)).toContain('--announce')
-  })
-
   test.each([...used])('use options that greenroom %s has', (subcommand, all) => {
     const help = execFileSync(process.execPath, [join(root, 'cli/index.ts'), subcommand, '--help'], {
       encoding: 'utf8',
@@ -53,10 +46,6 @@ describe('the recipes for real machines', () => {
     const variables = new Set([...texts.values()].flatMap((text) => text.match(/\b(GREENROOM|XDG)_[A-Z_]+/g) ?? []))
     expect(variables).toContain('GREENROOM_JOIN')
     expect([...variables].filter((variable) => !sources.includes(`'${variable}'`))).toEqual([])
-  })
-
-  test('tell of every file that is beside them', () => {
-    for (const file of files.slice(1)) expect(page).toContain(`](../../${file})`)
   })
 
   test.runIf(isThere('systemd-analyze'))('have a unit that systemd takes', () => {

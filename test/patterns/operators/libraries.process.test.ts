@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { pipe } from 'it-pipe'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { merge, openPool, readVitals, topic } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
@@ -39,17 +38,6 @@ afterAll(async () => await mesh[Symbol.asyncDispose]())
 
 /** Each takes the first item as a string, and leaves in the library's own way. */
 const CONSUMERS: Record<string, (items: Items) => Promise<unknown>> = {
-  'it-pipe': async (items) =>
-    await pipe(
-      items,
-      async function* (source) {
-        for await (const item of source) yield String(item)
-      },
-      async (source) => {
-        for await (const item of source) return item
-        throw new Error('the stream was empty')
-      },
-    ),
   IxJS: async (items) => (await Array.fromAsync(ix.from(items).pipe(ix.map(String), ix.take(1))))[0],
   'RxJS take': async (items) => await rx.lastValueFrom(rx.from(items).pipe(rx.map(String), rx.take(1))),
   'RxJS unsubscribe': async (items) => {

@@ -1,5 +1,4 @@
 import { Readable } from 'node:stream'
-import { pipe } from 'it-pipe'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { Cancelled } from '../../../node/errors/errors.ts'
@@ -194,7 +193,7 @@ describe.each([
 })
 
 describe('streamable arguments', () => {
-  test('an async iterable of any kind: an object, a stream of Node, a part of an it-pipe', async () => {
+  test('an async iterable of any kind: an object, a stream of Node', async () => {
     const object = { [Symbol.asyncIterator]: () => numbers(4) }
     expect(await a.portalTo(b).run(sum, object)).toBe(6)
     expect(await a.portalTo(b).run(shape, Readable.from([Buffer.from('abc'), Buffer.from('de')]))).toEqual([
@@ -202,12 +201,6 @@ describe('streamable arguments', () => {
       'bytes 3',
       'bytes 2',
     ])
-    const shouted = await pipe(
-      words('do', 're'),
-      (source: AsyncIterable<string>) => a.portalTo(b).run(upper, source),
-      collect<string>,
-    )
-    expect(shouted).toEqual(['DO', 'RE'])
   })
 
   test('a ReadableStream arrives as one', async () => {

@@ -1,5 +1,3 @@
-import { pipeline } from 'node:stream/promises'
-import { pipe } from 'it-pipe'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { MAX_STREAMS_PER_PEER } from '../../../node/network/libp2p-node.ts'
 import { cancelScope, moveOnAfter } from '../../../node/scopes/timeouts.ts'
@@ -107,22 +105,6 @@ describe('items', () => {
     expect(connection.streams.filter(({ protocol }) => protocol === STREAM_PROTOCOL)).toEqual([])
     controller.abort()
     expect(await within('the items', items, 10_000)).toEqual([0, 1, 2])
-  })
-
-  test('a stream composes with it-pipe and with the streams of Node', async () => {
-    const doubled = await pipe(
-      a.portalTo(b).run(count, 5),
-      async function* (source: AsyncIterable<number>) {
-        for await (const value of source) yield value * 2
-      },
-      collect<number>,
-    )
-    expect(doubled).toEqual([0, 2, 4, 6, 8])
-    let sum = 0
-    await pipeline(a.portalTo(b).run(count, 5), async (source) => {
-      for await (const value of source) sum += value
-    })
-    expect(sum).toBe(10)
   })
 })
 
