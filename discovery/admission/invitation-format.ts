@@ -7,7 +7,7 @@ import {
   MAX_INVITATION_CHARACTERS,
 } from '../../node/input/find-invitation.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
-import { isMeshName } from '../rendezvous/mesh-paths.ts'
+import { isMeshName } from './mesh-paths.ts'
 import { deriveFrom } from '../../node/network/security/mesh-secrets.ts'
 import * as v from '../../node/input/shapes.ts'
 

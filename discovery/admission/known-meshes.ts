@@ -1,8 +1,8 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isRunning, runtimeDirectory, userDirectory } from '../../node/system/platform.ts'
-import { isFounder, readMembership, storedGuestInvitation } from '../rendezvous/membership.ts'
-import { isMeshName, meshPaths, meshStateDirectory } from '../rendezvous/mesh-paths.ts'
+import { isFounder, readMembership, storedGuestInvitation } from './membership.ts'
+import { isMeshName, meshPaths, meshStateDirectory } from './mesh-paths.ts'
 import { readEntry, rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 
 const MAX_KNOWN_MESHES = 1_000

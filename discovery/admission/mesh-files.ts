@@ -16,8 +16,8 @@ import {
   type Membership,
   readMembership,
   storedGuestInvitation,
-} from '../rendezvous/membership.ts'
-import { type MeshPaths, meshPaths } from '../rendezvous/mesh-paths.ts'
+} from './membership.ts'
+import { type MeshPaths, meshPaths } from './mesh-paths.ts'
 import {
   clearTemporaryFiles,
   howToWrite,

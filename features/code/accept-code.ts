@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { showBytes } from '../../node/actor/show-bytes.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { openPrivateDirectory } from '../../node/files/private-files.ts'

@@ -1,6 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { join } from 'node:path'
-import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { readOrCreate, readPrivateFile } from '../../node/files/private-files.ts'
 import { pidScope } from '../../node/system/platform.ts'
 

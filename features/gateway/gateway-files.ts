@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
-import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import {
   namesIn,
   openPrivateDirectory,

@@ -1,5 +1,5 @@
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
-import { saveGuestInvitation } from '../../discovery/rendezvous/membership.ts'
+import { saveGuestInvitation } from '../../discovery/admission/membership.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { encodeGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'

@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
-import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { checkWritable, isDenied } from '../../node/files/private-files.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'

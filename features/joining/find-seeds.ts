@@ -1,6 +1,6 @@
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import { readJoinAddresses, readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
-import { type Membership, readMembership, storedGuestInvitation } from '../../discovery/rendezvous/membership.ts'
+import { type Membership, readMembership, storedGuestInvitation } from '../../discovery/admission/membership.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { readEnv } from '../../node/input/environment.ts'

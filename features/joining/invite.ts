@@ -16,7 +16,7 @@ import { isExternalAddress, relayIn } from '../../node/network/connections/multi
 import { isInMemory } from '../../node/network/transports/transport-addresses.ts'
 import { parseRights } from '../../rpc/access/rights.ts'
 import { GUEST_LIMITS, type GuestLimits } from '../gateway/feature.ts'
-import { storedGuestInvitation } from '../../discovery/rendezvous/membership.ts'
+import { storedGuestInvitation } from '../../discovery/admission/membership.ts'
 
 /** Options for `invite`. */
 export interface InviteOptions extends InvitationLimits, GuestLimits {

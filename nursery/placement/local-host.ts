@@ -1,4 +1,4 @@
-import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { RendezvousDirectory } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { isRunning } from '../../node/system/platform.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'

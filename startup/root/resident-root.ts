@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
-import { meshPaths } from '../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { rendezvousFolders, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { readOptions } from '../../node/input/read-options.ts'

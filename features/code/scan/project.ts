@@ -1,5 +1,5 @@
 import { basename, dirname, join, sep } from 'node:path'
-import { meshStateDirectory } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshStateDirectory } from '../../../discovery/admission/mesh-paths.ts'
 import { GreenroomError, InvalidArgument, describeError } from '../../../node/errors/errors.ts'
 import { codeOf, isDiskFull } from '../../../node/files/private-files.ts'
 import { shortageOf } from '../../../node/system/shortage.ts'

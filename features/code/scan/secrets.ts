@@ -1,5 +1,5 @@
 import { dirname, sep } from 'node:path'
-import { meshStateDirectory } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshStateDirectory } from '../../../discovery/admission/mesh-paths.ts'
 
 const SECRET_NAMES = [
   /\/\.env[^/]*$/,

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { type Operator, eventText } from '../../../node/actor/actor-events.ts'
 import { type ActorRef, GreenroomError, InvalidArgument } from '../../../node/errors/errors.ts'
 import { grantFolders } from '../../grants/grant-folders.ts'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readMesh } from '../../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
-import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import type { ActorRef } from '../../../node/errors/errors.ts'
 import { HistoryWriter } from '../../../node/history/history-writer.ts'

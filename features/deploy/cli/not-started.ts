@@ -1,4 +1,4 @@
-import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { visible } from '../../../node/actor/safe-text.ts'
 import { RecordFiles } from '../record-files.ts'
 

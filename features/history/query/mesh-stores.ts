@@ -1,6 +1,6 @@
 import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
 import { peerIdShape } from '../../../discovery/records/signing.ts'
-import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import type { MemberSnapshot } from '../../../discovery/shell/snapshot.ts'
 import { describeError, GreenroomError, ProtocolError, showActor } from '../../../node/errors/errors.ts'
 import { readEnv } from '../../../node/input/environment.ts'

@@ -1,7 +1,7 @@
 import { mkdir, readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isPeerId } from '../../../discovery/records/signing.ts'
-import { meshPaths, meshStateDirectory } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths, meshStateDirectory } from '../../../discovery/admission/mesh-paths.ts'
 import { namesIn, readOrCreate, readPrivateFile, unlessMissing } from '../../../node/files/private-files.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { InvalidArgument } from '../../../node/errors/errors.ts'

@@ -2,7 +2,7 @@
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 

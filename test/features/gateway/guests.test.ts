@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { meshPaths } from '../../../discovery/rendezvous/mesh-paths.ts'
+import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import {
   acceptInvitation,
   broadcast,

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } fr
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { saveMembership } from '../../../discovery/rendezvous/membership.ts'
+import { saveMembership } from '../../../discovery/admission/membership.ts'
 import {
   acceptInvitation,
   currentActor,
