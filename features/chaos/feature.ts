@@ -2,7 +2,8 @@
 import { GreenroomError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { type Feature, LazyState, settingsOf } from '../../nursery/runtime/feature.ts'
+import { type Feature, settingsOf } from '../../nursery/runtime/feature.ts'
+import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { serve, serveWith } from '../../rpc/functions/define-builtin.ts'
 import { CHAOS_FAULT, CHAOS_LINKS, CHAOS_STATUS } from './builtins.ts'
 import type { FaultInjector } from './fault-injector.ts'
@@ -47,7 +48,7 @@ export const chaos: Feature<ChaosFeatureOptions, ChaosSettings> = {
 }
 
 function allowsChaos(runtime: ActorRuntime): boolean {
-  return settingsOf<ChaosSettings>(runtime).allowChaos === true
+  return settingsOf(runtime, chaos).allowChaos === true
 }
 
 /** Loads the code at an actor's first fault. @throws GreenroomError `CHAOS_NOT_ALLOWED` */

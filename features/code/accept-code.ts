@@ -10,10 +10,12 @@ import { shortVersion } from './format/manifest.ts'
 import { CodeStore } from './store/code-store.ts'
 import { CodeReceiver } from './transfer/receiver.ts'
 
-/** Opens the store of a root with `allowCode`. */
-export async function acceptCode(cacheMb: number, { options, teardown }: StartingActor): Promise<FeatureHooks> {
-  // `allowCode` implies hosting.
-  const { directory } = (options as typeof options & { readonly hosting: { readonly directory: string } }).hosting
+/** Opens the store of a root with `allowCode`. @param directory its hosting directory */
+export async function acceptCode(
+  cacheMb: number,
+  directory: string,
+  { options, teardown }: StartingActor,
+): Promise<FeatureHooks> {
   const folder = join(await openPrivateDirectory(meshPaths(options.mesh).kept), 'code')
   const store = await CodeStore.open({ folder, maxBytes: cacheMb * 2 ** 20, directory })
   teardown.add(async () => await store.close())

@@ -1,4 +1,5 @@
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import type { CodeStore } from './store/code-store.ts'
 import type { CodeReceiver } from './transfer/receiver.ts'
 
@@ -6,8 +7,8 @@ import type { CodeReceiver } from './transfer/receiver.ts'
 export const CODE_GROUP = 'greenroom:code'
 
 /** Set for each root with `allowCode`, as soon as its runtime exists. */
-export const codeHosts = new WeakMap<ActorRuntime, { readonly store: CodeStore; readonly receiver: CodeReceiver }>()
+export const codeHosts = new RuntimeState<{ readonly store: CodeStore; readonly receiver: CodeReceiver }>()
 
 export function codeStoreOf(runtime: ActorRuntime): CodeStore | undefined {
-  return codeHosts.get(runtime)?.store
+  return codeHosts.of(runtime)?.store
 }

@@ -4,7 +4,8 @@ import * as option from '../../node/input/option-types.ts'
 import * as v from '../../node/input/shapes.ts'
 import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { type Feature, LazyState, settingsOf } from '../../nursery/runtime/feature.ts'
+import { type Feature, settingsOf, type StartingActor } from '../../nursery/runtime/feature.ts'
+import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { serveWith } from '../../rpc/functions/define-builtin.ts'
 import { CODE_OFFER, CODE_PLAN, CODE_PUT } from './builtins.ts'
 import { CODE_GROUP, codeHosts, codeStoreOf } from './code-host.ts'
@@ -38,7 +39,12 @@ export interface CodeFeatureOptions {
   readonly allowCode?: boolean | CodeOptions
 }
 
-interface CodeSettings {
+/** The setting of hosting that the code store needs. Hosting imports this feature, so its settings extend this type. */
+export interface HostingDirectory {
+  readonly hosting?: { readonly directory: string } | undefined
+}
+
+interface CodeSettings extends HostingDirectory {
   readonly ship?: boolean | undefined
   readonly shipped?: Shipped | undefined
   /** Set in a root with `allowCode`. */
@@ -53,7 +59,7 @@ const shippedOrder: v.Shape<ShippedOrder> = v.object({
   sentWith: v.optional(v.pattern('versions', /^[ -~]{1,100}$/)),
 })
 
-const shippers = new LazyState<Shipper>(async () => (await import('./shipper.ts')).Shipper)
+const shippers = new LazyState<Shipper, [Shipped | undefined]>(async () => (await import('./shipper.ts')).Shipper)
 
 /** Sends a program's code to the hosts of its actors, and stores it there. */
 export const code: Feature<CodeFeatureOptions, CodeSettings, { readonly shipped?: ShippedOrder }> = {
@@ -83,10 +89,11 @@ export const code: Feature<CodeFeatureOptions, CodeSettings, { readonly shipped?
         },
       }
     },
-    prepare: (attempt, runtime) =>
-      shipsCode(runtime, attempt.spec.modules)
-        ? shippers.load(runtime).then(async (shipper) => await shipper.ship(attempt))
-        : undefined,
+    prepare(attempt, runtime) {
+      if (!shipsCode(runtime, attempt.spec.modules)) return undefined
+      const { shipped } = settingsOf(runtime, code)
+      return shippers.load(runtime, shipped).then(async (shipper) => await shipper.ship(attempt))
+    },
     read: (order) =>
       order.shipped === undefined ? {} : { shipped: v.read(shippedOrder, order.shipped, (why) => new TypeError(why)) },
   },
@@ -95,12 +102,15 @@ export const code: Feature<CodeFeatureOptions, CodeSettings, { readonly shipped?
     serveWith(receiverOf, CODE_PLAN, (receiver, ...call) => receiver.plan(...call)),
     serveWith(receiverOf, CODE_PUT, (receiver, ...call) => receiver.put(...call)),
   ],
-  async start({ shipped, codeCacheMb }, actor) {
+  async start({ shipped, codeCacheMb, hosting }, actor) {
     if (shipped !== undefined) (await import('./user-paths.ts')).showUserPathsInStacks(shipped)
-    return codeCacheMb !== undefined && (await (await import('./accept-code.ts')).acceptCode(codeCacheMb, actor))
+    if (codeCacheMb === undefined) return undefined
+    const { acceptCode } = await import('./accept-code.ts')
+    // `allowCode` implies hosting.
+    return await acceptCode(codeCacheMb, hosting!.directory, actor)
   },
   vitals(runtime) {
-    const { shipped } = settingsOf<CodeSettings>(runtime)
+    const { shipped } = settingsOf(runtime, code)
     return shipped && Promise.resolve({ code: shipped.version })
   },
   spawned: ({ shipped }) => shipped && { code: shipped.version },
@@ -108,14 +118,19 @@ export const code: Feature<CodeFeatureOptions, CodeSettings, { readonly shipped?
     shipped === undefined ? failure : (await import('./user-paths.ts')).explainBootFailure(shipped, failure),
 }
 
+/** Whether this actor is a root with `allowCode`. */
+export function acceptsCode(actor: StartingActor): boolean {
+  return settingsOf(actor, code).codeCacheMb !== undefined
+}
+
 /** Whether this actor sends code along when it places an actor with these modules. */
 export function shipsCode(runtime: ActorRuntime, modules: ActorSpec['modules']): boolean {
-  const { ship, shipped } = settingsOf<CodeSettings>(runtime)
+  const { ship, shipped } = settingsOf(runtime, code)
   return (ship === true || shipped !== undefined) && modules.some((module) => typeof module !== 'string')
 }
 
 function receiverOf(runtime: ActorRuntime): CodeReceiver {
-  const host = codeHosts.get(runtime)
+  const host = codeHosts.of(runtime)
   if (host !== undefined) return host.receiver
   throw new GreenroomError('CODE_REFUSED', `${runtime.self.name} accepts no code: start it with --allow-code`)
 }

@@ -7,7 +7,7 @@ import { onAbort } from '../../node/scopes/on-abort.ts'
 import { moduleName } from '../../nursery/placement/module-name.ts'
 import type { SpawnOrder } from '../../nursery/placement/spawn-protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { type PlacementAttempt, settingsOf } from '../../nursery/runtime/feature.ts'
+import type { PlacementAttempt } from '../../nursery/runtime/feature.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { CodeVersion, Platform } from './format/manifest.ts'
 import { progressOf, showUpload } from './progress.ts'
@@ -36,12 +36,15 @@ interface SharedUpload {
 /** Sends an actor's code to the hosts on which it places actors. */
 export class Shipper {
   readonly #runtime: ActorRuntime
+  /** The version that this actor runs, if it was shipped itself. */
+  readonly #shipped: Shipped | undefined
   /** By host and entry files. */
   readonly #uploads = new Map<string, SharedUpload>()
   #project: Project | undefined
 
-  constructor(runtime: ActorRuntime) {
+  constructor(runtime: ActorRuntime, shipped: Shipped | undefined) {
     this.#runtime = runtime
+    this.#shipped = shipped
   }
 
   /** Makes sure that the host has the code, and returns the fields of the order that name it. */
@@ -100,8 +103,7 @@ export class Shipper {
   }
 
   async #version(entries: readonly string[], platform: Platform): Promise<Sendable> {
-    const { shipped } = settingsOf<{ shipped: Shipped }>(this.#runtime)
-    if (shipped !== undefined) return await passOn(shipped, entries)
+    if (this.#shipped !== undefined) return await passOn(this.#shipped, entries)
     if (this.#project === undefined) {
       const project = (this.#project = new Project({ warn: areaLog('nursery').warn }))
       this.#runtime.atEnd(async () => await project.close())

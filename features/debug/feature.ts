@@ -1,7 +1,8 @@
 import { readEnvSwitch } from '../../node/input/environment.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { type Feature, LazyState } from '../../nursery/runtime/feature.ts'
+import { type Feature, settingsOf } from '../../nursery/runtime/feature.ts'
+import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { serveWith } from '../../rpc/functions/define-builtin.ts'
 import type { ActorDebugger } from './actor/actor-debugger.ts'
 import { DEBUG, DEBUG_CHILD, DEBUG_ENROL, DEBUG_HOLD } from './builtins.ts'
@@ -21,9 +22,12 @@ export interface DebugFeatureOptions {
   readonly allowDebug?: boolean
 }
 
-const debuggers = new LazyState<ActorDebugger>(async () => (await import('./actor/actor-debugger.ts')).ActorDebugger)
+const debuggers = new LazyState<ActorDebugger, [DebugSettings]>(
+  async () => (await import('./actor/actor-debugger.ts')).ActorDebugger,
+)
 
-const debuggerOf = (runtime: ActorRuntime): Promise<ActorDebugger> => debuggers.load(runtime)
+const debuggerOf = (runtime: ActorRuntime): Promise<ActorDebugger> =>
+  debuggers.load(runtime, settingsOf(runtime, debug))
 
 /** Stops actors at errors and breakpoints, and lets debuggers attach to them. */
 export const debug: Feature<DebugFeatureOptions, DebugSettings, Pick<DebugSettings, 'debug'>> = {
@@ -48,8 +52,8 @@ export const debug: Feature<DebugFeatureOptions, DebugSettings, Pick<DebugSettin
   ],
   start: (settings) => ({
     async afterJoin(runtime) {
-      if (settings.opensTerminal === true) await (await debuggers.load(runtime)).openTerminal()
-      if (settings.debug === true) (await debuggers.load(runtime)).expectTerminal()
+      if (settings.opensTerminal === true) await (await debuggerOf(runtime)).openTerminal()
+      if (settings.debug === true) (await debuggerOf(runtime)).expectTerminal()
     },
   }),
   childReady: ({ target, process, settings }, runtime) =>

@@ -33,7 +33,7 @@ export class ActorGrants {
   readonly keeper: GrantKeeper | undefined
   /** Called when this actor shows other grants than before. */
   onShow: () => void = () => {}
-  readonly #options: RuntimeOptions
+  readonly #options: RuntimeOptions & GrantSettings
   /** Derived from the tree key, so that each descendant can pass the tree's grants on to its own peer id. */
   readonly #tree: Signer
   #state: GrantState
@@ -88,7 +88,7 @@ export class ActorGrants {
 
   attach(runtime: ActorRuntime): void {
     this.guard.runtime = runtime
-    this.keeper?.attach(runtime)
+    this.keeper?.attach(runtime, this.#options)
     // It may have booted with an older state.
     runtime.children.onAdd = (child) => void this.#updateChild(runtime, child)
     const timer = setInterval(() => {

@@ -4,6 +4,7 @@ import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { PING } from '../../rpc/builtins.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { serve, serveWith, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
@@ -32,7 +33,7 @@ export interface GuestList {
   revoke(id: string, by: ActorRef, why: string): Promise<GrantInfo[]>
 }
 
-export const guestLists = new WeakMap<ActorRuntime, GuestList>()
+export const guestLists = new RuntimeState<GuestList>()
 
 const grantBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
   serve(GRANT_OFFER, async (runtime, _peer, kind, bytes, to) => {
@@ -58,11 +59,11 @@ const grantBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
     const issued = [...(store?.grants.values() ?? [])].filter(
       ({ issuer, at }) => issuer === store!.machine.peerId && (at ?? name) === name,
     )
-    return [...issued.map((chain) => store!.infoOf(chain)), ...((await guestLists.get(runtime)?.list()) ?? [])]
+    return [...issued.map((chain) => store!.infoOf(chain)), ...((await guestLists.of(runtime)?.list()) ?? [])]
   }),
   serve(GRANT_REVOKE_GUEST, async (runtime, peer, id, why, as) => {
     const by = requesterOf(runtime.discovery, peer, as)
-    const revoked = (await guestLists.get(runtime)?.revoke(id, by, why)) ?? []
+    const revoked = (await guestLists.of(runtime)?.revoke(id, by, why)) ?? []
     for (const info of revoked) recordGrant(runtime.history, 'revoked', info, by, why)
     return revoked
   }),

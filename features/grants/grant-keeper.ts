@@ -13,7 +13,6 @@ import type { Signer } from './format/signed.ts'
 import type { GrantPolicy, GrantSettings } from './grant-state.ts'
 import type { GrantStore } from './grant-store.ts'
 import { recordGrant } from './record-access.ts'
-import { settingsOf } from '../../nursery/runtime/feature.ts'
 
 /** Live grants beyond which a root takes none from the network. `--accept` still works. @limit Grants */
 // Any member can send one.
@@ -43,9 +42,9 @@ export class GrantKeeper {
     this.#apply = apply
   }
 
-  attach(runtime: ActorRuntime): void {
+  attach(runtime: ActorRuntime, settings: GrantSettings): void {
     this.#runtime = runtime
-    if (settingsOf<GrantSettings>(runtime).grants !== 'required') return
+    if (settings.grants !== 'required') return
     const { discovery } = runtime
     const roots = (): ActorRecord[] => [...discovery.state.registry.roots()]
     for (const root of roots()) void this.#pull(runtime, root)

@@ -4,14 +4,15 @@ import type { Need } from '../../rpc/access/needs.ts'
 import type { Guard } from '../../rpc/access/guard.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import type { ActorGrants } from './actor-grants.ts'
 import { usesGrants } from './grant-folders.ts'
 import { type GrantSettings, NO_GRANTS } from './grant-state.ts'
 
-const ofActors = new WeakMap<ActorRuntime, LazyGrants>()
+const ofActors = new RuntimeState<LazyGrants>()
 
 export function grantsOfActor(runtime: ActorRuntime): LazyGrants {
-  return ofActors.get(runtime)!
+  return ofActors.of(runtime)!
 }
 
 /** An actor's grants. Their code is loaded at the boot if they are in use, or else when the first one arrives. */

@@ -1,6 +1,7 @@
 import { GreenroomError } from '../../node/errors/errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature, FeatureHooks } from '../../nursery/runtime/feature.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import type { GatewayLink } from './gateway-link.ts'
 import type { GuestBoot } from './guest-actor.ts'
 
@@ -9,11 +10,11 @@ export interface GuestSettings {
   readonly guest?: string | undefined
 }
 
-const links = new WeakMap<ActorRuntime, GatewayLink>()
+const links = new RuntimeState<GatewayLink>()
 
 /** An actor's connection to the gateway, if it is a guest. */
 export function gatewayLinkOf(runtime: ActorRuntime): GatewayLink | undefined {
-  return links.get(runtime)
+  return links.of(runtime)
 }
 
 /** Uses a mesh through its gateway, without being a member. */
@@ -21,7 +22,7 @@ export const guest: Feature<object, GuestSettings> = {
   inherit: (own) => ({ guest: own.guest }),
   placement: {
     check(runtime) {
-      if (links.has(runtime))
+      if (links.of(runtime) !== undefined)
         throw new GreenroomError(
           'ONLY_A_GUEST',
           "a guest cannot start actors on other hosts: leave out 'on', or ask for a member's invitation",
@@ -39,6 +40,6 @@ function guestHooks(invitation: string): FeatureHooks {
       return booted.rpc
     },
     onDiscovery: (discovery) => booted.attach(discovery),
-    attach: (runtime) => void links.set(runtime, booted.link),
+    attach: (runtime) => links.set(runtime, booted.link),
   }
 }

@@ -2,6 +2,7 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { serve, serveWith } from '../../rpc/functions/define-builtin.ts'
 import { HISTORY_BYTES, HISTORY_COPY, HISTORY_LIST, HISTORY_READ } from './builtins.ts'
 import type { HistoryServer } from './serve-history.ts'
@@ -22,7 +23,7 @@ interface HistorySettings {
 }
 
 /** A root that keeps a history puts its server here. */
-const historyServers = new WeakMap<ActorRuntime, HistoryServer>()
+const historyServers = new RuntimeState<HistoryServer>()
 
 /** Records starts, ends and their causes on disk. */
 export const history: Feature<HistoryFeatureOptions, HistorySettings> = {
@@ -34,7 +35,7 @@ export const history: Feature<HistoryFeatureOptions, HistorySettings> = {
     serveWith(serverOf, HISTORY_READ, (server, _peer, segment, filter, start) => server.read(segment, filter, start)),
     serveWith(serverOf, HISTORY_BYTES, (server, _peer, segment) => server.bytes(segment)),
     // Every new root is asked, and an error would show as a failed call in the sender's figures.
-    serve(HISTORY_COPY, (runtime, _peer, ...copy) => historyServers.get(runtime)?.copy(...copy) ?? null),
+    serve(HISTORY_COPY, (runtime, _peer, ...copy) => historyServers.of(runtime)?.copy(...copy) ?? null),
   ],
   async start({ keepsHistory, history: directory }, { options }) {
     if (keepsHistory === true) return await (await import('./keep-history.ts')).keepHistory(options, historyServers)
@@ -43,7 +44,7 @@ export const history: Feature<HistoryFeatureOptions, HistorySettings> = {
 }
 
 function serverOf(runtime: ActorRuntime): HistoryServer {
-  const server = historyServers.get(runtime)
+  const server = historyServers.of(runtime)
   if (server !== undefined) return server
   throw new GreenroomError('NO_HISTORY', `${runtime.self.name} is not a root with the option history: true`)
 }

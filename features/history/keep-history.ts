@@ -13,12 +13,13 @@ import { HistoryKeeper } from './history-keeper.ts'
 import { type HistoryServer, serveHistory } from './serve-history.ts'
 import { historyDirectory, historyIn, makeDirectory } from './store/history-files.ts'
 import type { RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
+import type { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { recordHistoryIn } from './record-events.ts'
 
 /** Makes a root and its descendants record their history. The root seals, copies and serves its host's log. */
 export async function keepHistory(
   { mesh, files }: RuntimeOptions,
-  servers: WeakMap<ActorRuntime, HistoryServer>,
+  servers: RuntimeState<HistoryServer>,
 ): Promise<FeatureHooks> {
   const directory = await openDirectory(files && mesh, files)
   return {

@@ -4,7 +4,7 @@ import { inspect } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
-import type { CodeFeatureOptions } from '../code/feature.ts'
+import type { CodeFeatureOptions, HostingDirectory } from '../code/feature.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 
 /** Default `maxActors` and `maxActorsPerPeer`. @limit Option, with MAX_PLACED_ACTORS_PER_PEER */
@@ -35,6 +35,11 @@ export interface HostingFeatureOptions {
   readonly allowSpawn?: boolean | HostingOptions
 }
 
+interface HostingSettings extends HostingDirectory {
+  /** Set in a root that hosts actors. */
+  readonly hosting?: Required<HostingOptions> | undefined
+}
+
 const HOSTING_OPTIONS: OptionTypes<HostingOptions> = {
   directory: option.string(),
   maxActors: option.integer(1, PLACED_ACTORS_BOUND),
@@ -42,7 +47,7 @@ const HOSTING_OPTIONS: OptionTypes<HostingOptions> = {
 }
 
 /** Starts actors for other members of the mesh. They end with the root's cancel scope. */
-export const hosting: Feature<HostingFeatureOptions, { readonly hosting?: Required<HostingOptions> | undefined }> = {
+export const hosting: Feature<HostingFeatureOptions, HostingSettings> = {
   options: { allowSpawn: option.checkedBy(hostingSettings) },
   configure({ allowSpawn, allowCode }: HostingFeatureOptions & CodeFeatureOptions, root) {
     if (allowSpawn) root.refuseInGuest('allowSpawn')

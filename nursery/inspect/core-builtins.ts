@@ -21,6 +21,7 @@ import { readAuditCopy, sendAuditCopies } from '../runtime/cancel-requests.ts'
 import type { Feature } from '../runtime/feature.ts'
 import { MAX_TREE_CHILDREN } from '../events/actor-tree.ts'
 import { requesterOf, EVENT_FLUSH_MS, readReason, showRequester } from '../runtime/requester.ts'
+import { RuntimeState } from '../runtime/runtime-state.ts'
 import { describeActor } from './describe-tree.ts'
 import {
   encodeAct,
@@ -40,12 +41,12 @@ import { setupBuiltin } from '../spawn/serve-setup.ts'
 const RECALL_TIMEOUT_MS = 1_000
 
 /** A root's recent events of the mesh. */
-const meshNews = new WeakMap<ActorRuntime, ReturnType<typeof keepRecentEvents>>()
+const meshNews = new RuntimeState<ReturnType<typeof keepRecentEvents>>()
 
 export const core: Feature = {
   start: (_settings, { options }) =>
     options.parent === undefined && {
-      afterJoin: (runtime) => void meshNews.set(runtime, keepRecentEvents(runtime.discovery)),
+      afterJoin: (runtime) => meshNews.set(runtime, keepRecentEvents(runtime.discovery)),
     },
   builtins: [
     serve(TREE, (runtime, _peer, timeoutMs) => describeActor(runtime, { timeoutMs, children: MAX_TREE_CHILDREN })),
@@ -146,7 +147,7 @@ function invoke<Result>(kind: FunctionKind) {
 /** Yields the requested history as the first batch, then live items. */
 async function* observe(runtime: ActorRuntime, request: ObserveRequest): AsyncGenerator<readonly Observed[]> {
   const { observation } = runtime
-  const news = meshNews.get(runtime)?.recent() ?? []
+  const news = meshNews.of(runtime)?.recent() ?? []
   const queue = observation.observe(request, request.below)
   const batches = queue.batches()
   const unlisten = request.discovery

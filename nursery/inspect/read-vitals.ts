@@ -15,6 +15,7 @@ import { creditTotals } from '../../telemetry/reading.ts'
 import { type ActorRuntime, currentRuntime } from '../runtime/actor-runtime.ts'
 import { featuresOf } from '../runtime/feature.ts'
 import type { RuntimeOptions } from '../runtime/runtime-options.ts'
+import { RuntimeState } from '../runtime/runtime-state.ts'
 import type { StartMethod } from '../events/start-method.ts'
 import {
   type ActorVitals,
@@ -178,15 +179,13 @@ interface Counted {
   readonly evicted: Map<string, TrafficVitals>
 }
 
-const countedBy = new WeakMap<ActorRuntime, Counted>()
+const countedBy = new RuntimeState<Counted>()
 
 /** Sums an actor's traffic by the live tree at the other end. */
 export function treeTraffic(runtime: ActorRuntime): TrafficVitals[] {
   const { rpc, discovery, root: own } = runtime
   const { registry } = discovery.state
-  const counted: Counted = countedBy.get(runtime) ?? { roots: new Map(), evicted: new Map() }
-  countedBy.set(runtime, counted)
-  const { roots, evicted } = counted
+  const { roots, evicted } = countedBy.ensure(runtime, () => ({ roots: new Map(), evicted: new Map() }))
   for (const [peer, traffic] of rpc.traffic) {
     const root = registry.get(peer)?.root
     if (root !== undefined && root !== own) roots.set(traffic, root)

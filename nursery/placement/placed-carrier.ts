@@ -36,6 +36,7 @@ import { stopTimer } from '../../node/scopes/clock.ts'
 import { type MeshTimer, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 import type { Wire } from '../../rpc/wire/wire.ts'
 import { featuresOf, fromFeatures } from '../runtime/feature.ts'
+import { RuntimeState } from '../runtime/runtime-state.ts'
 
 /** Bytes of a frame left free around a spawn order, as a generous margin. */
 const ORDER_ROOM = 64 * 1024
@@ -59,10 +60,10 @@ export interface PlacedCarrierOptions {
 type Attempt = 'settled' | { readonly failed: string; readonly final: boolean }
 
 /** Opens an in-memory stream to a root's own hosting, because libp2p cannot dial its own node. */
-export const ownHostings = new WeakMap<ActorRuntime, () => Wire>()
+export const ownHostings = new RuntimeState<() => Wire>()
 
 /** Each actor's placements by hosting root id, so that ranking can count actors that are not yet in the registry. */
-const placedOn = new WeakMap<ActorRuntime, Map<string, Set<PlacedCarrier>>>()
+const placedOn = new RuntimeState<Map<string, Set<PlacedCarrier>>>()
 
 /**
  * The carrier of an actor on another host. Requests and events go over a stream to the hosting root. That root is the
@@ -328,8 +329,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
     const { runtime, spec } = this.#options
     const { peerId: host } = record
     const uncount = spec.spread && spreadOf(runtime).count(spec, record)
-    let hosts = placedOn.get(runtime)
-    if (hosts === undefined) placedOn.set(runtime, (hosts = new Map()))
+    const hosts = placedOn.ensure(runtime, () => new Map())
     const placed = hosts.get(host) ?? new Set()
     hosts.set(host, placed.add(this))
     return () => {
@@ -383,7 +383,7 @@ function missingCodeOf(event: PlacementEvent): string | undefined {
 }
 
 function wireToOwnHosting(runtime: ActorRuntime): Wire {
-  const open = ownHostings.get(runtime)
+  const open = ownHostings.of(runtime)
   if (open === undefined) throw new Error('this root does not host actors (allowSpawn is off)')
   return open()
 }
@@ -393,7 +393,7 @@ function actorsOn(runtime: ActorRuntime): (host: string) => number {
   const { registry } = runtime.discovery.state
   const known = new Map<string, number>()
   for (const { parent } of registry.actors()) if (parent !== undefined) known.set(parent, (known.get(parent) ?? 0) + 1)
-  const own = placedOn.get(runtime)
+  const own = placedOn.of(runtime)
   return (host) => {
     let count = known.get(host) ?? 0
     for (const { peerId } of own?.get(host) ?? [])

@@ -7,18 +7,17 @@ import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import type { RestartState, Target } from '../../rpc/caller/target.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { RuntimeState } from '../runtime/runtime-state.ts'
 import { HOSTS_GROUP, hostsFor, rankHosts } from './host-choice.ts'
 
 /** Wait before each move of a replica, so that hosts which return together are all known. @limit Supervision */
 export const SPREAD_PAUSE_MS = 2_000
 
 const log = areaLog('nursery')
-const spreads = new WeakMap<ActorRuntime, Spread>()
+const spreads = new RuntimeState<Spread>()
 
 export function spreadOf(runtime: ActorRuntime): Spread {
-  let spread = spreads.get(runtime)
-  if (spread === undefined) spreads.set(runtime, (spread = new Spread(runtime)))
-  return spread
+  return spreads.ensure(runtime, () => new Spread(runtime))
 }
 
 /** A supervised actor, across its restarts. */

@@ -7,6 +7,7 @@ import { meshTime } from '../../node/scopes/mesh-clock.ts'
 import { DISOWN, VOUCH } from './builtins.ts'
 import { ask, serve, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import { RuntimeState } from '../runtime/runtime-state.ts'
 import { MAX_LOST_AFTER_MS } from './placement-times.ts'
 import { PLACEMENT_ID_LENGTH } from './spawn-protocol.ts'
 
@@ -24,11 +25,10 @@ interface Vouching {
   readonly vouchedAt: Map<unknown, number>
 }
 
-const roots = new WeakMap<ActorRuntime, Vouching>()
+const roots = new RuntimeState<Vouching>()
 
 function vouchingOf(runtime: ActorRuntime): Vouching {
-  if (!roots.has(runtime)) roots.set(runtime, { disowned: new Set(), vouchedAt: new Map() })
-  return roots.get(runtime)!
+  return roots.ensure(runtime, () => ({ disowned: new Set(), vouchedAt: new Map() }))
 }
 
 /** The root's side. */

@@ -53,6 +53,8 @@ export interface ActorRuntime {
   readonly meter: ProcessMeter
   /** The figures of this actor's pools, services and topics. */
   readonly patterns: PatternRegistry
+  /** The values of other modules for this actor. Only `RuntimeState` reads and writes it. */
+  readonly state: Map<object, unknown>
   /** Milliseconds since the epoch. */
   readonly startedAt: number
   /** Banned peer ids. */

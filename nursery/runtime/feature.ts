@@ -14,6 +14,7 @@ import type { Stats } from '../../rpc/stats/stats.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
 import type { NetworkSettings, RuntimeOptions } from './runtime-options.ts'
 import type { Teardown } from './teardown.ts'
+import { RuntimeState } from './runtime-state.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import type { ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
@@ -172,14 +173,14 @@ export interface FeatureHooks {
 }
 
 /** The features of each running actor. */
-const listed = new WeakMap<ActorRuntime, readonly Feature[]>()
+const listed = new RuntimeState<readonly Feature[]>()
 
 export function setFeatures(runtime: ActorRuntime, features: readonly Feature[]): void {
   listed.set(runtime, features)
 }
 
 export function featuresOf(runtime: ActorRuntime): readonly Feature[] {
-  return listed.get(runtime) ?? []
+  return listed.of(runtime) ?? []
 }
 
 /** Merges the fields that the features contribute. */
@@ -197,32 +198,14 @@ export function spawnedData(runtime: ActorRuntime, child: object): object {
   return fromFeatures(runtime, (feature) => feature.spawned?.(child))
 }
 
-/** An actor's settings of one feature. */
-export function settingsOf<Settings extends object>(runtime: ActorRuntime): Partial<Settings> {
-  return runtime.options as RuntimeOptions & Partial<Settings>
-}
-
-/** A feature's state in each actor, whose code is imported at its first use. */
-export class LazyState<T> {
-  readonly #loaded = new WeakMap<ActorRuntime, T>()
-  readonly #load: () => Promise<new (runtime: ActorRuntime) => T>
-
-  /** @param load imports the class of the state */
-  constructor(load: () => Promise<new (runtime: ActorRuntime) => T>) {
-    this.#load = load
-  }
-
-  /** The actor's state, if anything has used it. */
-  of(runtime: ActorRuntime): T | undefined {
-    return this.#loaded.get(runtime)
-  }
-
-  /** A failure is not kept, because loading needs a free file descriptor. */
-  async load(runtime: ActorRuntime): Promise<T> {
-    if (!this.#loaded.has(runtime)) {
-      const State = await this.#load()
-      if (!this.#loaded.has(runtime)) this.#loaded.set(runtime, new State(runtime))
-    }
-    return this.#loaded.get(runtime)!
-  }
+/**
+ * An actor's settings of one feature. The feature only selects their type, because all settings are fields of one object.
+ *
+ * Code that the feature's declaration imports cannot import it back, so it takes its settings as an argument.
+ */
+export function settingsOf<Options extends object, Settings extends object, Sent extends object>(
+  actor: { readonly options: object },
+  _feature: Feature<Options, Settings, Sent>,
+): Settings {
+  return actor.options as Settings
 }

@@ -4,6 +4,7 @@ import { truncate } from '../../node/actor/safe-text.ts'
 import { isWanted, type ObserveFilter } from '../events/observed.ts'
 import type { OutputListener } from '../process/actor-output.ts'
 import type { ActorRuntime } from './actor-runtime.ts'
+import { RuntimeState } from './runtime-state.ts'
 
 /** How an entry of an actor's log begins on stderr. Its further lines are indented. */
 const LOG_ENTRY = /^\d\d:\d\d:\d\d\.\d{3} [A-Z ]{5} .* \(\w{8}\) /
@@ -11,7 +12,7 @@ const LOG_ENTRY = /^\d\d:\d\d:\d\d\.\d{3} [A-Z ]{5} .* \(\w{8}\) /
 /** Names whose printed lines an owner keeps for `stdio: 'log'`. The one that printed least recently goes. @limit Observing */
 const MAX_KEPT_OUTPUTS = 64
 
-const logged = new WeakMap<ActorRuntime, Map<string, KeptOutput>>()
+const logged = new RuntimeState<Map<string, KeptOutput>>()
 
 /** The id under which the output of an actor is kept. Displays show its end, which is the id of the actor's parent. */
 export function outputId(name: string, parent: string): string {
@@ -20,8 +21,7 @@ export function outputId(name: string, parent: string): string {
 
 /** The kept output of an owner's actors that have this name and `stdio: 'log'`. */
 export function loggedOutput(runtime: ActorRuntime, name: string, parent: string): KeptOutput {
-  const outputs = logged.get(runtime) ?? new Map<string, KeptOutput>()
-  logged.set(runtime, outputs)
+  const outputs = logged.ensure(runtime, () => new Map())
   const id = outputId(name, parent)
   // The owner's own log has these lines too, if its level allows.
   const output = outputs.get(id) ?? new KeptOutput(runtime, name, parent, 'when named')

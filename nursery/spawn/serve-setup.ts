@@ -6,9 +6,10 @@ import { SET_UP } from './builtins.ts'
 import { exposedAs } from '../../rpc/functions/exposed.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { featuresOf } from '../runtime/feature.ts'
+import { RuntimeState } from '../runtime/runtime-state.ts'
 import { checkSetupFunction, notServed } from '../process/setup-options.ts'
 
-const setUpActors = new WeakSet<ActorRuntime>()
+const hasBegunSetup = new RuntimeState<true>()
 
 export const setupBuiltin = serve(
   SET_UP,
@@ -30,10 +31,10 @@ export async function setUpSelf(
   setup: () => Promise<void>,
 ): Promise<readonly string[]> {
   const { options, self, discovery, rpc } = runtime
-  const isDue = options.hasSetup === true && !setUpActors.has(runtime)
+  const isDue = options.hasSetup === true && hasBegunSetup.of(runtime) !== true
   if (!isDue || peer !== (options.owner ?? options.parent ?? self).id)
     throw new InvalidArgument(`only the actor that starts ${self.name} may set it up, and only once`)
-  setUpActors.add(runtime)
+  hasBegunSetup.set(runtime, true)
   const groups = METADATA_OPTIONS.groups(wanted, 'groups') ?? []
   // Unlike the call's scope, this one lasts as long as the actor. Work that the function leaves running needs that.
   const scope = new CancelScope(runtime.scope)

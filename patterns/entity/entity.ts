@@ -150,13 +150,8 @@ async function* list(kind: Kind, range: EntityListOptions): AsyncGenerator<{ key
   yield* (await loadClient()).list(kind.name, range)
 }
 
-let loading: Promise<unknown> | undefined
-
-/** The first calls share one import, so that they continue in their order. */
-async function loadClient(): Promise<EntityClient> {
-  const runtime = currentRuntime()
-  await (loading ??= entityClients.load(runtime).finally(() => (loading = undefined)))
-  return await entityClients.load(runtime)
+function loadClient(): Promise<EntityClient> {
+  return entityClients.load(currentRuntime())
 }
 
 /**
@@ -199,7 +194,7 @@ function handleOf(kind: Kind, to: unknown): Handle<unknown> {
 
 function hostHere(): EntityHost {
   const runtime = currentRuntime()
-  const host = entityHosts.get(runtime)
+  const host = entityHosts.of(runtime)
   if (host !== undefined) return host
   throw new InvalidArgument(`${runtime.self.name} has not opened its store yet: call it with a key`)
 }

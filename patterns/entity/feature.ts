@@ -1,14 +1,15 @@
 // Every actor loads this file, so it imports only the types of the implementation.
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { type Feature, LazyState } from '../../nursery/runtime/feature.ts'
+import type { Feature } from '../../nursery/runtime/feature.ts'
+import { LazyState, RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
 import { ENTITY_WAITS } from './builtins.ts'
 import type { EntityClient } from './client/client.ts'
 import type { EntityHost } from './host/host.ts'
 import { kinds } from './kind.ts'
 
-/** The actors that serve entities. */
-export const entityHosts: WeakMap<ActorRuntime, EntityHost> = new WeakMap()
+/** Set in an actor that serves entities. */
+export const entityHosts: RuntimeState<EntityHost> = new RuntimeState()
 
 export const entityClients: LazyState<EntityClient> = new LazyState(
   async () => (await import('./client/client.ts')).EntityClient,
@@ -16,12 +17,10 @@ export const entityClients: LazyState<EntityClient> = new LazyState(
 
 /** Serves the kinds of entities that are among an actor's modules. */
 export const entities: Feature = {
-  builtins: [
-    serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => entityHosts.get(runtime)?.waitsOf(path) ?? []),
-  ],
+  builtins: [serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => entityHosts.of(runtime)?.waitsOf(path) ?? [])],
   start: () => ({ afterSync: serveKinds }),
-  afterSetup: (runtime) => entityHosts.get(runtime)?.join(),
-  vitals: (runtime) => entityHosts.get(runtime)?.vitals(),
+  afterSetup: (runtime) => entityHosts.of(runtime)?.join(),
+  vitals: (runtime) => entityHosts.of(runtime)?.vitals(),
 }
 
 async function serveKinds(runtime: ActorRuntime): Promise<void> {

@@ -7,19 +7,20 @@ import { serve, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts
 import { BATCH, type BatchEntry, type BatchReply, OPEN_JOURNAL } from './builtins.ts'
 import { JournalWriter } from './batch-journal.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 
-const journals = new WeakMap<ActorRuntime, JournalWriter>()
+const journals = new RuntimeState<JournalWriter>()
 
 /** A worker's side of batches. */
 export const batchBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
   serve(OPEN_JOURNAL, (runtime, peer, path) => {
-    if (peer !== runtime.options.parent?.id || journals.has(runtime))
+    if (peer !== runtime.options.parent?.id || journals.of(runtime) !== undefined)
       throw new InvalidArgument("only an actor's parent can open its journal, and only once")
     journals.set(runtime, new JournalWriter(path))
   }),
   serve(BATCH, async (runtime, peer, entries): Promise<BatchReply> => {
     const { options, rpc } = runtime
-    const journal = journals.get(runtime)
+    const journal = journals.of(runtime)
     if (peer !== options.parent?.id || journal === undefined)
       throw new InvalidArgument("only an actor's parent can send it a batch, after opening its journal")
     const scope = currentScope() as Task

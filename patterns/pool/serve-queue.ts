@@ -4,6 +4,7 @@ import { TransientMap } from '../../node/async/transient-map.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { untilSent } from '../../rpc/callee/delivery.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
@@ -11,7 +12,7 @@ import { transferable } from '../../rpc/codec/transferable.ts'
 import { serve, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { MAX_QUEUED_VALUE_BYTES, QUEUE_TASK, type QueueReply, RECALL_TASKS } from './builtins.ts'
 
-const queues = new WeakMap<ActorRuntime, WorkerQueue>()
+const queues = new RuntimeState<WorkerQueue>()
 
 /** A worker's side of the tasks that a pool on another host sends ahead. */
 export const queueBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
@@ -21,8 +22,7 @@ export const queueBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
 
 function queueOf(runtime: ActorRuntime, peer: string): WorkerQueue {
   if (peer !== runtime.options.owner?.id) throw new InvalidArgument("only an actor's owner can queue tasks in it")
-  if (!queues.has(runtime)) queues.set(runtime, new WorkerQueue(runtime, peer))
-  return queues.get(runtime)!
+  return queues.ensure(runtime, () => new WorkerQueue(runtime, peer))
 }
 
 /** Starts tasks in order, a limited number at a time. */

@@ -4,7 +4,7 @@ import { readOptions } from '../../node/input/read-options.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { LazyState } from '../../nursery/runtime/feature.ts'
+import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { assertNoRetry, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import type { RunResult } from '../../rpc/caller/call-types.ts'
@@ -32,11 +32,7 @@ export type ServiceStream<T> = DeferredStream<T>
 export type ServiceResult<F extends AnyFunction> =
   RunResult<F> extends RemoteStream<infer T> ? ServiceStream<T> : RunResult<F>
 
-let loading: Promise<typeof Routers> | undefined
-// The first calls share one import, so that they continue in their order.
-const routersOfActors = new LazyState(
-  () => (loading ??= import('./routers.ts').then((loaded) => loaded.Routers).finally(() => (loading = undefined))),
-)
+const routersOfActors = new LazyState<Routers>(async () => (await import('./routers.ts')).Routers)
 
 /**
  * Returns a handle that spreads calls over the members of a group. It opens nothing, so it may be made before `run`.

@@ -1,6 +1,7 @@
 import { NotGranted } from '../../node/errors/errors.ts'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import type { Endpoint } from './endpoint.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { gatewayLinkOf } from '../../features/guest/feature.ts'
@@ -17,15 +18,15 @@ interface LazyEndpoint<E = Endpoint> {
   endpoint?: E
 }
 
-const endpoints = new WeakMap<ActorRuntime, LazyEndpoint>()
-const guestEndpoints = new WeakMap<ActorRuntime, LazyEndpoint<OwnEndpoint>>()
+const endpoints = new RuntimeState<LazyEndpoint>()
+const guestEndpoints = new RuntimeState<LazyEndpoint<OwnEndpoint>>()
 
 /** The part of an endpoint that an actor uses for its own messages. */
 type OwnEndpoint = Pick<Endpoint, 'publish' | 'flush' | 'flushAtExit' | 'subscribe'> & Partial<Pick<Endpoint, 'router'>>
 
 export function loadOwnEndpoint(runtime: ActorRuntime): LazyEndpoint<OwnEndpoint> {
   if (gatewayLinkOf(runtime) === undefined) return loadEndpoint(runtime)
-  return guestEndpoints.get(runtime) ?? outsideScopes(() => start(runtime, guestEndpoints, createGuestEndpoint))
+  return guestEndpoints.of(runtime) ?? outsideScopes(() => start(runtime, guestEndpoints, createGuestEndpoint))
 }
 
 function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
@@ -36,7 +37,7 @@ function loadEndpoint(runtime: ActorRuntime): LazyEndpoint {
       undefined,
       "this actor requires grants, but its hosting root does not, so it cannot use topics: start that root with '--grants required', or call the actor's owner",
     )
-  return endpoints.get(runtime) ?? outsideScopes(() => start(runtime, endpoints, createEndpoint))
+  return endpoints.of(runtime) ?? outsideScopes(() => start(runtime, endpoints, createEndpoint))
 }
 
 async function createEndpoint(runtime: ActorRuntime, scope: CancelScope): Promise<Endpoint> {
@@ -49,7 +50,7 @@ async function createGuestEndpoint(runtime: ActorRuntime, scope: CancelScope): P
 
 function start<E extends OwnEndpoint>(
   runtime: ActorRuntime,
-  started: WeakMap<ActorRuntime, LazyEndpoint<E>>,
+  started: RuntimeState<LazyEndpoint<E>>,
   create: (runtime: ActorRuntime, scope: CancelScope) => Promise<E>,
 ): LazyEndpoint<E> {
   // A stopping actor may have run its exit handlers. Its endpoint flushes every message instead.
@@ -90,14 +91,14 @@ export const topicBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
   }),
   serve(TOPIC_INTEREST, async (runtime, peer, role, interests) => {
     // A root whose tree uses no topic loads nothing. It greets the other roots when that changes.
-    if (role !== 'child' && !endpoints.has(runtime)) return null
+    if (role !== 'child' && endpoints.of(runtime) === undefined) return null
     return await (await loadEndpoint(runtime).created).router.onInterest(peer, role, interests)
   }),
   serve(TOPIC_DELIVER, async (runtime, peer, deliveries) => {
     return await (await loadEndpoint(runtime).created).router.onDeliver(peer, deliveries)
   }),
   serve(TOPIC_REFUSED, async (runtime, peer, right, message) => {
-    const endpoint = await endpoints.get(runtime)?.created
+    const endpoint = await endpoints.of(runtime)?.created
     endpoint?.router.onRefused(peer, right, message)
   }),
 ]

@@ -68,6 +68,7 @@ export function createRuntime(
     meter,
     history: local.history,
     patterns: new PatternRegistry(),
+    state: new Map(),
     children,
     drain: new Drain(discovery, network, children, options),
     startedAt: stats.since,

@@ -68,7 +68,12 @@ test('names beyond MAX_MEASURED_PATTERNS are summed as `*`, and stay there when 
 test("a tree's traffic does not fall when a peer's counter is evicted, or its root is taken for dead", () => {
   const registry = new Map(['far', 'child'].map((id) => [id, { root: 'far' }]))
   const traffic = new Map(['far', 'child'].map((id) => [id, { calls: 1, bytesSent: 2, bytesReceived: 3 }]))
-  const runtime = { root: 'own', rpc: { traffic }, discovery: { state: { registry } } } as unknown as ActorRuntime
+  const runtime = {
+    root: 'own',
+    rpc: { traffic },
+    discovery: { state: { registry } },
+    state: new Map(),
+  } as unknown as ActorRuntime
   const sum = [{ root: 'far', calls: 2, bytesSent: 4, bytesReceived: 6 }]
   expect(treeTraffic(runtime)).toEqual(sum)
   traffic.delete('child')

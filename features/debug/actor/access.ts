@@ -10,7 +10,6 @@ import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { MAX_VIEWER_GRANTS } from '../limits.ts'
 import { type DebugRequest, PURPOSES, type ViewerGrants } from '../protocol.ts'
 import { isSameUser } from '../same-user.ts'
-import { settingsOf } from '../../../nursery/runtime/feature.ts'
 import { grantsOfActor } from '../../grants/lazy-grants.ts'
 import type { DebugSettings } from '../settings.ts'
 
@@ -19,14 +18,19 @@ import type { DebugSettings } from '../settings.ts'
  *
  * @throws GreenroomError `DEBUG_REFUSED`
  */
-export async function authorise(runtime: ActorRuntime, peer: string, given: unknown): Promise<DebugRequest> {
+export async function authorise(
+  runtime: ActorRuntime,
+  settings: DebugSettings,
+  peer: string,
+  given: unknown,
+): Promise<DebugRequest> {
   const { options, rpc } = runtime
   const request = (given ?? {}) as DebugRequest
   if (!PURPOSES.includes(request.purpose) || !['string', 'undefined'].includes(typeof request.terminal))
     throw new InvalidArgument(`a debug request needs a purpose: ${PURPOSES.join(', ')}`)
   // An owner shares the tree key of its placed actors, but their hosting root lets it run only installed modules.
   const isOwnTree = options.isHosted !== true && rpc.isSameTree(peer)
-  if (settingsOf<DebugSettings>(runtime).allowDebug === true || isOwnTree) return request
+  if (settings.allowDebug === true || isOwnTree) return request
   if (await isSameUser(options.mesh, peer, request.proof)) return request
   throw new GreenroomError(
     'DEBUG_REFUSED',

@@ -18,6 +18,7 @@ import { requesterOf } from '../../../nursery/runtime/requester.ts'
 import { AGENT_START_MS } from '../limits.ts'
 import { CAPTURE_SCRIPT, type DebugRequest, type Frame } from '../protocol.ts'
 import { proveSameUser } from '../same-user.ts'
+import type { DebugSettings } from '../settings.ts'
 import { unwrapped } from '../viewer/agent-client.ts'
 import { authorise, authoriseForChild, recordAct } from './access.ts'
 import { AgentThread } from './agent-thread.ts'
@@ -31,6 +32,7 @@ import { grantsOfActor } from '../../grants/lazy-grants.ts'
 export class ActorDebugger implements DebugHooks {
   readonly holds: Holds
   readonly #runtime: ActorRuntime
+  readonly #settings: DebugSettings
   readonly #stops: TaskStops
   readonly #callSites = new WeakMap<object, Error>()
   readonly #capture = runInThisContext('(key) => { debugger }', CAPTURE_SCRIPT) as (key: object) => void
@@ -40,8 +42,9 @@ export class ActorDebugger implements DebugHooks {
   /** Set while calls wait for the terminal to attach. */
   #attaching: PromiseWithResolvers<void> | undefined
 
-  constructor(runtime: ActorRuntime) {
+  constructor(runtime: ActorRuntime, settings: DebugSettings) {
     this.#runtime = runtime
+    this.#settings = settings
     this.holds = new Holds(runtime, async (call) => await this.#framesOf(call))
     this.#stops = new TaskStops(runtime, this.holds)
     if (runtime.options.sharesProcess === true) return
@@ -101,7 +104,7 @@ export class ActorDebugger implements DebugHooks {
   /** Serves the built-in `debug`. Returns the address of the agent. */
   async admit(peer: string, given: unknown): Promise<Target> {
     const runtime = this.#runtime
-    const { purpose, as, terminal } = await authorise(runtime, peer, given).catch((error: unknown) => {
+    const { purpose, as, terminal } = await authorise(runtime, this.#settings, peer, given).catch((error: unknown) => {
       // The terminal for which calls wait will not come.
       if (runtime.rpc.isSameTree(peer)) this.#stopWaiting()
       throw error
@@ -125,7 +128,7 @@ export class ActorDebugger implements DebugHooks {
   /** Serves the built-in `debugChild`, for a child that does not answer. */
   async admitToChild(peer: string, given: unknown, id: unknown): Promise<Target> {
     const runtime = this.#runtime
-    const request = await authorise(runtime, peer, given)
+    const request = await authorise(runtime, this.#settings, peer, given)
     const child = runtime.children.list().find((one) => one.id === id && one.host === undefined)
     if (child === undefined) throw new GreenroomError('NO_CHILD', `${runtime.self.name} has no child with that peer id`)
     await authoriseForChild(runtime, peer, request, child)

@@ -15,11 +15,10 @@ import type { ActorProcess } from '../../../nursery/process/actor-process.ts'
 import { childEntry } from '../../../nursery/process/child-entry.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { settingsOf } from '../../../nursery/runtime/feature.ts'
+import { code } from '../../code/feature.ts'
 import { AGENT_START_MS } from '../limits.ts'
 import type { AgentConfig } from '../protocol.ts'
 import { grantsOf } from './access.ts'
-
-type CodeSettings = Pick<AgentConfig, 'shipped'>
 
 const LAYERS = ['node', 'rpc', 'discovery', 'telemetry', 'nursery', 'features', 'patterns', 'startup']
 const AGENT_CODE = `
@@ -30,7 +29,7 @@ import(url).then(({ runAgent }) => runAgent(require('node:v8').deserialize(Buffe
 /** Starts the agent of the current actor. */
 export function startAgent(runtime: ActorRuntime): Worker {
   const { name, id } = runtime.self
-  const { shipped } = settingsOf<CodeSettings>(runtime)
+  const { shipped } = settingsOf(runtime, code)
   return startWorker(workerOptions(runtime, { actor: { name, id }, threadId, shipped }))
 }
 
@@ -41,7 +40,7 @@ export async function startChildAgent(runtime: ActorRuntime, child: ActorProcess
   const options = workerOptions(runtime, {
     actor: { name, id },
     threadId: carrier.threadId ?? 0,
-    shipped: (child.bootSettings as CodeSettings).shipped,
+    shipped: settingsOf({ options: child.bootSettings }, code).shipped,
     byParent: { parent, viewer, grants: grantsOf(runtime, viewer) },
   })
   try {

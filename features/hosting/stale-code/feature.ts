@@ -2,9 +2,11 @@ import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { readEnv } from '../../../node/input/environment.ts'
 import * as option from '../../../node/input/option-types.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { type Feature, LazyState, settingsOf } from '../../../nursery/runtime/feature.ts'
+import { type Feature, settingsOf } from '../../../nursery/runtime/feature.ts'
+import { LazyState, RuntimeState } from '../../../nursery/runtime/runtime-state.ts'
 import { serveWith } from '../../../rpc/functions/define-builtin.ts'
 import { shipsCode } from '../../code/feature.ts'
+import { hosting } from '../feature.ts'
 import { COMPARE_CODE } from './builtins.ts'
 import type { HostCopies } from './host-copies.ts'
 import type { OwnerCheck } from './owner-check.ts'
@@ -25,9 +27,9 @@ interface StaleCodeSettings {
 const policy = option.oneOf(['warn', 'refuse', 'allow'])
 
 const checks = new LazyState<OwnerCheck>(async () => (await import('./owner-check.ts')).OwnerCheck)
-const copies = new LazyState<HostCopies>(async () => (await import('./host-copies.ts')).HostCopies)
-/** The actors that have begun a comparison beside a start. */
-const comparing = new WeakSet<ActorRuntime>()
+const copies = new LazyState<HostCopies, [directory: string]>(async () => (await import('./host-copies.ts')).HostCopies)
+/** Set once an actor has begun a comparison beside a start. */
+const isComparing = new RuntimeState<true>()
 
 /** Compares the code that is installed on a host with the owner's. */
 export const staleCode: Feature<StaleCodeFeatureOptions, StaleCodeSettings, StaleCodeSettings> = {
@@ -39,14 +41,14 @@ export const staleCode: Feature<StaleCodeFeatureOptions, StaleCodeSettings, Stal
   inherit: (own, _runtime, sent) => ({ staleCode: (sent ?? own).staleCode }),
   placement: {
     prepare(attempt, runtime) {
-      const { staleCode: chosen = 'warn' } = settingsOf<StaleCodeSettings>(runtime)
+      const { staleCode: chosen = 'warn' } = settingsOf(runtime, staleCode)
       const { modules } = attempt.spec
       if (chosen === 'allow' || modules.every((one) => typeof one === 'string') || shipsCode(runtime, modules))
         return undefined
       const loading = checks.load(runtime)
       if (chosen === 'refuse') return loading.then(async (check) => await check.requireSame(attempt))
       // A warning need not delay the boot. `childReady` waits for it, and reports a failure to load.
-      comparing.add(runtime)
+      isComparing.set(runtime, true)
       loading.then((check) => check.begin(attempt)).catch(() => {})
       return undefined
     },
@@ -56,12 +58,13 @@ export const staleCode: Feature<StaleCodeFeatureOptions, StaleCodeSettings, Stal
   builtins: [serveWith(copiesOf, COMPARE_CODE, (loaded, ...call) => loaded.compare(...call))],
   vitals: (runtime) => copies.of(runtime)?.vitals(),
   childReady: ({ process }, runtime) =>
-    process.host !== undefined && comparing.has(runtime)
+    process.host !== undefined && isComparing.of(runtime) === true
       ? checks.load(runtime).then(async (check) => await check.finish(process))
       : undefined,
 }
 
 async function copiesOf(runtime: ActorRuntime): Promise<HostCopies> {
-  if (settingsOf<{ hosting: object }>(runtime).hosting !== undefined) return await copies.load(runtime)
+  const settings = settingsOf(runtime, hosting).hosting
+  if (settings !== undefined) return await copies.load(runtime, settings.directory)
   throw new InvalidArgument(`${runtime.self.name} does not host actors (allowSpawn is off)`)
 }

@@ -10,7 +10,6 @@ import { checkModuleName } from '../../../nursery/placement/module-name.ts'
 import { MAX_MODULE_NAME } from '../../../nursery/placement/spawn-protocol.ts'
 import { hostedOwners } from '../../../nursery/process/hosted-owners.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { settingsOf } from '../../../nursery/runtime/feature.ts'
 import { isCode } from '../../code/scan/find-imports.ts'
 import { Resolver } from '../../code/scan/resolver.ts'
 import { resolveModule } from '../resolve-module.ts'
@@ -50,14 +49,17 @@ interface StaleModule extends Comparison {
 /** A hosting root's side: compares its files with an owner's, and lists the differences in its vitals. */
 export class HostCopies {
   readonly #runtime: ActorRuntime
+  /** The directory that module names are resolved from. */
+  readonly #directory: string
   readonly #markKey = randomBytes(16)
   /** By owner and module, the least recently compared first. */
   readonly #stale = new Map<string, StaleModule>()
   #rechecking: Promise<void> | undefined
   #recheckAt = 0
 
-  constructor(runtime: ActorRuntime) {
+  constructor(runtime: ActorRuntime, directory: string) {
     this.#runtime = runtime
+    this.#directory = directory
   }
 
   /** @throws InvalidArgument if the request is malformed, or does not name a module as a spawn order may */
@@ -120,9 +122,8 @@ export class HostCopies {
   }
 
   #find(name: string): string | undefined {
-    const { directory } = settingsOf<{ hosting: { directory: string } }>(this.#runtime).hosting!
     try {
-      return realpathSync.native(fileURLToPath(resolveModule(name, directory)))
+      return realpathSync.native(fileURLToPath(resolveModule(name, this.#directory)))
     } catch (error) {
       if (error instanceof InvalidArgument) return undefined
       throw error

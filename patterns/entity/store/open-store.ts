@@ -7,7 +7,7 @@ import { howToWrite } from '../../../node/files/private-files.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { settingsOf } from '../../../nursery/runtime/feature.ts'
 import { isPrivateMesh } from '../../../nursery/runtime/runtime-options.ts'
-import type { StoreSettings } from './feature.ts'
+import { entityStore } from './feature.ts'
 import { defaultStore, showStore } from './store-url.ts'
 import { type Store, StoreFailed } from './store.ts'
 
@@ -43,7 +43,7 @@ export async function openStore(url: string, options: OpenStoreOptions = {}): Pr
  * @throws StoreFailed
  */
 export async function openActorStore(runtime: ActorRuntime, from: readonly string[]): Promise<Store> {
-  const { store, storeError, memoryStore = '' } = settingsOf<StoreSettings>(runtime)
+  const { store, storeError, memoryStore = '' } = settingsOf(runtime, entityStore)
   if (store !== undefined) return await openStore(store === 'memory:' ? store + memoryStore : store, { from })
   if (storeError !== undefined) throw new InvalidArgument(storeError)
   const { mesh, name } = runtime.options
