@@ -38,11 +38,14 @@ export class Gateway {
     this.#node = node
     this.#accounts = accounts
     this.#upstreams = new Upstreams(runtime)
-    runtime.drain.gateway = {
-      forwardedCalls: () => [...this.#admitted.values()].flatMap((guest) => guest.forwardedCalls()),
-      callers: () => [...this.#admitted.values()].flatMap((guest) => guest.asCaller ?? []),
-      refuseCalls: () => this.#upstreams.refuseCalls(),
-    }
+    runtime.drain.participants.add({
+      calls: {
+        label: 'calls of guests',
+        running: () => [...this.#admitted.values()].flatMap((guest) => guest.forwardedCalls()),
+        callers: () => [...this.#admitted.values()].flatMap((guest) => guest.asCaller ?? []),
+        refuse: () => this.#upstreams.refuseCalls(),
+      },
+    })
     runtime.scope.onCancel((reason) => {
       for (const guest of this.#admitted.values()) guest.silence(reason)
     })

@@ -12,7 +12,7 @@ import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import { TREE_KEY_BYTES, TreeAuth } from '../../rpc/wire/tree-auth.ts'
 import { Violations } from '../../rpc/wire/violations.ts'
 import { libp2pWire, type WireOwner } from '../../rpc/wire/wire.ts'
-import type { ServedCaller } from '../../nursery/runtime/drain.ts'
+import type { ServedCaller } from '../../nursery/runtime/drain-participant.ts'
 import { GuestFunctions } from './guest-functions.ts'
 import type { GuestSession } from './plan-request.ts'
 

@@ -65,7 +65,7 @@ export class Upstreams {
 
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
-    runtime.drain.onMemberDraining.add(async (peer) => await this.#byId.get(peer)?.drain())
+    runtime.drain.participants.add({ onPeerDraining: async (peer) => await this.#byId.get(peer)?.drain() })
     runtime.atEnd(
       runtime.discovery.onEvent((event) => {
         this.version += 1

@@ -108,9 +108,7 @@ export const core: Feature = {
       return await drain.run(drainMs, owner !== undefined && peer !== owner.id ? 'all' : 'other trees')
     }),
     serve(USE_SERVICE, ({ drain }, peer) => drain.addCaller(peer)),
-    serve(MEMBER_DRAINING, async ({ drain }, peer, isLast) => {
-      await Promise.all(drain.onMemberDraining.values().map((release) => release(peer, isLast)))
-    }),
+    serve(MEMBER_DRAINING, async ({ drain }, peer, isLast) => await drain.releasePeer(peer, isLast)),
     // The guard has done the work.
     serve(CHECK_CALL, () => {}),
     serve(INVOKE, invoke('value')),

@@ -1,4 +1,3 @@
-import type { Connection } from '@libp2p/interface'
 import { areaLog } from '../../node/actor/log.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
 import { type Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
@@ -20,26 +19,10 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
 import type { Children } from '../process/children.ts'
 import type { RuntimeOptions } from './runtime-options.ts'
+import type { DrainedOutbox, DrainParticipant, ServedCaller, ServedCalls } from './drain-participant.ts'
 
 /** An operator's drain, unless a `drainMs` is given. @limit Option */
 const DRAIN_MS = 30_000
-/** Time to send queued messages when `main` returns or `leave()` is called, without a drain. @limit Topics */
-const TOPIC_EXIT_MS = 10_000
-
-/** A peer that has called exposed functions here, and may not have received their answers yet. */
-export interface ServedCaller {
-  readonly name: string
-  readonly connection: Connection
-  /** Set while a rate limit holds back what is sent to it. */
-  readonly paced?: Promise<void> | undefined
-}
-
-/** The guests of a gateway. The calls that it forwards for them count as this actor's own. */
-interface Guests {
-  forwardedCalls(): Task[]
-  callers(): ServedCaller[]
-  refuseCalls(): void
-}
 
 /**
  * Lets an actor finish its calls before it stops.
@@ -50,19 +33,13 @@ interface Guests {
  * 3. Its children do the same. They come second, because its calls may use them.
  * 4. It refuses new calls, waits for those that began in the meantime, and then until the callers have every answer.
  * 5. Its children take steps 4 to 6.
- * 6. It waits until the topic messages that it has queued are sent.
+ * 6. It waits until the messages that it has queued are sent.
+ *
+ * Other parts of the actor join these steps as a {@link DrainParticipant}.
  */
 export class Drain {
-  /**
-   * Added by services, pools, supervisors and the gateway. Each stops calling a draining actor, and waits for its calls
-   * to it. `isLast` is set when that actor is about to refuse calls, which it tells only its parent or owner.
-   */
-  readonly onMemberDraining = new Set<(peer: string, isLast?: boolean) => Promise<void>>()
-  /** Added by entities. Each ends work that no caller would end, such as a watch, and waits for the rest of it. */
-  readonly onBegin = new Set<() => Promise<void>>()
-  gateway: Guests | undefined
-  /** Set by topics. Waits until the queued messages are sent, or their receivers are silent. */
-  sendQueued: (() => Promise<void>) | undefined
+  /** Add one when its work begins, and delete it if that work ends before the actor does. */
+  readonly participants = new Set<DrainParticipant>()
   /** The cancel that stopped this actor after an operator's drain. */
   stopReason: Cancelled | undefined
   readonly #discovery: Discovery
@@ -129,19 +106,19 @@ export class Drain {
    * @returns whether all calls have finished, and their callers have the answers
    */
   run(askedMs?: number, refused: Refused = 'all'): Promise<boolean> {
-    return (this.#running ??= this.prepare(askedMs).then(
-      async (isComplete) => (await this.#finish(refused, isComplete)) && isComplete,
-    ))
+    this.#running ??= this.#run(askedMs, refused)
+    return this.#running
   }
 
   /** Takes only step 6, before a stop without a drain. A cancel of the actor ends it at once. Never rejects. */
   async flush(): Promise<void> {
-    if (this.sendQueued !== undefined) await this.#within(TOPIC_EXIT_MS, 'sending topic messages', this.sendQueued)
+    for (const outbox of this.#outboxes()) await this.#within(outbox.exitMs, outbox.label, () => outbox.flush())
   }
 
   /** Takes steps 1 to 3. */
   prepare(askedMs?: number): Promise<boolean> {
-    return (this.#preparing ??= this.#prepare(askedMs))
+    this.#preparing ??= this.#prepare(askedMs)
+    return this.#preparing
   }
 
   /**
@@ -156,6 +133,17 @@ export class Drain {
     await this.#askChild(child, true, deadline)
   }
 
+  /** Stops calling another actor that drains, and waits for the calls to it. */
+  async releasePeer(peer: string, isLast: boolean | undefined): Promise<void> {
+    await Promise.all(this.participants.values().map(async (one) => await one.onPeerDraining?.(peer, isLast)))
+  }
+
+  async #run(askedMs: number | undefined, refused: Refused): Promise<boolean> {
+    const isPrepared = await this.prepare(askedMs)
+    const isFinished = await this.#finish(refused, isPrepared)
+    return isPrepared && isFinished
+  }
+
   async #prepare(askedMs: number | undefined): Promise<boolean> {
     this.#askedMs = askedMs
     this.#leftMs = this.#ms()
@@ -166,12 +154,13 @@ export class Drain {
     const hasFinished = await this.#spend('draining its calls', async () => {
       await Promise.all([
         ...[...silent].map(async (id) => await this.#notify(id, false).then(() => silent.delete(id))),
-        ...[...this.onBegin].map(async (finish) => await finish()),
+        ...[...this.participants].map(async (participant) => await participant.onBegin?.()),
       ])
       await this.#untilAnswered(begun)
     })
     if (!hasFinished) this.#warnOfCalls([...silent])
-    return (await this.#askChildren(false)) && hasFinished
+    const haveChildrenFinished = await this.#askChildren(false)
+    return hasFinished && haveChildrenFinished
   }
 
   /** @param mayWarn false if the time was over before, and that has been logged */
@@ -181,7 +170,7 @@ export class Drain {
     const unconfirmed = new Set<ServedCaller>()
     const refuse = (): void => {
       this.#rpc.refuseCalls(refused)
-      this.gateway?.refuseCalls()
+      for (const calls of this.#participantCalls()) calls.refuse()
     }
     const hasFinished = await this.#spend('draining its last calls', async () => {
       // A round trip lets in the calls that are on their way. A frozen caller must leave time for those of the others.
@@ -208,15 +197,32 @@ export class Drain {
       if (names.length === 0) this.#warnOfCalls(silent)
       else this.#warn(this.#ms(), `the last answers may not have reached ${showNames(names)}`)
     }
-    const isComplete = (await this.#askChildren(true)) && hasFinished
+    const haveChildrenFinished = await this.#askChildren(true)
     // The actor warns of unsent messages when it ends.
-    return (
-      (this.sendQueued === undefined || (await this.#spend('sending topic messages', this.sendQueued))) && isComplete
-    )
+    const isFlushed = await this.#flushOutboxes()
+    return hasFinished && haveChildrenFinished && isFlushed
+  }
+
+  /** Takes step 6. Returns whether it cut nothing off. */
+  async #flushOutboxes(): Promise<boolean> {
+    let isFlushed = true
+    for (const outbox of this.#outboxes()) {
+      const hasFinished = await this.#spend(outbox.label, () => outbox.flush())
+      if (!hasFinished) isFlushed = false
+    }
+    return isFlushed
+  }
+
+  #outboxes(): DrainedOutbox[] {
+    return [...this.participants].flatMap(({ outbox }) => outbox ?? [])
+  }
+
+  #participantCalls(): ServedCalls[] {
+    return [...this.participants].flatMap(({ calls }) => calls ?? [])
   }
 
   #calls(): Task[] {
-    return [...this.#rpc.userCalls(), ...(this.gateway?.forwardedCalls() ?? [])]
+    return [...this.#rpc.userCalls(), ...this.#participantCalls().flatMap((calls) => calls.running())]
   }
 
   /** A drain polls, so that calls do no work for it. */
@@ -226,7 +232,7 @@ export class Drain {
   }
 
   #servedCallers(): ServedCaller[] {
-    const callers = this.gateway?.callers() ?? []
+    const callers = this.#participantCalls().flatMap((calls) => calls.callers())
     const unlisten = this.#network.eachConnection((connection) => {
       const id = connection.remotePeer.toString()
       if (this.#rpc.hasServed(id)) callers.push({ name: this.#nameOf(id), connection })
@@ -268,7 +274,9 @@ export class Drain {
     const deadline = drainClock() + this.#leftMs
     // A pool stops its worker after the last task. A cancel like that cuts nothing off.
     let wasIdleAtCancel = false
-    const unlisten = this.#discovery.scope.onCancel(() => void (wasIdleAtCancel = this.#calls().length === 0))
+    const unlisten = this.#discovery.scope.onCancel(() => {
+      wasIdleAtCancel = this.#calls().length === 0
+    })
     const hasFinished = await this.#within(this.#leftMs, what, work)
     unlisten()
     this.#leftMs = Math.max(0, deadline - drainClock())
@@ -298,7 +306,7 @@ export class Drain {
   /** @param silent peer ids of the callers that have not confirmed the drain */
   #warnOfCalls(silent: readonly string[]): void {
     const running = [...new Set(this.#rpc.activeCalls().served.map(({ functionId }) => functionId))]
-    if (this.gateway?.forwardedCalls().length) running.push('calls of guests')
+    for (const calls of this.#participantCalls()) if (calls.running().length > 0) running.push(calls.label)
     if (running.length > 0) this.#warn(this.#ms(), `still running: ${running.join(', ')}`)
     else if (silent.length === 0) this.#warn(this.#ms(), 'an answer is still being sent')
     else this.#warn(this.#ms(), `a caller has not answered: ${showNames(silent.map((id) => this.#nameOf(id)))}`)

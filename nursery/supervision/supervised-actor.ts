@@ -6,6 +6,7 @@ import { ActorDied, BootFailed, Cancelled, describeDeath } from '../../node/erro
 import type { RestartState, Target } from '../../rpc/caller/target.ts'
 import type { ActorExit, ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
+import type { DrainParticipant } from '../runtime/drain-participant.ts'
 import type { ActorSpec } from '../process/actor-spec.ts'
 import { goneAfterMs, placementTimes } from '../placement/placement-times.ts'
 import { type ChildRecorder, whyCancelled } from '../events/report.ts'
@@ -26,6 +27,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   readonly recorder: ChildRecorder
   readonly spec: ActorSpec
   readonly #runtime: ActorRuntime
+  readonly #drainParticipant: DrainParticipant = { onPeerDraining: (peer, isLast) => this.#onDraining(peer, isLast) }
   readonly #onGone: (id: string, exit: ActorExit) => void
   #process: ActorProcess | undefined
   #target: Target | undefined
@@ -120,7 +122,7 @@ export class SupervisedActor implements Supervised, Target, RestartState {
   }
 
   /** The actor is about to refuse calls, so new ones wait for the next incarnation. */
-  readonly #onDraining = async (peer: string, isLast = false): Promise<void> => {
+  async #onDraining(peer: string, isLast = false): Promise<void> {
     if (!isLast || peer !== this.id) return
     this.#stopCalling(peer)
     const { rpc } = this.#runtime
@@ -150,9 +152,9 @@ export class SupervisedActor implements Supervised, Target, RestartState {
       return onExit(exit)
     }
     this.#target = target
-    this.#runtime.drain.onMemberDraining.add(this.#onDraining)
+    this.#runtime.drain.participants.add(this.#drainParticipant)
     void process.exited.then((exit) => {
-      this.#runtime.drain.onMemberDraining.delete(this.#onDraining)
+      this.#runtime.drain.participants.delete(this.#drainParticipant)
       this.willEnd(this.id)
       this.#isDown = true
       this.#lostHost = exit.death?.lost === true ? process.host?.id : undefined

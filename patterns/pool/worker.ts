@@ -8,6 +8,7 @@ import type { ActorProcess } from '../../nursery/process/actor-process.ts'
 import { JournalReader } from './batch-journal.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { registerCaller } from '../../nursery/runtime/drain.ts'
+import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { OPEN_JOURNAL, RECALL_TASKS } from './builtins.ts'
@@ -148,7 +149,7 @@ export class Worker {
   }
 
   /** A task that is sent just as the actor stops could not be told from one that has run, so its drain waits for this. */
-  readonly #onDraining = async (peer: string): Promise<void> => {
+  async #onDraining(peer: string): Promise<void> {
     // In this actor's own drain, its last calls may still need the pool.
     if (peer !== this.#portal?.id || this.#runtime.drain.hasBegun) return
     this.isDraining = true
@@ -156,7 +157,8 @@ export class Worker {
   }
 
   async #run(hostId: string | undefined): Promise<void> {
-    this.#runtime.drain.onMemberDraining.add(this.#onDraining)
+    const participant: DrainParticipant = { onPeerDraining: (peer) => this.#onDraining(peer) }
+    this.#runtime.drain.participants.add(participant)
     try {
       await openNursery(async (nursery) => await this.#start(nursery, hostId))
     } catch (error) {
@@ -166,7 +168,7 @@ export class Worker {
       }
     }
     await this.#callsEnded.promise
-    this.#runtime.drain.onMemberDraining.delete(this.#onDraining)
+    this.#runtime.drain.participants.delete(participant)
     this.journal?.close()
     this.scope.close()
   }

@@ -17,7 +17,7 @@ export class Routers {
 
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
-    runtime.drain.onMemberDraining.add(async (peer) => await this.#release(peer))
+    runtime.drain.participants.add({ onPeerDraining: async (peer) => await this.#release(peer) })
     runtime.atEnd(runtime.discovery.onEvent(() => this.#changed()))
   }
 

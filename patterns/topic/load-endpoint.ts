@@ -8,6 +8,9 @@ import { gatewayLinkOf } from '../../features/guest/feature.ts'
 import { type ResultOf, serve, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { PUBLISH, SUBSCRIBE, TOPIC_DELIVER, TOPIC_INTEREST, TOPIC_REFUSED } from './builtins.ts'
 
+/** Time to send queued messages when `main` returns or `leave()` is called, without a drain. @limit Topics */
+const TOPIC_EXIT_MS = 10_000
+
 /** An actor's endpoint, whose code is imported at the first use of a topic. */
 interface LazyEndpoint<E = Endpoint> {
   /** Resolves when the endpoint can serve other actors. */
@@ -56,7 +59,8 @@ function start<E extends OwnEndpoint>(
   // A stopping actor may have run its exit handlers. Its endpoint flushes every message instead.
   const flush = async (): Promise<void> => await (await ready).flushAtExit()
   const unregister = runtime.scope.cancelled ? undefined : runtime.actor.onExit(flush)
-  runtime.drain.sendQueued = flush
+  const participant = { outbox: { label: 'sending topic messages', exitMs: TOPIC_EXIT_MS, flush } }
+  runtime.drain.participants.add(participant)
   // Sending goes on during the actor's clean-up.
   const scope = CancelScope.beside(runtime.scope)
   const unlink = runtime.discovery.life.onCancel((reason) => scope.cancel(reason))
@@ -71,6 +75,7 @@ function start<E extends OwnEndpoint>(
   // Loading needs a free file descriptor, so the next use tries again.
   created.catch(() => {
     started.delete(runtime)
+    runtime.drain.participants.delete(participant)
     unregister?.()
     unlink()
     scope.close()

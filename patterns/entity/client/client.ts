@@ -117,10 +117,10 @@ export class EntityClient {
       end ??= how
       changed.notify()
     }
-    const onDrain = async (): Promise<void> => finish({})
+    const participant = { onBegin: async (): Promise<void> => finish({}) }
     const { drain } = this.#runtime
     if (endsAtDrain && drain.hasBegun) finish({})
-    if (endsAtDrain) drain.onBegin.add(onDrain)
+    if (endsAtDrain) drain.participants.add(participant)
     // It reads ahead, so that the stream's buffer holds no old states for a slow reader.
     const follow = async (): Promise<void> => {
       for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) {
@@ -141,7 +141,7 @@ export class EntityClient {
         yield state
       }
     } finally {
-      drain.onBegin.delete(onDrain)
+      drain.participants.delete(participant)
       scope.cancel('the watch has ended')
       await following
       scope.close()

@@ -99,9 +99,11 @@ export class EntityHost {
       )
     this.#runtime.atEnd(discovery.onEvent(() => this.#followMembers()))
     for (const group of groups) discovery.metadata.join(group)
-    drain.onBegin.add(async () => {
-      this.#watches.end(() => true)
-      await this.#timers.idle()
+    drain.participants.add({
+      onBegin: async () => {
+        this.#watches.end(() => true)
+        await this.#timers.idle()
+      },
     })
     this.#timers.start()
   }
