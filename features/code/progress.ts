@@ -19,7 +19,8 @@ export function progressOf(
     const share = Math.floor((100 * bytes) / totalBytes)
     reportedAt ??= now
     if (now - reportedAt < PROGRESS_MS || share === reportedShare || bytes >= totalBytes) return
-    ;[reportedAt, reportedShare] = [now, share]
+    reportedAt = now
+    reportedShare = share
     report(`shipping to ${host}: ${share}% of ${showBytes(totalBytes)}`)
   }
 }

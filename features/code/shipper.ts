@@ -80,7 +80,8 @@ export class Shipper {
       return await Promise.race([shared.done, aborted.promise])
     } finally {
       unlisten()
-      if (--shared.waiting === 0) {
+      shared.waiting--
+      if (shared.waiting === 0) {
         this.#uploads.delete(key)
         shared.scope.cancel('no actor waits for the upload')
         shared.scope.close()
@@ -105,7 +106,8 @@ export class Shipper {
   async #version(entries: readonly string[], platform: Platform): Promise<Sendable> {
     if (this.#shipped !== undefined) return await passOn(this.#shipped, entries)
     if (this.#project === undefined) {
-      const project = (this.#project = new Project({ warn: areaLog('nursery').warn }))
+      const project = new Project({ warn: areaLog('nursery').warn })
+      this.#project = project
       this.#runtime.atEnd(async () => await project.close())
     }
     const version = await this.#project.version(entries, platform)

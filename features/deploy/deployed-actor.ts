@@ -96,7 +96,8 @@ export class DeployedActor implements Supervised {
 
   /** Lets it finish its calls, stops it, and waits for its exit. */
   async retire(why: string): Promise<void> {
-    const reason = (this.#endedFor ??= new Cancelled(this.#runtime.self.name, why))
+    this.#endedFor ??= new Cancelled(this.#runtime.self.name, why)
+    const reason = this.#endedFor
     const wasRunning = this.state === 'running'
     this.state = 'restarting'
     if (wasRunning) await this.#actor.drain()
@@ -116,7 +117,9 @@ export class DeployedActor implements Supervised {
     try {
       // A process of this user can write to the store, so the tree is checked before every start.
       this.#isChecking = true
-      await this.#checkTree().finally(() => (this.#isChecking = false))
+      await this.#checkTree().finally(() => {
+        this.#isChecking = false
+      })
       if (this.#endedFor !== undefined) throw this.#endedFor
       await this.#actor.start(exited)
       if (!hasExited) this.state = 'running'

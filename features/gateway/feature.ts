@@ -67,6 +67,9 @@ export const gateway: Feature<GatewayFeatureOptions, GatewaySettings> = {
     root.requireNamedMesh('gateway', 'a gateway needs')
     return { gateway: gatewayType(options.gateway, 'gateway') }
   },
-  start: async ({ gateway: config }, { options: { files } }) =>
-    config && files && (await import('./open-gateway.ts')).openGateway(config, files),
+  async start({ gateway: config }, { options: { files } }) {
+    if (config === undefined || files === undefined) return undefined
+    const { openGateway } = await import('./open-gateway.ts')
+    return openGateway(config, files)
+  },
 }

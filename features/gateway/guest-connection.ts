@@ -67,7 +67,13 @@ export class GuestConnection {
       return stream.abort(new LimitExceeded('GUEST_CALLS', 'too many streams are open under this invitation'))
     if (stream.status !== 'open') return
     account.streams += 1
-    stream.addEventListener('close', () => (account.streams -= 1), { once: true })
+    stream.addEventListener(
+      'close',
+      () => {
+        account.streams -= 1
+      },
+      { once: true },
+    )
     // A lane is not paced, so that cancels stay quick. Its calls wait before they start.
     if (protocol === LANE_PROTOCOL)
       this.#callee.acceptLane(account.bytes.meter(libp2pWire(stream, this.#owner), false), id)

@@ -44,7 +44,9 @@ export class Upstream {
   async useService(): Promise<unknown> {
     this.#registering ??= CancelScope.beside(currentScope())
       .run(async () => await ask(this.portal, USE_SERVICE))
-      .finally(() => (this.#registering = undefined))
+      .finally(() => {
+        this.#registering = undefined
+      })
     return await untilCancelled(currentScope(), this.#registering)
   }
 

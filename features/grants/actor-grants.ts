@@ -156,9 +156,12 @@ export class ActorGrants {
         update.state = state
       }
     }
-    return (update.sending ??= scope
+    update.sending ??= scope
       .run(send)
       .catch(() => {})
-      .finally(() => (update.sending = undefined)))
+      .finally(() => {
+        update.sending = undefined
+      })
+    return update.sending
   }
 }

@@ -90,7 +90,9 @@ export class GrantKeeper {
       .refresh()
       .then(() => this.apply())
       .catch(logFailure)
-      .finally(() => (this.#isPolling = false))
+      .finally(() => {
+        this.#isPolling = false
+      })
   }
 
   /** Takes a grant or revocation from any member. Returns whether it was stored. */

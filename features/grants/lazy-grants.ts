@@ -55,7 +55,11 @@ export class LazyGrants {
       grants.showOn(runtime.rpc)
       return grants
     }
-    return this.loaded ?? (await (this.#loading ??= outsideScopes(start).finally(() => (this.#loading = undefined))))
+    if (this.loaded !== undefined) return this.loaded
+    this.#loading ??= outsideScopes(start).finally(() => {
+      this.#loading = undefined
+    })
+    return await this.#loading
   }
 
   /** Returns and records the refusal if a peer lacks a right. For what is not one request on a lane. */
@@ -67,7 +71,8 @@ export class LazyGrants {
     const grants = await (await import('./actor-grants.ts')).ActorGrants.open(options)
     grants.guard.onChange = () => notify(this.onChange)
     grants.onShow = () => notify(this.onShow)
-    return (this.loaded = grants)
+    this.loaded = grants
+    return grants
   }
 }
 

@@ -55,7 +55,9 @@ export class CopySender {
       if (chosen.length === 0) return
       for (const peer of chosen) {
         tried.add(peer)
-        peer.sending ??= this.#sendTo(peer).finally(() => (peer.sending = undefined))
+        peer.sending ??= this.#sendTo(peer).finally(() => {
+          peer.sending = undefined
+        })
       }
       await Promise.all(chosen.map(async ({ sending }) => await sending))
     }

@@ -39,7 +39,8 @@ export const history: Feature<HistoryFeatureOptions, HistorySettings> = {
   ],
   async start({ keepsHistory, history: directory }, { options }) {
     if (keepsHistory === true) return await (await import('./keep-history.ts')).keepHistory(options, historyServers)
-    return directory !== undefined && (await import('./record-events.ts')).recordHistoryIn(directory)
+    if (directory === undefined) return undefined
+    return (await import('./record-events.ts')).recordHistoryIn(directory)
   },
 }
 

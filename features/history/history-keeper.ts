@@ -50,7 +50,8 @@ export class HistoryKeeper {
     const key = await openLogKey(directory)
     if (key.peerId !== this.#key?.peerId)
       this.#sender = new CopySender(this.#runtime, new SegmentLog(directory, key.peerId))
-    return (this.#key = key)
+    this.#key = key
+    return key
   }
 
   async flush(): Promise<void> {
@@ -71,7 +72,10 @@ export class HistoryKeeper {
   /** A seal that is under way may have missed the latest entries, so another follows it. */
   async #seal(): Promise<void> {
     await this.#sealing
-    await (this.#sealing ??= this.#sealOnce().finally(() => (this.#sealing = undefined)))
+    this.#sealing ??= this.#sealOnce().finally(() => {
+      this.#sealing = undefined
+    })
+    await this.#sealing
   }
 
   async #sealOnce(): Promise<void> {

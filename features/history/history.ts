@@ -51,7 +51,8 @@ export async function recordHistory(name: string, data?: object): Promise<boolea
   const fact = { type: 'custom', what: readName(name, 'the name of an entry'), data: readData(data) }
   const { history } = currentRuntime()
   if (history?.record(fact) === undefined) return false
-  const { syncSpool } = await (syncing ??= import('./store/sync-spool.ts'))
+  syncing ??= import('./store/sync-spool.ts')
+  const { syncSpool } = await syncing
   return await syncSpool(history.directory).then(
     () => true,
     () => false,

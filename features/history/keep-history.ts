@@ -61,7 +61,9 @@ function recordEnd({ self: subject, scope, options }: ActorRuntime, writer: Hist
   const onUncaught = (error: unknown): void => {
     uncaught = asCause(error)
     // The process survives if the program handles the error.
-    setImmediate(() => (uncaught = undefined))
+    setImmediate(() => {
+      uncaught = undefined
+    })
   }
   const onExit = (code: number): void => {
     const why = uncaught ? `${describeError(uncaught)} (uncaught)` : `its process exited with code ${code}`

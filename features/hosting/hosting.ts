@@ -229,7 +229,8 @@ class Hosting {
     const live: LiveNursery = { scope, recorder: new NurseryRecorder(actor.name) }
     const empty = Promise.withResolvers<void>()
     void this.#runtime.track(live, async () => await empty.promise)
-    return (this.#block = { live, empty })
+    this.#block = { live, empty }
+    return this.#block
   }
 }
 

@@ -19,8 +19,10 @@ export interface MetricsFeatureOptions {
 export const prometheus: Feature<MetricsFeatureOptions, { readonly metrics?: EndpointAddress }> = {
   options: { metrics: option.string() },
   configure: ({ metrics }) => (metrics === undefined ? {} : { metrics: readEndpointAddress(metrics) }),
-  start: async ({ metrics }, { teardown }) =>
-    metrics && (await import('./serve-metrics.ts')).metrics(metrics, teardown),
+  async start({ metrics }, { teardown }) {
+    if (metrics === undefined) return undefined
+    return (await import('./serve-metrics.ts')).metrics(metrics, teardown)
+  },
 }
 
 /** Reports each actor's vitals to the program's metrics SDK, if one is registered. */

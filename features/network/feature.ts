@@ -47,12 +47,17 @@ export interface SeedSettings {
 }
 
 export const namedMesh: Feature = {
-  start: async (_settings, { options: { files } }) => files && (await import('./named-mesh.ts')).namedMesh(files),
+  async start(_settings, { options: { files } }) {
+    if (files === undefined) return undefined
+    return (await import('./named-mesh.ts')).namedMesh(files)
+  },
 }
 
 export const seedLookup: Feature<object, SeedSettings> = {
-  start: async ({ seeds }) =>
-    seeds !== undefined && seeds.places.length > 0 && (await import('./seed-lookup.ts')).seedLookup(seeds.places),
+  async start({ seeds }) {
+    if (seeds === undefined || seeds.places.length === 0) return undefined
+    return (await import('./seed-lookup.ts')).seedLookup(seeds.places)
+  },
 }
 
 export const relay: Feature<RelayFeatureOptions, SeedSettings & { readonly relays?: RelayConfig }> = {
@@ -64,14 +69,18 @@ export const relay: Feature<RelayFeatureOptions, SeedSettings & { readonly relay
     const listened = relaysIn(listen)
     return wanted === undefined && listened.length === 0 ? {} : { relays: { wanted, listened } }
   },
-  start: async ({ relays, seeds }, { options }) =>
-    relays && seeds && (await import('./relay.ts')).relay(relays, seeds, options.secrets),
+  async start({ relays, seeds }, { options }) {
+    if (relays === undefined || seeds === undefined) return undefined
+    return (await import('./relay.ts')).relay(relays, seeds, options.secrets)
+  },
 }
 
 export const handoff: Feature = {
   // Only Linux is known to keep a socket intact when its sender closes it before the receiver has it.
-  start: async (_settings, { options: { network, secrets } }) =>
-    Boolean(network?.relays) && process.platform === 'linux' && (await import('./handoff.ts')).handoff(secrets),
+  async start(_settings, { options: { network, secrets } }) {
+    if (!network?.relays || process.platform !== 'linux') return undefined
+    return (await import('./handoff.ts')).handoff(secrets)
+  },
 }
 
 export const sharedPort: Feature<object, { readonly isResident?: boolean; readonly fromResident?: FromResident }> = {
@@ -83,7 +92,8 @@ export const sharedPort: Feature<object, { readonly isResident?: boolean; readon
   async start({ isResident, fromResident }, { options: { files } }) {
     if (files === undefined) return undefined
     if (isResident === true) return (await import('./shared-port.ts')).sharePort(files.rendezvous)
-    return fromResident && (await (await import('./shared-port.ts')).useSharedPort(files.rendezvous, fromResident))
+    if (fromResident === undefined) return undefined
+    return await (await import('./shared-port.ts')).useSharedPort(files.rendezvous, fromResident)
   },
 }
 
@@ -95,5 +105,8 @@ export const mdns: Feature<MdnsFeatureOptions> = {
     root.requireNamedMesh('mdns', 'mdns needs')
     return { mdns: true }
   },
-  start: async (settings) => settings.mdns === true && (await import('./mdns.ts')).mdns(),
+  async start(settings) {
+    if (settings.mdns !== true) return undefined
+    return (await import('./mdns.ts')).mdns()
+  },
 }

@@ -14,7 +14,9 @@ export function handoff(secrets: MeshSecrets): FeatureHooks {
   }
   return {
     network: { inboundFilter: handoffFilter(secrets, route) },
-    beforeJoin: (started) => void (runtime = started),
+    beforeJoin: (started) => {
+      runtime = started
+    },
   }
 }
 

@@ -85,7 +85,8 @@ export class EventCursor {
     now: number,
   ): { readonly events: DiscoveryEvent[]; readonly isComplete: boolean } {
     this.#offset = view.at - now
-    const expected = (this.#expected = new Map<string, number[]>())
+    const expected = new Map<string, number[]>()
+    this.#expected = expected
     for (const { key, at } of this.#yielded) expected.set(key, [...(expected.get(key) ?? []), at])
     // The former gate may have been behind the new one.
     const since = Math.max(this.#startedAt, heardAt - SAME_EVENT_MS)

@@ -141,7 +141,9 @@ class MeshFollower {
       this.#gate = new GateFollower(this.#connection, {
         onStart,
         onEvent: (gate, event) => this.#onDiscovery(gate, event),
-        onGap: (gap) => void (this.#request.discovery && this.#queue.push({ gap })),
+        onGap: (gap) => {
+          if (this.#request.discovery) this.#queue.push({ gap })
+        },
         onProbe: (gate, why) => this.#onProbe(gate, why),
       })
       await this.#gate.run()
@@ -234,7 +236,9 @@ class MeshFollower {
       request: { events, level, recent, below: true, discovery: false, ...(actors && { actors }), ...timeout },
       seen: this.#seen,
       startedAt: this.#startedAt,
-      onItem: (from, item) => void (this.#request.follow && this.#queue.push({ from: refOf(from), item })),
+      onItem: (from, item) => {
+        if (this.#request.follow) this.#queue.push({ from: refOf(from), item })
+      },
       onGap: (gap) => this.#queue.push({ gap }),
     }
     const tree = new TreeFollower(root, this.#scope, options, onPast)

@@ -121,7 +121,9 @@ export class ObserverConnection {
     void this.scope
       .run(async () => await this.members())
       .catch(() => this.#children.clear())
-      .finally(() => (this.#refreshing = false))
+      .finally(() => {
+        this.#refreshing = false
+      })
     return true
   }
 

@@ -104,7 +104,8 @@ export class TreeFollower {
     const recent = since === undefined ? request.recent : MAX_RECALLED_ITEMS
     let isFirst = true
     for await (const batch of connection.observe(this.root, { ...request, recent })) {
-      this.#wasHeard = this.#isSubscribed = true
+      this.#wasHeard = true
+      this.#isSubscribed = true
       this.#silence = undefined
       for (const item of batch)
         if ('silent' in item) this.#options.onGap({ at: Date.now(), type: 'silent', ...item.silent })

@@ -137,7 +137,8 @@ export class HostLink {
       }
       this.#attach(wire)
       this.#state = 'asked'
-      this.#receivedAt = this.#checkedAt = meshTime()
+      this.#checkedAt = meshTime()
+      this.#receivedAt = this.#checkedAt
       this.#watch = startMeshInterval(order.beatMs, () => this.#checkSilence())
       this.#send([SPAWN, placement, order])
     } catch (error) {

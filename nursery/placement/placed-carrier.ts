@@ -197,7 +197,8 @@ export class PlacedCarrier implements Carrier, Shutdown {
       order = { ...order, ...(await preparing) }
     }
     attempt.signal.throwIfAborted()
-    return (this.#order = order)
+    this.#order = order
+    return order
   }
 
   /**
@@ -213,7 +214,9 @@ export class PlacedCarrier implements Carrier, Shutdown {
     const mayMove = (): boolean => !isUp && this.#reason === undefined
     const placement = randomBytes(PLACEMENT_ID_LENGTH / 2).toString('hex')
     let hasExited: (() => boolean) | undefined
-    void watchLocalHost(runtime, host.id).then((watch) => (hasExited = watch))
+    void watchLocalHost(runtime, host.id).then((watch) => {
+      hasExited = watch
+    })
     this.#link = new HostLink(
       {
         host,

@@ -79,7 +79,8 @@ export class Spread {
     if (this.#movable.size > 0) return
     this.#unlisten?.()
     stopTimer(this.#timer)
-    this.#unlisten = this.#timer = undefined
+    this.#unlisten = undefined
+    this.#timer = undefined
   }
 
   #crowd(host: ActorRecord, spec: ActorSpec): Crowd {

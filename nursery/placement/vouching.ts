@@ -46,7 +46,8 @@ export const vouchingBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
     if (discovery.state.registry.get(owner)?.root !== self.id || !isPlacement)
       throw new InvalidArgument(`only an actor below ${self.name} may disown a placement`)
     const { disowned, vouchedAt } = vouchingOf(runtime)
-    if (disowned.add(placement).size > MAX_DISOWNED) disowned.delete(disowned.values().next().value)
+    disowned.add(placement)
+    if (disowned.size > MAX_DISOWNED) disowned.delete(disowned.values().next().value)
     const at = vouchedAt.get(host)
     return at === undefined ? null : meshTime() - at
   }),

@@ -213,7 +213,10 @@ export class ActorProcess implements Describable, Observable {
    */
   destroy(by: string, why: string): Promise<ActorExit> {
     const how = `it was killed by ${by}: ${why}`
-    if (!this.#isCancelled) this.#death ??= new ActorDied(this.#ref(), (this.#killed = how))
+    if (!this.#isCancelled && this.#death === undefined) {
+      this.#killed = how
+      this.#death = new ActorDied(this.#ref(), how)
+    }
     this.#shutdown.kill(`${by}: ${why}`)
     return this.exited
   }

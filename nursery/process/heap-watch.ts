@@ -65,7 +65,9 @@ async function liveHeapBytes(threadId: number, exited: AbortSignal): Promise<num
       if (error !== undefined) reject(new Error(error.message))
       else if (result?.usedSize !== undefined) resolve(result.usedSize)
     })
-    session.post('NodeWorker.enable', { waitForDebuggerOnStart: false }, (error) => error !== null && reject(error))
+    session.post('NodeWorker.enable', { waitForDebuggerOnStart: false }, (error) => {
+      if (error !== null) reject(error)
+    })
     return await promise
   } finally {
     exited.removeEventListener('abort', onExit)

@@ -71,7 +71,9 @@ function carrierOf(
   passed: Promise<void> | undefined,
 ): Carrier {
   let hasStarted = false
-  child.once('message', () => (hasStarted = true))
+  child.once('message', () => {
+    hasStarted = true
+  })
   child.on('message', (message) => events.onMessage(message as ChildMessage))
   child.on('error', (error) => events.onError(error))
   // A write fails if the child has just exited.

@@ -29,7 +29,8 @@ export class ProcessHistory {
   cancelled(reason: Cancelled): string | undefined {
     if (this.#hasEnded) return undefined
     this.askedToEnd(reason)
-    return (this.#cause ??= this.#record({ type: 'cancel', why: this.#reason, cause: this.#writer.causeOf(reason) }))
+    this.#cause ??= this.#record({ type: 'cancel', why: this.#reason, cause: this.#writer.causeOf(reason) })
+    return this.#cause
   }
 
   askedToEnd(reason: Cancelled): void {

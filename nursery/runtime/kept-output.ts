@@ -27,7 +27,11 @@ export function loggedOutput(runtime: ActorRuntime, name: string, parent: string
   const output = outputs.get(id) ?? new KeptOutput(runtime, name, parent, 'when named')
   outputs.delete(id)
   outputs.set(id, output)
-  for (const [oldest, { close }] of outputs) if (outputs.size > MAX_KEPT_OUTPUTS && outputs.delete(oldest)) close()
+  for (const [oldest, { close }] of outputs) {
+    if (outputs.size <= MAX_KEPT_OUTPUTS) break
+    outputs.delete(oldest)
+    close()
+  }
   return output
 }
 
@@ -40,7 +44,8 @@ export class KeptOutput {
   /** @param shown whether a reader of all logs gets the lines too */
   constructor({ observation }: ActorRuntime, name: string, parent: string, shown: 'always' | 'when named') {
     // Readers count lines by id, so each buffer needs its own.
-    const lines = (this.#lines = new LogBuffer({ name, id: outputId(name, parent) }))
+    const lines = new LogBuffer({ name, id: outputId(name, parent) })
+    this.#lines = lines
     const isRead = ({ level, actors, lineActors = actors }: ObserveFilter): boolean =>
       level !== 'silent' && (shown === 'always' || lineActors !== undefined)
     let unread: (() => void) | undefined

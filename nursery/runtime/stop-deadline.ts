@@ -39,7 +39,8 @@ export function startStopDeadline(
 ): void {
   const start = performance.now()
   const graceEnd = runtime === undefined ? (): number => start : trackGracePeriods(runtime, start)
-  const watchdog = (sharedWatchdog ??= startWatchdog())
+  sharedWatchdog ??= startWatchdog()
+  const watchdog = sharedWatchdog
   let earliest = start + SIGNAL_GRACE_MS
   const stoppedMs = (): number => heldMs(SHUTDOWN) + skippedTime()
   const stoppedBefore = stoppedMs()
@@ -61,7 +62,8 @@ export function startStopDeadline(
 
 /** Drains a signalled root. A call that blocks the event loop beyond the drain and the grace period gets it killed. */
 export async function drainUnderWatchdog({ drain }: ActorRuntime): Promise<void> {
-  const watchdog = (sharedWatchdog ??= startWatchdog())
+  sharedWatchdog ??= startWatchdog()
+  const watchdog = sharedWatchdog
   if (debugHooks?.isAttached !== true) watchdog?.postMessage(Math.min(MAX_TIMEOUT_MS, drain.limitMs + SIGNAL_GRACE_MS))
   await drain.run()
 }

@@ -114,7 +114,10 @@ function spawnRemote(
   const treeKey = new Uint8Array(randomBytes(TREE_KEY_BYTES))
   let carrier: PlacedCarrier
   return new ActorProcess(
-    (events) => (carrier = new Carrier({ runtime, spec, on: spec.on!, avoid, onOutput }, events)),
+    (events) => {
+      carrier = new Carrier({ runtime, spec, on: spec.on!, avoid, onOutput }, events)
+      return carrier
+    },
     makeBootMessage(runtime, { ...requestFrom(runtime, spec), treeKey, trace }, settings),
     spec,
     'process',

@@ -79,7 +79,8 @@ export function countRestart(
 ): readonly number[] | undefined {
   const first = past.findIndex((at) => now - at <= withinMs)
   const recent = first < 0 ? [] : past.slice(first)
-  return recent.push(now) > max ? undefined : recent
+  recent.push(now)
+  return recent.length > max ? undefined : recent
 }
 
 /** How often and how soon a supervisor may restart its children. */

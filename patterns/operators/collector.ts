@@ -57,7 +57,10 @@ export class Collector<T, R> extends Operator<T, R> {
   async #read(input: Input<T>): Promise<void> {
     try {
       for (;;) {
-        if (this.#full.size > 0 && !this.isEnding) await (this.#room ??= Promise.withResolvers()).promise
+        if (this.#full.size > 0 && !this.isEnding) {
+          this.#room ??= Promise.withResolvers()
+          await this.#room.promise
+        }
         if (this.isEnding) return
         input.state = 'reading'
         const item = await input.reader.next()
@@ -79,7 +82,8 @@ export class Collector<T, R> extends Operator<T, R> {
 
   #add(item: T): void {
     const { size, ms } = this.#settings
-    if (this.#items.push(item) >= size) {
+    this.#items.push(item)
+    if (this.#items.length >= size) {
       this.#full.push(this.#cut())
       this.advance()
     } else if (this.#items.length === 1 && ms !== undefined)

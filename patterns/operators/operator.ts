@@ -106,7 +106,8 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
 
   #start(): void {
     if (this.#scope !== undefined) return
-    const scope = (this.#scope = new CancelScope(this.#parent))
+    const scope = new CancelScope(this.#parent)
+    this.#scope = scope
     const attempt = (step: () => unknown): void => {
       try {
         scope.run(step)

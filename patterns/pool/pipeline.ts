@@ -93,7 +93,8 @@ export class Pipeline {
   }
 
   add(call: PipelinedCall): void {
-    if (this.#calls.push(call) <= this.concurrency) call.onTurn()
+    this.#calls.push(call)
+    if (this.#calls.length <= this.concurrency) call.onTurn()
     else this.#waitingBytes += call.args.length
   }
 

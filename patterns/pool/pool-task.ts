@@ -112,7 +112,9 @@ export class TaskQueue {
 
   remove(task: PoolTask): void {
     this.#join(task.previous, task.next)
-    task.queue = task.previous = task.next = undefined
+    task.queue = undefined
+    task.previous = undefined
+    task.next = undefined
     this.size--
   }
 

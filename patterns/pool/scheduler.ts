@@ -149,14 +149,18 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
 
   refuse(task: PoolTask, worker: Worker, error: unknown): void {
     if (refusesFunction(error)) worker.functions!.delete(task.functionId)
-    else (task.refusedBy ??= new Set()).add(worker)
+    else {
+      task.refusedBy ??= new Set()
+      task.refusedBy.add(worker)
+    }
     if (countSend(task) && this.workers.provide(takerOf(task))) this.#retry(task)
     else this.#failUnstarted(task, worker.portal, error)
   }
 
   lose(task: PoolTask, death: ActorDied): void {
     if (!death.mayHaveRun) return countSend(task) ? this.#retry(task) : this.#failUnstarted(task, death.actor, death)
-    if (++task.lostRuns < MAX_CALL_ATTEMPTS && task.options.retry === 'idempotent') this.#retry(task)
+    task.lostRuns++
+    if (task.lostRuns < MAX_CALL_ATTEMPTS && task.options.retry === 'idempotent') this.#retry(task)
     else this.fail(task, death)
   }
 
@@ -199,7 +203,8 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
 
   #finish(task: PoolTask): void {
     task.stopListening()
-    if (--this.unfinished === 0) this.#drained?.resolve()
+    this.unfinished--
+    if (this.unfinished === 0) this.#drained?.resolve()
   }
 
   /** Keeps the tasks queued while this actor drains. A new call to it may need them, or its stop cancels them. */

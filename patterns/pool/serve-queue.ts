@@ -59,7 +59,8 @@ class WorkerQueue {
       return [result]
     } finally {
       // This fails only when the actor stops, which cancels the waiting tasks.
-      if (this.#ended.push(call) === 1) this.#runtime.discovery.scope.run(() => this.#release()).catch(() => {})
+      this.#ended.push(call)
+      if (this.#ended.length === 1) this.#runtime.discovery.scope.run(() => this.#release()).catch(() => {})
     }
   }
 

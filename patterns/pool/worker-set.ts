@@ -71,7 +71,8 @@ export class WorkerSet {
   /** Starts the first workers. @throws if none of them starts */
   async open(): Promise<void> {
     this.#scope.throwIfCancelled()
-    const { promise } = (this.#opening = Promise.withResolvers<void>())
+    this.#opening = Promise.withResolvers<void>()
+    const { promise } = this.#opening
     this.#adjust()
     await promise
   }
@@ -142,7 +143,11 @@ export class WorkerSet {
     this.#retireIdle(wanted)
     let host: PoolHost | undefined
     // When the wait is over, only the starts in progress can still save the waiting tasks.
-    while (!this.#hasWaited && (host = this.#hosts.emptiest()) !== undefined && this.#live < wanted) this.#start(host)
+    while (!this.#hasWaited) {
+      host = this.#hosts.emptiest()
+      if (host === undefined || this.#live >= wanted) break
+      this.#start(host)
+    }
     if (host !== undefined && !hosts.some(({ isStarting }) => isStarting)) {
       const donor = this.#hosts.donorFor(host)
       if (donor !== undefined) this.#start(host, donor)
@@ -162,7 +167,9 @@ export class WorkerSet {
         if (spare !== undefined) this.#retire(spare)
         this.#onChange()
       },
-      onHealthy: () => void (host.crashes = 0),
+      onHealthy: () => {
+        host.crashes = 0
+      },
       // A new grant may apply to the other workers too. Those that still refuse will say so.
       onGained: (functionId) => this.#all.forEach(({ functions }) => functions?.add(functionId)),
       onBootFailed: (error) => {
@@ -206,7 +213,8 @@ export class WorkerSet {
     // Without a pause, a worker that dies at once would restart in a tight loop, and fail one task after another.
     if (now() - worker.readySince >= POOL_BACKOFF_MAX_MS) host.crashes = 0
     const hasCrashed = !worker.hasWorked && !worker.wasKilled
-    if (host.workers.delete(worker) && hasCrashed) host.onCrash(worker, this.ready.length === 0)
+    const wasListed = host.workers.delete(worker)
+    if (wasListed && hasCrashed) host.onCrash(worker, this.ready.length === 0)
     // The whole machine may be gone, and a retried task must not use up its attempts there.
     if (host.id !== undefined) for (const other of host.workers) void this.#verify(other)
     this.#onChange()

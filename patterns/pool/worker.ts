@@ -96,7 +96,8 @@ export class Worker {
   }
 
   endCall(): void {
-    if (--this.load > 0) return
+    this.load--
+    if (this.load > 0) return
     this.idleSince = now()
     if (this.state === 'retiring') this.retire()
     else if (this.state === 'stopped') this.#callsEnded.resolve()
@@ -195,7 +196,8 @@ export class Worker {
       await this.#openJournal()
     if (this.state !== 'starting') return
     this.state = 'ready'
-    this.readySince = this.idleSince = now()
+    this.readySince = now()
+    this.idleSince = this.readySince
     this.#events.onReady()
   }
 

@@ -94,7 +94,9 @@ export class MemberLoad {
 
   /** Records a choice lost for being slow. In time the latency is forgotten, or a recovery would never be seen. */
   passOver(): void {
-    if (this.running > 0 || ++this.#lostChoices < this.#probeAfter) return
+    if (this.running > 0) return
+    this.#lostChoices++
+    if (this.#lostChoices < this.#probeAfter) return
     if (performance.now() - this.#sampledAt < Math.min(MAX_AVOID_MS, this.#probeAfter * this.latencyMs)) return
     this.latencyMs = 0
     this.#probeAfter = Math.min(MAX_PROBE_AFTER, PROBE_AFTER * this.#probeAfter)

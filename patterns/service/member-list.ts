@@ -22,12 +22,14 @@ export class MemberList {
 
   /** The members that match and are not draining, oldest first. */
   select(where?: Where): readonly Member[] {
-    const all = (this.#current ??= this.#read())
+    this.#current ??= this.#read()
+    const all = this.#current
     if (where === undefined) return all
     let selected = this.#selected.get(where)
     if (selected === undefined) {
       const { matches } = selectionOf({ where })
-      this.#selected.set(where, (selected = all.filter(({ record }) => matches(record))))
+      selected = all.filter(({ record }) => matches(record))
+      this.#selected.set(where, selected)
     }
     return selected
   }

@@ -74,8 +74,13 @@ export class Member extends MemberLoad {
     // The request is shared, so it must not end with the scope of one call.
     this.#request ??= CancelScope.beside(this.#runtime.scope)
       .run(async () => await this.#register())
-      .finally(() => (this.#request = undefined))
-    return (this.#wait ??= waitAtMost(REGISTER_MS, this.#request).finally(() => (this.#wait = undefined)))
+      .finally(() => {
+        this.#request = undefined
+      })
+    this.#wait ??= waitAtMost(REGISTER_MS, this.#request).finally(() => {
+      this.#wait = undefined
+    })
+    return this.#wait
   }
 
   async #register(): Promise<void> {

@@ -113,7 +113,8 @@ export class Router {
           if (!call.isRepeatable) throw error
           failures.set(member, error)
           if (wasRefused(error)) continue
-          if (options.retry === undefined || !isLoss(error, member) || runs++ === MAX_CALL_ATTEMPTS) throw error
+          if (options.retry === undefined || !isLoss(error, member) || runs === MAX_CALL_ATTEMPTS) throw error
+          runs++
           lost = error
           // The time for which the call ran was no wait for a member.
           delete call.waitsUntil
@@ -179,7 +180,8 @@ export class Router {
     const errors = [...failures.values()]
     if (errors.length > 0 && errors.every(isLastingRefusal)) throw errors.at(-1)
     const { waitMs = MEMBER_WAIT_MS } = options
-    const leftMs = (call.waitsUntil ??= now() + waitMs) - now()
+    call.waitsUntil ??= now() + waitMs
+    const leftMs = call.waitsUntil - now()
     if (leftMs <= 0) throw this.#noMemberError(options, waitMs, errors.at(-1))
     if (this.#queued >= MAX_SERVICE_QUEUE)
       throw new LimitExceeded(

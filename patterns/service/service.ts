@@ -109,7 +109,10 @@ export class Service {
         })
       return {
         outcome: this.#route({ functionId, scope, isStream: true, failures: new Map() }, args, open),
-        cancel: (reason) => scope.cancel((left = reason)),
+        cancel: (reason) => {
+          left = reason
+          scope.cancel(reason)
+        },
       }
     })
   }

@@ -75,8 +75,10 @@ export class Backlog {
 
   clear(): void {
     this.#later.clear()
-    this.#batch = this.#decoded = undefined
-    this.#size = this.#weight = 0
+    this.#batch = undefined
+    this.#decoded = undefined
+    this.#size = 0
+    this.#weight = 0
   }
 
   /** Drops messages of the current batch only. */

@@ -98,7 +98,10 @@ export class BatchWriter {
   finish(): Batch {
     let batch = this.#buffer.subarray(0, this.#length)
     // A queued batch must not keep much more memory alive than it weighs.
-    if (this.#buffer.length > 1.25 * this.weight) this.#buffer.copy((batch = Buffer.allocUnsafeSlow(this.#length)))
+    if (this.#buffer.length > 1.25 * this.weight) {
+      batch = Buffer.allocUnsafeSlow(this.#length)
+      this.#buffer.copy(batch)
+    }
     noteBuffer(this.#buffer.length)
     batch[0] = ARRAY_16
     batch.writeUInt16BE(this.#count, 1)

@@ -51,7 +51,8 @@ export class DeliveryStream {
   /** Sends deliveries and returns their receipts. Only one request may be under way. */
   request(deliveries: readonly Delivery[]): Promise<unknown> {
     this.#send(REQUEST, deliveries)
-    return (this.#reply = Promise.withResolvers()).promise
+    this.#reply = Promise.withResolvers()
+    return this.#reply.promise
   }
 
   /** Closes the stream once no reply is due. */
@@ -104,7 +105,8 @@ export function receiveDeliveries(wire: Wire, deliver: (deliveries: unknown) => 
   let ahead: Uint8Array[] = []
   let aheadBytes = 0
   const keep = (batch: unknown): void => {
-    if (!(batch instanceof Uint8Array) || (aheadBytes += Math.max(batch.length, MIN_PLAIN_BYTES)) > MAX_AHEAD_BYTES)
+    if (batch instanceof Uint8Array) aheadBytes += Math.max(batch.length, MIN_PLAIN_BYTES)
+    if (!(batch instanceof Uint8Array) || aheadBytes > MAX_AHEAD_BYTES)
       throw new ProtocolError('a topic stream has sent a malformed batch, or too many')
     ahead.push(batch)
   }

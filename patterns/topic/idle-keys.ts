@@ -22,7 +22,8 @@ export class IdleKeys {
   /** Adds a key, or makes it the newest. */
   add(key: string): void {
     this.#keys.delete(key)
-    if (this.#keys.add(key).size <= this.#limit) return
+    this.#keys.add(key)
+    if (this.#keys.size <= this.#limit) return
     // Several at a time, because each new iterator scans the set's deleted entries.
     for (const oldest of this.#keys.values().take(Math.ceil(this.#limit / 16))) {
       this.#keys.delete(oldest)

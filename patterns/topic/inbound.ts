@@ -70,7 +70,8 @@ export class Inbound {
 
   release(topic: string): void {
     const wanted = this.#wanted.get(topic)!
-    if (--wanted.subscribers > 0) return
+    wanted.subscribers--
+    if (wanted.subscribers > 0) return
     this.#wanted.delete(topic)
     for (const sender of wanted.cursors.keys()) this.#topicsBySender.get(sender)!.delete(topic)
     this.#withdraw(topic, wanted.id)
@@ -102,7 +103,8 @@ export class Inbound {
       if (startKind === 'late' || (startKind === 'assumed' && wanted.unconfirmed?.includes(sender) === true))
         return [this.ageOf(topic)!]
       if (cursor !== undefined) this.#skipTo(topic, cursor, cursor.end)
-      wanted.cursors.set(sender, (cursor = { epoch, next: start, end }))
+      cursor = { epoch, next: start, end }
+      wanted.cursors.set(sender, cursor)
       this.#topicsBySender.set(sender, (this.#topicsBySender.get(sender) ?? new Set<string>()).add(topic))
     }
     // The last ends of a stopping sender overtake its other deliveries.

@@ -286,7 +286,10 @@ export class TopicLink {
     // Further ones may have come up since the delivery was sent. One more report covers them all.
     if (hasUncountedLoss === true) feed.uncountedLosses = Math.min(feed.uncountedLosses - 1, 1)
     if (position < feed.sequence.end || feed.uncountedLosses > 0) this.#pending.add(feed)
-    if (position < expected) feed.hasUnsent = this.#isDue = true
+    if (position < expected) {
+      feed.hasUnsent = true
+      this.#isDue = true
+    }
   }
 
   /** Moves a feed's start back to the time of its subscription. The peer counts the messages in between as lost. */

@@ -70,7 +70,11 @@ function start<E extends OwnEndpoint>(
     return endpoint
   })
   const lazy: LazyEndpoint<E> = { created, ready }
-  ready.then((endpoint) => (lazy.endpoint = endpoint)).catch(() => {})
+  ready
+    .then((endpoint) => {
+      lazy.endpoint = endpoint
+    })
+    .catch(() => {})
   started.set(runtime, lazy)
   // Loading needs a free file descriptor, so the next use tries again.
   created.catch(() => {

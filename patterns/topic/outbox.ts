@@ -78,9 +78,12 @@ export class Outbox {
     this.#unsent += 1
     if (!this.#isSending) void this.#sendAll()
     if (this.#weight < this.#groupWeight) return this.#budget.check()
-    return (this.#room ??= this.#progress
+    this.#room ??= this.#progress
       .until(() => this.#weight < this.#groupWeight)
-      .then(() => (this.#room = undefined)))
+      .then(() => {
+        this.#room = undefined
+      })
+    return this.#room
   }
 
   /** Waits until the messages that are queued now have been sent or have failed. */

@@ -46,7 +46,8 @@ export class StreamKeeper {
     await rpc.portal({ name: id, id, addresses: [] }).ping()
     const connection = await network.reach(id, [], scope.signal)
     const wire = rpc.wire(await openStream(connection, TOPIC_PROTOCOL, () => network.liveness.isAlive(id), scope), id)
-    const stream = (this.#stream = new DeliveryStream(wire))
+    const stream = new DeliveryStream(wire)
+    this.#stream = stream
     void wire.ended.then(scope.onCancel((reason) => stream.abort(reason)))
     try {
       do await this.#pause()

@@ -66,7 +66,13 @@ export class TopicSubscription {
     this.#isRelay = relay !== undefined
     this.#buffer = buffer
     this.#onLag = onLag
-    this.#backlog = new Backlog(buffer, (count) => (topic.lost += count), relay ?? decodeBatch)
+    this.#backlog = new Backlog(
+      buffer,
+      (count) => {
+        topic.lost += count
+      },
+      relay ?? decodeBatch,
+    )
     const leave = async (): Promise<void> => {
       this.#backlog.clear()
       onClose()

@@ -19,9 +19,12 @@ export class Timeline {
   add(position: number, time: number): void {
     const periods = this.#periods
     if (periods.length === 0) this.#periods = [position, time, time]
-    else if (time - periods.at(FROM - FIELDS)! < 1) return void (periods[periods.length - FIELDS + TO] = time)
-    else periods.push(position, time, time)
-    if (++this.#added % MERGE_EVERY === 0) this.#merge(time)
+    else if (time - periods.at(FROM - FIELDS)! < 1) {
+      periods[periods.length - FIELDS + TO] = time
+      return
+    } else periods.push(position, time, time)
+    this.#added++
+    if (this.#added % MERGE_EVERY === 0) this.#merge(time)
   }
 
   /** The position of the first message since a time, or a slightly earlier one. Infinity if there was none. */
@@ -37,7 +40,10 @@ export class Timeline {
     for (let i = FIELDS; i < periods.length; i += FIELDS) {
       const to = periods[i + TO]!
       if (to - periods[last + FROM]! <= PRECISION * (now - to)) periods[last + TO] = to
-      else periods.copyWithin((last += FIELDS), i, i + FIELDS)
+      else {
+        last += FIELDS
+        periods.copyWithin(last, i, i + FIELDS)
+      }
     }
     periods.length = last + FIELDS
   }

@@ -126,7 +126,9 @@ async function boot(message: BootMessage): Promise<void> {
       ...(parent.isThread ? { isThread: true, startMethod: 'thread' } : {}),
       load: async (target) => {
         self = target
-        return await importModules(message.modules, (url) => (module = url))
+        return await importModules(message.modules, (url) => {
+          module = url
+        })
       },
     })
     requests = new ParentRequests(runtime, (reply) => void parent.send(reply))

@@ -46,7 +46,9 @@ export async function lockResidentRoot(mesh: string, folders: readonly string[])
     // A failure is tried again at the next tick.
     renewing ??= acquire()
       .catch(() => {})
-      .finally(() => (renewing = undefined))
+      .finally(() => {
+        renewing = undefined
+      })
   }, RESCAN_MS).unref()
   return async () => {
     clearInterval(timer)

@@ -122,7 +122,9 @@ export function createActor(boot: Boot, network: Network): LocalActor {
   teardown.add(() => meter.close())
 
   const root = options.root ?? self.id
-  const setAddresses = (now: readonly string[]): void => void (addresses = now)
+  const setAddresses = (now: readonly string[]): void => {
+    addresses = now
+  }
   return { network, actor, self, root, events, observation, history, meter, stats, metadata, exits, setAddresses }
 }
 

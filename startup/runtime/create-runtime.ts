@@ -105,9 +105,10 @@ export function createRuntime(
     atEnd: (step) => teardown.add(step),
     // Exit handlers are user code, so they need a scope of this actor that is not cancelled.
     stop: async (why) =>
-      await CancelScope.beside(scope).run(
-        () => (stopping ??= stopRuntime(runtime, why, { nurseries, cancels, exits, teardown })),
-      ),
+      await CancelScope.beside(scope).run(() => {
+        stopping ??= stopRuntime(runtime, why, { nurseries, cancels, exits, teardown })
+        return stopping
+      }),
   }
   setFeatures(runtime, FEATURES)
   for (const hook of hooks) hook.attach?.(runtime)

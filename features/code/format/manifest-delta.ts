@@ -54,10 +54,11 @@ export function unpackManifest(packed: Uint8Array, base: Uint8Array = new Uint8A
     const whole = zstdDecompressSync(packed, { maxOutputLength: MAX_MANIFEST_BYTES + 3, params: ZSTD_LIMITS })
     let at = whole.indexOf('\n') + 1
     const copies = v.read(copiesShape, JSON.parse(whole.toString('utf8', 0, at)), (why) => new Error(why))
-    const pieces = copies.flatMap(({ literal, offset, length }) => [
-      whole.subarray(at, (at += literal)),
-      base.subarray(offset, offset + length),
-    ])
+    const pieces: Uint8Array[] = []
+    for (const { literal, offset, length } of copies) {
+      pieces.push(whole.subarray(at, at + literal), base.subarray(offset, offset + length))
+      at += literal
+    }
     pieces.push(whole.subarray(at))
     if (pieces.reduce((sum, piece) => sum + piece.length, 0) <= MAX_MANIFEST_BYTES) return Buffer.concat(pieces)
   } catch {
@@ -71,7 +72,9 @@ function partsOf(manifest: Uint8Array): Uint8Array[] {
   const parts: Uint8Array[] = []
   for (let start = 0; start < bytes.length;) {
     const found = bytes.indexOf(BOUNDARY, start + 1)
-    parts.push(bytes.subarray(start, (start = found < 0 ? bytes.length : found)))
+    const end = found < 0 ? bytes.length : found
+    parts.push(bytes.subarray(start, end))
+    start = end
   }
   return parts
 }

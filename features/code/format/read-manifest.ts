@@ -77,7 +77,8 @@ export function foldersOf(manifest: Manifest): Set<string> {
     const folder = child.slice(0, Math.max(0, child.lastIndexOf('/')))
     if (folders.has(folder)) return
     addParentOf(folder)
-    if (folders.add(folder).size > MAX_MANIFEST_FILES)
+    folders.add(folder)
+    if (folders.size > MAX_MANIFEST_FILES)
       throw refusal(`the manifest has more than ${MAX_MANIFEST_FILES} folders: ship fewer files`)
   }
   for (const entry of entriesOf(manifest)) addParentOf(entry.path)

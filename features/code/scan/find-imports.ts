@@ -18,6 +18,8 @@ export interface References {
 
 const SKIPPED = new Set(['WhiteSpace', 'LineTerminatorSequence', 'MultiLineComment', 'HashbangComment'])
 const TOKENS_PER_PAUSE = 4_096
+/** `isLoaded` needs this many to recognise a type, such as `import('./x.ts').Shape`. */
+const TOKENS_AFTER_SPECIFIER = 3
 /** Stands for a string among the recent tokens. */
 const STRING = '"'
 /** These match the recent tokens, joined by spaces, that come before a specifier. */
@@ -44,9 +46,14 @@ export async function findImports(source: string, file: string): Promise<Referen
     if (call !== undefined && isLoaded(call.found, call.after)) imports.push(call.found)
     call = undefined
   }
-  let [count, isPartial] = [0, false]
-  for (const { type, value } of tokensOf(source, file, () => (isPartial = true))) {
-    if (++count % TOKENS_PER_PAUSE === 0) await pace()
+  let isPartial = false
+  const tokens = tokensOf(source, file, () => {
+    isPartial = true
+  })
+  let count = 0
+  for (const { type, value } of tokens) {
+    count += 1
+    if (count % TOKENS_PER_PAUSE === 0) await pace()
     if (SKIPPED.has(type)) continue
     if (type === 'SingleLineComment') {
       sourceMap = /^\/\/[#@] sourceMappingURL=(.+)/.exec(value)?.[1]!.trim() ?? sourceMap
@@ -54,7 +61,8 @@ export async function findImports(source: string, file: string): Promise<Referen
     }
     const isString = type === 'StringLiteral' || type === 'NoSubstitutionTemplate'
     const token = isString ? STRING : value
-    if (call?.after.push(token) === 3) endCall()
+    call?.after.push(token)
+    if (call?.after.length === TOKENS_AFTER_SPECIFIER) endCall()
     const last = recent.at(-1)
     if (isString && (last === 'from' || last === 'import' || last === '(')) {
       const before = recent.join(' ')

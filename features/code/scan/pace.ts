@@ -25,7 +25,12 @@ export async function* piecesOf(file: string): AsyncGenerator<Buffer> {
   const buffer = spare ?? Buffer.allocUnsafe(PIECE_BYTES)
   spare = undefined
   try {
-    for (let length; (length = readSync(descriptor, buffer)) > 0; await pace()) yield buffer.subarray(0, length)
+    for (;;) {
+      const length = readSync(descriptor, buffer)
+      if (length === 0) return
+      yield buffer.subarray(0, length)
+      await pace()
+    }
   } finally {
     spare = buffer
     closeSync(descriptor)

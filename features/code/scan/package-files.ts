@@ -74,7 +74,8 @@ export async function* readPackageFile({ path, hash, size, changedAt }: PackageF
   if (stat?.size !== size || (stat.ctimeMs !== changedAt && (await hashOf(path)) !== hash)) throw changed()
   let length = 0
   for await (const piece of piecesOf(path)) {
-    if ((length += piece.length) > size) break
+    length += piece.length
+    if (length > size) break
     yield piece
   }
   if (length !== size) throw changed()

@@ -31,7 +31,9 @@ export class Snapshot {
   constructor(folder: string, signal: AbortSignal) {
     this.#folder = folder
     this.#signal = signal
-    signal.addEventListener('abort', () => this.#descriptor === undefined || closeSync(this.#descriptor))
+    signal.addEventListener('abort', () => {
+      if (this.#descriptor !== undefined) closeSync(this.#descriptor)
+    })
   }
 
   /** Copies a file, unless it is pinned already. Calls must not overlap. */
@@ -92,10 +94,11 @@ export class Snapshot {
   #open(): number {
     this.#signal.throwIfAborted()
     try {
-      return (this.#descriptor ??= openNameless(this.#folder))
+      this.#descriptor ??= openNameless(this.#folder)
     } catch {
-      return (this.#descriptor = openNameless(tmpdir()))
+      this.#descriptor = openNameless(tmpdir())
     }
+    return this.#descriptor
   }
 }
 

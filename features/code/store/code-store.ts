@@ -189,11 +189,15 @@ export class CodeStore {
   }
 
   close(): Promise<void> {
-    return (this.#closing ??= this.#disk.close().then(async () => await this.#lock.release()))
+    this.#closing ??= this.#disk.close().then(async () => await this.#lock.release())
+    return this.#closing
   }
 
   async #reserve(upload: number, ended: Promise<void>, onWait: (isWaiting: boolean) => void): Promise<void> {
-    while (this.#trees.size >= MAX_STORED_TREES && (await this.#evict()));
+    while (this.#trees.size >= MAX_STORED_TREES) {
+      const hasEvicted = await this.#evict()
+      if (!hasEvicted) break
+    }
     for (;;) {
       const shortage = await this.#disk.run('reserve', upload, this.#maxBytes)
       if (shortage === undefined) return void this.#reserved.add(ended)

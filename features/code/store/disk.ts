@@ -171,18 +171,21 @@ export class Disk {
 
   #write(upload: Upload, bytes: Uint8Array): void {
     let at = 0
-    for (let file; (file = upload.awaited.at(-1)); upload.awaited.pop()) {
+    while (upload.awaited.length > 0) {
+      const file = upload.awaited.at(-1)!
       const piece = bytes.subarray(at, at + (upload.partial?.left ?? file.size))
       at += piece.length
       if (upload.partial === undefined && piece.length === file.size) this.#files.add(file, piece)
       else {
-        const partial = (upload.partial ??= this.#files.begin(file))
+        upload.partial ??= this.#files.begin(file)
+        const { partial } = upload
         this.#files.append(partial, piece)
         if (partial.left > 0) return
         upload.partial = undefined
         this.#files.discard(partial)
       }
       for (const other of this.#uploads.values()) other.owed.delete(keyOf(file))
+      upload.awaited.pop()
     }
     if (at < bytes.length) throw refusal('the upload has more bytes than its manifest declares')
   }

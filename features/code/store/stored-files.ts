@@ -160,7 +160,11 @@ export class StoredFiles {
     const content = createHash('sha256')
     const fd = fs.openSync(path, 'r')
     try {
-      for (let got; (got = fs.readSync(fd, this.#buffer)) > 0;) content.update(this.#buffer.subarray(0, got))
+      for (;;) {
+        const length = fs.readSync(fd, this.#buffer)
+        if (length === 0) break
+        content.update(this.#buffer.subarray(0, length))
+      }
     } finally {
       fs.closeSync(fd)
     }

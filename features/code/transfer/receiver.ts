@@ -78,7 +78,9 @@ export class CodeReceiver {
     const stop = new AbortController()
     const progress = { bytes: 0, hasMoved: false, isWaiting: false }
     const store = async (): Promise<true> => {
-      await upload.reserve((isWaiting) => (progress.isWaiting = isWaiting))
+      await upload.reserve((isWaiting) => {
+        progress.isWaiting = isWaiting
+      })
       await unpack(stream, upload, progress, stop.signal)
       await upload.commit()
       this.#onReceived({ peer, version, files: upload.files, bytes: upload.bytes })
@@ -128,7 +130,8 @@ async function unpack(
     let left = upload.bytes * 1.1 + 65_536
     for await (const piece of stream as AsyncIterable<unknown>) {
       if (!(piece instanceof Uint8Array) || piece.length === 0) throw refusal('the upload is not a stream of bytes')
-      if ((left -= piece.length) < 0) throw refusal('the upload has more bytes than its manifest declares')
+      left -= piece.length
+      if (left < 0) throw refusal('the upload has more bytes than its manifest declares')
       progress.hasMoved = true
       yield piece
     }

@@ -124,18 +124,24 @@ async function unlessStalled<T>(requestBytes: number, body: (moved: () => void) 
 
 /** Fills one batch while zstd works on the other. New buffers would pile up until the next garbage collection. */
 async function feed(zstd: Writable, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-  let [batch, other] = [Buffer.allocUnsafe(BATCH_BYTES), Buffer.allocUnsafe(BATCH_BYTES)]
+  let batch = Buffer.allocUnsafe(BATCH_BYTES)
+  let other = Buffer.allocUnsafe(BATCH_BYTES)
   let filled = 0
   let written: Promise<unknown> | undefined
   for await (const piece of pieces)
     for (let at = 0; at < piece.length;) {
-      const part = piece.subarray(at, (at += BATCH_BYTES - filled))
+      const part = piece.subarray(at, at + BATCH_BYTES - filled)
+      at += part.length
       batch.set(part, filled)
-      if ((filled += part.length) < BATCH_BYTES) break
+      filled += part.length
+      if (filled < BATCH_BYTES) break
       await written
       if (zstd.destroyed) return
       written = write(zstd, batch)
-      ;[batch, other, filled] = [other, batch, 0]
+      const full = batch
+      batch = other
+      other = full
+      filled = 0
     }
   zstd.end(batch.subarray(0, filled))
 }

@@ -184,7 +184,8 @@ export class ActorDebugger implements DebugHooks {
     if (this.#agent?.isClosed === false) return this.#agent
     // A paused hosting root cannot renew the leases of the actors that it hosts.
     for (const { carrier } of this.#runtime.children.list()) carrier.killAfter?.(undefined)
-    return (this.#agent = new AgentThread(this.#runtime, this.#stops))
+    this.#agent = new AgentThread(this.#runtime, this.#stops)
+    return this.#agent
   }
 
   #stopWaiting(): void {

@@ -55,7 +55,9 @@ export class AgentThread {
       record: (viewer, what) => this.#record(viewer, what),
       secrets: () => runtime.options.secrets.valid(),
       // A new viewer's admission may have crossed this message.
-      idle: (admitted) => void (admitted === this.#admitted && this.close()),
+      idle: (admitted) => {
+        if (admitted === this.#admitted) void this.close()
+      },
     }
     this.calls = new PortCalls(this.#worker, served)
     this.#worker.on('error', (error) => {

@@ -85,7 +85,9 @@ class Agent {
         await this.#terminal.attach(this.#node.rpc.portal(agent ?? self))
         return self.id
       },
-      shareTerminal: (flags) => void (this.#terminalFlags = flags),
+      shareTerminal: (flags) => {
+        this.#terminalFlags = flags
+      },
       locate: (stack) => this.#stops.locate(stack),
       stopped: (stop) => this.#stops.add(stop),
       disconnect: (done) => {

@@ -85,13 +85,19 @@ export async function* captureProfile({ config }: AgentContext, ms: number): Asy
  */
 async function startInLoop(session: InspectorSession): Promise<void> {
   let wasPaused = false
-  let onPaused = (): void => void (wasPaused = true)
-  session.onEvent = ({ method }) => method === 'Debugger.paused' && onPaused()
+  let onPaused = (): void => {
+    wasPaused = true
+  }
+  session.onEvent = ({ method }) => {
+    if (method === 'Debugger.paused') onPaused()
+  }
   await session.post('Debugger.enable')
   if (!wasPaused) {
     for (const command of ['Debugger.pause', 'Debugger.stepInto']) {
       session.send(command, {})
-      await waitAtMost(STEP_MS, new Promise<void>((resolve) => (onPaused = resolve)))
+      const paused = Promise.withResolvers<void>()
+      onPaused = paused.resolve
+      await waitAtMost(STEP_MS, paused.promise)
     }
   }
   await session.post('Profiler.start')

@@ -91,8 +91,10 @@ export class InspectorSession extends Inspector {
     const found = Promise.withResolvers<string>()
     const onAttached = ({ params }: InspectorNotification<NodeWorker.AttachedToWorkerEventDataType>): void => {
       const { sessionId, workerInfo } = params
-      if (workerInfo.title.startsWith(`[worker ${threadId}]`)) found.resolve((this.#workerId = sessionId))
-      else this.#session.post('NodeWorker.detach', { sessionId })
+      if (workerInfo.title.startsWith(`[worker ${threadId}]`)) {
+        this.#workerId = sessionId
+        found.resolve(sessionId)
+      } else this.#session.post('NodeWorker.detach', { sessionId })
     }
     this.#session.on('NodeWorker.attachedToWorker', onAttached)
     this.#session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {

@@ -35,7 +35,8 @@ export class PromptSession {
     this.#context = context
     this.#events = events
     this.sources = new Sources(context.config)
-    const session = (this.#session = new InspectorSession(context.config.threadId))
+    const session = new InspectorSession(context.config.threadId)
+    this.#session = session
     session.onEvent = ({ method, params }) => {
       if (method === 'Debugger.scriptParsed') this.sources.add(params as Debugger.ScriptParsedEventDataType)
       else if (method === 'Debugger.resumed') this.#endPause()
@@ -132,7 +133,8 @@ export class PromptSession {
   #countThrow(): void {
     const now = performance.now()
     if (now - this.#throws.since > SECOND_MS) this.#throws = { since: now, count: 0 }
-    if (++this.#throws.count >= MAX_KEPT_THROWS) this.#ignoreThrows()
+    this.#throws.count++
+    if (this.#throws.count >= MAX_KEPT_THROWS) this.#ignoreThrows()
   }
 
   /** The library catches every error of an exposed function, so `uncaught` would never fire. */

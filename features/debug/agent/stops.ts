@@ -161,11 +161,12 @@ export class Stops {
       this.#stops.clear()
       return this.#actor?.notify('setViewer', this.#hasDevTools ? 'devtools' : undefined)
     }
-    const session = (this.#session ??= new PromptSession(this.#context, {
+    this.#session ??= new PromptSession(this.#context, {
       mayPause: () => this.#prompts.at(-1)?.mayPause === true,
       onPaused: (stop) => this.add(stop),
       onResumed: (id) => this.#remove(id),
-    }))
+    })
+    const session = this.#session
     await session.ready
     if (this.#session === session) this.#actor?.notify('setViewer', 'prompt')
   }

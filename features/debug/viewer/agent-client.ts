@@ -57,7 +57,8 @@ export class AgentClient implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await (this.#leaving ??= this.#leave())
+    this.#leaving ??= this.#leave()
+    await this.#leaving
   }
 
   async #leave(): Promise<void> {

@@ -41,9 +41,13 @@ export class LineEditor {
       historySize: HISTORY_LINES,
       removeHistoryDuplicates: true,
       completer: (line: string, show: (error: null, result: CompleterResult) => void) =>
-        void events.complete(line).then((result) => this.#lines === lines && show(null, result)),
+        void events.complete(line).then((result) => {
+          if (this.#lines === lines) show(null, result)
+        }),
     })
-    lines.on('history', (history) => (this.#history = history))
+    lines.on('history', (history) => {
+      this.#history = history
+    })
     lines.on('line', (line) => {
       this.#isAsking = false
       events.onLine(line)
@@ -52,9 +56,12 @@ export class LineEditor {
     // Ctrl-Z is ignored: a suspended viewer would lose its session.
     lines.on('SIGTSTP', () => {})
     lines.on('error', () => events.onEnd())
-    lines.on('close', () => this.#lines === lines && events.onEnd())
+    lines.on('close', () => {
+      if (this.#lines === lines) events.onEnd()
+    })
     events.onOpenChange(true)
-    return (this.#lines = lines)
+    this.#lines = lines
+    return lines
   }
 
   ask(prompt: string): void {

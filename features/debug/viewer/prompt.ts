@@ -211,8 +211,10 @@ export class Prompt {
   }
 
   async #wait<T>(reply: Promise<T>): Promise<T> {
+    const abandoned = Promise.withResolvers<never>()
+    this.#abandon = abandoned.reject
     try {
-      return await Promise.race([reply, new Promise<never>((_, reject) => (this.#abandon = reject))])
+      return await Promise.race([reply, abandoned.promise])
     } finally {
       this.#abandon = undefined
     }

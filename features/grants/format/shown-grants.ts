@@ -21,7 +21,13 @@ export function verifyShown(shown: unknown, peer: string, mesh: string, authorit
 /** Keeps the first grants that fit the limits. */
 export function fitShown(grants: readonly Uint8Array[]): Uint8Array[] {
   let left = MAX_SHOWN_BYTES
-  return grants.slice(0, MAX_SHOWN_GRANTS).filter(({ length }) => (left -= length) >= 0)
+  const fitting: Uint8Array[] = []
+  for (const grant of grants.slice(0, MAX_SHOWN_GRANTS)) {
+    left -= grant.length
+    if (left < 0) break
+    fitting.push(grant)
+  }
+  return fitting
 }
 
 /** Gives rights to a process that has the key itself. The link ends with that process's identity. */

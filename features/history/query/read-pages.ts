@@ -35,7 +35,11 @@ function firstSeen(): (key: string) => boolean {
   let [older, newer] = [new Set<string>(), new Set<string>()]
   return (key) => {
     const isNew = !older.has(key) && !newer.has(key)
-    if (newer.add(key).size >= MAX_REMEMBERED) [older, newer] = [newer, new Set()]
+    newer.add(key)
+    if (newer.size >= MAX_REMEMBERED) {
+      older = newer
+      newer = new Set()
+    }
     return isNew
   }
 }

@@ -76,8 +76,10 @@ export class HostCopies {
   }
 
   async vitals(): Promise<Pick<ActorVitals, 'staleCode'>> {
-    if (this.#stale.size > 0 && performance.now() >= this.#recheckAt)
-      await waitAtMost(RECHECK_MS, (this.#rechecking ??= this.#recheck()))
+    if (this.#stale.size > 0 && performance.now() >= this.#recheckAt) {
+      this.#rechecking ??= this.#recheck()
+      await waitAtMost(RECHECK_MS, this.#rechecking)
+    }
     for (const [key, stale] of this.#stale) if (!this.#isCurrent(stale)) this.#stale.delete(key)
     const staleCode = Array.from(this.#stale.values(), ({ owner, copy: { files }, differences, fixedAt }) => ({
       owner,

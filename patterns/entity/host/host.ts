@@ -208,8 +208,12 @@ export class EntityHost {
     const failing = this.#failing
     if (performance.now() - failing.at > ENTITY_POLL_MS)
       failing.reading ??= this.#store.failing([...this.#served.keys()]).then(
-        (timers) => void (this.#failing = { at: performance.now(), timers }),
-        () => void (this.#failing = { at: performance.now(), timers: failing.timers }),
+        (timers) => {
+          this.#failing = { at: performance.now(), timers }
+        },
+        () => {
+          this.#failing = { at: performance.now(), timers: failing.timers }
+        },
       )
     if (failing.reading !== undefined) await waitAtMost(FAILING_WAIT_MS, failing.reading)
     return this.#failing.timers
