@@ -4,14 +4,13 @@ import { profiles } from '../../discovery/records/profile.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import type { Program } from '../support/program.ts'
-import { RELEASES, type Release } from '../support/released.ts'
+import { ALL_RELEASES } from '../support/released.ts'
 import { contend, expectHandover, meet, meshHosts, type Side, startClaimant, untilHeld } from './support/claimants.ts'
 import { block, type Verdict } from './support/firewall.ts'
 import { monotonic } from './support/monotonic.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 
 const reason = whyNoNetwork()
-const releases = Object.keys(RELEASES) as Release[]
 const { loopback, lan, wan } = profiles
 const RESET = 'reject with tcp reset'
 const LOOPBACK: Side = { profile: 'loopback' }
@@ -51,7 +50,7 @@ describe.skipIf(reason !== undefined)(
       [WAN, 'root', LOOPBACK, 'drop'],
       [LAN, 'child', LOOPBACK, RESET],
       [LOOPBACK, 'root', WAN, RESET],
-      ...releases.flatMap((release): Cut[] => [
+      ...ALL_RELEASES.flatMap((release): Cut[] => [
         [{ ...WAN, release }, 'root', LOOPBACK, RESET],
         [{ ...LAN, release }, 'child', LOOPBACK, 'drop'],
         [WAN, 'root', { ...LOOPBACK, release }, 'drop'],
@@ -61,15 +60,18 @@ describe.skipIf(reason !== undefined)(
       await cutOff(cut, skip)
     })
 
-    test.for(releases)('are not lengthened for a holder of %s with the same profile', async (release, { skip }) => {
+    test.for(ALL_RELEASES)('are not lengthened for a holder of %s with the same profile', async (release, { skip }) => {
       const { movedMs } = await cutOff([{ ...LAN, release }, 'child', LAN, 'drop'], skip)
       expect(movedMs).toBeLessThan(wan.claimLease - lan.claimRenew)
     })
 
-    test.for(releases)('are not shortened under an arbiter of %s with the same profile', async (release, { skip }) => {
-      const { lostMs } = await cutOff([LAN, 'child', { ...LAN, release }, 'drop'], skip)
-      expect(lostMs).toBeGreaterThan(loopback.claimLease)
-    })
+    test.for(ALL_RELEASES)(
+      'are not shortened under an arbiter of %s with the same profile',
+      async (release, { skip }) => {
+        const { lostMs } = await cutOff([LAN, 'child', { ...LAN, release }, 'drop'], skip)
+        expect(lostMs).toBeGreaterThan(loopback.claimLease)
+      },
+    )
 
     test.for(['the same host', 'another host'])(
       "end at once when a root on the holder's machine sees it exit, with the arbiter on %s",
@@ -101,7 +103,7 @@ describe.skipIf(reason !== undefined)(
 
     test.for<[arbiter: Side, voters: Side, verdict: Verdict]>([
       [WAN, LAN, RESET],
-      ...releases.flatMap((release): [Side, Side, Verdict][] => [
+      ...ALL_RELEASES.flatMap((release): [Side, Side, Verdict][] => [
         [{ ...WAN, release }, LAN, RESET],
         [WAN, { ...LAN, release }, 'drop'],
       ]),

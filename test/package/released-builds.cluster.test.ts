@@ -10,7 +10,7 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Program, startProgram } from '../support/program.ts'
-import { type Release, releasedBuild, RELEASES } from '../support/released.ts'
+import { ALL_RELEASES, type Release, releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { ask, count, fail, mixed, publish, take, whoAmI } from './fixtures/released-root.ts'
 
@@ -31,7 +31,7 @@ async function startReleased(release: Release): Promise<Program> {
   })
 }
 
-test.each(Object.keys(RELEASES) as Release[])(
+test.each(ALL_RELEASES)(
   'this build joins a mesh of %s, shares its calls and claims, and takes over as arbiter',
   { timeout: INSTALL_MS },
   async (release) => {
@@ -52,8 +52,8 @@ test.each(Object.keys(RELEASES) as Release[])(
         await expect(claim('theirs', { wait: false })).rejects.toMatchObject({ code: 'NAME_TAKEN' })
         await expect(old.run(take, 'ours')).rejects.toMatchObject({ cause: { code: 'NAME_TAKEN' } })
 
-        // Both releases report one version, and only the second has topics.
-        expect((await readVitals(old)).versions.greenroom).toBe('0.1.0')
+        // 0.2.0 calls itself 0.1.0, and 0.1.0 has no topics.
+        expect((await readVitals(old)).versions.greenroom).toBe(release === '0.2.0' ? '0.1.0' : release)
         await using news = await topic<string>('news').subscribe()
         await (release === '0.1.0' ? publish('news', 'hello') : old.run(publish, 'news', 'hello'))
         expect((await news.next()).value).toBe('hello')

@@ -9,7 +9,7 @@ import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'
 import { INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import type { Program } from '../support/program.ts'
-import { type Release, RELEASES, releasedBuild } from '../support/released.ts'
+import { releasedBuild, releasesBefore } from '../support/released.ts'
 import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
 import { newWorkspace, sizes, writeFiles } from './support/workspace.ts'
 
@@ -119,7 +119,7 @@ describe.skipIf(reason !== undefined)(
       await finish(main)
     })
 
-    test.each(Object.keys(RELEASES) as Release[])(
+    test.each(releasesBefore('0.3.0'))(
       'a host of release %s is never chosen, and the error says what it lacks',
       async (release) => {
         const hosts = new CodeHosts(['old', 'alpha'], { workspace: workspaces.npm, bare })

@@ -3,9 +3,22 @@ import { join } from 'node:path'
 import { cachedFolder, checkout, execute, npm } from './installed.ts'
 
 /** The commit of each release. Every later build shares a mesh with it and opens its files. */
-export const RELEASES = { '0.1.0': 'ef31394', '0.2.0': '88d4574' } as const
+const RELEASES = { '0.1.0': 'ef31394', '0.2.0': '88d4574', '0.3.0': '220ada92' } as const
 
 export type Release = keyof typeof RELEASES
+
+/** Oldest first. */
+export const ALL_RELEASES = Object.keys(RELEASES) as Release[]
+
+/** The releases that lack a feature which came with `first`. */
+export function releasesBefore(first: Release): Release[] {
+  return ALL_RELEASES.slice(0, ALL_RELEASES.indexOf(first))
+}
+
+/** The releases that have a feature which came with `first`. */
+export function releasesSince(first: Release): Release[] {
+  return ALL_RELEASES.slice(ALL_RELEASES.indexOf(first))
+}
 
 /** The folder of a release's sources and dependencies. Import its `index.ts`, or run its `cli/index.ts`. */
 export async function releasedBuild(release: Release = '0.1.0'): Promise<string> {

@@ -6,14 +6,14 @@ import { openNursery, run, waitForActor } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
-import { type Release, releasedBuild, RELEASES } from '../../support/released.ts'
+import { releasedBuild, releasesBefore } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { hosted, prepare } from './fixtures/released-host.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-test.each(Object.keys(RELEASES) as Release[])(
+test.each(releasesBefore('0.3.0'))(
   'an actor with a set-up fails clearly on a host of %s, and never joins its groups',
   { timeout: INSTALL_MS },
   async (release) => {

@@ -21,7 +21,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
-import { type Release, releasedBuild, RELEASES } from '../../support/released.ts'
+import { releasedBuild, releasesBefore } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { echo, type Job, tasks, work } from './fixtures/tasks.ts'
 import { delayWorkers, tasksInWorker } from './support/distance.ts'
@@ -173,7 +173,7 @@ test('a worker has a bounded number of tasks, however many wait', async () => {
   })
 })
 
-test.each(Object.keys(RELEASES) as Release[])(
+test.each(releasesBefore('0.3.0'))(
   'a worker of %s gets one task at a time',
   { timeout: INSTALL_MS },
   async (release) => {

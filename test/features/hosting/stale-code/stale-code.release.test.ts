@@ -11,7 +11,7 @@ import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { failureOf } from '../../../support/failure-of.ts'
 import { INSTALL_MS } from '../../../support/installed.ts'
 import { startProgram } from '../../../support/program.ts'
-import { type Release, releasedBuild, RELEASES } from '../../../support/released.ts'
+import { releasedBuild, releasesBefore } from '../../../support/released.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { OWNER, startHost } from './support/hosts.ts'
 import { captureLog, checkOut, importShop, LIBRARY, shopFiles, write } from './support/projects.ts'
@@ -167,7 +167,7 @@ test('an owner whose own file is gone says that it cannot compare', async () => 
   }, OWNER)
 })
 
-test.each(Object.keys(RELEASES) as Release[])(
+test.each(releasesBefore('0.3.0'))(
   "a host of %s causes one warning, and 'refuse' refuses it",
   { timeout: INSTALL_MS },
   async (release) => {
