@@ -1,0 +1,51 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { joinMesh } from '../../../index.ts'
+import { redirectLogs } from '../../../node/actor/log.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import type { DrainParticipant } from '../../../nursery/runtime/drain-participant.ts'
+import type { Task } from '../../../rpc/callee/task.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+
+useRuntimeDir()
+
+/** A participant that adds each of its steps to a list. */
+function recording(name: string, steps: Set<string>, running: Task[] = []): DrainParticipant {
+  return {
+    onBegin: async () => void steps.add(`${name} begins`),
+    calls: {
+      label: `calls of ${name}`,
+      running: () => running,
+      callers: () => [],
+      refuse: () => void steps.add(`${name} refuses`),
+    },
+    outbox: { label: `flushing ${name}`, exitMs: 1_000, flush: async () => void steps.add(`${name} flushes`) },
+  }
+}
+
+test('a drain takes each step for all participants before the next step', async () => {
+  await using _root = await joinMesh()
+  const { drain } = currentRuntime()
+  const steps = new Set<string>()
+  drain.participants.add(recording('a', steps)).add(recording('b', steps))
+  expect(await drain.run()).toBe(true)
+  expect([...steps]).toEqual(['a begins', 'b begins', 'a refuses', 'b refuses', 'a flushes', 'b flushes'])
+})
+
+test('a drain whose time is over names the participants whose calls still run', async () => {
+  const warnings: string[] = []
+  onTestFinished(redirectLogs((line) => warnings.push(line)))
+  await using _root = await joinMesh()
+  const { drain } = currentRuntime()
+  drain.participants.add(recording('idle', new Set())).add(recording('busy', new Set(), [{} as Task]))
+  expect(await drain.run(20)).toBe(false)
+  expect(warnings).toEqual([expect.stringContaining('still running: calls of busy')])
+})
+
+test('leaving without a drain only flushes the outboxes', async () => {
+  const steps = new Set<string>()
+  {
+    await using _root = await joinMesh()
+    currentRuntime().drain.participants.add(recording('a', steps)).add(recording('b', steps))
+  }
+  expect([...steps]).toEqual(['a flushes', 'b flushes'])
+})
