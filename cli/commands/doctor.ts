@@ -33,7 +33,10 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
     try {
       code = await withMesh(options, async (meshView) => {
         // A guest cannot dial the roots.
-        if (machine.mesh?.guest === true) return void findings.push(ok('gateway', 'the gateway admits this guest'))
+        if (machine.mesh?.guest === true) {
+          findings.push(ok('gateway', 'the gateway admits this guest'))
+          return
+        }
         const { timeout = EXAMINE_MS } = options
         const [facts, restarts, deployments] = await Promise.all([
           readMesh(meshView, timeout),

@@ -38,8 +38,10 @@ export async function readBody<T extends object>(
   const chunks: Buffer[] = []
   let bytes = 0
   // Leaving the loop early would close the socket before the answer. The request timeout bounds it.
-  for await (const chunk of request as AsyncIterable<Buffer>)
-    if ((bytes += chunk.length) <= MAX_DASHBOARD_BODY_BYTES) chunks.push(chunk)
+  for await (const chunk of request as AsyncIterable<Buffer>) {
+    bytes += chunk.length
+    if (bytes <= MAX_DASHBOARD_BODY_BYTES) chunks.push(chunk)
+  }
   if (bytes > MAX_DASHBOARD_BODY_BYTES) throw new HttpError(413, `the body exceeds ${MAX_DASHBOARD_BODY_BYTES} bytes`)
   try {
     const body = readOptions('the request', JSON.parse(Buffer.concat(chunks).toString()) as T, types)

@@ -67,7 +67,8 @@ class Collector {
   }
 
   add(row: TimelineRow): void {
-    const from = (this.#from ??= Math.min(row.at, this.#to - MIN_SPAN_MS))
+    this.#from ??= Math.min(row.at, this.#to - MIN_SPAN_MS)
+    const from = this.#from
     this.#addTerm(row)
     if (!this.#matches(row)) return
     const step = Math.floor((BARS * (row.at - from)) / (this.#to - from))
@@ -97,7 +98,8 @@ class Collector {
   #addTerm({ elected, at }: TimelineRow): void {
     const last = this.#terms.at(-1)
     if (elected === undefined || (last?.term === elected.term && last.id === elected.id)) return
-    if (this.#terms.push({ ...elected, at }) <= MAX_TERMS) return
+    this.#terms.push({ ...elected, at })
+    if (this.#terms.length <= MAX_TERMS) return
     this.#terms.shift()
     this.#olderTerms += 1
   }

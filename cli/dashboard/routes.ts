@@ -72,7 +72,8 @@ export class Routes {
     if (this.#pages.size >= MAX_DASHBOARD_PAGES)
       throw new HttpError(503, `${MAX_DASHBOARD_PAGES} pages are open already: close one`)
     const { mesh, act, intervalMs } = this.#options
-    const feed = (this.#feed ??= new PageFeed(async () => await this.#connect(), intervalMs, this.#pages))
+    this.#feed ??= new PageFeed(async () => await this.#connect(), intervalMs, this.#pages)
+    const feed = this.#feed
     const page = new PageStream(feed, response)
     this.#pages.set(page.id, page)
     try {
@@ -102,7 +103,11 @@ export class Routes {
     if (this.#tasks >= MAX_DASHBOARD_TASKS)
       throw new HttpError(503, `${MAX_DASHBOARD_TASKS} queries and acts are running: try again later`)
     this.#tasks += 1
-    return await body().finally(() => (this.#tasks -= 1))
+    try {
+      return await body()
+    } finally {
+      this.#tasks -= 1
+    }
   }
 
   /** Not cancellable, because a cancelled attempt would leave its observer connected. */

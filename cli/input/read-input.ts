@@ -79,7 +79,8 @@ export async function* readLines(input: AsyncIterable<Buffer>, maxLength: number
   let number = 1
   const decode = (bytes: Buffer, stream: boolean): string => {
     try {
-      return (decoder ??= new TextDecoder(encodingOf(bytes), { fatal: true })).decode(bytes, { stream })
+      decoder ??= new TextDecoder(encodingOf(bytes), { fatal: true })
+      return decoder.decode(bytes, { stream })
     } catch (cause) {
       throw new InvalidArgument(`line ${number} is not valid UTF-8 or UTF-16 text: convert it to UTF-8`, { cause })
     }

@@ -59,7 +59,10 @@ export class LogFollower {
       try {
         for await (const line of this.#read(observer, log.actor)) {
           // The old lines stay until a retry succeeds. It then sends them again.
-          if (isRetry && this.log === log) log = this.log = { ...log, lines: [], total: 0 }
+          if (isRetry && this.log === log) {
+            log = { ...log, lines: [], total: 0 }
+            this.log = log
+          }
           isRetry = false
           this.#push(log, line)
         }
@@ -90,7 +93,8 @@ export class LogFollower {
   }
 
   #push(log: FollowedLog, line: ShownLine): void {
-    if (log.lines.push(line) > MAX_LOG_LINES) log.lines.shift()
+    log.lines.push(line)
+    if (log.lines.length > MAX_LOG_LINES) log.lines.shift()
     log.total += 1
     this.#onChange()
   }

@@ -110,7 +110,10 @@ export function latencyBetween(before: Buckets, after: Buckets): LatencyBetween 
   if (count <= 0 || between.some(([, one]) => one < 0)) return null
   const at = (share: number): number => {
     let seen = 0
-    for (const [from, one] of between) if ((seen += one) >= share * count) return from
+    for (const [from, one] of between) {
+      seen += one
+      if (seen >= share * count) return from
+    }
     return 0
   }
   return { count, p50Us: at(0.5), p99Us: at(0.99) }

@@ -12,7 +12,10 @@ export class Wakeup {
 
   /** Waits for `set`, for at most `ms` if given. A cancel point. */
   async wait(ms?: number): Promise<void> {
-    if (ms !== undefined) return void (await moveOnAfter(ms, async () => await this.wait()))
+    if (ms !== undefined) {
+      await moveOnAfter(ms, async () => await this.wait())
+      return
+    }
     currentScope().throwIfCancelled()
     await this.#wakeups.wait()
     this.#wakeups.take()

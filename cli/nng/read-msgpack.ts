@@ -132,7 +132,9 @@ class MsgpackReader {
   /** Returns the offset of the skipped bytes. */
   #skip(size: number): number {
     this.#expect(size)
-    return (this.at += size) - size
+    const offset = this.at
+    this.at += size
+    return offset
   }
 
   #expect(size: number): void {

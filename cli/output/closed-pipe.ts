@@ -28,8 +28,12 @@ export function watchForClosedPipe(): void {
     // A pending write notices it by itself.
     if (stdout.writableLength > 0) return
     // An empty write fails on a closed socket, but not on a closed pipe.
-    if (stat.isSocket()) stdout.write('')
-    else if ((isClosed ??= pipePoller(fd))()) stdout.write('\n')
+    if (stat.isSocket()) {
+      stdout.write('')
+      return
+    }
+    isClosed ??= pipePoller(fd)
+    if (isClosed()) stdout.write('\n')
   }, CHECK_MS).unref()
   stdout.once('error', () => clearInterval(timer))
 }

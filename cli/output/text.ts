@@ -52,8 +52,12 @@ export function widthOf(text: string): number {
 function* graphemes(text: string): Iterable<string> {
   // The segmenter is slow, so it gets only the parts that need it.
   for (const part of text.split(BETWEEN_SIMPLE)) {
-    if (!COMPLEX.test(part)) yield part
-    else for (const { segment } of (segmenter ??= new Intl.Segmenter()).segment(part)) yield segment
+    if (!COMPLEX.test(part)) {
+      yield part
+      continue
+    }
+    segmenter ??= new Intl.Segmenter()
+    for (const { segment } of segmenter.segment(part)) yield segment
   }
 }
 
@@ -77,7 +81,8 @@ export function wrap(text: string, columns: number): string[] {
     const more = widthOf(letter)
     if (width + more > columns && line !== '') {
       lines.push(line)
-      ;[line, width] = ['', 0]
+      line = ''
+      width = 0
     }
     line += letter
     width += more

@@ -1,7 +1,7 @@
 import type { FunctionComponent, VNode } from 'preact'
 import { useEffect, useErrorBoundary } from 'preact/hooks'
 import { clock } from './format.ts'
-import { KEYS, overlay } from './keys.ts'
+import { KEYS, overlay, showOverlay } from './keys.ts'
 import { Badge, Empty } from './parts/basics.tsx'
 import { Dialog } from './parts/dialog.tsx'
 import { Icon } from './parts/icon.tsx'
@@ -33,7 +33,7 @@ const PAGES = new Map<string, FunctionComponent>([
 export function App(): VNode {
   const { view, choices } = route.value
   const isLocked = connection.value === 'locked'
-  const close = (): void => (overlay.value = undefined)
+  const close = (): void => showOverlay(undefined)
   return (
     <>
       <Header />
@@ -100,7 +100,7 @@ function Header(): VNode {
           </a>
         ))}
       </nav>
-      <button class="search" aria-label="Search" onClick={() => (overlay.value = 'search')}>
+      <button class="search" aria-label="Search" onClick={() => showOverlay('search')}>
         <Icon name="search" />
         <span>Search</span>
         <kbd>/</kbd>
@@ -111,7 +111,7 @@ function Header(): VNode {
       <button class="plain" aria-label="Light or dark" title="Light or dark" onClick={toggleTheme}>
         <Icon name="theme" />
       </button>
-      <button class="plain wide-only" aria-label="Keyboard" title="Keyboard" onClick={() => (overlay.value = 'help')}>
+      <button class="plain wide-only" aria-label="Keyboard" title="Keyboard" onClick={() => showOverlay('help')}>
         <Icon name="keyboard" />
       </button>
     </header>

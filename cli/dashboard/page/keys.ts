@@ -4,6 +4,11 @@ import { toggleTheme } from './stored.ts'
 
 export const overlay = signal<'search' | 'help'>()
 
+/** Opens a dialog, or with `undefined` closes it. */
+export function showOverlay(name: typeof overlay.value): void {
+  overlay.value = name
+}
+
 export const KEYS = [
   ['/', 'Search the mesh'],
   ['1 2 3 4 5 6', 'Change the view'],
@@ -16,8 +21,8 @@ export const KEYS = [
 ] as const
 
 const ACTIONS = new Map<string, () => void>([
-  ['/', () => (overlay.value = 'search')],
-  ['?', () => (overlay.value = 'help')],
+  ['/', () => showOverlay('search')],
+  ['?', () => showOverlay('help')],
   ['f', () => document.querySelector<HTMLElement>('main input')?.focus()],
   ['j', () => moveFocus(1)],
   ['k', () => moveFocus(-1)],

@@ -10,7 +10,9 @@ const FOCUS_MS = 1_000
 
 export function connect(): void {
   const isHidden = signal(document.hidden)
-  document.addEventListener('visibilitychange', () => (isHidden.value = document.hidden))
+  document.addEventListener('visibilitychange', () => {
+    isHidden.value = document.hidden
+  })
   effect(() => {
     connection.value = token.value === '' ? 'locked' : 'connecting'
     if (isHidden.value || token.value === '') return undefined
@@ -69,7 +71,10 @@ function reportFocus(page: string, actor: string | undefined): () => void {
     sent = JSON.stringify(focus)
     reporting = reporting
       .then(async () => await post('/focus', focus, AbortSignal.timeout(PAGE_HEARTBEAT_MS)))
-      .catch(() => (sent = ''))
+      .catch(() => {
+        // The next report tries again.
+        sent = ''
+      })
   }
   report()
   const timer = setInterval(report, FOCUS_MS)

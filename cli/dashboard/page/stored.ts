@@ -25,10 +25,13 @@ export function takeToken(text: string): void {
 }
 
 function keep(key: string, value: Signal<string>): void {
-  try {
+  const load = (): void => {
     value.value = localStorage.getItem(key) ?? ''
+  }
+  try {
+    load()
     effect(() => localStorage.setItem(key, value.value))
-    addEventListener('storage', () => (value.value = localStorage.getItem(key) ?? ''))
+    addEventListener('storage', load)
   } catch {
     // Storage is blocked, so the value lasts only as long as the page.
   }

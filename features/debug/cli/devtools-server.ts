@@ -58,8 +58,10 @@ export async function serveDevTools(title: string, port: number): Promise<DevToo
   const client = Promise.withResolvers<WebSocket>()
   server.on('upgrade', (request, socket, head) => {
     socket.on('error', () => {})
-    if (!isFromDebugger(request) || request.url !== `/${id}` || sockets.clients.size > 0)
-      return void socket.end('HTTP/1.1 403 Forbidden\r\n\r\n')
+    if (!isFromDebugger(request) || request.url !== `/${id}` || sockets.clients.size > 0) {
+      socket.end('HTTP/1.1 403 Forbidden\r\n\r\n')
+      return
+    }
     sockets.handleUpgrade(request, socket, head, (accepted) => {
       server.exempt(socket)
       accepted.on('error', () => {}).pause()

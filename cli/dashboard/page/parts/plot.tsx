@@ -36,7 +36,8 @@ export function Plot({ kind, samples }: { kind: PlotKind; samples: readonly Read
   const [pointed, setPointed] = useState<number | null>(null)
   const points = withGaps(samples)
   useLayoutEffect(() => {
-    const made = (plot.current = new UPlot(optionsFor(kind, setPointed), undefined, box.current!))
+    const made = new UPlot(optionsFor(kind, setPointed), undefined, box.current!)
+    plot.current = made
     return () => made.destroy()
   }, [])
   useLayoutEffect(() => plot.current!.setSize({ width, height: HEIGHT }), [width])

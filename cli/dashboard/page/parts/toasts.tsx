@@ -9,7 +9,9 @@ const toasts = signal<readonly { text: string; tone: Tone; close: () => void }[]
 
 /** Shows a message. A failure stays until it is dismissed. */
 export function notify(text: string, tone: Tone): void {
-  const close = (): void => void (toasts.value = toasts.value.filter((one) => one.close !== close))
+  const close = (): void => {
+    toasts.value = toasts.value.filter((one) => one.close !== close)
+  }
   toasts.value = [...toasts.value, { text, tone, close }]
   if (tone !== 'bad') setTimeout(close, TOAST_MS)
 }

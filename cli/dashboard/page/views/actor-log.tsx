@@ -60,7 +60,9 @@ function Level({ id, level }: { id: string; level: string }): VNode {
       value={level}
       disabled={!isLive.value}
       onChange={({ currentTarget: select }) => {
-        void act({ act: 'level', actor: id, level: select.value }).then((isDone) => isDone || (select.value = level))
+        void act({ act: 'level', actor: id, level: select.value }).then((isDone) => {
+          if (!isDone) select.value = level
+        })
       }}
     >
       {LEVELS.map((one) => (

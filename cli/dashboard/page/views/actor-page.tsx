@@ -284,7 +284,8 @@ function Plots({ samples = [] }: { samples: readonly Reading[] | undefined }): V
 /** Links to an actor's ancestors. */
 function Path({ actor }: { actor: ActorRow | undefined }): VNode {
   const above = new Set<ActorRow>()
-  for (let one = actor; (one = actors.value.get(one?.parent ?? '')) && !above.has(one);) above.add(one)
+  const parentOf = (child: ActorRow | undefined): ActorRow | undefined => actors.value.get(child?.parent ?? '')
+  for (let one = parentOf(actor); one !== undefined && !above.has(one); one = parentOf(one)) above.add(one)
   return (
     <nav class="path" aria-label="Ancestors">
       <a href={href('actors')}>Actors</a>

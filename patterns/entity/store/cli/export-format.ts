@@ -154,7 +154,8 @@ export async function* readExport(lines: AsyncIterable<string>, counts: Counts):
     size += text.length
     if (page.length < STORE_PAGE && size < STORE_PAGE_BYTES) continue
     yield page
-    ;[page, size] = [[], 0]
+    page = []
+    size = 0
   }
   if (stage === 'header') throw badExport("it is empty: give a file that 'greenroom entities export' wrote", number)
   if (stage === 'entries')
