@@ -6,6 +6,8 @@ import { licenceNotices } from './bundle/licence-notices.ts'
 
 const root = join(import.meta.dirname, '..')
 const page = join(root, 'cli/dashboard/page')
+/** The features' rules come last, so that they can override the page's. */
+const STYLES = ['cli/dashboard/page/styles/*.css', '{features,patterns}/*/cli/page/*.css']
 
 /** Returns the contents of the page's files by name. */
 export async function buildDashboardPage(): Promise<Map<string, string>> {
@@ -19,8 +21,8 @@ export async function buildDashboardPage(): Promise<Map<string, string>> {
   const packages = script.moduleIds.flatMap(
     (id) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id.replaceAll('\\', '/'))?.[0] ?? [],
   )
-  const styles = globSync('styles/*.css', { cwd: page }).toSorted()
-  const css = [read(root, 'node_modules/uplot/dist/uPlot.min.css'), ...styles.map((file) => read(page, file))]
+  const styles = STYLES.flatMap((pattern) => globSync(pattern, { cwd: root }).toSorted())
+  const css = [read(root, 'node_modules/uplot/dist/uPlot.min.css'), ...styles.map((file) => read(root, file))]
   return new Map([
     ['index.html', read(page, 'index.html')],
     ['icon.svg', read(page, 'icon.svg')],

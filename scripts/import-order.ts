@@ -27,7 +27,7 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   features: ['grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
   patterns: ['operators', 'service'],
   startup: ['bundle', 'runtime', 'root', 'child'],
-  cli: ['output', 'input', 'mesh', 'model', 'nng', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
+  cli: ['output', 'input', 'mesh', 'model', 'views', 'nng', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
 }
 
 const PROGRAMS = ['examples', 'bench', 'test', 'scripts']

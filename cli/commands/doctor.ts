@@ -2,13 +2,14 @@ import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { describeFailure, EXIT, exitCodeOf } from '../command-error.ts'
 import { judgeBoot, judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeIdentity, readIdentities, readRestarts } from '../doctor/clones.ts'
-import { checkDeployments } from '../doctor/deployments.ts'
-import { type Finding, ok, problem, SEVERITIES, type Severity } from '../doctor/finding.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
 import { readMesh } from '../doctor/read-mesh.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import { openOutput, type Output } from '../output/output.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
+import type { MeshView } from '../mesh/mesh-view.ts'
+import { FEATURE_VIEWS } from '../views/features.ts'
+import { type Finding, ok, problem, SEVERITIES, type Severity } from '../views/finding.ts'
 
 /** Default timeout per root, in milliseconds. */
 export const EXAMINE_MS = 3_000
@@ -38,13 +39,13 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
           return
         }
         const { timeout = EXAMINE_MS } = options
-        const [facts, restarts, deployments] = await Promise.all([
+        const [facts, restarts, ofFeatures] = await Promise.all([
           readMesh(meshView, timeout),
           readRestarts(meshView, timeout),
-          checkDeployments(meshView, timeout),
+          checkFeatures(meshView, timeout),
         ])
         const { joined = false, programs = 0 } = machine.mesh ?? {}
-        findings.push(...judgeMesh({ ...facts, joined, programs }), ...deployments)
+        findings.push(...judgeMesh({ ...facts, joined, programs }), ...ofFeatures)
         findings.push(...(await readIdentities(mesh, facts.roots, restarts, timeout)).flatMap(judgeIdentity))
       })
     } catch (error) {
@@ -56,6 +57,12 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
   if (output.json) await output.document({ mesh: mesh ?? null, severity, findings } satisfies DoctorReport)
   else await show(mesh, severity, findings, options.verbose === true, output)
   return severity === 'problem' || (options.strict === true && severity === 'warning') ? EXIT.failed : EXIT.done
+}
+
+async function checkFeatures(meshView: MeshView, timeoutMs: number): Promise<Finding[]> {
+  const checks = FEATURE_VIEWS.flatMap((view) => view.doctor?.mesh ?? [])
+  const findings = await Promise.all(checks.map(async (check) => await check(meshView, timeoutMs)))
+  return findings.flat()
 }
 
 /** Returns undefined if the contexts are unreadable, which a later check reports. Usage errors still throw. */

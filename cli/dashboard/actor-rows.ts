@@ -1,25 +1,21 @@
 // Turns the model's actors into the rows that a page shows. Control characters are escaped here.
-import type { ActorRef, ActorVitals, FunctionDescription } from '../../index.ts'
+import type { ActorVitals, FunctionDescription } from '../../index.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
-import type { EntityStats } from '../../telemetry/entity-stats.ts'
-import { readEntities } from '../../telemetry/read-entities.ts'
-import { type ActorView, healthOf, type MeshModel } from '../model/mesh-model.ts'
+import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import type { ShownLine } from '../model/log-follower.ts'
-import { patternKey, type Rates } from '../model/rates.ts'
-import { isEntityService, kindOfGroup } from '../output/entity-groups.ts'
-import { showStaleCode } from '../output/show-stale-code.ts'
-import { showMs, showName, visible } from '../output/text.ts'
-import type { ActorDetail, ActorRow, EntityRow, LogRow, Reading, Ref, TreeLink } from './messages.ts'
+import { patternKey } from '../model/rates.ts'
+import { showMs, visible } from '../output/text.ts'
+import { healthOf } from '../views/health.ts'
+import { shownPatterns } from '../views/shown-patterns.ts'
+import { featureFields } from './feature-fields.ts'
+import type { ActorDetail, ActorRow, LogRow, Reading, TreeLink } from './messages.ts'
+import { refOf } from './ref-of.ts'
 
 /** The terminal's labels are cut to fit a column. */
 const HEALTH_WORDS: Readonly<Record<string, string>> = { unasked: 'not polled', drains: 'draining', late: 'lagging' }
 
 const rows = new WeakMap<ActorView, ActorRow>()
-
-export function refOf(actor: ActorRef): Ref {
-  return { name: showName(actor), id: actor.id }
-}
 
 /** Returns the same object for the same view. */
 export function actorRow(actor: ActorView): ActorRow {
@@ -37,17 +33,15 @@ export function actorRow(actor: ActorView): ActorRow {
     health: HEALTH_WORDS[text] ?? text.toLowerCase(),
     tone,
     silent,
-    staleCode: vitals?.staleCode?.map(showStaleCode),
+    ...featureFields((fields) => fields.actorRow?.(actor)),
     reading: vitals && readingOf(actor, vitals),
   }
   rows.set(actor, row)
   return row
 }
 
-function readingOf({ rates, askedAt }: ActorView, vitals: ActorVitals): Reading {
-  const { patterns = [] } = vitals
-  const entities = readEntities(vitals).map((one) => entityRow(one, rates))
-  const calledKinds = patterns.filter(isEntityService).map(({ name }) => visible(kindOfGroup(name)!))
+function readingOf(actor: ActorView, vitals: ActorVitals): Reading {
+  const { rates, askedAt } = actor
   return {
     at: askedAt,
     machine: visible(vitals.host),
@@ -59,31 +53,12 @@ function readingOf({ rates, askedAt }: ActorView, vitals: ActorVitals): Reading 
     made: rates?.made,
     failed: rates?.failed,
     ...latencyOf(rates?.latency),
-    patterns: patterns
-      .filter((one) => !isEntityService(one))
-      .map((one) => ({
-        ...one,
-        name: visible(one.name),
-        rate: rates?.patterns[patternKey(one)],
-      })),
-    entities: entities.length > 0 ? entities : undefined,
-    calledKinds: calledKinds.length > 0 ? calledKinds : undefined,
-  }
-}
-
-function entityRow(stats: EntityStats, rates: Rates | undefined): EntityRow {
-  return {
-    ...stats,
-    kind: visible(stats.kind),
-    store: visible(stats.store),
-    rates: rates?.entities.get(stats.kind),
-    hotKeys: stats.hotKeys.map((one) => ({ ...one, key: visible(one.key) })),
-    failures: stats.failures.map(({ key, name, attempts, error }) => ({
-      key: visible(key),
-      name: name && visible(name),
-      attempts,
-      error: error.split('\n').map(visible).join('\n'),
+    patterns: shownPatterns(vitals).map((one) => ({
+      ...one,
+      name: visible(one.name),
+      rate: rates?.patterns[patternKey(one)],
     })),
+    ...featureFields((fields) => fields.reading?.(actor)),
   }
 }
 

@@ -1,7 +1,7 @@
 import { explainActor, GreenroomError } from '../../index.ts'
 import { showHistoryGap } from '../output/show-entry.ts'
-import { refOf } from './actor-rows.ts'
 import type { Ref, TimelineRow, Why } from './messages.ts'
+import { refOf } from './ref-of.ts'
 import { entryRow, refersTo } from './timeline-rows.ts'
 
 const HOW_TO_RECORD = "causes need a history, which 'greenroom up' and programs with history: true record"

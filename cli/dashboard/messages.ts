@@ -1,5 +1,5 @@
 // The JSON between the dashboard's server and its page. The page is compiled apart, so this file imports no Node code.
-import type { EntityStats } from '../../telemetry/entity-stats.ts'
+// Features add fields to `Update`, `ActorRow` and `Reading`, and declare them in their own `cli/messages.ts`.
 import type { PatternStats } from '../../telemetry/pattern-stats.ts'
 
 /** Milliseconds between two lines of an idle live stream. A page reconnects after four are missing. @limit Internal */
@@ -26,8 +26,6 @@ export interface ActorRow extends Ref {
   readonly tone: Tone
   /** Why the last poll failed. */
   readonly silent?: string | undefined
-  /** A sentence for each module whose code at this root differs from an owner's. */
-  readonly staleCode?: readonly string[] | undefined
   readonly reading?: Reading | undefined
 }
 
@@ -45,13 +43,6 @@ export interface Reading {
   readonly p50Ms: number | undefined
   readonly p99Ms: number | undefined
   readonly patterns: readonly PatternRow[]
-  /** The kinds of entities that the actor serves, and those that it has called. Absent if there are none. */
-  readonly entities?: readonly EntityRow[] | undefined
-  readonly calledKinds?: readonly string[] | undefined
-}
-
-export interface EntityRow extends EntityStats {
-  readonly rates: Readonly<Record<'calls' | 'failed' | 'repeated' | 'timersFired', number>> | undefined
 }
 
 export type PatternRow = PatternStats & { readonly rate: number | undefined }
@@ -101,32 +92,6 @@ export interface ActorDetail {
   readonly leftOut: number
 }
 
-export interface Deployments {
-  readonly cards: readonly DeploymentCard[]
-  /** A sentence for each host that has not answered. */
-  readonly gaps: readonly string[]
-}
-
-export interface DeploymentCard {
-  readonly name: string
-  readonly hosts: readonly DeploymentOnHost[]
-}
-
-/** A field is null if the host has not told it. */
-export interface DeploymentOnHost {
-  readonly host: Ref
-  readonly state: string
-  readonly tone: Tone
-  readonly version: string | null
-  readonly previous: string | null
-  /** The actor's peer id, while it runs. */
-  readonly actor: string | null
-  readonly at: number | null
-  readonly by: string | null
-  readonly restarts: number
-  readonly problem: string | null
-}
-
 /** A log line. The level `gap` marks missing lines. */
 export interface LogRow {
   readonly at: number
@@ -161,8 +126,6 @@ export interface Update {
   /** With `reset`, `set` lists every actor. */
   actors?: { readonly reset: boolean; readonly set: readonly ActorRow[]; readonly remove: readonly string[] }
   links?: readonly TreeLink[]
-  /** Null if no root accepts code. */
-  deployments?: Deployments | null
   /** The latest events, newest first. */
   events?: readonly TimelineRow[]
   detail?: ActorDetail | null

@@ -6,6 +6,7 @@ import type { MeshView } from '../mesh/mesh-view.ts'
 import { MeshFeed } from '../model/mesh-feed.ts'
 import { type ActorView, MeshModel } from '../model/mesh-model.ts'
 import { MAX_ASKED_A_ROUND, type MeshReader } from '../model/mesh-reader.ts'
+import { FEATURE_POLLS } from '../views/features.ts'
 import { actorDetail } from './actor-rows.ts'
 import type { ActorDetail, Focus, MeshStatus, TimelineRow } from './messages.ts'
 import { eventRow } from './timeline-rows.ts'
@@ -63,7 +64,12 @@ export class PageFeed {
         await using meshView = await connect()
         currentScope().throwIfCancelled()
         const onChange = (): void => this.#notify()
-        this.#feed = new MeshFeed(meshView, { intervalMs: this.#intervalMs, onFailure: 'throw', onChange })
+        this.#feed = new MeshFeed(meshView, {
+          intervalMs: this.#intervalMs,
+          polls: FEATURE_POLLS,
+          onFailure: 'throw',
+          onChange,
+        })
         const { reader } = this.#feed
         this.model = reader.model
         this.model.takeMembers(meshView.members(), meshView.arbiter(), Date.now())

@@ -5,10 +5,11 @@ import { currentSignal, failAfter, sleep } from '../../index.ts'
 import { raceTasks } from '../../node/async/race-tasks.ts'
 import { type FollowedLog, LogFollower } from '../model/log-follower.ts'
 import { Wakeup } from '../model/wakeup.ts'
-import { actorRow, linksOf, logRow, refOf } from './actor-rows.ts'
-import { deploymentCards } from './deployment-cards.ts'
+import { actorRow, linksOf, logRow } from './actor-rows.ts'
+import { featureFields } from './feature-fields.ts'
 import type { PageFeed, Viewer } from './page-feed.ts'
 import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
+import { refOf } from './ref-of.ts'
 
 /** Milliseconds after which a page that reads nothing is disconnected. @limit Other */
 const PAGE_STALL_MS = 60_000
@@ -74,14 +75,14 @@ export class PageStream implements Viewer {
   #update(): Update {
     const { status, model, details } = this.#feed
     if (status.state !== 'live') return this.#changesIn({ status })
-    const { arbiter, deployments } = model
+    const { arbiter } = model
     const events = this.#feed.events().filter(({ type }) => !MINOR_EVENTS.has(type))
     return {
       ...this.#changesIn({
         status,
         arbiter: arbiter && { ...refOf(arbiter), term: arbiter.term, provisional: arbiter.provisional },
         links: linksOf(model),
-        deployments: deployments === undefined ? null : deploymentCards(deployments),
+        ...featureFields((fields) => fields.update?.(model)),
         events: events.slice(-LATEST_EVENTS).reverse(),
         detail: details.get(this.focus.actor ?? '') ?? null,
       }),

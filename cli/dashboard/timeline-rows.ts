@@ -5,8 +5,8 @@ import type { Repeat } from '../model/repeats.ts'
 import { describeEntry } from '../output/show-entry.ts'
 import { showEvent } from '../output/show-event.ts'
 import { showRef, visible } from '../output/text.ts'
-import { refOf } from './actor-rows.ts'
 import type { Ref, TimelineRow, Tone } from './messages.ts'
+import { refOf } from './ref-of.ts'
 
 /** A row's kind is its type, or its type and main detail. */
 const KINDS: Readonly<Record<Exclude<Tone, 'dim'>, readonly string[]>> = {

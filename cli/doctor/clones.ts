@@ -8,7 +8,7 @@ import { askAll } from '../../features/observer/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { withOwnConnection } from '../mesh/with-own-connection.ts'
 import { showRef, visible } from '../output/text.ts'
-import { type Finding, problem, warning } from './finding.ts'
+import { type Finding, problem, warning } from '../views/finding.ts'
 import type { RootFacts } from './mesh.ts'
 
 /** Past events that are searched for restarts. */

@@ -8,8 +8,8 @@ import { type KnownMesh, knownMeshes } from '../../index.ts'
 import { isOwn, othersMay, runtimeDirectory, stateDirectory, userDirectory } from '../../node/system/platform.ts'
 import { describeFailure } from '../command-error.ts'
 import { readContexts } from '../mesh/contexts.ts'
-import { type Finding, note, ok, problem, warning } from './finding.ts'
 import { runningBundle } from '../../nursery/process/child-entry.ts'
+import { type Finding, note, ok, problem, warning } from '../views/finding.ts'
 
 /** An open file limit below this is too low for a large mesh. */
 export const LEAST_OPEN_FILES = 1_024

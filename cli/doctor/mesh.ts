@@ -1,9 +1,9 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
 import { REACH_ADVICE } from '../../discovery/lookup/warn-unreachable.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
-import { showStaleCode } from '../output/show-stale-code.ts'
 import { showMs, visible, showRef } from '../output/text.ts'
-import { type Finding, note, ok, problem, warning } from './finding.ts'
+import { FEATURE_VIEWS } from '../views/features.ts'
+import { type Finding, note, ok, problem, warning } from '../views/finding.ts'
 
 /** Clock skew in milliseconds above which a warning is reported. */
 export const MOST_SKEW_MS = 1_000
@@ -109,16 +109,12 @@ function judgeRoot(root: RootFacts, facts: MeshFacts): (Finding | undefined)[] {
     judgeConnections(root.vitals, who),
     judgeAddresses(root, facts),
     judgeDials(root),
-    ...(root.vitals.staleCode ?? []).map((stale) =>
-      warning(
-        'stale code',
-        `on ${who}, ${showStaleCode(stale)}`,
-        stale.needsRestart
-          ? "restart those actors: 'greenroom drain' replaces a worker of a pool or a supervisor"
-          : "copy the newer files to the other side and restart what runs there, or ship the code: 'greenroom run --ship'",
-      ),
-    ),
+    ...judgeFeatures(root.member, root.vitals),
   ]
+}
+
+function judgeFeatures(root: MemberSnapshot, vitals: ActorVitals): Finding[] {
+  return FEATURE_VIEWS.flatMap(({ doctor }) => doctor?.root?.(root, vitals) ?? [])
 }
 
 /** Such a root keeps its own connections to its neighbours, which suspect it if it stops answering. */

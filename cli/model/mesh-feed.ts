@@ -3,8 +3,8 @@ import { raceTasks } from '../../node/async/race-tasks.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
-import { DeploymentReader, DEPLOYMENTS_POLL_MS } from './deployment-reader.ts'
 import { MAX_MODEL_EVENTS } from './mesh-model.ts'
+import type { MeshPoll } from './mesh-poll.ts'
 import { MeshReader } from './mesh-reader.ts'
 import { Wakeup } from './wakeup.ts'
 
@@ -16,12 +16,13 @@ const RETRY_MS = 1_000
 interface FeedOptions {
   /** Milliseconds from the start of one round to the next. */
   readonly intervalMs: number
+  readonly polls: readonly MeshPoll<unknown>[]
   /** What a failure to read the mesh does. An owner that can reconnect has it thrown. */
   readonly onFailure: 'throw' | 'retry'
   readonly onChange: () => void
 }
 
-/** Keeps a reader's model up to date for a live view: polls actors and deployments, and follows the events. */
+/** Keeps a reader's model up to date for a live view: polls the actors and the features' data, and follows the events. */
 export class MeshFeed {
   readonly reader: MeshReader
   /** Why the last round failed, if it did. */
@@ -43,13 +44,13 @@ export class MeshFeed {
   /** Runs until it is cancelled. @param read reads what the view shows; rounds count from 1 */
   async run(read: (round: number) => Promise<void>): Promise<void> {
     await raceTasks(
-      async () => await this.#poll(read),
-      async () => await this.#pollDeployments(),
+      async () => await this.#runRounds(read),
+      ...this.#options.polls.map((poll) => async () => await this.#runPoll(poll)),
       async () => await this.#followEvents(),
     )
   }
 
-  async #poll(read: (round: number) => Promise<void>): Promise<never> {
+  async #runRounds(read: (round: number) => Promise<void>): Promise<never> {
     const { intervalMs, onChange } = this.#options
     for (let round = 1; ; round++) {
       const started = performance.now()
@@ -65,14 +66,15 @@ export class MeshFeed {
     }
   }
 
-  async #pollDeployments(): Promise<never> {
-    const deployments = new DeploymentReader(this.#meshView)
+  async #runPoll(poll: MeshPoll<unknown>): Promise<never> {
+    const source = poll.open(this.#meshView)
     const { model } = this.reader
     for (;;) {
-      const before = model.deployments
-      model.deployments = await deployments.read()
-      if (model.deployments !== before) this.#options.onChange()
-      await sleep(Math.max(DEPLOYMENTS_POLL_MS, this.#options.intervalMs))
+      const before = model.polled(poll)
+      const value = await source.read()
+      model.takePolled(poll, value)
+      if (value !== before) this.#options.onChange()
+      await sleep(Math.max(poll.intervalMs, this.#options.intervalMs))
     }
   }
 

@@ -1,9 +1,9 @@
 import type { ActorVitals, ArbiterSnapshot, MemberSnapshot, MeshEvent } from '../../index.ts'
 import type { ErrorsView } from '../mesh/read-errors.ts'
-import type { DeploymentsView } from './deployment-reader.ts'
 import { type Rates, ratesBetween } from './rates.ts'
 import { type Repeat, REPEAT_MS, repeatKey } from './repeats.ts'
 import type { TopOrder } from '../input/choices.ts'
+import type { MeshPoll } from './mesh-poll.ts'
 
 /** Maximum events kept. The oldest is dropped first. */
 export const MAX_MODEL_EVENTS = 500
@@ -41,8 +41,6 @@ export interface GoneView {
 
 /** The roots, actors, rates and events read from a mesh. Its history is bounded, and it uses no clock or I/O. */
 export class MeshModel {
-  /** Only live views read them. Undefined if no root accepts code. */
-  deployments: DeploymentsView | undefined
   #actors = new Map<string, ActorView>()
   #arbiter: ArbiterSnapshot | null = null
   readonly #events: MeshEvent[] = []
@@ -51,6 +49,7 @@ export class MeshModel {
   #repeats = new WeakMap<MeshEvent, Repeat>()
   /** The latest stored event for each repeat key. */
   readonly #latest = new Map<string, MeshEvent>()
+  #polled = new Map<MeshPoll<unknown>, unknown>()
 
   /** The oldest first. */
   get actors(): readonly ActorView[] {
@@ -80,12 +79,17 @@ export class MeshModel {
     return this.#gone
   }
 
+  /** The latest value of a poll. Only live views run polls. */
+  polled<T>(poll: MeshPoll<T>): T | undefined {
+    return this.#polled.get(poll) as T | undefined
+  }
+
   /** A snapshot that later updates do not change. */
   copy(): MeshModel {
     const copy = new MeshModel()
     copy.#actors = new Map(this.#actors)
     copy.#arbiter = this.#arbiter
-    copy.deployments = this.deployments
+    copy.#polled = new Map(this.#polled)
     copy.#events.push(...this.#events)
     copy.#gone.push(...this.#gone)
     copy.#repeats = this.#repeats
@@ -128,6 +132,10 @@ export class MeshModel {
   takeRoundTrip(id: string, rttMs: number | undefined): void {
     const known = this.#actors.get(id)
     if (known !== undefined) this.#actors.set(id, { ...known, rttMs })
+  }
+
+  takePolled<T>(poll: MeshPoll<T>, value: NoInfer<T> | undefined): void {
+    this.#polled.set(poll, value)
   }
 
   /** Inserts an event in time order. Past events arrive grouped by actor. */
@@ -204,30 +212,6 @@ function goneOf(event: MeshEvent): GoneView | undefined {
   const { child, outcome, why, at } = event
   const words = { done: 'it was done', cancelled: 'it was cancelled', failed: 'it failed' }[outcome]
   return { name: child.name, id: child.id, at, why: why === undefined ? words : `${words}: ${why}`, source: SEEN }
-}
-
-/** Event loop delay (p99) in milliseconds at which an actor is shown as `late`. */
-const LATE_LOOP_MS = 100
-
-interface Health {
-  readonly text: string
-  readonly tone: 'good' | 'warn' | 'bad' | 'dim'
-}
-
-/** An actor's health label. The most severe condition wins. */
-export function healthOf({ member, silent, isRefused, vitals }: ActorView): Health {
-  if (member.status === 'suspect') return { text: 'SUSPECT', tone: 'bad' }
-  if (silent !== undefined) return isRefused ? { text: 'private', tone: 'dim' } : { text: 'SILENT', tone: 'bad' }
-  if (member.status === 'leaving') return { text: 'leaving', tone: 'warn' }
-  if (vitals === undefined) return { text: 'unasked', tone: 'dim' }
-  if (vitals.draining === true) return { text: 'drains', tone: 'warn' }
-  if ((vitals.eventLoop.delayMs?.p99 ?? 0) >= LATE_LOOP_MS) return { text: 'late', tone: 'warn' }
-  if (vitals.staleCode !== undefined) return { text: 'stale', tone: 'warn' }
-  if (!vitals.discovery.joined) return { text: 'joining', tone: 'warn' }
-  // Only roots send probes.
-  if (member.parent === null && (vitals.discovery.stretch > 1 || vitals.discovery.heard < 1))
-    return { text: 'unsure', tone: 'warn' }
-  return { text: 'up', tone: 'good' }
 }
 
 /** Orders actors by a metric, highest first. Those without a value come last. */

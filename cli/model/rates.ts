@@ -1,5 +1,4 @@
 import type { ActorStats, ActorVitals, Latency, PatternStats } from '../../index.ts'
-import { readEntities } from '../../telemetry/read-entities.ts'
 
 /** Minimum milliseconds between two readings for computing rates. */
 export const MIN_RATE_MS = 50
@@ -21,12 +20,9 @@ export interface Rates {
   /** Completed tasks, calls or messages of each pool, service and topic, by {@link patternKey}. */
   readonly patterns: Readonly<Record<string, number>>
   readonly traffic: NonNullable<ActorVitals['traffic']>
-  /** By kind. */
-  readonly entities: ReadonlyMap<string, EntityRates>
+  /** The first of the two readings, from which a feature computes the rates of its own counters. */
+  readonly before: ActorVitals
 }
-
-/** `calls` are all finished ones, including those that failed. */
-type EntityRates = Readonly<Record<'calls' | 'failed' | 'repeated' | 'timersFired', number>>
 
 /** Undefined when the readings are too close, or the actor restarted in between. */
 export function ratesBetween(before: ActorVitals, after: ActorVitals): Rates | undefined {
@@ -46,7 +42,7 @@ export function ratesBetween(before: ActorVitals, after: ActorVitals): Rates | u
     latency: latencyBetween(a.served.latency, b.served.latency),
     patterns: patternRates(before, after, overMs),
     traffic: trafficRates(before, after, overMs),
-    entities: entityRates(before, after, overMs),
+    before,
   }
 }
 
@@ -67,21 +63,6 @@ function patternRates(before: ActorVitals, after: ActorVitals, overMs: number): 
     rates[key] = (Math.max(0, completedBy(one) - (counted.get(key) ?? 0)) * 1_000) / overMs
   }
   return rates
-}
-
-function entityRates(before: ActorVitals, after: ActorVitals, overMs: number): Rates['entities'] {
-  const counted = new Map(readEntities(before).map((one) => [one.kind, one]))
-  return new Map(
-    readEntities(after).map((one) => {
-      const rate = (field: 'succeeded' | 'failed' | 'repeated' | 'timersFired'): number =>
-        (Math.max(0, one[field] - (counted.get(one.kind)?.[field] ?? 0)) * 1_000) / overMs
-      const failed = rate('failed')
-      return [
-        one.kind,
-        { calls: rate('succeeded') + failed, failed, repeated: rate('repeated'), timersFired: rate('timersFired') },
-      ]
-    }),
-  )
 }
 
 function trafficRates(before: ActorVitals, after: ActorVitals, overMs: number): Rates['traffic'] {

@@ -16,8 +16,3 @@ export function shownGroups(groups: readonly string[]): readonly string[] {
   if (!groups.some(isStoreGroup)) return groups
   return groups.filter((group) => !isStoreGroup(group) && kindOfGroup(group) === undefined)
 }
-
-/** Whether an actor's figures for a service only stand for its calls to entities. */
-export function isEntityService({ kind, name }: { readonly kind: string; readonly name: string }): boolean {
-  return kind === 'service' && kindOfGroup(name) !== undefined
-}

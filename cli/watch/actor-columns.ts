@@ -1,8 +1,8 @@
-import { healthOf } from '../model/mesh-model.ts'
 import { labelsOf, shortId, showBytes, showMs, showRate, showShare, showUs, visible } from '../output/text.ts'
+import { type GridColumn, numeric } from '../views/grid.ts'
+import { healthOf } from '../views/health.ts'
+import { type Span, span } from '../views/line.ts'
 import type { ActorRow } from './actor-rows.ts'
-import { type GridColumn, numeric } from './grid.ts'
-import { type Span, span } from './line.ts'
 
 /** The columns of the mesh and actors tabs. */
 export function actorColumns(now: number): readonly GridColumn<ActorRow>[] {

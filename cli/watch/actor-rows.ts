@@ -1,5 +1,5 @@
 import { type ActorView, byMetric, type MeshModel } from '../model/mesh-model.ts'
-import type { GridRow } from './grid.ts'
+import type { GridRow } from '../views/grid.ts'
 import type { ViewState } from './view-state.ts'
 
 export interface ActorRow {

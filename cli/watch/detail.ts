@@ -1,6 +1,6 @@
 import type { ActorTree, ActorVitals, ChildTree, FunctionStats } from '../../index.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
-import { type ActorView, healthOf } from '../model/mesh-model.ts'
+import type { ActorView } from '../model/mesh-model.ts'
 import {
   labelsOf,
   shortId,
@@ -14,13 +14,13 @@ import {
   showUs,
   visible,
 } from '../output/text.ts'
-import { showStaleCode } from '../output/show-stale-code.ts'
-import { entityLines } from './entity-lines.ts'
-import { cell, type Line, plain, rule, span } from './line.ts'
+import { FEATURE_VIEWS } from '../views/features.ts'
+import { drawGrid, type GridColumn, type GridRow, numeric } from '../views/grid.ts'
+import { healthOf } from '../views/health.ts'
 import { PATTERN_COLUMNS, patternRowsOf } from './pattern-list.ts'
 import type { ScreenData } from './screen-data.ts'
 import { streamColumns } from './stream-list.ts'
-import { drawGrid, type GridColumn, type GridRow, numeric } from './grid.ts'
+import { cell, type Line, plain, rule, span } from '../views/line.ts'
 
 /** The lines of an actor's detail view. */
 export function detailLines(id: string, seen: ScreenData, columns: number): Line[] {
@@ -38,7 +38,7 @@ export function detailLines(id: string, seen: ScreenData, columns: number): Line
     ...table('functions that were called', FUNCTION_COLUMNS, functions, columns),
     ...section('latest errors', errorLines(actor, seen.now), columns),
     ...table('pools, services and topics', PATTERN_COLUMNS.slice(1), patternRowsOf(actor), columns),
-    ...section('entities', entityLines(actor), columns),
+    ...featureSections(actor, columns),
     ...table('streams', streamColumns(seen.now).slice(1), streams, columns),
     ...(told?.tree === undefined ? [] : treeLines(told.tree, seen.now, columns)),
     ...(told?.silent === undefined
@@ -51,6 +51,11 @@ export function detailLines(id: string, seen: ScreenData, columns: number): Line
 /** A section with no lines is left out, and so is a table with no rows. */
 function section(title: string, lines: readonly Line[], columns: number): Line[] {
   return lines.length === 0 ? [] : [rule(title, columns), ...lines]
+}
+
+function featureSections(actor: ActorView, columns: number): Line[] {
+  const sections = FEATURE_VIEWS.flatMap(({ watch }) => watch?.section ?? [])
+  return sections.flatMap(({ title, lines }) => section(title, lines(actor), columns))
 }
 
 function table<T>(
@@ -112,7 +117,7 @@ function factLines(actor: ActorView, { model, now }: ScreenData): Line[] {
         `knows ${showCount(discovery.actors, 'actor')}, ${showCount(discovery.links, 'neighbour')}, hears ${showShare(discovery.heard)}`,
       ],
       ['log', `from ${vitals.logLevel} on; l follows it`],
-      ...(vitals.staleCode ?? []).map((stale) => ['stale code', showStaleCode(stale)] as const),
+      ...FEATURE_VIEWS.flatMap(({ watch }) => watch?.facts?.(vitals) ?? []),
     )
   }
   const health = healthOf(actor)

@@ -3,8 +3,8 @@ import type { GoneView, MeshModel } from '../model/mesh-model.ts'
 import { REPEAT_MS, repeatKey } from '../model/repeats.ts'
 import { showEvent } from '../output/show-event.ts'
 import { shortId, showMs, showName, showTime, visible } from '../output/text.ts'
-import type { GridColumn, GridRow } from './grid.ts'
-import { span, type Tone } from './line.ts'
+import type { GridColumn, GridRow } from '../views/grid.ts'
+import { span, type Tone } from '../views/line.ts'
 
 /** Matching events, newest first. */
 export function eventRows(model: MeshModel, filter: string): GridRow<MeshEvent>[] {

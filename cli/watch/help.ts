@@ -1,8 +1,11 @@
-import { cutLine, type Line, span } from './line.ts'
+import { FEATURE_TABS, FEATURE_VIEWS } from '../views/features.ts'
+import { cutLine, type Line, span } from '../views/line.ts'
 
+/** The tabs from the key 6 on. */
+const OPTIONAL_TABS = ['pools, services and topics', ...FEATURE_TABS.map(({ name }) => name)]
 const KEYS: readonly (readonly [string, string])[] = [
   ['1 to 5, Tab', 'mesh, actors, streams, events, departed actors'],
-  ['6, 7', 'pools, services and topics; deployments'],
+  [OPTIONAL_TABS.map((_, i) => 6 + i).join(', '), OPTIONAL_TABS.join('; ')],
   ['up, down, j, k', 'selects a row, or scrolls; also PgUp, PgDn, Home, End'],
   ['Enter', 'opens the actor details; Esc goes back'],
   ['l', 'follows its log; v: next level; f: jump to the end'],
@@ -16,7 +19,7 @@ const KEYS: readonly (readonly [string, string])[] = [
 ]
 const WORDS = [
   '* marks the arbiter. HEALTH: up; late (event loop delay of 100 ms or more);',
-  "stale (its code differs from an owner's);",
+  ...FEATURE_VIEWS.flatMap(({ health }) => (health === undefined ? [] : `${health.label} (${health.meaning});`)),
   'unsure (some of its probes fail); SUSPECT (other roots cannot reach it);',
   'SILENT (no answer to this screen). P50, P99: latency of calls served since the',
   'last poll. CREDIT: items that a stream may send before it must wait.',

@@ -7,6 +7,7 @@ import { LogFollower } from '../model/log-follower.ts'
 import { MeshFeed } from '../model/mesh-feed.ts'
 import type { MeshReader } from '../model/mesh-reader.ts'
 import { showRef } from '../output/text.ts'
+import { FEATURE_POLLS } from '../views/features.ts'
 import type { Confirmation, ViewState } from './view-state.ts'
 import type { ScreenData } from './screen-data.ts'
 
@@ -30,7 +31,7 @@ export class MeshWatcher {
   /** @param onChange called when the data changes */
   constructor(meshView: MeshView, view: ViewState, intervalMs: number, onChange: () => void) {
     this.#meshView = meshView
-    this.#feed = new MeshFeed(meshView, { intervalMs, onFailure: 'retry', onChange })
+    this.#feed = new MeshFeed(meshView, { intervalMs, polls: FEATURE_POLLS, onFailure: 'retry', onChange })
     this.#reader = this.#feed.reader
     this.#logs = new LogFollower(onChange, (id) => this.#reader.model.actor(id)?.member)
     this.#view = view

@@ -1,11 +1,11 @@
 import type { PatternStats } from '../../index.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import { completedBy, patternKey } from '../model/rates.ts'
-import { isEntityService } from '../output/entity-groups.ts'
 import { showRate, visible } from '../output/text.ts'
+import { type GridColumn, type GridRow, numeric } from '../views/grid.ts'
+import { type Span, span } from '../views/line.ts'
+import { shownPatterns } from '../views/shown-patterns.ts'
 import { matches } from './actor-rows.ts'
-import { type GridColumn, type GridRow, numeric } from './grid.ts'
-import { type Span, span } from './line.ts'
 
 /** A pool, service or topic in one actor. */
 export interface PatternRow {
@@ -21,12 +21,10 @@ export function patternRows(model: MeshModel, filter: string): GridRow<PatternRo
 }
 
 export function patternRowsOf(actor: ActorView): GridRow<PatternRow>[] {
-  return (actor.vitals?.patterns ?? [])
-    .filter((figures) => !isEntityService(figures))
-    .map((figures) => ({
-      key: `${actor.member.id} ${patternKey(figures)}`,
-      value: { actor, figures },
-    }))
+  return shownPatterns(actor.vitals).map((figures) => ({
+    key: `${actor.member.id} ${patternKey(figures)}`,
+    value: { actor, figures },
+  }))
 }
 
 export const PATTERN_COLUMNS: readonly GridColumn<PatternRow>[] = [

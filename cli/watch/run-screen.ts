@@ -1,11 +1,12 @@
 import { cancelScope } from '../../index.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
+import type { Size } from '../views/grid.ts'
 import { press } from './press.ts'
 import { drawScreen, type Screen } from './screen.ts'
 import { type ScreenSource, Terminal, type TerminalOptions } from './terminal.ts'
 import { START, type ViewState } from './view-state.ts'
 import { MeshWatcher } from './mesh-watcher.ts'
-import type { ScreenData, Size } from './screen-data.ts'
+import type { ScreenData } from './screen-data.ts'
 
 /** Minimum milliseconds between repaints caused by mesh updates, so that a slow link keeps up. */
 const REPAINT_MS = 250

@@ -15,8 +15,3 @@ export interface ScreenData {
   /** A status message: the result of the last action, or a connection problem. */
   readonly note: { readonly text: string; readonly bad: boolean } | undefined
 }
-
-export interface Size {
-  readonly columns: number
-  readonly rows: number
-}

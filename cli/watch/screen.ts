@@ -1,17 +1,18 @@
+import type { MeshModel } from '../model/mesh-model.ts'
 import { showCount, showName, showRate, showRef, showTime, showUs, visible, wrap } from '../output/text.ts'
+import { FEATURE_TABS } from '../views/features.ts'
+import { drawGrid, type GridColumn, type GridRow, rowsThatShow, type Size } from '../views/grid.ts'
+import { cutLine, fillLine, type Line, rule, span, widthOfLine, withEnd } from '../views/line.ts'
 import { actorColumns } from './actor-columns.ts'
 import { flatRows, treeRows } from './actor-rows.ts'
-import { DEPLOYMENT_COLUMNS, deploymentList, deploymentText, whyNoDeployments } from './deployment-list.ts'
 import { detailLines } from './detail.ts'
 import { actorOf, eventColumns, eventRows, eventText, goneColumns, goneRows, notableRows } from './event-list.ts'
 import { footer } from './footer.ts'
-import { drawGrid, type GridColumn, type GridRow, rowsThatShow } from './grid.ts'
 import { helpLines } from './help.ts'
-import { cutLine, fillLine, type Line, rule, span, widthOfLine, withEnd } from './line.ts'
 import { logLines } from './log-lines.ts'
 import { PATTERN_COLUMNS, patternRows } from './pattern-list.ts'
 import { chosenRow, type Page, type Row } from './press.ts'
-import type { ScreenData, Size } from './screen-data.ts'
+import type { ScreenData } from './screen-data.ts'
 import { streamColumns, streamRows } from './stream-list.ts'
 import { type Tab, TABS, type ViewState } from './view-state.ts'
 
@@ -143,14 +144,6 @@ function drawTab(seen: ScreenData, view: ViewState, tab: Tab, size: Size): Body 
         ({ actor }) => actor.member,
         'no pool, service or topic is in use',
       )
-    case 'deployments':
-      return list(
-        DEPLOYMENT_COLUMNS,
-        deploymentList(model, view.filter),
-        ({ actor }) => model.actor(actor ?? '')?.member,
-        view.filter === '' ? whyNoDeployments(model) : none,
-        (row) => deploymentText(row, now),
-      )
     case 'events':
       return list(
         eventColumns(model, now),
@@ -167,6 +160,16 @@ function drawTab(seen: ScreenData, view: ViewState, tab: Tab, size: Size): Body 
         'nobody is gone',
         ({ name, id, why }) => `${showRef({ name, id })}: ${visible(why)}`,
       )
+    default: {
+      const { columns, rows, actorId, whyEmpty, fullText } = FEATURE_TABS.find(({ name }) => name === tab)!
+      return list(
+        columns,
+        rows(model, view.filter),
+        (row) => model.actor(actorId(row) ?? '')?.member,
+        view.filter === '' ? whyEmpty(model) : none,
+        (row) => fullText(row, now),
+      )
+    }
   }
 }
 
@@ -206,18 +209,20 @@ function whereLine({ model }: ScreenData, view: ViewState): Line {
       span(` from ${log.level} on${log.back > 0 ? `, ${log.back} lines back` : ''}`),
     ]
   if (detail !== undefined) return [span(showRef(detail.actor), 'strong')]
-  const isUnused: Partial<Record<Tab, boolean>> = {
-    patterns: patternRows(model, '').length === 0,
-    deployments: deploymentList(model, '').length === 0,
-  }
   const tabs = TABS.flatMap((tab, i): Line => {
     const [gap, label] = [span(i === 0 ? '' : ' '), `${i + 1} ${tab}`]
     if (tab === view.tab) return [gap, span(`[${label}]`, 'strong')]
-    return isUnused[tab] === true ? [] : [gap, span(label, 'dim')]
+    return isUnused(tab, model) ? [] : [gap, span(label, 'dim')]
   })
   const order = view.order === 'age' && !view.reversed ? '' : ` by ${view.order}${view.reversed ? ', reversed' : ''}`
   const filter = view.filter === '' ? '' : ` /${visible(view.filter)}`
   return [...tabs, span(order + filter, 'accent')]
+}
+
+/** The tab bar leaves out these tabs, though their keys work. */
+function isUnused(tab: Tab, model: MeshModel): boolean {
+  if (tab === 'patterns') return patternRows(model, '').length === 0
+  return FEATURE_TABS.some(({ name, rows }) => name === tab && rows(model, '').length === 0)
 }
 
 /** Call rates and the worst latency across the mesh. */

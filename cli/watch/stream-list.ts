@@ -1,9 +1,9 @@
 import type { ActorRef, StreamVitals } from '../../index.ts'
 import type { MeshModel } from '../model/mesh-model.ts'
 import { showBytes, showMs, showName, visible } from '../output/text.ts'
+import { type GridColumn, type GridRow, numeric } from '../views/grid.ts'
+import { span, type Span } from '../views/line.ts'
 import { matches } from './actor-rows.ts'
-import { type GridColumn, type GridRow, numeric } from './grid.ts'
-import { span, type Span } from './line.ts'
 
 /** One end of a stream. */
 export interface StreamRow {

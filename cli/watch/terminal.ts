@@ -1,8 +1,8 @@
 import { visible } from '../output/text.ts'
+import type { Size } from '../views/grid.ts'
+import { cutLine, type Line, paint, widthOfLine } from '../views/line.ts'
 import { holdErrors } from './hold-errors.ts'
 import { KeyReader } from './keys.ts'
-import { cutLine, type Line, paint, widthOfLine } from './line.ts'
-import type { Size } from './screen-data.ts'
 
 /** Minimum milliseconds between frames, including those caused by keys. */
 const FRAME_MS = 100

@@ -1,9 +1,20 @@
 import type { ActorRef, LogLevel } from '../../index.ts'
 import { TOP_ORDERS } from '../input/choices.ts'
+import { FEATURE_TABS } from '../views/features.ts'
 
-/** In the order of the keys 1 to 7. */
-export const TABS = ['mesh', 'actors', 'streams', 'events', 'gone', 'patterns', 'deployments'] as const
-export type Tab = (typeof TABS)[number]
+/** The name of a tab. */
+export type Tab = string
+
+/** In the order of their number keys. */
+export const TABS: readonly Tab[] = [
+  'mesh',
+  'actors',
+  'streams',
+  'events',
+  'gone',
+  'patterns',
+  ...FEATURE_TABS.map(({ name }) => name),
+]
 
 /** Sort orders. `age` puts the oldest first. */
 export const WATCH_ORDERS = ['age', 'name', ...TOP_ORDERS] as const

@@ -1,4 +1,4 @@
-import type { FunctionComponent, VNode } from 'preact'
+import type { VNode } from 'preact'
 import { useEffect, useErrorBoundary } from 'preact/hooks'
 import { clock } from './format.ts'
 import { KEYS, overlay, showOverlay } from './keys.ts'
@@ -8,27 +8,12 @@ import { Icon } from './parts/icon.tsx'
 import { SearchDialog } from './parts/search-dialog.tsx'
 import { Toasts } from './parts/toasts.tsx'
 import { Explanation } from './parts/explanation.tsx'
-import { choose, href, route, VIEWS } from './route.ts'
-import { actors, connection, deployments, hello, now, refusal, status } from './state.ts'
+import { choose, href, route } from './route.ts'
+import { actors, connection, hello, now, refusal, status } from './state.ts'
 import { toggleTheme } from './stored.ts'
-import { ActorList } from './views/actor-list.tsx'
+import { VIEWS } from './view-list.ts'
 import { ActorPage } from './views/actor-page.tsx'
-import { Deployments } from './views/deployments.tsx'
-import { Entities, entityKinds } from './views/entities.tsx'
-import { History } from './views/history.tsx'
 import { Locked, NoMesh } from './views/no-data.tsx'
-import { Overview } from './views/overview.tsx'
-import { Patterns } from './views/patterns.tsx'
-
-const PAGES = new Map<string, FunctionComponent>([
-  ['', Overview],
-  ['actors', ActorList],
-  ['actor', ActorPage],
-  ['pools', Patterns],
-  ['history', History],
-  ['deployments', Deployments],
-  ['entities', Entities],
-])
 
 export function App(): VNode {
   const { view, choices } = route.value
@@ -94,8 +79,8 @@ function Header(): VNode {
         {mesh && <span class="clip">{mesh}</span>}
       </a>
       <nav aria-label="Views">
-        {VIEWS.filter(([view]) => view === current || hasTab(view)).map(([view, label]) => (
-          <a href={href(view)} aria-current={view === current && 'page'}>
+        {VIEWS.filter(({ path, isUsed }) => path === current || (isUsed?.() ?? true)).map(({ path, label }) => (
+          <a href={href(path)} aria-current={path === current && 'page'}>
             {label}
           </a>
         ))}
@@ -118,15 +103,9 @@ function Header(): VNode {
   )
 }
 
-/** Deployments and entities get a tab only in a mesh that has them. */
-function hasTab(view: string): boolean {
-  if (view === 'deployments') return Boolean(deployments.value)
-  return view !== 'entities' || entityKinds.value.length > 0
-}
-
 function Main({ view }: { view: string }): VNode {
   const [error, retry] = useErrorBoundary()
-  const Page = PAGES.get(view)
+  const Page = view === 'actor' ? ActorPage : VIEWS.find(({ path }) => path === view)?.Page
   // This machine's history can be read without a running mesh.
   const hasHistory = view === 'history' && connection.value === 'open'
   if (error)

@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals'
-import { href, VIEWS } from './route.ts'
+import { href } from './route.ts'
 import { toggleTheme } from './stored.ts'
+import { VIEWS } from './view-list.ts'
 
 export const overlay = signal<'search' | 'help'>()
 
@@ -11,7 +12,7 @@ export function showOverlay(name: typeof overlay.value): void {
 
 export const KEYS = [
   ['/', 'Search the mesh'],
-  ['1 2 3 4 5 6', 'Change the view'],
+  [VIEWS.map((_, index) => index + 1).join(' '), 'Change the view'],
   ['f', 'Filter this view'],
   ['j k', 'Next or previous row'],
   ['Enter', 'Open the row'],
@@ -27,7 +28,7 @@ const ACTIONS = new Map<string, () => void>([
   ['j', () => moveFocus(1)],
   ['k', () => moveFocus(-1)],
   ['t', toggleTheme],
-  ...VIEWS.map(([view], index) => [String(index + 1), () => location.assign(href(view))] as const),
+  ...VIEWS.map(({ path }, index) => [String(index + 1), () => location.assign(href(path))] as const),
 ])
 
 export function listenToKeys(): void {

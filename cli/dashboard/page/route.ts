@@ -4,15 +4,6 @@ import { takeToken } from './stored.ts'
 
 type Choices = Readonly<Record<string, string | undefined>>
 
-export const VIEWS = [
-  ['', 'Map'],
-  ['actors', 'Actors'],
-  ['pools', 'Pools & services'],
-  ['history', 'History'],
-  ['deployments', 'Deployments'],
-  ['entities', 'Entities'],
-] as const
-
 export const route = signal<{ readonly view: string; readonly choices: Choices }>({ view: '', choices: {} })
 
 export function followAddress(): void {

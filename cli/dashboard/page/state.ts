@@ -33,10 +33,11 @@ export const arbiter = signal<Update['arbiter']>()
 export const actors = signal<ReadonlyMap<string, ActorRow>>(new Map())
 export const departed = signal<readonly (ActorRow & { readonly goneAt: number })[]>([])
 export const links = signal<readonly TreeLink[]>([])
-export const deployments = signal<Update['deployments']>()
 export const events = signal<readonly TimelineRow[]>([])
 export const detail = signal<ActorDetail | null>(null)
 export const log = signal({ actor: '', lines: [] as readonly LogRow[], dropped: 0 })
+/** The latest value of every field. Features read their own fields here. */
+export const latest = signal<Partial<Update>>({})
 export const trend = signal<readonly (Totals & { readonly at: number })[]>([])
 /** The recent readings of each actor, oldest first. */
 export const readings: Map<string, readonly Reading[]> = new Map()
@@ -62,11 +63,11 @@ export const openedId = computed(() => {
 export function applyUpdate(update: Update): void {
   batch(() => {
     connection.value = 'open'
+    latest.value = { ...latest.value, ...update }
     if (update.hello) hello.value = update.hello
     if (update.status) status.value = update.status
     if (status.value.state === 'live' && !update.hello) now.value = update.now
     if (update.links) links.value = update.links
-    if (update.deployments !== undefined) deployments.value = update.deployments
     if (update.events) events.value = update.events
     if (update.detail !== undefined) detail.value = update.detail
     if (update.arbiter !== undefined) applyArbiter(update.arbiter)

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { LogFollower } from '../../../cli/model/log-follower.ts'
 import { MeshFeed } from '../../../cli/model/mesh-feed.ts'
 import { cancelScope, type MeshObserver } from '../../../index.ts'
+import { FEATURE_POLLS } from '../../../cli/views/features.ts'
 import { LargeMesh } from '../dashboard/support/large-mesh.ts'
 
 beforeEach(() => void vi.useFakeTimers())
@@ -20,7 +21,12 @@ async function beside(task: () => Promise<unknown>, check: () => Promise<void>):
 }
 
 async function openFeed(onFailure: 'throw' | 'retry'): Promise<MeshFeed> {
-  return new MeshFeed(await new LargeMesh(1, 1).connect(), { intervalMs: 1_000, onFailure, onChange: () => {} })
+  return new MeshFeed(await new LargeMesh(1, 1).connect(), {
+    intervalMs: 1_000,
+    polls: FEATURE_POLLS,
+    onFailure,
+    onChange: () => {},
+  })
 }
 
 test('a feed that retries reports a failed round until the next one succeeds', async () => {

@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { MeshModel } from '../../../cli/model/mesh-model.ts'
 import { widthOf } from '../../../cli/output/text.ts'
-import { paint, textOf, widthOfLine } from '../../../cli/watch/line.ts'
+import { paint, textOf, widthOfLine } from '../../../cli/views/line.ts'
 import { type Page, press } from '../../../cli/watch/press.ts'
 import { drawScreen } from '../../../cli/watch/screen.ts'
 import type { ScreenData } from '../../../cli/watch/screen-data.ts'
 import { MAX_FILTER, START, TABS, type ViewState } from '../../../cli/watch/view-state.ts'
+import { DEPLOYMENTS_POLL } from '../../../features/deploy/cli/deployment-reader.ts'
 import type { ActorVitals, MemberSnapshot } from '../../../index.ts'
 
 const NOW = 1_800_000_000_000
@@ -113,13 +114,13 @@ describe('the screen', () => {
     const away = { ...unknown, name: 'shop', host: member('rose'), behind: false, restarts: 0, problem: null }
     const problem = `RangeError: \u001b[2J ${'too '.repeat(20)}far\n    at shop.ts:3`
     const failing = { ...away, host: member('globe'), version: 'ab'.repeat(32), behind: true, restarts: 3, problem }
-    model.deployments = {
+    model.takePolled(DEPLOYMENTS_POLL, {
       rows: [
         { ...failing, state: 'restarting' },
         { ...away, state: 'away' },
       ],
       silent: [],
-    }
+    })
     expect(show({})).toContain('5 gone 7 deployments')
     const text = show({ tab: 'deployments' })
     expect(text).toContain('shop globe restarting, behind abababababab 3 RangeError')

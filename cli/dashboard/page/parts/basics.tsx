@@ -1,7 +1,7 @@
 // Small parts that every view uses.
 import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { ActorRow, Ref, Tone } from '../../messages.ts'
+import type { Ref, Tone } from '../../messages.ts'
 import { choose, href, hrefWith, route } from '../route.ts'
 import { actors, arbiter } from '../state.ts'
 import { Icon, type ICONS } from './icon.tsx'
@@ -128,15 +128,4 @@ export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
     return () => observer.disconnect()
   }, [])
   return [ref, width]
-}
-
-/** A note if a hosting root's code differs from an owner's. */
-export function StaleCode({ root }: { root: ActorRow }): VNode | null {
-  if (root.staleCode === undefined) return null
-  return (
-    <p class="note" role="status">
-      Stale code on {root.name}: {root.staleCode.join('; ')}. Copy the newer files and restart the actors, or use{' '}
-      <code>greenroom run --ship</code>.
-    </p>
-  )
 }

@@ -24,7 +24,7 @@ export interface PlotKind {
   readonly show: Format
   readonly series: readonly (readonly [
     label: string,
-    field: Exclude<keyof Reading, 'machine' | 'isThread' | 'patterns' | 'entities' | 'calledKinds'>,
+    field: Exclude<keyof Reading, 'machine' | 'isThread' | 'patterns'>,
     colour: keyof typeof COLOURS,
   ])[]
 }

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Tone } from '../../messages.ts'
+import { FEATURE_PAGES } from '../features.ts'
 import { plural } from '../format.ts'
 import { href } from '../route.ts'
 import { actorMatcher, textMatcher } from '../search.ts'
 import { actors } from '../state.ts'
-import { entityKinds } from '../views/entities.tsx'
 import { patterns } from '../views/patterns.tsx'
 import { Dialog } from './dialog.tsx'
 
@@ -82,8 +82,9 @@ function resultsFor(q: string): Result[] {
     const label = `${first.kind} ${first.name}${others.length > 0 ? ` and ${others.length} more` : ''}`
     results.push({ label, note: 'Pools & services', to: href('pools', { q }) })
   }
-  const kinds = entityKinds.value.filter(({ name }) => matches(`entity ${name}`))
-  if (kinds.length > 0)
-    results.push({ label: kinds.map(({ name }) => name).join(', '), note: 'Entities', to: href('entities', { q }) })
+  for (const { path, label, search } of FEATURE_PAGES.flatMap(({ view }) => view ?? [])) {
+    const names = search?.(matches) ?? []
+    if (names.length > 0) results.push({ label: names.join(', '), note: label, to: href(path, { q }) })
+  }
   return [...results, { label: q ? `Entries with “${q}”` : 'All entries', note: 'History', to: href('history', { q }) }]
 }

@@ -1,9 +1,10 @@
 import type { VNode } from 'preact'
 import type { ActorDetail, ActorRow, Reading } from '../../messages.ts'
+import { FEATURE_PAGES } from '../features.ts'
 import { bytes, clock, count, duration, percent, rate } from '../format.ts'
 import { memoryOf } from '../hosts.ts'
 import { StopButton } from '../parts/acts.tsx'
-import { ActorLink, ArbiterBadge, Badge, Card, Figure, StaleCode } from '../parts/basics.tsx'
+import { ActorLink, ArbiterBadge, Badge, Card, Figure } from '../parts/basics.tsx'
 import { Explanation } from '../parts/explanation.tsx'
 import { Plot, type PlotKind } from '../parts/plot.tsx'
 import { type Column, numeric, Table } from '../parts/table.tsx'
@@ -150,7 +151,7 @@ function Running({ actor }: { actor: ActorRow }): VNode {
           {name} {health === 'private' ? 'requires a grant' : 'is busy or out of reach'}: {silent}
         </p>
       )}
-      <StaleCode root={actor} />
+      {FEATURE_PAGES.map(({ ActorNotes }) => ActorNotes && <ActorNotes actor={actor} />)}
       <Plots samples={readings.get(id)} />
       <div class="split">
         <div class="stack">
@@ -197,15 +198,7 @@ function Running({ actor }: { actor: ActorRow }): VNode {
               {known?.facts.map(([label, value]) => (
                 <Figure label={label}>{value}</Figure>
               ))}
-              {reading?.entities && (
-                <Figure label="Entities">
-                  {reading.entities.map(({ kind }) => (
-                    <a class="tag" href={href('entities', { q: kind })}>
-                      {kind}
-                    </a>
-                  ))}
-                </Figure>
-              )}
+              {FEATURE_PAGES.map(({ ActorFigures }) => ActorFigures && <ActorFigures actor={actor} />)}
               {Boolean(reading?.patterns.length) && (
                 <Figure label="Uses">
                   {reading?.patterns

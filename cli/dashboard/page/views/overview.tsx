@@ -1,8 +1,9 @@
 import type { ComponentChildren, VNode } from 'preact'
+import { FEATURE_PAGES } from '../features.ts'
 import { bytes, count, percent, plural, rate } from '../format.ts'
 import { type Host, isUnhealthy } from '../hosts.ts'
 import { StopButton } from '../parts/acts.tsx'
-import { ActorLink, ArbiterBadge, Badge, Card, Figure, StaleCode } from '../parts/basics.tsx'
+import { ActorLink, ArbiterBadge, Badge, Card, Figure } from '../parts/basics.tsx'
 import { EventList } from '../parts/event-list.tsx'
 import { Icon } from '../parts/icon.tsx'
 import { Sparkline } from '../parts/sparkline.tsx'
@@ -13,20 +14,13 @@ import { MeshMap } from './mesh-map.tsx'
 
 const HOSTS_A_PAGE = 12
 const ACTORS_A_CARD = 6
-/** Hosts whose stale code is spelled out. The others have their badge. */
-const STALE_HOSTS = 3
 
 export function Overview(): VNode {
   const [shown, pager] = paged(hosts.value, HOSTS_A_PAGE, 'hosts-page')
   return (
     <>
       <Tiles />
-      {hosts.value
-        .filter(({ root }) => root.staleCode)
-        .slice(0, STALE_HOSTS)
-        .map(({ root }) => (
-          <StaleCode key={root.id} root={root} />
-        ))}
+      {FEATURE_PAGES.map(({ MapNotes }) => MapNotes && <MapNotes />)}
       <div class="split">
         <MeshMap />
         <Card

@@ -1,17 +1,19 @@
 import { computed } from '@preact/signals'
 import type { VNode } from 'preact'
-import { isStoreGroup, kindOfGroup } from '../../../output/entity-groups.ts'
-import type { ActorRow, EntityRow } from '../../messages.ts'
-import { count, rate } from '../format.ts'
-import { byName } from '../hosts.ts'
-import { Badge, Empty, Figure, Filter } from '../parts/basics.tsx'
-import { Icon } from '../parts/icon.tsx'
-import { Sparkline } from '../parts/sparkline.tsx'
-import { type Column, numeric, paged, Table } from '../parts/table.tsx'
-import { route } from '../route.ts'
-import { textMatcher } from '../search.ts'
-import { actors, readings } from '../state.ts'
-import { Located } from './patterns.tsx'
+import { isStoreGroup, kindOfGroup } from '../../../../cli/output/entity-groups.ts'
+import type { ActorRow } from '../../../../cli/dashboard/messages.ts'
+import type { FeaturePage } from '../../../../cli/dashboard/page/feature-page.ts'
+import { count, rate } from '../../../../cli/dashboard/page/format.ts'
+import { byName } from '../../../../cli/dashboard/page/hosts.ts'
+import { Badge, Empty, Figure, Filter } from '../../../../cli/dashboard/page/parts/basics.tsx'
+import { Icon } from '../../../../cli/dashboard/page/parts/icon.tsx'
+import { Sparkline } from '../../../../cli/dashboard/page/parts/sparkline.tsx'
+import { type Column, numeric, paged, Table } from '../../../../cli/dashboard/page/parts/table.tsx'
+import { href, route } from '../../../../cli/dashboard/page/route.ts'
+import { textMatcher } from '../../../../cli/dashboard/page/search.ts'
+import { actors, readings } from '../../../../cli/dashboard/page/state.ts'
+import { Located } from '../../../../cli/dashboard/page/views/patterns.tsx'
+import type { EntityReading, EntityRow } from '../messages.ts'
 
 const CARDS_A_PAGE = 12
 const ROWS_A_CARD = 5
@@ -30,10 +32,11 @@ interface Kind {
 type HotKey = EntityRow['hotKeys'][number]
 
 /** The kinds of entities that are served or have been called, by name. */
-export const entityKinds = computed((): Kind[] => {
+const entityKinds = computed((): Kind[] => {
   const found = new Map<string, Member[]>()
   for (const actor of actors.value.values()) {
-    const { groups, reading, silent } = actor
+    const { groups, silent } = actor
+    const reading: EntityReading | undefined = actor.reading
     for (const name of reading?.calledKinds ?? []) if (!found.has(name)) found.set(name, [])
     const reported = new Map(reading?.entities?.map((one) => [one.kind, one]))
     const joined = groups.some(isStoreGroup) ? groups.flatMap((group) => kindOfGroup(group) ?? []) : []
@@ -45,11 +48,38 @@ export const entityKinds = computed((): Kind[] => {
   return Array.from(found, ([name, members]) => ({ name, members })).sort(byName)
 })
 
-export function Entities(): VNode {
+export const entityPage: FeaturePage = {
+  view: {
+    path: 'entities',
+    label: 'Entities',
+    Page: Entities,
+    isUsed: () => entityKinds.value.length > 0,
+    search: (matches) => matchingKinds(matches).map(({ name }) => name),
+  },
+  ActorFigures: ServedKinds,
+}
+
+function matchingKinds(matches: (text: string) => boolean): Kind[] {
+  return entityKinds.value.filter(({ name }) => matches(`entity ${name}`))
+}
+
+function ServedKinds({ actor }: { actor: ActorRow }): VNode | null {
+  const reading: EntityReading | undefined = actor.reading
+  if (reading?.entities === undefined) return null
+  return (
+    <Figure label="Entities">
+      {reading.entities.map(({ kind }) => (
+        <a class="tag" href={href('entities', { q: kind })}>
+          {kind}
+        </a>
+      ))}
+    </Figure>
+  )
+}
+
+function Entities(): VNode {
   const { q } = route.value.choices
-  const matches = textMatcher(q)
-  const wanted = entityKinds.value.filter(({ name }) => matches(`entity ${name}`))
-  const [shown, pager] = paged(wanted, CARDS_A_PAGE, 'page')
+  const [shown, pager] = paged(matchingKinds(textMatcher(q)), CARDS_A_PAGE, 'page')
   return (
     <>
       <div class="toolbar">
@@ -85,7 +115,8 @@ function KindCard({ name, members }: Kind): VNode {
   const storeIds = new Set(members.flatMap(({ actor }) => actor.groups.filter(isStoreGroup)))
   const stores = [...new Set(all.map(({ store }) => store))].join(', ')
   const trendOf = ({ id }: ActorRow): (number | undefined)[] =>
-    readings.get(id)?.map(({ entities }) => entities?.find(({ kind }) => kind === name)?.rates?.calls) ?? []
+    readings.get(id)?.map(({ entities }: EntityReading) => entities?.find(({ kind }) => kind === name)?.rates?.calls) ??
+    []
   const memberColumns: Column<Member>[] = [
     { title: 'Member', cell: ({ actor }) => <Located actor={actor} /> },
     { title: 'Trend', cell: ({ actor }) => <Sparkline values={trendOf(actor)} /> },

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest'
-import { MeshView } from '../../../cli/mesh/mesh-view.ts'
-import { DeploymentReader } from '../../../cli/model/deployment-reader.ts'
-import { observeMesh } from '../../../index.ts'
-import { openTestMesh } from '../../../testing/index.ts'
+import { MeshView } from '../../../../cli/mesh/mesh-view.ts'
+import { DEPLOYMENTS_POLL } from '../../../../features/deploy/cli/deployment-reader.ts'
+import { observeMesh } from '../../../../index.ts'
+import { openTestMesh } from '../../../../testing/index.ts'
 
 test('a live view asks nobody for deployments unless a root accepts code', async () => {
   await using mesh = await openTestMesh()
@@ -11,6 +11,6 @@ test('a live view asks nobody for deployments unless a root accepts code', async
   const meshView = new MeshView(observer, await observer.snapshot({ limit: 0 }), await observer.members())
   const portal = vi.spyOn(meshView, 'portal')
   expect(meshView.members()).not.toEqual([])
-  expect(await new DeploymentReader(meshView).read()).toBeUndefined()
+  expect(await DEPLOYMENTS_POLL.open(meshView).read()).toBeUndefined()
   expect(portal).not.toHaveBeenCalled()
 })

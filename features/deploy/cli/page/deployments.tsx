@@ -1,17 +1,28 @@
+import { computed } from '@preact/signals'
 import type { VNode } from 'preact'
-import type { DeploymentCard, DeploymentOnHost } from '../../messages.ts'
-import { clock, count, plural, rate } from '../format.ts'
-import { ActorLink, Badge, Empty, Filter } from '../parts/basics.tsx'
-import { Icon } from '../parts/icon.tsx'
-import { paged } from '../parts/table.tsx'
-import { href, route } from '../route.ts'
-import { textMatcher } from '../search.ts'
-import { actors, deployments } from '../state.ts'
+import type { FeaturePage } from '../../../../cli/dashboard/page/feature-page.ts'
+import { clock, count, plural, rate } from '../../../../cli/dashboard/page/format.ts'
+import { ActorLink, Badge, Empty, Filter } from '../../../../cli/dashboard/page/parts/basics.tsx'
+import { Icon } from '../../../../cli/dashboard/page/parts/icon.tsx'
+import { paged } from '../../../../cli/dashboard/page/parts/table.tsx'
+import { href, route } from '../../../../cli/dashboard/page/route.ts'
+import { textMatcher } from '../../../../cli/dashboard/page/search.ts'
+import { actors, latest } from '../../../../cli/dashboard/page/state.ts'
+import type { DeploymentCard, DeploymentOnHost, DeployUpdate } from '../messages.ts'
 
 const CARDS_A_PAGE = 12
 const HOSTS_A_CARD = 10
 
-export function Deployments(): VNode {
+const deployments = computed(() => {
+  const update: DeployUpdate = latest.value
+  return update.deployments
+})
+
+export const deployPage: FeaturePage = {
+  view: { path: 'deployments', label: 'Deployments', Page: Deployments, isUsed: () => Boolean(deployments.value) },
+}
+
+function Deployments(): VNode {
   const { q } = route.value.choices
   const { cards = [], gaps = [] } = deployments.value ?? {}
   const matches = textMatcher(q)

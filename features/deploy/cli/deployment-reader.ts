@@ -1,31 +1,32 @@
-import type { ActorRef } from '../../index.ts'
-import { CODE_GROUP } from '../../features/code/code-host.ts'
-import { DEPLOYMENTS } from '../../features/deploy/builtins.ts'
-import {
-  type DeploymentRow,
-  deploymentRows,
-  findHost,
-  type HostDeployments,
-} from '../../features/deploy/deployment-rows.ts'
-import { readDeployments } from '../../features/deploy/shapes.ts'
-import { askAll, unanswered } from '../../features/observer/ask-all.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import type { MeshPoll } from '../../../cli/model/mesh-poll.ts'
+import type { ActorRef } from '../../../index.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { CODE_GROUP } from '../../code/code-host.ts'
+import { askAll, unanswered } from '../../observer/ask-all.ts'
+import { DEPLOYMENTS } from '../builtins.ts'
+import { type DeploymentRow, deploymentRows, findHost, type HostDeployments } from '../deployment-rows.ts'
+import { readDeployments } from '../shapes.ts'
 
 /** Time between two requests of a live view for the deployments of a root with `allowCode`. @limit Observing */
-export const DEPLOYMENTS_POLL_MS = 2_000
+const DEPLOYMENTS_POLL_MS = 2_000
 /** Departed hosts whose deployments are still shown. The oldest is dropped first. */
 const MAX_DEPARTED_HOSTS = 100
 
 /** The deployments of a mesh, as last read. */
-export interface DeploymentsView {
+interface DeploymentsView {
   readonly rows: readonly DeploymentRow[]
   /** Hosts that may have further deployments. */
   readonly silent: readonly { readonly host: ActorRef; readonly why: string }[]
 }
 
+export const DEPLOYMENTS_POLL: MeshPoll<DeploymentsView> = {
+  intervalMs: DEPLOYMENTS_POLL_MS,
+  open: (meshView) => new DeploymentReader(meshView),
+}
+
 /** Polls the roots that accept code. It sends nothing in a mesh without any. */
-export class DeploymentReader {
+class DeploymentReader {
   readonly #meshView: MeshView
   /** Includes old answers about deployments that no present host knows, so that those stay listed as away. */
   #answers: readonly HostDeployments[] = []

@@ -1,16 +1,16 @@
-import { readEntities } from '../../telemetry/read-entities.ts'
-import type { ActorView } from '../model/mesh-model.ts'
-import { fit, showCount, showRate, visible } from '../output/text.ts'
-import { type Line, span } from './line.ts'
+import type { ActorView } from '../../../cli/model/mesh-model.ts'
+import { fit, showCount, showRate, visible } from '../../../cli/output/text.ts'
+import { type Line, span } from '../../../cli/views/line.ts'
+import { entityRows } from './entity-rows.ts'
 
 /** A longer key or timer name is cut, so that the error beside it stays on the screen. */
 const KEY_COLUMNS = 32
 
 /** An actor's part of each kind of entity that it serves. */
-export function entityLines({ vitals, rates }: ActorView): Line[] {
+export function entityLines(actor: ActorView): Line[] {
   const show = (text: string): string => `'${fit(visible(text), KEY_COLUMNS)}'`
-  return readEntities(vitals ?? {}).flatMap(({ kind, store, active, failingTimers, failures, hotKeys }): Line[] => {
-    const { calls, failed, repeated, timersFired } = rates?.entities.get(kind) ?? {}
+  return entityRows(actor).flatMap(({ kind, store, active, failingTimers, failures, hotKeys, rates }): Line[] => {
+    const { calls, failed, repeated, timersFired } = rates ?? {}
     return [
       [span(`  ${visible(kind)}`, 'strong'), span(` in ${visible(store)}`, 'dim')],
       [

@@ -1,9 +1,9 @@
-import { readHosts } from '../../features/deploy/cli/hosts.ts'
-import { type DeploymentRow, deploymentRows, showState } from '../../features/deploy/deployment-rows.ts'
-import { CommandError } from '../command-error.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
-import { showName, visible } from '../output/text.ts'
-import { type Finding, note, ok, problem, warning } from './finding.ts'
+import { CommandError } from '../../../cli/command-error.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { showName, visible } from '../../../cli/output/text.ts'
+import { type Finding, note, ok, problem, warning } from '../../../cli/views/finding.ts'
+import { type DeploymentRow, deploymentRows, showState } from '../deployment-rows.ts'
+import { readHosts } from './hosts.ts'
 
 const CHECK = 'deployments'
 

@@ -1,6 +1,10 @@
-import { cell, type Line, type Span, span, textOf } from './line.ts'
 import { widthOf } from '../output/text.ts'
-import type { Size } from './screen-data.ts'
+import { cell, type Line, type Span, span, textOf } from './line.ts'
+
+export interface Size {
+  readonly columns: number
+  readonly rows: number
+}
 
 /** A column with a fixed width, so that the layout stays still as values change. */
 export interface GridColumn<T> {

@@ -1,0 +1,55 @@
+import type { MeshModel } from '../../../cli/model/mesh-model.ts'
+import { showName, showTime, visible } from '../../../cli/output/text.ts'
+import { type WatchTab, watchTab } from '../../../cli/views/feature-view.ts'
+import { type GridColumn, type GridRow, numeric } from '../../../cli/views/grid.ts'
+import { span } from '../../../cli/views/line.ts'
+import { shortVersion } from '../../code/format/manifest.ts'
+import { type DeploymentRow, showState } from '../deployment-rows.ts'
+import { DEPLOYMENTS_POLL, deploymentTone } from './deployment-reader.ts'
+
+const COLUMNS: readonly GridColumn<DeploymentRow>[] = [
+  { title: 'DEPLOYMENT', width: 14, rank: 0, cell: ({ name }) => visible(name) },
+  { title: 'HOST', width: 12, rank: 2, cell: ({ host }) => showName(host) },
+  { title: 'STATE', width: 18, rank: 1, cell: (row) => span(showState(row), deploymentTone(row)) },
+  { title: 'VERSION', width: 12, rank: 3, cell: ({ version }) => shortVersion(version ?? '-') },
+  numeric('RESTARTS', { width: 8, rank: 5 }, ({ restarts }) => span(String(restarts), restarts > 0 ? 'bad' : 'plain')),
+  { title: 'LAST ERROR', width: 10, wide: true, rank: 4, cell: ({ problem }) => visible(oneLine(problem ?? '')) },
+]
+
+export const DEPLOYMENT_TAB: WatchTab = watchTab({
+  name: 'deployments',
+  columns: COLUMNS,
+  rows: matchingRows,
+  actorId: ({ actor }) => actor ?? undefined,
+  fullText,
+  whyEmpty,
+})
+
+function matchingRows(model: MeshModel, filter: string): GridRow<DeploymentRow>[] {
+  const wanted = filter.normalize().toLowerCase()
+  return (model.polled(DEPLOYMENTS_POLL)?.rows ?? [])
+    .filter((row) =>
+      [row.name, row.host.name, showState(row), row.version ?? '', ...row.groups].some((text) =>
+        text.normalize().toLowerCase().includes(wanted),
+      ),
+    )
+    .map((row) => ({ key: `${row.host.id} ${row.name}`, value: row }))
+}
+
+/** What does not fit a row. */
+function fullText({ name, host, at, by, previous, problem }: DeploymentRow, now: number): string {
+  const deployed = at === null ? '' : `, deployed by ${by} at ${showTime(at, now).slice(0, -4)}`
+  const before = previous === null ? '' : `, after version ${shortVersion(previous)}`
+  return visible(`${name} on ${host.name}${deployed}${before}${problem === null ? '' : `: ${oneLine(problem)}`}`)
+}
+
+function whyEmpty(model: MeshModel): string {
+  const deployments = model.polled(DEPLOYMENTS_POLL)
+  if (deployments === undefined) return "no host accepts code: see 'greenroom up --allow-code'"
+  const [silent] = deployments.silent
+  return silent === undefined ? 'nothing is deployed' : `${showName(silent.host)} does not say: ${oneLine(silent.why)}`
+}
+
+function oneLine(text: string): string {
+  return text.replaceAll(/\s*\n\s*/g, ' ')
+}
