@@ -17,7 +17,8 @@ let folders: ReturnType<typeof cacheFolders> | undefined
 const writers: ((isComplete: boolean) => void)[] = []
 
 export function caches(): ReturnType<typeof cacheFolders> {
-  return (folders ??= cacheFolders(import.meta.dirname))
+  folders ??= cacheFolders(import.meta.dirname)
+  return folders
 }
 
 /** Also caches every other module, and writes at exit. Only for processes that are ours, or whose user has asked for it. */
@@ -44,9 +45,9 @@ export function saveCompiled(isComplete = true): void {
 export function runCached(source: Buffer, filename: string, name: string): unknown {
   const text = source.toString('latin1')
   release(source)
-  // jest gives each test its own globals, which only eval can reach.
+  // jest gives each test its own globals, which only an indirect eval can reach.
   // oxlint-disable-next-line no-eval
-  if (runInThisContext('globalThis') !== globalThis) return (0, eval)(`${text}\n//# sourceURL=${filename}`)
+  if (runInThisContext('globalThis') !== globalThis) return globalThis.eval(`${text}\n//# sourceURL=${filename}`)
   const { all, writable } = process.env['NODE_DISABLE_COMPILE_CACHE'] ? { all: [] } : caches()
   const file = `${name}-${role}-${cachedDataVersionTag()}`
   const kept = all.reduceRight<Buffer | undefined>((found, folder) => found ?? readCache(folder, file), undefined)
@@ -75,7 +76,10 @@ export function runCached(source: Buffer, filename: string, name: string): unkno
       keepBytecode(true)
     }
     if (isNew) process.getBuiltinModule('node:timers').setTimeout(write, WRITE_AFTER_MS, 0).unref()
-    writers.push((isComplete) => (isComplete || isNew) && write(isComplete ? generation + 1 : 0))
+    writers.push((isComplete) => {
+      if (isComplete) write(generation + 1)
+      else if (isNew) write(0)
+    })
   }
   return script.runInThisContext()
 }

@@ -160,7 +160,12 @@ class Linker {
 /** Asks Node's own resolver. Only a hook can choose the importer, so this needs a process of its own. */
 function resolveFrom(parentURL: string, specifier: string): { readonly url: string; readonly format?: unknown } {
   let found = { url: '' }
-  const hooks = registerHooks({ resolve: (_, context, next) => (found = next(specifier, { ...context, parentURL })) })
+  const hooks = registerHooks({
+    resolve: (_, context, next) => {
+      found = next(specifier, { ...context, parentURL })
+      return found
+    },
+  })
   try {
     import.meta.resolve(specifier)
     return found

@@ -1,26 +1,15 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
-import { execute } from '../support/installed.ts'
-import { writeFiles } from './support/workspace.ts'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { writeFiles } from '../../package/support/workspace.ts'
+import { execute } from '../../support/installed.ts'
+import type { Outcome } from './fixtures/link-samples.ts'
 
-const LINKER = new URL('../../startup/bundle/link-packages.ts', import.meta.url).href
-const LINKED = `import { linkPackages } from '${LINKER}'
-const script = (0, eval)(linkPackages(import.meta.dirname, { a: ['result'] }, false))
-console.log(JSON.stringify(await script().a().result))`
-const NATIVE = `console.log(JSON.stringify(await (await import('a')).result))`
+type Files = Record<string, string>
 
-/** Installs these files as the package `a`, and returns a function that runs a program beside it. */
-async function install(files: Record<string, string>): Promise<(program: string) => Promise<string>> {
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'greenroom-link-')))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  await writeFiles(folder, { 'linked.mjs': LINKED, 'native.mjs': NATIVE })
-  await writeFiles(join(folder, 'node_modules/a'), { 'package.json': '{"type":"module","exports":"./a.js"}', ...files })
-  return async (program) => await execute(process.execPath, [program], folder)
-}
-
-test.each<[string, Record<string, string>]>([
+/** Packages whose `a.js` exports a `result`. */
+const LINKABLE: [subject: string, files: Files][] = [
   [
     'a binding that changes',
     {
@@ -62,19 +51,41 @@ test.each<[string, Record<string, string>]>([
         '#!/bin/x\nconst é = `  /* 😀 */\n  ${1 /* a\n */}  // b`\nexport const result = [é, /  ü/.test("  ü")] // c',
     },
   ],
-])('linked modules act as in Node with %s', async (_, files) => {
-  const run = await install(files)
-  expect(await run('linked.mjs')).toBe(await run('native.mjs'))
-})
+]
 
-test.each([
+/** The code of `a.js`, beside a `b.js` whose export `n` changes. */
+const REFUSED: [code: string, reason: string][] = [
   ['export const result = await 1', 'top-level await'],
   ['export const result = import.meta.dirname', 'import.meta'],
   ['export const result = (name) => import(name)', 'import(name)'],
   ['export const result = String.raw`é`', 'outside ASCII'],
   [`export { missing as result } from './b.js'`, 'does not export missing'],
   [`import { n } from './b.js'\nexport const result = (n) => n`, 'SyntaxError'],
-])('the linker refuses %s', async (code, reason) => {
-  const run = await install({ 'a.js': code, 'b.js': 'export let n = 0\nexport function add() { n++ }' })
-  await expect(run('linked.mjs')).rejects.toThrow(reason)
+]
+
+const folder = realpathSync(mkdtempSync(join(tmpdir(), 'greenroom-link-')))
+const outcomes = new Map<string, Outcome>()
+
+// The linker hooks Node's resolver, so it needs a process of its own. One serves all samples.
+beforeAll(async () => {
+  const changing = 'export let n = 0\nexport function add() { n++ }'
+  const samples = [...LINKABLE, ...REFUSED.map(([code]) => [code, { 'a.js': code, 'b.js': changing }] as const)]
+  const projects = samples.map((_, index) => join(folder, String(index)))
+  const manifest = { 'package.json': '{"type":"module","exports":"./a.js"}' }
+  for (const [index, [, files]] of samples.entries())
+    await writeFiles(join(projects[index]!, 'node_modules/a'), { ...manifest, ...files })
+  const program = join(import.meta.dirname, 'fixtures/link-samples.ts')
+  const results = JSON.parse(await execute(process.execPath, [program, ...projects], folder)) as Outcome[]
+  for (const [index, [name]] of samples.entries()) outcomes.set(name, results[index]!)
+})
+afterAll(() => rmSync(folder, { recursive: true }))
+
+test.each(LINKABLE)('linked modules act as in Node with %s', (subject) => {
+  const { native } = outcomes.get(subject)!
+  expect(native).toBeDefined()
+  expect(outcomes.get(subject)).toEqual({ linked: native, native })
+})
+
+test.each(REFUSED)('the linker refuses %s', (code, reason) => {
+  expect(outcomes.get(code)).toEqual({ refusal: expect.stringContaining(reason) })
 })
