@@ -1,0 +1,84 @@
+// Shipping and deploying between this build and the releases, as compiled packages.
+import { join } from 'node:path'
+import { beforeAll, describe, expect, test } from 'vitest'
+import { GREENROOM_VERSION } from '../../node/system/version.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { INSTALL_MS } from '../support/installed.ts'
+import { releasesSince } from '../support/released.ts'
+import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { BankMachine } from './support/bank-machine.ts'
+import { asPackage, type Build } from './support/builds.ts'
+
+const runtime = useRuntimeDir()
+expectNothingLeft()
+
+const SHIPPER = `
+import { openPool, run } from 'greenroom'
+import { about, bank } from './bank.js'
+const ask = (pool) => pool.run(about)
+if (import.meta.main)
+  await run(async () => console.log(JSON.stringify(await openPool({ modules: [bank], on: 'alpha', size: 1 }, ask))))
+`
+
+describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }, (release) => {
+  const builds = new Map<string, Build>()
+  beforeAll(async () => {
+    builds.set(release, await asPackage(release))
+    builds.set(GREENROOM_VERSION, await asPackage())
+  }, INSTALL_MS)
+  const machine = (name: string, version: string): BankMachine =>
+    new BankMachine(join(runtime.path, name), builds.get(version)!)
+
+  test.each([
+    { ofLaptop: GREENROOM_VERSION, ofHost: release },
+    { ofLaptop: release, ofHost: GREENROOM_VERSION },
+  ])('$ofLaptop ships, deploys, rolls back and undeploys on a host of $ofHost', async ({ ofLaptop, ofHost }) => {
+    const laptop = machine('laptop', ofLaptop)
+    const host = machine('alpha', ofHost)
+    await using root = await host.up('alpha')
+    await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
+
+    laptop.writeBank('shipped')
+    laptop.write('main.js', SHIPPER)
+    expect(JSON.parse(await laptop.greenroom('run', '--ship', 'main.js'))).toEqual({
+      edition: 'shipped',
+      release: ofHost,
+    })
+
+    await laptop.greenroom('deploy', 'bank.js', '--on', 'alpha')
+    laptop.writeBank('edited')
+    await laptop.greenroom('deploy', 'bank.js')
+    expect(await laptop.call('bank#about')).toEqual({ edition: 'edited', release: ofHost })
+    await laptop.greenroom('deploy', 'bank', '--rollback')
+    expect(await laptop.call('bank#about')).toEqual({ edition: 'shipped', release: ofHost })
+    await laptop.greenroom('undeploy', 'bank')
+    expect(await laptop.deployments()).toEqual([])
+  })
+
+  test('an upgraded host keeps its deployment, the settings and the previous version', async () => {
+    const host = machine('alpha', release)
+    let before: unknown
+    const recorded = async (): Promise<unknown> =>
+      (await host.deployments()).map(({ name, version, groups }) => ({ name, version, groups }))
+    {
+      await using _root = await host.up('alpha')
+      await host.greenroom('deploy', 'bank.js', '--on', 'alpha', '--group', 'banks')
+      host.writeBank('two')
+      await host.greenroom('deploy', 'bank.js')
+      before = await recorded()
+    }
+    host.install(builds.get(GREENROOM_VERSION)!)
+    host.writeBank('three')
+
+    await using _root = await host.up('alpha')
+    await host.untilRunning()
+    expect(await recorded()).toEqual(before)
+    expect(await host.call('bank#about')).toEqual({ edition: 'two', release: GREENROOM_VERSION })
+    await host.greenroom('deploy', 'bank', '--rollback')
+    expect(await host.call('bank#about')).toEqual({ edition: 'one', release: GREENROOM_VERSION })
+    await host.greenroom('deploy', 'bank.js')
+    expect(await host.call('bank#about')).toEqual({ edition: 'three', release: GREENROOM_VERSION })
+    expect(await host.deployments()).toMatchObject([{ groups: ['banks'] }])
+    expect(await host.greenroom('history')).toMatch(/(deployed .*bank[^]*){4}/)
+  })
+})

@@ -1,0 +1,157 @@
+// Entities and their stores between this build and the releases, as compiled packages.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { eventually } from '../support/eventually.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { INSTALL_MS } from '../support/installed.ts'
+import { type Postgres, startPostgres, whyNoPostgres } from '../support/postgres.ts'
+import type { Program } from '../support/program.ts'
+import { releasesSince } from '../support/released.ts'
+import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { BankMachine, outputOf, stop } from './support/bank-machine.ts'
+import { asPackage, type Build } from './support/builds.ts'
+
+const runtime = useRuntimeDir()
+expectNothingLeft()
+
+const MEMBER = `
+import { run, sleep } from 'greenroom'
+import { accounts } from './bank.js'
+const [name, store] = process.argv.slice(2)
+async function main() {
+  console.log('serving')
+  await sleep(600_000)
+}
+await run(main, { name, store, modules: [accounts], profile: 'lan' })
+`
+
+const CALLER = `
+import { run, waitForActor } from 'greenroom'
+import { accounts, read, servedBy } from './bank.js'
+const [key, ...names] = process.argv.slice(2)
+async function main() {
+  const [first, second] = await Promise.all(names.map((name) => waitForActor(name)))
+  const inTurn = []
+  for (const member of [first, second, first, second]) inTurn.push(await member.call('account#deposit', key, 1))
+
+  const repeated = []
+  for (const member of [first, second]) repeated.push(await member.call('account#deposit', { key, id: 'order' }, 10))
+
+  const outer = { key: key + ' outer', id: 'forward' }
+  const failure = await first.call('account#forward', outer, key, 100, first.name).catch((error) => error.cause.message)
+  const nested = await second.call('account#forward', outer, key, 100, first.name)
+
+  await Promise.all([first, second].flatMap((member) => Array.from({ length: 20 }, () => member.call('account#deposit', key, 1))))
+  const servers = await Promise.all(Array.from({ length: 40 }, (_, n) => accounts.get('key ' + n).run(servedBy)))
+  const state = await accounts.get(key).run(read)
+  console.log(JSON.stringify({ inTurn, repeated, failure, nested, state, servers: [...new Set(servers)].sort() }))
+}
+await run(main, { profile: 'lan' })
+`
+
+const ORDER = { key: 'ada', id: 'order-1' }
+const ADA =
+  "{ cents: 5, notes: Map(1) { 2001-09-09T01:46:40.000Z => [ 1180591620717411303424n, -0, Uint8Array(2) [ 0, 255 ], 'é😀' ] } }"
+
+let postgres: Postgres | undefined
+beforeAll(async () => {
+  if (whyNoPostgres() === undefined) postgres = await startPostgres()
+})
+afterAll(async () => await postgres?.[Symbol.asyncDispose]())
+
+async function newStore(kind: string, name: string): Promise<string> {
+  return kind === 'SQLite' ? `sqlite:${join(runtime.path, `${name}.db`)}` : await postgres!.newDatabase()
+}
+
+async function startMember(
+  machine: BankMachine,
+  name: string,
+  store: string,
+  env: Record<string, string> = {},
+): Promise<AsyncDisposable> {
+  const member: Program = await machine.start(machine.write('member.js', MEMBER), [name, store], env)
+  await member.waitForLine('serving', 30_000)
+  return { [Symbol.asyncDispose]: async () => await stop(member) }
+}
+
+/** Leaves states, a receipt, a timer and a send in a store. The last two fall due, but cannot succeed yet. */
+async function fill(machine: BankMachine, store: string): Promise<void> {
+  await using _member = await startMember(machine, 'bank', store, { NO_BONUS: '1' })
+  await machine.call('account#deposit', ORDER, 5)
+  await machine.greenroom('call', 'bank', 'account#annotate', 'ada')
+  await machine.greenroom('call', 'bank', 'account#depositLater', 'bob', '0', '20')
+  await machine.greenroom('call', 'bank', 'account#sendBonus', 'ada', '"bob"', '300')
+}
+
+async function expectWhole(machine: BankMachine, store: string): Promise<void> {
+  await using _member = await startMember(machine, 'bank', store)
+  expect(await machine.call('account#deposit', ORDER, 5)).toBe(5)
+  expect(await machine.call('account#read', 'ada')).toBe(ADA)
+  const hasBonuses = async (): Promise<boolean> => (await machine.call('account#read', 'bob')) === '{ cents: 320 }'
+  await eventually('the timer and the send have run', hasBonuses, 30_000)
+}
+
+/** Returns the file's path. */
+async function exportTo(name: string, machine: BankMachine, store: string): Promise<string> {
+  const file = join(runtime.path, name)
+  await machine.greenroom('entities', 'export', file, '--store', store)
+  return file
+}
+
+describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }, (release) => {
+  let released: Build
+  let current: Build
+  beforeAll(async () => {
+    released = await asPackage(release)
+    current = await asPackage()
+  }, INSTALL_MS)
+
+  describe.each(['SQLite', 'PostgreSQL'])('on %s', (kind) => {
+    const reason = kind === 'PostgreSQL' ? whyNoPostgres() : undefined
+
+    test('a member of each build serves one store, and each build calls both', async ({ skip }) => {
+      skip(reason !== undefined, reason)
+      const store = await newStore(kind, 'shared')
+      const older = new BankMachine(join(runtime.path, 'old'), released)
+      const newer = new BankMachine(join(runtime.path, 'new'), current)
+      await using root = await older.up('alpha')
+      await newer.greenroom('join', await older.greenroom('invite', '--address', root.address))
+      await using _old = await startMember(older, 'old', store)
+      await using _new = await startMember(newer, 'new', store)
+
+      for (const [machine, ...args] of [
+        [older, 'ada', 'new', 'old'],
+        [newer, 'bob', 'old', 'new'],
+      ] as const) {
+        const caller = await machine.start(machine.write('caller.js', CALLER), args)
+        expect(JSON.parse(await outputOf(caller))).toEqual({
+          inTurn: [1, 2, 3, 4],
+          repeated: [14, 14],
+          failure: 'failed after the inner call',
+          nested: 114,
+          state: '{ cents: 154 }',
+          servers: ['new', 'old'],
+        })
+      }
+    })
+
+    test('its store and its export open whole in this build', async ({ skip }) => {
+      skip(reason !== undefined, reason)
+      const store = await newStore(kind, 'written')
+      const machine = new BankMachine(runtime.path, released)
+      await fill(machine, store)
+      const theirs = await exportTo('theirs.jsonl', machine, store)
+      expect(readFileSync(theirs, 'utf8')).toMatch(/"type":"end","entities":[1-9],"timers":2,"receipts":[1-9]/)
+
+      machine.install(current)
+      const ours = await exportTo('ours.jsonl', machine, store)
+      expect(readFileSync(ours, 'utf8')).toBe(readFileSync(theirs, 'utf8'))
+      await expectWhole(machine, store)
+
+      const imported = await newStore(kind, 'imported')
+      await machine.greenroom('entities', 'import', theirs, '--store', imported)
+      await expectWhole(machine, imported)
+    })
+  })
+})

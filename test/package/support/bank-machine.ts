@@ -1,0 +1,143 @@
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect } from 'vitest'
+import type { DeploymentRow } from '../../../features/deploy/deployment-rows.ts'
+import { eventually } from '../../support/eventually.ts'
+import { type Program, startProgram } from '../../support/program.ts'
+import type { Build } from './builds.ts'
+
+const STEP_MS = 30_000
+
+/** Accounts with every kind of stored row, and a function that tells which code runs on which release. */
+const bank = (edition: string): string => `
+const { currentActor, entity, expose, readVitals } = greenroom
+
+export async function about() {
+  return { edition: '${edition}', release: (await readVitals()).versions.greenroom }
+}
+export function deposit(self, cents) {
+  self.state.cents += cents
+  return self.state.cents
+}
+export function annotate(self) {
+  self.state.notes = new Map([[new Date(1e12), [2n ** 70n, -0, new Uint8Array([0, 255]), 'é😀']]])
+}
+export function read(self) {
+  return process.getBuiltinModule('node:util').inspect(self.state, { depth: null, breakLength: Infinity, compact: true })
+}
+export function servedBy() {
+  return currentActor().name
+}
+export function depositLater(self, ms, cents) {
+  self.setTimer('later', ms, bonus, cents)
+}
+/** Fails, and so stays in the store, while the member has NO_BONUS set. */
+export function bonus(self, cents) {
+  if (process.env.NO_BONUS) throw new Error('no bonus yet')
+  deposit(self, cents)
+}
+export function sendBonus(self, to, cents) {
+  self.send(accounts.get(to), bonus, cents)
+}
+/** The inner call commits even if this one then fails. */
+export async function forward(self, to, cents, failOn) {
+  const result = await accounts.get(to).run(deposit, cents)
+  if (currentActor().name === failOn) throw new Error('failed after the inner call')
+  return result
+}
+const functions = { deposit, annotate, read, servedBy, depositLater, bonus, sendBonus, forward }
+export const accounts = entity(import.meta, 'account', functions, { initial: () => ({ cents: 0 }) })
+export const bank = expose(import.meta, { about }, 'bank')
+`
+
+/** A machine of the mesh `studio` with one build installed, and a project that has `bank.js`. */
+export class BankMachine {
+  readonly #project: string
+  readonly #env: Record<string, string>
+  #build: Build
+
+  constructor(home: string, build: Build) {
+    this.#project = join(home, 'project')
+    this.#build = build
+    this.#env = { GREENROOM_MESH: 'studio', XDG_RUNTIME_DIR: join(home, 'run'), XDG_STATE_HOME: join(home, 'state') }
+    mkdirSync(join(home, 'run'), { recursive: true, mode: 0o700 })
+    mkdirSync(join(this.#project, 'node_modules'), { recursive: true })
+    this.write('package.json', '{ "name": "bank", "type": "module" }')
+    this.install(build)
+    this.writeBank('one')
+  }
+
+  /** Replaces the installed build, and keeps every file that it has written. */
+  install(build: Build): void {
+    const link = join(this.#project, 'node_modules/greenroom')
+    rmSync(link, { force: true })
+    symlinkSync(build.folder, link)
+    this.#build = build
+  }
+
+  /** Returns the file's path. */
+  write(name: string, text: string): string {
+    const file = join(this.#project, name)
+    writeFileSync(file, text)
+    return file
+  }
+
+  writeBank(edition: string): void {
+    // Sources differ by host, and a computed import is not shipped.
+    const header =
+      this.#build.library === 'greenroom'
+        ? "import * as greenroom from 'greenroom'"
+        : 'const greenroom = await import(process.env.BANK_LIBRARY)'
+    this.write('bank.js', header + bank(edition))
+  }
+
+  /** Starts a file of the project, or the command. */
+  async start(file: string, args: readonly string[], env: Record<string, string> = {}): Promise<Program> {
+    return await startProgram(file, {
+      args,
+      cwd: this.#project,
+      fromModules: true,
+      env: { ...this.#env, BANK_LIBRARY: this.#build.library, ...env },
+    })
+  }
+
+  /** Runs a command that must succeed, and returns its stdout. */
+  async greenroom(...args: string[]): Promise<string> {
+    return await outputOf(await this.start(this.#build.command, args))
+  }
+
+  /** Calls a function of the actor `bank`. */
+  async call(id: string, ...args: unknown[]): Promise<unknown> {
+    const output = await this.greenroom('call', 'bank', id, ...args.map((one) => JSON.stringify(one)), '--json')
+    return JSON.parse(output)
+  }
+
+  /** Starts the resident root, which takes shipped code. Disposal stops it as a service manager does. */
+  async up(name: string, env: Record<string, string> = {}): Promise<AsyncDisposable & { readonly address: string }> {
+    const flags = ['--name', name, '--listen', '127.0.0.1:0', '--profile', 'lan', '--allow-code', '--json']
+    const root = await this.start(this.#build.command, ['up', ...flags], env)
+    await root.waitForLine(/^(\{.*)?\}$/, STEP_MS)
+    const { addresses } = JSON.parse(root.stdout.join('\n')) as { addresses: string[] }
+    return { address: addresses[0]!, [Symbol.asyncDispose]: async () => await stop(root) }
+  }
+
+  async deployments(): Promise<DeploymentRow[]> {
+    return JSON.parse(await this.greenroom('deployments', '--json')) as DeploymentRow[]
+  }
+
+  async untilRunning(): Promise<void> {
+    await eventually('the deployment runs', async () => (await this.deployments())[0]?.state === 'running', STEP_MS)
+  }
+}
+
+/** The stdout of a program that must succeed. */
+export async function outputOf(program: Program): Promise<string> {
+  const { code } = await program.waitForExit(STEP_MS)
+  expect(code, program.stderr.join('\n')).toBe(0)
+  return program.stdout.join('\n')
+}
+
+export async function stop(program: Program): Promise<void> {
+  program.kill('SIGTERM')
+  await program.waitForExit(STEP_MS)
+}
