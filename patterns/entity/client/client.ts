@@ -52,7 +52,10 @@ export class EntityClient {
 
   membersOf(kind: string): KindMembers {
     let members = this.#members.get(kind)
-    if (members === undefined) this.#members.set(kind, (members = new KindMembers(this.#runtime, this.#routers, kind)))
+    if (members === undefined) {
+      members = new KindMembers(this.#runtime, this.#routers, kind)
+      this.#members.set(kind, members)
+    }
     return members
   }
 
@@ -66,7 +69,10 @@ export class EntityClient {
     const members = this.membersOf(kind)
     const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `calling ${functionId}`)
     const attempts = new Attempts(members, functionId, key, scope)
-    let [round, expires, isRepeat] = [0, 0, false]
+    // host/calls.ts explains how rounds and repeats make a call commit once.
+    let round = 0
+    let expires = 0
+    let isRepeat = false
     parent?.waits.push(path)
     try {
       // A nested call commits by itself, so it must not follow from a state that may yet be refused.
@@ -86,8 +92,10 @@ export class EntityClient {
           continue
         }
         if (isAnswer(reply)) return reply[0]
-        if (reply?.code === 'SPENT') [round, isRepeat] = [round + 1, false]
-        else if (reply?.code === 'STALE') await attempts.pause()
+        if (reply?.code === 'SPENT') {
+          round += 1
+          isRepeat = false
+        } else if (reply?.code === 'STALE') await attempts.pause()
         else if (reply?.code === 'EXPIRED') {
           this.#purged = Math.max(this.#purged, reply.purged ?? 0)
           // Its receipt may have been purged, so another attempt could commit a second time.
@@ -135,7 +143,11 @@ export class EntityClient {
       for (;;) {
         await changed.until(() => newest !== undefined || end !== undefined)
         if (end !== undefined && !('error' in end)) return
-        if (newest === undefined || scope.cancelled) throw (await following, end?.error)
+        if (newest === undefined || scope.cancelled) {
+          // A cancel ends the stream too, which sets the error.
+          await following
+          throw end?.error
+        }
         const [state] = newest
         newest = undefined
         yield state
@@ -191,7 +203,8 @@ export class EntityClient {
         let end: Refusal | undefined
         try {
           while (end === undefined) {
-            const { done, value } = await members.whileAnswering(member, (reading = stream.next()))
+            reading = stream.next()
+            const { done, value } = await members.whileAnswering(member, reading)
             reading = undefined
             const reply = value as Reply
             if (done === true) break

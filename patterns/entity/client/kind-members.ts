@@ -113,7 +113,8 @@ export class KindMembers {
     const { drain, discovery, self } = this.#runtime
     const record = drain.hasBegun ? discovery.state.registry.get(self.id) : undefined
     if (record?.modules.some((name) => groupOf(name) === this.#group) !== true) return []
-    return [(this.#self ??= Object.assign(new Member(this.#runtime, record), { isRegistered: true }))]
+    this.#self ??= Object.assign(new Member(this.#runtime, record), { isRegistered: true })
+    return [this.#self]
   }
 
   async #probeUntilAnswered(member: Member): Promise<void> {

@@ -104,7 +104,8 @@ export class Commits {
   ): Promise<Refusal | undefined> {
     // Until the store has answered, the row must not reach the cache.
     if (activation.pending === undefined) activation.users += 1
-    const pending = (activation.pending ??= new Pending())
+    activation.pending ??= new Pending()
+    const { pending } = activation
     if (changes !== undefined) {
       activation.row!.state = changes.state
       activation.row!.version = changes.version
@@ -113,7 +114,8 @@ export class Commits {
     pending.receipts.push(...receipts)
     this.#dirty.add(activation)
     if (!this.#isRunning) void this.#run()
-    return (activation.settled = pending.outcome.promise)
+    activation.settled = pending.outcome.promise
+    return activation.settled
   }
 
   async idle(): Promise<void> {
@@ -141,7 +143,8 @@ export class Commits {
         }
         // Later calls have built on the lost state.
         const later = activation.pending
-        activation.row = activation.pending = undefined
+        activation.row = undefined
+        activation.pending = undefined
         this.#dirty.delete(activation)
         this.#settle(activation, pending, refusal)
         if (later !== undefined) this.#settle(activation, later, STALE)
@@ -162,7 +165,8 @@ export class Commits {
       bytes += write.state?.byteLength ?? 0
       for (const { result } of write.receipts) bytes += result.byteLength
       for (const { body } of write.setTimers) bytes += body.byteLength
-      if (batch.push({ activation, pending, write }) === MAX_BATCH_KEYS || bytes > MAX_BATCH_BYTES) break
+      batch.push({ activation, pending, write })
+      if (batch.length === MAX_BATCH_KEYS || bytes > MAX_BATCH_BYTES) break
     }
     return batch
   }

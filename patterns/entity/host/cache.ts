@@ -1,3 +1,6 @@
+import { fromBytes } from '../store/format.ts'
+import type { StoreResult } from '../store/store.ts'
+
 /** The memory for idle entities in one member. Others are read from the store again. @limit Entities */
 export const ENTITY_CACHE_BYTES = 64 * 1024 * 1024
 /** What a map entry and its two strings take beside their characters. */
@@ -10,6 +13,10 @@ export interface Row {
   version: number
   /** Packed. It may be newer than `rev`. */
   state: string | undefined
+}
+
+export function rowOf({ rev, version, state }: StoreResult): Row {
+  return { rev, version, state: state && fromBytes(state) }
 }
 
 /** Keeps each idle entity as one string. Two generations bound the memory without a list. */

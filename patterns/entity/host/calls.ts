@@ -1,42 +1,55 @@
-import { fromBytes, pack, toBytes, unpack } from '../store/format.ts'
-import type { Store, StoredReceipt, StoreResult, StoreWrite, TimerEntry } from '../store/store.ts'
+// Why a call commits at most once, although its function may run several times and on several members.
+//
+// Routing and the lock of each key only make conflicts rare. Two members can serve one key for a while, and an attempt
+// that its caller has given up on can still be running. Safety comes from the store alone. It applies a call's state,
+// timers, sends and receipts as one write, and refuses that write in three cases:
+//
+// 1. The row's revision is not the one that the function saw. So no call builds on an old state, and a member may run
+//    on a cached row. A call that fails or changes nothing has its revision checked too. The member replies only after
+//    the store has answered. After a refusal it drops the row and replies STALE, and the caller tries again.
+// 2. One of the receipts exists. The attempts of a call are grouped into rounds, and those of a round write the same
+//    receipt, so at most one of them commits. A caller that does not know how an attempt ended marks the next ones as
+//    repeats. A repeat looks for the receipt first, and replies with the result in it.
+// 3. One of the receipts expires no later than the newest one that was purged. So a purge cannot let a late attempt in.
+//    A repeat then gets EXPIRED, and the call fails, because nobody can tell any more whether it has committed.
+//
+// A repeat that fails or changes nothing writes an empty receipt. Otherwise an earlier attempt could commit after the
+// caller has had that answer. An attempt that finds an empty receipt replies SPENT: the round has changed nothing and
+// never will, so the caller can safely begin the next one (client/client.ts).
+//
+// A call with an idempotency id keeps its result in a second receipt, which all calls with that id share. A nested call
+// commits by itself. Its id is derived from the outer call (turn.ts), so a second run of the outer function that makes
+// the same call finds the first one's result.
+//
+// A timer or send has no receipt. It runs only if the load finds it still due. Its write removes it and changes the
+// row's revision, so case 1 refuses a second member that has loaded it too.
+//
+// The lock is released before the commit, so that the calls of one key can share a write. A call may therefore see
+// changes that are not durable yet. If the store refuses those, it gets STALE as well (batches.ts).
 import { pause } from '../../../node/async/wait-at-most.ts'
-import { InvalidArgument, NotExposed } from '../../../node/errors/errors.ts'
+import { NotExposed } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
-import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
-import { now, wallTime } from '../../../node/scopes/clock.ts'
-import { decode } from '../../../rpc/codec/codec.ts'
+import { wallTime } from '../../../node/scopes/clock.ts'
 import type { Kind } from '../kind.ts'
 import type { Refusal, Reply } from '../protocol.ts'
-import { Turn, type TurnCall } from '../turn.ts'
+import { fromBytes, pack, unpack } from '../store/format.ts'
+import type { Store, StoredTimer, StoreResult, StoreWrite, TimerEntry } from '../store/store.ts'
 import { Activation, Commits, Loads, STALE, storeRefusal } from './batches.ts'
-import { IdleCache, type Row } from './cache.ts'
-import { type Changes, checkSize, refuseNewer, stateOf, Transaction } from './transaction.ts'
-
-const NO_BYTES = new Uint8Array()
-const SPENT: Refusal = { code: 'SPENT', message: 'an earlier attempt has ended without a change' }
-
-type Receipt = Omit<StoredReceipt, 'result'>
-
-/** A call, or a timer that is due. */
-export interface Call extends TurnCall {
-  readonly kind: Kind
-  readonly key: string
-  readonly args: readonly unknown[]
-  /** The receipt of its round, and that of its idempotency id. A timer has neither. */
-  readonly receipt?: Receipt
-  readonly idReceipt?: Receipt | undefined
-  readonly isRepeat?: boolean
-  /** Its function and arguments come from the store. */
-  readonly timer?: TimerEntry
-}
+import { IdleCache, rowOf } from './cache.ts'
+import type { Call } from './call.ts'
+import { FunctionRun } from './function-run.ts'
+import { receiptsToWrite, replyFromReceipts, SPENT } from './receipts.ts'
+import { refuseNewer, stateOf } from './transaction.ts'
 
 interface Outcome {
-  readonly reply?: Reply
-  readonly failure?: { readonly error: unknown }
-  /** Settles when the outcome may be told. */
+  readonly reply?: Reply | undefined
+  readonly failure?: { readonly error: unknown } | undefined
+  /** The store's answer, which the caller must wait for. A refusal replaces the reply or the failure. */
   readonly settled?: Promise<Refusal | undefined>
 }
+
+/** What the store has for a call. Only a repeat with an idempotency id needs a separate load for its round's receipt. */
+type Found = readonly [ofRound: StoreResult | undefined, loaded: StoreResult]
 
 export interface CallsOptions {
   readonly store: Store
@@ -47,7 +60,7 @@ export interface CallsOptions {
   readonly findCycle: (call: Call) => Promise<never>
 }
 
-/** Runs the calls of each key in turn, as transactions. Only the store's checks make them safe. */
+/** Runs the calls of each key in turn, as transactions. */
 export class Calls {
   readonly active = new Map<string, Activation>()
   readonly cache = new IdleCache()
@@ -64,10 +77,7 @@ export class Calls {
   /** Resolves when the outcome is durable. A timer that is no longer due gets `SPENT`. @throws what the function threw */
   async serve(call: Call): Promise<Reply> {
     const scope = currentScope()
-    let activation = this.active.get(call.path)
-    if (activation === undefined)
-      this.active.set(call.path, (activation = new Activation(call.path, this.cache.take(call.path))))
-    activation.users += 1
+    const activation = this.#activate(call.path)
     try {
       const waiting = call.chain.length === 0 ? activation.lock.acquire(scope) : this.#acquireNested(activation, call)
       if (waiting !== undefined) await waiting
@@ -77,9 +87,12 @@ export class Calls {
       } finally {
         activation.lock.release()
       }
-      const refusal = outcome.settled && (await untilCancelled(scope, outcome.settled))
-      if (refusal === undefined && outcome.failure !== undefined) throw outcome.failure.error
-      return refusal ?? outcome.reply!
+      if (outcome.settled !== undefined) {
+        const refusal = await untilCancelled(scope, outcome.settled)
+        if (refusal !== undefined) return refusal
+      }
+      if (outcome.failure !== undefined) throw outcome.failure.error
+      return outcome.reply!
     } finally {
       this.#release(activation)
     }
@@ -106,132 +119,135 @@ export class Calls {
       })
   }
 
+  /** Runs a call that holds its key's lock, and queues its commit. A synchronous function on a known row awaits nothing. */
   async #takeTurn(activation: Activation, asked: Call, scope: CancelScope): Promise<Outcome> {
-    let call = asked
-    const needsLookUp = call.isRepeat === true || call.idReceipt !== undefined || call.timer !== undefined
-    // An async function can act on the world, so it sees only durable state.
-    if (activation.settled !== undefined && (needsLookUp || isAsync(call.kind.functions.get(call.name)!)))
-      await untilCancelled(scope, activation.settled)
-    if (activation.row === undefined || needsLookUp) {
-      const found = await this.#load(activation, call, scope)
-      if (!('path' in found)) return { reply: found }
-      call = found
-    }
+    if (activation.settled !== undefined && needsDurableState(asked)) await untilCancelled(scope, activation.settled)
+
+    const needsLoad = activation.row === undefined || needsLookUp(asked)
+    const call = needsLoad ? await this.#load(activation, asked, scope) : asked
+    if (isReply(call)) return { reply: call }
     scope.throwIfCancelled()
-    const row = activation.row!
-    const refusal = refuseNewer(call.kind, call.path, row.version)
-    if (refusal !== undefined) {
-      // The row may be deleted or restored meanwhile.
-      activation.row = activation.settled === undefined ? undefined : row
-      return { reply: refusal }
-    }
-    const turn = (activation.turn = new Turn(scope, call, activation.settled?.then(requireDurable)))
-    turn.isDurable?.catch(() => {})
-    let changes: Changes | undefined
-    let result: Uint8Array | undefined
-    let outcome: Outcome
+
+    const refusal = refuseNewerRow(activation, call)
+    if (refusal !== undefined) return { reply: refusal }
+
+    const run = new FunctionRun(activation, call, scope)
     try {
-      const self = new Transaction(call.kind, call.key, row, turn, this.#options.checkTarget)
-      let value = turn.run(call.kind.functions.get(call.name)!, self, ...call.args)
-      if (isThenable(value)) value = await value
+      const returned = run.start(this.#options.checkTarget)
+      const value = isThenable(returned) ? await returned : returned
       // A function that blocks past its deadline gives the timer no chance.
-      if (now() >= turn.deadline) await pause(1, { scopes: [scope] })
-      turn.throwIfCancelled()
-      if (turn.waits.length > 0) throw unawaitedCall(call, turn.waits[0]!)
-      const changed = Transaction.changesOf(self, call.timer?.name)
-      if (call.receipt !== undefined && (changed !== undefined || call.idReceipt !== undefined))
-        result = toBytes(checkSize(pack(value, 'result'), `the result of ${call.name}`, 'read it in another call'))
-      changes = changed
-      outcome = { reply: [value] }
+      if (run.isPastDeadline) await pause(1, { scopes: [scope] })
+      run.succeed(value)
     } catch (error) {
-      scope.throwIfCancelled()
-      // The caller would take a cancel for this member's end, and repeat the call.
-      const isCancel = isAnyCancellationError(error)
-      outcome = { failure: { error: isCancel ? new Error(`${call.name} was cancelled`, { cause: error }) : error } }
+      run.fail(error)
     } finally {
-      turn.hasEnded = true
-      if (turn.waits.length > 0) turn.cancel(`${call.name} has ended`)
-      turn.close()
-      activation.turn = undefined
+      run.end()
     }
-    if (activation.row !== row) return { reply: STALE }
-    return { ...outcome, settled: this.commits.add(activation, changes, receiptsOf(call, result)) }
+    return this.#queueCommit(activation, run)
   }
 
-  /** Reads the row. Returns the call to run, or its reply if it must not run. */
+  #queueCommit(activation: Activation, { call, row, reply, failure, changes, result }: FunctionRun): Outcome {
+    // The store has refused an earlier call's changes while the function ran on them.
+    if (activation.row !== row) return { reply: STALE }
+    const settled = this.commits.add(activation, changes, receiptsToWrite(call, result))
+    return { reply, failure, settled }
+  }
+
+  /** Brings the activation's row up to date. Returns the call to run, or its reply if it must not run. */
   async #load(activation: Activation, call: Call, scope: CancelScope): Promise<Call | Reply> {
-    const { path, receipt, idReceipt, timer } = call
     const known = activation.row
     const knownRev = known?.state === undefined ? undefined : known.rev
-    let loaded: StoreResult, ofId: StoreResult | undefined
+    let found: Found
     try {
-      const id = call.isRepeat === true ? receipt!.id : undefined
-      // The second load holds the row, so that it is not older than a receipt that was not found.
-      const [first, second] = await untilCancelled(
-        scope,
-        Promise.all([
-          idReceipt && id !== undefined ? this.loads.load({ path, id, knownRev }) : undefined,
-          this.loads.load({ path, id: idReceipt?.id ?? id, timer: timer?.name, knownRev }),
-        ]),
-      )
-      ;[loaded, ofId] = [second, first]
+      found = await untilCancelled(scope, this.#read(call, knownRev))
     } catch (error) {
       scope.throwIfCancelled()
       return storeRefusal(error)
     }
-    const row: Row = loaded.rev === knownRev ? known! : rowOf(loaded)
-    activation.row = row
-    if (loaded.receipt !== undefined && loaded.receipt.byteLength > 0) return [decode(loaded.receipt)]
-    if (loaded.receipt !== undefined || ofId?.receipt !== undefined) return SPENT
-    if (receipt !== undefined && receipt.expires <= loaded.purged) return expired(receipt, loaded)
-    if (timer === undefined) return call
-    if (loaded.timer?.id !== timer.id || loaded.timer.due > wallTime()) return SPENT
-    const [name, args] = unpack(fromBytes(loaded.timer.body)) as [string, unknown[]]
-    if (!call.kind.functions.has(name))
-      throw new NotExposed(name, `'${call.kind.name}' has no function '${name}': give it one, or clear the timer`)
-    if (row.state !== undefined) return { ...call, name, args }
+    const [ofRound, loaded] = found
+    activation.row = loaded.rev === knownRev ? known! : rowOf(loaded)
+
+    const reply = replyFromReceipts(call, loaded, ofRound)
+    if (reply !== undefined) return reply
+    if (call.timer === undefined) return call
+
+    if (!isStillDue(call.timer, loaded.timer)) return SPENT
+    const timerCall = withStoredFunction(call, loaded.timer!)
+    if (activation.row.state !== undefined) return timerCall
+
     // An absent row has no revision, and so could not keep a second member from firing the same send.
-    const { kind } = call
-    const created = { version: kind.migrations.length, clearsTimers: false, timers: [], sends: [] }
-    const state = pack(stateOf(kind, row), 'state')
-    const refusal = await untilCancelled(scope, this.commits.add(activation, { ...created, state }, []))
-    return refusal ?? (await this.#load(activation, call, scope))
+    const refusal = await untilCancelled(scope, this.#createRow(activation, call.kind))
+    if (refusal !== undefined) return refusal
+    return await this.#load(activation, call, scope)
+  }
+
+  /** Asks the store for a call's row, and for the receipts or the timer that decide whether it runs. */
+  #read({ path, receipt, idReceipt, isRepeat, timer }: Call, knownRev: number | undefined): Promise<Found> {
+    const roundId = isRepeat === true ? receipt!.id : undefined
+    const needsTwoReceipts = idReceipt !== undefined && roundId !== undefined
+    const ofRound = needsTwoReceipts ? this.loads.load({ path, id: roundId, knownRev }) : undefined
+    // The row comes from the later load, so that it is not older than a receipt that was not found.
+    const loaded = this.loads.load({ path, id: idReceipt?.id ?? roundId, timer: timer?.name, knownRev })
+    return Promise.all([ofRound, loaded])
+  }
+
+  /** Commits the initial state. */
+  #createRow(activation: Activation, kind: Kind): Promise<Refusal | undefined> {
+    const state = pack(stateOf(kind, activation.row!), 'state')
+    const changes = { state, version: kind.migrations.length, clearsTimers: false, timers: [], sends: [] }
+    return this.commits.add(activation, changes, [])
+  }
+
+  #activate(path: string): Activation {
+    let activation = this.active.get(path)
+    if (activation === undefined) {
+      activation = new Activation(path, this.cache.take(path))
+      this.active.set(path, activation)
+    }
+    activation.users += 1
+    return activation
   }
 
   #release(activation: Activation): void {
-    if (--activation.users > 0) return
+    activation.users -= 1
+    if (activation.users > 0) return
     this.active.delete(activation.path)
     if (activation.row !== undefined) this.cache.put(activation.path, activation.row)
   }
 }
 
-export function rowOf({ rev, version, state }: StoreResult): Row {
-  return { rev, version, state: state && fromBytes(state) }
+/** Whether the store may hold a receipt for the call, or holds its timer. */
+function needsLookUp({ isRepeat, idReceipt, timer }: Call): boolean {
+  return isRepeat === true || idReceipt !== undefined || timer !== undefined
 }
 
-/** @param result undefined if the call has failed, or needs no record */
-function receiptsOf({ receipt, idReceipt, isRepeat }: Call, result: Uint8Array | undefined): StoredReceipt[] {
-  if (receipt === undefined) return []
-  // Once a repeat has been answered, even with an error, an earlier attempt that still hangs must not commit.
-  if (result === undefined) return isRepeat === true ? [{ ...receipt, result: NO_BYTES }] : []
-  if (idReceipt === undefined) return [{ ...receipt, result }]
-  return [
-    { ...receipt, result: NO_BYTES },
-    { ...idReceipt, result },
-  ]
+/** A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes. */
+function needsDurableState(call: Call): boolean {
+  return needsLookUp(call) || isAsync(call.kind.functions.get(call.name)!)
 }
 
-function expired({ expires }: Receipt, { purged }: StoreResult): Refusal {
-  const times = `${new Date(expires).toISOString()}, but the store keeps none up to ${new Date(purged).toISOString()}`
-  return { code: 'EXPIRED', purged, message: `the call's receipt expires at ${times}: check the clocks of all hosts` }
+/** Refuses a row that newer code has migrated. */
+function refuseNewerRow(activation: Activation, { kind, path }: Call): Refusal | undefined {
+  const refusal = refuseNewer(kind, path, activation.row!.version)
+  // The row may be deleted or restored meanwhile, so the next call loads it again. A running commit still needs it.
+  if (refusal !== undefined && activation.settled === undefined) activation.row = undefined
+  return refusal
 }
 
-function requireDurable(refusal: Refusal | undefined): void {
-  if (refusal !== undefined) throw new Error(refusal.message)
+/** False if the timer has fired since the poll, or was cleared, set again or postponed. */
+function isStillDue(polled: TimerEntry, stored: StoredTimer | undefined): boolean {
+  return stored?.id === polled.id && stored.due <= wallTime()
 }
 
-function unawaitedCall({ name }: Call, path: string): InvalidArgument {
-  return new InvalidArgument(`${name} returned during its call to ${JSON.stringify(path)}: await it, or use self.send`)
+/** Gives a timer's call its function and arguments. @throws NotExposed */
+function withStoredFunction(call: Call, { body }: StoredTimer): Call {
+  const [name, args] = unpack(fromBytes(body)) as [string, unknown[]]
+  if (call.kind.functions.has(name)) return { ...call, name, args }
+  throw new NotExposed(name, `'${call.kind.name}' has no function '${name}': give it one, or clear the timer`)
+}
+
+function isReply(value: Call | Reply): value is Reply {
+  return !('path' in value)
 }
 
 function isAsync(fn: object): boolean {

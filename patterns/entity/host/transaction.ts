@@ -75,18 +75,21 @@ export class Transaction implements Self<unknown> {
     if (kind === undefined) throw new InvalidArgument(`send takes the result of get(key) first, got ${showGiven(to)}`)
     this.#checkTarget(kind.name)
     const timer = this.#schedule(pathOf(kind.name, to.key), undefined, 0, [kind.nameOf(fn), args])
-    ;(this.#sends ??= []).push(timer)
+    this.#sends ??= []
+    this.#sends.push(timer)
   }
 
   setTimer(name: string, ms: number, fn: unknown, ...args: unknown[]): void {
     const delay = Math.max(0, delayType(ms, "a timer's delay"))
     const timer = this.#schedule(this.#turn.of.path, timerName(name), delay, [this.#kind.nameOf(fn), args])
-    ;(this.#timers ??= new Map()).set(timer.name, timer)
+    this.#timers ??= new Map()
+    this.#timers.set(timer.name, timer)
   }
 
   clearTimer(name: string): void {
     this.#checkOpen()
-    ;(this.#timers ??= new Map()).set(timerName(name), undefined)
+    this.#timers ??= new Map()
+    this.#timers.set(timerName(name), undefined)
   }
 
   delete(): void {
@@ -127,9 +130,11 @@ export class Transaction implements Self<unknown> {
   #schedule(path: string, name: string | undefined, ms: number, call: [string, unknown[]]): StoredTimer {
     this.#checkOpen()
     const body = checkSize(pack(call, 'args'), `the arguments for ${call[0]}`, 'pass a key to them instead')
-    if (++this.#count > MAX_CALL_TIMERS)
+    this.#count += 1
+    if (this.#count > MAX_CALL_TIMERS)
       throw new LimitExceeded('MAX_CALL_TIMERS', `a call sets over ${MAX_CALL_TIMERS} timers and sends: split it`)
-    if ((this.#bytes += body.length) > MAX_CALL_TIMER_BYTES)
+    this.#bytes += body.length
+    if (this.#bytes > MAX_CALL_TIMER_BYTES)
       throw new LimitExceeded('MAX_CALL_TIMER_BYTES', `a call's timers and sends have ${this.#bytes} bytes: split it`)
     const id = newId()
     const due = Math.floor(wallTime()) + Math.ceil(ms)

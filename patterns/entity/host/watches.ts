@@ -3,8 +3,7 @@ import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.
 import type { Kind } from '../kind.ts'
 import type { Refusal, Reply } from '../protocol.ts'
 import { type Loads, storeRefusal } from './batches.ts'
-import type { Row } from './cache.ts'
-import { rowOf } from './calls.ts'
+import { type Row, rowOf } from './cache.ts'
 import { ENTITY_POLL_MS } from './timers.ts'
 import { refuseNewer, stateOf } from './transaction.ts'
 
@@ -46,17 +45,22 @@ export class Watches {
         if (watched.end === null) return
         const refusal = watched.end ?? refuseNewer(kind, path, watched.row!.version)
         if (refusal !== undefined) return yield refusal
-        yield [stateOf(kind, (sent = watched.row!))]
+        sent = watched.row!
+        yield [stateOf(kind, sent)]
       }
     } finally {
-      if (--watched.watchers === 0) this.#end(path, watched, null)
+      watched.watchers -= 1
+      if (watched.watchers === 0) this.#end(path, watched, null)
     }
   }
 
   /** Reads a key again, if it is watched. */
   refresh(path: string): void {
     const watched = this.#watched.get(path)
-    if (watched !== undefined && watched.asked++ === watched.answered) void this.#load(path, watched)
+    if (watched === undefined) return
+    const isLoading = watched.asked !== watched.answered
+    watched.asked += 1
+    if (!isLoading) void this.#load(path, watched)
   }
 
   /** Ends streams, which their callers then open elsewhere. */

@@ -53,7 +53,8 @@ class Data {
   }
 
   paths(): string[] {
-    return (this.sorted ??= [...this.rows.keys()].toSorted(compareText))
+    this.sorted ??= [...this.rows.keys()].toSorted(compareText)
+    return this.sorted
   }
 
   allTimers(): StoredTimer[] {
@@ -161,7 +162,9 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
       for (const entry of entries) data().put(entry)
     },
     async [Symbol.asyncDispose]() {
-      if (shared !== undefined && --shared.handles === 0) stores.delete(name)
+      if (shared === undefined) return
+      shared.handles -= 1
+      if (shared.handles === 0) stores.delete(name)
       shared = undefined
     },
   }

@@ -53,7 +53,11 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
       const reader = await another()
       try {
         await reader.run('beginDump')
-        for (let page; (page = await reader.run('dumpPage')).length > 0;) yield page
+        for (;;) {
+          const page = await reader.run('dumpPage')
+          if (page.length === 0) return
+          yield page
+        }
       } finally {
         await reader[Symbol.asyncDispose]()
       }

@@ -1,0 +1,94 @@
+import { InvalidArgument } from '../../../node/errors/errors.ts'
+import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
+import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
+import { now } from '../../../node/scopes/clock.ts'
+import type { Refusal, Reply } from '../protocol.ts'
+import { pack, toBytes } from '../store/format.ts'
+import { Turn } from '../turn.ts'
+import type { Activation } from './batches.ts'
+import type { Row } from './cache.ts'
+import type { Call } from './call.ts'
+import { storesResult } from './receipts.ts'
+import { type Changes, checkSize, Transaction } from './transaction.ts'
+
+/** Runs a call's function on the loaded row, and records what it returned and changed. It writes nothing. */
+export class FunctionRun {
+  readonly call: Call
+  /** The row that the function sees. */
+  readonly row: Row
+  /** Set if it has succeeded. */
+  reply: Reply | undefined
+  /** Set if it has failed. */
+  failure: { readonly error: unknown } | undefined
+  changes: Changes | undefined
+  /** The encoded result, if a receipt must hold it. */
+  result: Uint8Array | undefined
+  readonly #activation: Activation
+  readonly #scope: CancelScope
+  readonly #turn: Turn
+  #self: Transaction | undefined
+
+  /** Opens the function's scope, which {@link end} closes. */
+  constructor(activation: Activation, call: Call, scope: CancelScope) {
+    this.call = call
+    this.row = activation.row!
+    this.#activation = activation
+    this.#scope = scope
+    this.#turn = new Turn(scope, call, activation.settled?.then(requireDurable))
+    activation.turn = this.#turn
+    // Only a nested call awaits it. The refusal also reaches this call through its own commit.
+    this.#turn.isDurable?.catch(() => {})
+  }
+
+  get isPastDeadline(): boolean {
+    return now() >= this.#turn.deadline
+  }
+
+  /** Calls the function. Returns its value, which may be a promise. @param checkTarget throws if sends cannot reach a kind */
+  start(checkTarget: (kind: string) => void): unknown {
+    const { kind, key, name, args } = this.call
+    this.#self = new Transaction(kind, key, this.row, this.#turn, checkTarget)
+    return this.#turn.run(kind.functions.get(name)!, this.#self, ...args)
+  }
+
+  /** Records the value and the changes. Records nothing if it throws: after a cancel, or if they cannot be stored. */
+  succeed(value: unknown): void {
+    const { call } = this
+    const turn = this.#turn
+    turn.throwIfCancelled()
+    if (turn.waits.length > 0) throw unawaitedCall(call, turn.waits[0]!)
+    const changes = Transaction.changesOf(this.#self!, call.timer?.name)
+    if (storesResult(call, changes !== undefined)) this.result = encodeResult(call, value)
+    this.changes = changes
+    this.reply = [value]
+  }
+
+  /** Records an error as the call's outcome. @throws Cancelled if the call itself is cancelled */
+  fail(error: unknown): void {
+    this.#scope.throwIfCancelled()
+    // The caller would take a cancel for this member's end, and repeat the call.
+    const isCancel = isAnyCancellationError(error)
+    this.failure = { error: isCancel ? new Error(`${this.call.name} was cancelled`, { cause: error }) : error }
+  }
+
+  /** Closes the function's `self`, and cancels the nested calls that it has left running. */
+  end(): void {
+    const turn = this.#turn
+    turn.hasEnded = true
+    if (turn.waits.length > 0) turn.cancel(`${this.call.name} has ended`)
+    turn.close()
+    this.#activation.turn = undefined
+  }
+}
+
+function encodeResult({ name }: Call, value: unknown): Uint8Array {
+  return toBytes(checkSize(pack(value, 'result'), `the result of ${name}`, 'read it in another call'))
+}
+
+function requireDurable(refusal: Refusal | undefined): void {
+  if (refusal !== undefined) throw new Error(refusal.message)
+}
+
+function unawaitedCall({ name }: Call, path: string): InvalidArgument {
+  return new InvalidArgument(`${name} returned during its call to ${JSON.stringify(path)}: await it, or use self.send`)
+}
