@@ -1,12 +1,13 @@
-import { backoffMs, equalJitter } from '../node/async/backoff.ts'
 import { ActorDied, type ActorRef, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
+import { ENTITY_CALL_MS } from '../patterns/entity/protocol.ts'
+import { isMemberLost, PAGE_MEMBER_WAIT_MS, pagePauseMs } from '../patterns/entity/retry-policy.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
-import { isStopping, refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
+import { refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
 import { copyValue } from '../rpc/codec/codec.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
 import { Subscriber } from '../rpc/streams/subscriber.ts'
@@ -14,14 +15,6 @@ import type { Directory } from './directory.ts'
 import { idOf, PagePortal } from './portal.ts'
 import type { Session } from './session.ts'
 import type { Named, WebEntity, WebEntityOptions, WebPortal } from './types.ts'
-
-/** Default `timeoutMs` of a page's call to an entity. @limit Option */
-const PAGE_ENTITY_TIMEOUT_MS = 30_000
-/** For the first member of a kind of entity; then `NO_MEMBER`. @limit Pages */
-const PAGE_MEMBER_WAIT_MS = 10_000
-/** First and longest pause before a call or watch is repeated. @limit Internal */
-const FIRST_PAUSE_MS = 50
-const MAX_PAUSE_MS = 2_000
 
 const OPTIONS: OptionTypes<WebEntityOptions> = {
   signal: option.signal,
@@ -54,7 +47,7 @@ export class PageEntity<State> implements WebEntity<State> {
     if (!functionId.startsWith(`${this.kind}#`))
       throw new InvalidArgument(`${functionId} is not a function of this entity: write named('${this.kind}#name')`)
     // With one id for all attempts, the call commits once.
-    const { id = randomId(), timeoutMs = PAGE_ENTITY_TIMEOUT_MS, signals } = this.#options
+    const { id = randomId(), timeoutMs = ENTITY_CALL_MS, signals } = this.#options
     const sent = copyValue(args, 'args')
     const scope = new CallScope(this.#session.scope, new CancelScope(), { signals, timeoutMs }, `calling ${functionId}`)
     const call = (member: WebPortal): Promise<unknown> => member.call(functionId, { key: this.key, id }, ...sent)
@@ -96,31 +89,38 @@ export class PageEntity<State> implements WebEntity<State> {
     attempt: (member: WebPortal, onProgress: () => void) => Promise<unknown>,
   ): Promise<unknown> {
     const refusals = new Map<string, unknown>()
-    let [failures, mayHaveRun] = [0, false]
+    let pauses = 0
+    let mayHaveRun = false
     let waitsUntil: number | undefined
+    const onProgress = (): void => {
+      pauses = 0
+    }
     for (;;) {
       let member: ActorRef | undefined
       try {
         const members = await this.#directory.members(this.kind, scope)
         member = members.find(({ id }) => !refusals.has(id))
         if (member !== undefined)
-          return await this.#whileAnswering(member, scope, (portal) => attempt(portal, () => (failures = 0)))
+          return await this.#whileAnswering(member, scope, (portal) => attempt(portal, onProgress))
         if (members[0] !== undefined) throw refusals.get(members[0].id)
+        waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS
         // NO_MEMBER says that the call has not run.
-        if (!mayHaveRun && performance.now() > (waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS))
+        if (!mayHaveRun && performance.now() > waitsUntil)
           throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${this.kind}': start one that has it`)
         // A missing right hides the members too. The gateway checks the right first, and then finds no such actor.
         await this.#portalOf({ name: this.kind, id: '' }, scope).call(functionId)
       } catch (error) {
         // Also after a timeout, which may mean a frozen member.
-        if (isLoss(error) || scope.cancelled || member === undefined) this.#directory.forget(this.kind, member)
+        if (isMemberLost(error) || scope.cancelled || member === undefined) this.#directory.forget(this.kind, member)
         scope.throwIfCancelled()
         // During a deploy, only some members have a new function.
         if (member !== undefined && refusesFunction(error)) refusals.set(member.id, error)
-        else if (!isLoss(error)) throw error
+        else if (!isMemberLost(error)) throw error
         mayHaveRun ||= member !== undefined && !wasRefused(error)
       }
-      await scope.run(sleep, equalJitter(backoffMs(failures++, FIRST_PAUSE_MS, MAX_PAUSE_MS)))
+      const ms = pagePauseMs(pauses)
+      pauses += 1
+      await scope.run(sleep, ms)
     }
   }
 
@@ -141,11 +141,6 @@ export class PageEntity<State> implements WebEntity<State> {
   #portalOf(actor: ActorRef, { signal }: CancelScope): WebPortal {
     return new PagePortal(this.#session, actor, { signals: [signal] })
   }
-}
-
-/** Whether the connection, the gateway or the member is gone or going. */
-function isLoss(error: unknown): boolean {
-  return error instanceof ActorDied || isStopping(error)
 }
 
 /** `randomUUID` is missing on pages without HTTPS. */

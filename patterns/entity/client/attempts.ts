@@ -1,5 +1,4 @@
 import { StoreFailed } from '../store/store.ts'
-import { backoffMs, jitter } from '../../../node/async/backoff.ts'
 import { pause } from '../../../node/async/wait-at-most.ts'
 import {
   ActorDied,
@@ -12,15 +11,11 @@ import { untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { now } from '../../../node/scopes/clock.ts'
 import { withNamedWait } from '../../../node/scopes/waits.ts'
 import type { CallScope } from '../../../rpc/caller/call-scope.ts'
-import { isStopping, refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
+import { refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
 import type { Member } from '../../service/member.ts'
 import { ENTITY_CALL_MS, type Refusal } from '../protocol.ts'
+import { actorPauseMs, isMemberLost, NEWER_MEMBER_MS } from '../retry-policy.ts'
 import type { KindMembers } from './kind-members.ts'
-
-/** The longest pause between two attempts of a call. */
-const MAX_PAUSE_MS = 250
-/** How long a call looks for a member that can read a newer state. Gossip of a new member takes a moment. */
-const NEWER_MEMBER_MS = 3_000
 
 /** Decides for one call or stream which member is tried next, and when to give up. */
 export class Attempts {
@@ -70,7 +65,10 @@ export class Attempts {
 
   /** A stream has yielded, so earlier failures no longer count. */
   succeeded(): void {
-    this.#passed = this.#failingSince = this.#tooNewSince = this.#last = undefined
+    this.#passed = undefined
+    this.#failingSince = undefined
+    this.#tooNewSince = undefined
+    this.#last = undefined
     this.#pauses = 0
     this.#mayHaveRun = false
   }
@@ -80,7 +78,7 @@ export class Attempts {
     this.#mayHaveRun ||= !wasRefused(error)
     // A member may be found silent while a cancelled call waits for its answer.
     if (error instanceof ActorDied) this.#scope.throwIfCancelled()
-    if (this.#scope.cancelled || !(error instanceof ActorDied || isStopping(error) || wasRefused(error))) throw error
+    if (this.#scope.cancelled || !(isMemberLost(error) || wasRefused(error))) throw error
     this.#pass(member, error as Error)
     if (!refusesFunction(error)) return
     member.refused(this.#functionId)
@@ -101,14 +99,16 @@ export class Attempts {
     const error = new GreenroomError('STATE_TOO_NEW', message)
     this.#pass(member, error)
     // Real time, because gossip takes real time.
-    if (performance.now() - (this.#tooNewSince ??= performance.now()) > NEWER_MEMBER_MS) throw error
+    this.#tooNewSince ??= performance.now()
+    if (performance.now() - this.#tooNewSince > NEWER_MEMBER_MS) throw error
   }
 
   /** Waits a little longer each time, and then tries all members again. */
   async pause(): Promise<void> {
     this.#checkPatience()
-    const ms = jitter(backoffMs(this.#pauses++, 1, MAX_PAUSE_MS))
-    if (this.#pauses > 1) await pause(Math.ceil(ms), { scopes: [this.#scope] })
+    const ms = actorPauseMs(this.#pauses)
+    this.#pauses += 1
+    if (ms > 0) await pause(ms, { scopes: [this.#scope] })
     this.#passed = undefined
   }
 
@@ -147,7 +147,9 @@ export class Attempts {
 
   /** A stream may have no deadline, but must not fail in silence for ever. */
   #checkPatience(): void {
-    if (!this.#isStream || now() - (this.#failingSince ??= now()) < ENTITY_CALL_MS) return
+    if (!this.#isStream) return
+    this.#failingSince ??= now()
+    if (now() - this.#failingSince < ENTITY_CALL_MS) return
     throw (
       this.#cause(ENTITY_CALL_MS) ?? this.#last ?? new DeadlineExceeded(ENTITY_CALL_MS, `calling ${this.#functionId}`)
     )
