@@ -1,18 +1,16 @@
-import { dirname } from 'node:path'
 import type { Operator } from '../../node/actor/actor-events.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
-import { type ActorRef, BootFailed, describeError, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
+import { type ActorRef, BootFailed, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
 import { codeStoreOf } from '../code/code-host.ts'
 import { shortVersion } from '../code/format/manifest.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
-import { projectPath } from '../code/user-paths.ts'
 import { DeployedActor } from './deployed-actor.ts'
-import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import {
   type Change,
   type DeploymentRecord,
@@ -21,31 +19,22 @@ import {
   type Release,
   runsAlike,
 } from './deployment.ts'
-import { RecordFiles } from './record-files.ts'
+import { DeploymentRecords } from './deployment-records.ts'
+import { explainBootFailure, MAX_PROBLEM_TEXT } from './explain-boot-failure.ts'
 import { MAX_DEPLOYMENTS, readDeployOrder, readUndeployOrder } from './shapes.ts'
 
-/** Characters that a host reports of a deployment's error. @limit Internal */
-const MAX_PROBLEM_TEXT = 4_000
 /** Recorded deployments that a root starts at a time. @limit Internal */
 // Many boots at once would starve the root.
 const MAX_DEPLOYED_BOOTS = 8
 
-interface Entry {
-  readonly record: DeploymentRecord
-  /** Each keeps one of the record's versions in the store. */
-  readonly holds: readonly (() => void)[]
-}
-
 const log = areaLog('nursery')
 
-/** The deployments of one root: their records, their versions in the store, and their actors. */
+/** Runs the deployments of one root, and applies the orders that change them. */
 export class Deployer {
   readonly #runtime: ActorRuntime
   readonly #store: CodeStore
-  readonly #files: RecordFiles
+  readonly #records: DeploymentRecords
   // All of these are by name.
-  readonly #entries = new Map<string, Entry>()
-  readonly #unreadable = new Map<string, string>()
   readonly #actors = new Map<string, DeployedActor>()
   readonly #outputs = new Map<string, KeptOutput>()
   /** The end of the latest change. Each belongs to a call, so the limit on calls bounds them. */
@@ -54,17 +43,12 @@ export class Deployer {
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
     this.#store = codeStoreOf(runtime)!
-    this.#files = new RecordFiles(dirname(this.#store.folder))
+    this.#records = new DeploymentRecords(this.#store)
     runtime.atEnd(async () => await Promise.all(this.#changes.values()))
   }
 
   async load(): Promise<void> {
-    try {
-      for (const name of await this.#files.names()) await this.#read(name)
-    } catch (error) {
-      log.error(`no deployment is started, because their folder cannot be read: ${describeError(error)}`)
-    }
-    for (const [name, problem] of this.#unreadable) log.warn(`deployment ${name} is not started: ${problem}`)
+    await this.#records.load()
   }
 
   /** Starts the recorded deployments in the background. */
@@ -73,11 +57,12 @@ export class Deployer {
       await this.#inTurn(name, async () => {
         if (!this.#actors.has(name)) await this.#restore(name)
       })
-    void mapConcurrently([...this.#entries.keys()], MAX_DEPLOYED_BOOTS, start)
+    void mapConcurrently(this.#records.names(), MAX_DEPLOYED_BOOTS, start)
   }
 
   list(): DeploymentStatus[] {
-    const readable = [...this.#entries].map(([name, { record }]): DeploymentStatus => {
+    const readable = this.#records.names().map((name): DeploymentStatus => {
+      const record = this.#records.get(name)!
       if (record.current === undefined) return { ...record, state: 'undeployed', restarts: 0 }
       const { state = 'starting', id, problem, recorder } = this.#actors.get(name) ?? {}
       const actor = state === 'running' ? id : undefined
@@ -85,7 +70,7 @@ export class Deployer {
       return { ...record, state, actor, restarts, problem: problem && truncate(problem, MAX_PROBLEM_TEXT) }
     })
     const unknown = { serial: 0, hosts: [], state: 'unreadable', restarts: 0 } as const
-    return [...readable, ...[...this.#unreadable].map(([name, problem]) => ({ ...unknown, name, problem }))]
+    return [...readable, ...[...this.#records.unreadable].map(([name, problem]) => ({ ...unknown, name, problem }))]
   }
 
   async deploy(peer: string, given: unknown, as: unknown): Promise<boolean> {
@@ -97,7 +82,7 @@ export class Deployer {
       const isSame = before?.current !== undefined && runsAlike(before.current, release)
       const record = { ...change, current: release, previous: previousAfter(before, release) }
       if (isSame && this.#actors.get(name)?.state === 'running') {
-        await this.#write({ ...record, current: { ...release, by: before.current.by, at: before.current.at } })
+        await this.#records.write({ ...record, current: { ...release, by: before.current.by, at: before.current.at } })
         return false
       }
       await this.#replace(record, by, caller)
@@ -110,9 +95,12 @@ export class Deployer {
     const { name } = change
     const by = requesterOf(this.#runtime.discovery, peer, as)
     await this.#change(change, async (before) => {
-      if (action === 'update') return before && (await this.#write({ ...before, ...change }))
-      if (action === 'remember') await this.#write(change)
-      else await this.#files.remove(name).then(() => this.#keep(name, undefined))
+      if (action === 'update') {
+        if (before !== undefined) await this.#records.write({ ...before, ...change })
+        return
+      }
+      if (action === 'remember') await this.#records.write(change)
+      else await this.#records.remove(name)
       const actor = this.#actors.get(name)
       this.#actors.delete(name)
       if (before?.current !== undefined)
@@ -131,21 +119,29 @@ export class Deployer {
       caller.throwIfCancelled()
       this.#refuseWhileLeaving()
       // The operator may have repaired the file, or moved it aside.
-      if (this.#unreadable.has(name)) await this.#read(name).then(async () => await this.#restore(name))
-      const problem = this.#unreadable.get(name)
-      if (problem !== undefined) throw new GreenroomError('DEPLOYMENT_UNREADABLE', problem)
-      const before = this.#entries.get(name)?.record
-      if (before !== undefined && before.serial >= serial)
-        throw new GreenroomError('DEPLOY_CONFLICT', `another command has changed ${name} meanwhile: try again`)
-      if (before === undefined && new Set([...this.#entries.keys(), ...this.#changes.keys()]).size > MAX_DEPLOYMENTS)
-        throw new LimitExceeded('MAX_DEPLOYMENTS', `it has ${MAX_DEPLOYMENTS} deployments: undeploy one`)
-      return await apply(before, caller).finally(() => {
-        if (this.#actors.has(name)) return
-        this.#outputs.get(name)?.close()
-        this.#outputs.delete(name)
-      })
+      if (this.#records.unreadable.has(name)) {
+        await this.#records.read(name)
+        await this.#restore(name)
+      }
+      this.#checkChange(name, serial)
+      try {
+        return await apply(this.#records.get(name), caller)
+      } finally {
+        this.#closeUnusedOutput(name)
+      }
     })
     return await untilCancelled(caller, changing)
+  }
+
+  /** @throws GreenroomError `DEPLOYMENT_UNREADABLE`, `DEPLOY_CONFLICT`, or LimitExceeded */
+  #checkChange(name: string, serial: number): void {
+    const problem = this.#records.unreadable.get(name)
+    if (problem !== undefined) throw new GreenroomError('DEPLOYMENT_UNREADABLE', problem)
+    const before = this.#records.get(name)
+    if (before !== undefined && before.serial >= serial)
+      throw new GreenroomError('DEPLOY_CONFLICT', `another command has changed ${name} meanwhile: try again`)
+    if (before === undefined && new Set([...this.#records.names(), ...this.#changes.keys()]).size > MAX_DEPLOYMENTS)
+      throw new LimitExceeded('MAX_DEPLOYMENTS', `it has ${MAX_DEPLOYMENTS} deployments: undeploy one`)
   }
 
   /** Runs the changes of one deployment one after the other. */
@@ -153,54 +149,70 @@ export class Deployer {
     const earlier = this.#changes.get(name) ?? Promise.resolve()
     // A deployed actor must not inherit the scope or the trace of the call that started it.
     const changing = outsideScopes(() => this.#runtime.scope.run(async () => await earlier.then(change)))
-    const ended: Promise<unknown> = changing
-      .catch(() => {})
-      .then(() => this.#changes.get(name) === ended && this.#changes.delete(name))
+    const forget = (): void => {
+      if (this.#changes.get(name) === ended) this.#changes.delete(name)
+    }
+    // The caller gets the error. The next change only waits for the end.
+    const ended: Promise<unknown> = changing.catch(() => {}).then(forget)
     this.#changes.set(name, ended)
     return changing
   }
 
+  /** Replaces a deployment's actor. Writing the record commits the change: after an earlier failure, the old release runs. */
   async #replace(
     record: DeploymentRecord & { readonly current: Release },
     by: Operator,
     caller: CancelScope,
   ): Promise<void> {
-    const { name, current } = record
-    const replaced = this.#entries.get(name)?.record.current
+    const { name, current: release } = record
+    const oldRelease = this.#records.get(name)?.current
     const old = this.#actors.get(name)
-    const why = `it is replaced by version ${shortVersion(current.version)}`
-    // Before the old actor is touched.
-    await this.#store.check(current.version)
-    await this.#store.flush(current.version)
-    const unhold = this.#store.hold(current.version)
-    const next = this.#newActor(name, current)
+    const why = `it is replaced by version ${shortVersion(release.version)}`
+
+    const unhold = await this.#prepareCode(release)
+    const next = this.#newActor(name, release)
     try {
-      if (current.stopFirst) await old?.retire(why)
-      caller.throwIfCancelled()
-      const starting = next.run(false)
-      await starting.finally(caller.onCancel((reason) => next.cancel(reason)))
-      this.#refuseWhileLeaving()
-      if (next.state !== 'running') throw new BootFailed(name, next.problem ?? 'it has ended')
-      await this.#write(record)
+      if (release.stopFirst) await old?.retire(why)
+      await this.#startOnce(next, caller)
+      await this.#records.write(record)
     } catch (error) {
-      await next.retire('its deployment has failed')
-      if (current.stopFirst) await this.#restore(name)
-      throw error instanceof BootFailed ? explain(error, current, old?.state === 'running') : error
+      await this.#revert(next, release)
+      throw error instanceof BootFailed ? explainBootFailure(error, release, old?.state === 'running') : error
     } finally {
       unhold()
     }
+
     this.#actors.set(name, next)
-    this.#note('deployed', next, by, {
-      version: current.version,
-      previous: replaced?.version,
-      rollback: current.origin !== undefined || undefined,
-    })
+    this.#noteDeployed(next, by, release, oldRelease)
     await old?.retire(why)
+  }
+
+  /** Makes sure that a release's code is intact and on the disk. It stays in the store until the result is called. */
+  async #prepareCode({ version }: Release): Promise<() => void> {
+    await this.#store.check(version)
+    await this.#store.flush(version)
+    return this.#store.hold(version)
+  }
+
+  /** Starts an actor without retries. The caller can cancel it until it is ready. Throws unless it runs afterwards. */
+  async #startOnce(actor: DeployedActor, caller: CancelScope): Promise<void> {
+    caller.throwIfCancelled()
+    const starting = actor.run(false)
+    const unlink = caller.onCancel((reason) => actor.cancel(reason))
+    await starting.finally(unlink)
+    this.#refuseWhileLeaving()
+    if (actor.state !== 'running') throw new BootFailed(actor.name, actor.problem ?? 'it has ended')
+  }
+
+  /** Stops the actor of a failed release, and starts the recorded one again if it was stopped first. */
+  async #revert(failed: DeployedActor, { stopFirst }: Release): Promise<void> {
+    await failed.retire('its deployment has failed')
+    if (stopFirst) await this.#restore(failed.name)
   }
 
   /** Starts the recorded release, and keeps trying. Resolves after the first attempt. */
   async #restore(name: string): Promise<void> {
-    const release = this.#entries.get(name)?.record.current
+    const release = this.#records.get(name)?.current
     if (release === undefined || this.#runtime.scope.cancelled) return
     const actor = this.#newActor(name, release)
     this.#actors.set(name, actor)
@@ -213,32 +225,15 @@ export class Deployer {
     return new DeployedActor(this.#runtime, this.#store, name, release, output)
   }
 
-  async #read(name: string): Promise<void> {
-    try {
-      this.#keep(name, await this.#files.read(name))
-      this.#unreadable.delete(name)
-    } catch (error) {
-      this.#unreadable.set(name, (error as Error).message)
-    }
+  #closeUnusedOutput(name: string): void {
+    if (this.#actors.has(name)) return
+    this.#outputs.get(name)?.close()
+    this.#outputs.delete(name)
   }
 
-  async #write(record: DeploymentRecord): Promise<void> {
-    await this.#files.write(record)
-    this.#keep(record.name, record)
-  }
-
-  #keep(name: string, record: DeploymentRecord | undefined): void {
-    const holds = [record?.current, record?.previous].flatMap((release) => {
-      try {
-        return release === undefined ? [] : this.#store.hold(release.version)
-      } catch {
-        // A start of that version reports that it is missing.
-        return []
-      }
-    })
-    for (const unhold of this.#entries.get(name)?.holds ?? []) unhold()
-    if (record === undefined) this.#entries.delete(name)
-    else this.#entries.set(name, { record, holds })
+  #noteDeployed(actor: ActorRef, by: Operator, release: Release, oldRelease: Release | undefined): void {
+    const rollback = release.origin === undefined ? undefined : true
+    this.#note('deployed', actor, by, { version: release.version, previous: oldRelease?.version, rollback })
   }
 
   #note(type: 'deployed' | 'undeployed', { name, id }: ActorRef, by: Operator, data: Record<string, unknown>): void {
@@ -251,18 +246,4 @@ export class Deployer {
     const { scope, drain } = this.#runtime
     if (scope.cancelled || drain.hasBegun) throw new GreenroomError('DEPLOY_FAILED', 'it is leaving the mesh')
   }
-}
-
-/** A stack does not leave its tree with an error, so the frames in the user's code go into the message. */
-function explain({ message, cause }: BootFailed, { project }: Release, isBesideOld: boolean): GreenroomError {
-  const stack = cause instanceof Error ? (cause.stack ?? '') : ''
-  const folders = [project, projectPath(project)]
-  // Node puts the place of a syntax error, with the line, before the message.
-  const place = folders.some((folder) => stack.startsWith(folder)) ? stack.split(/\n+\w*Error\b/, 1) : []
-  const isOwnFrame = (line: string): boolean =>
-    line.startsWith('    at ') && folders.some((folder) => line.includes(folder))
-  const lines = [message, ...place, ...stack.split('\n').filter(isOwnFrame)]
-  const mayHoldPort = isBesideOld && message.includes('EADDRINUSE')
-  const advice = mayHoldPort ? '\nthe old version still runs: if it holds that address, add --stop-first' : ''
-  return new GreenroomError('DEPLOY_FAILED', truncate(lines.join('\n'), MAX_PROBLEM_TEXT) + advice)
 }

@@ -3,54 +3,29 @@ import { realpathSync, statSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { badOption, CommandError, EXIT } from '../../../cli/command-error.ts'
-import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 import { withMesh } from '../../../cli/mesh/with-mesh.ts'
-import type { Output } from '../../../cli/output/output.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
 import { METADATA_OPTIONS } from '../../../discovery/records/metadata.ts'
 import type { Portal } from '../../../index.ts'
-import { operatorName } from '../../../node/actor/operator-name.ts'
 import * as option from '../../../node/input/option-types.ts'
 import { unquote } from '../../../node/input/unquote.ts'
-import { currentScope } from '../../../node/scopes/cancel-scope.ts'
-import { ask } from '../../../rpc/functions/define-builtin.ts'
-import { shortVersion } from '../../code/format/manifest.ts'
 import { progressOf, showUpload } from '../../code/progress.ts'
 import { Project } from '../../code/scan/project.ts'
 import { Resolver } from '../../code/scan/resolver.ts'
 import { upload } from '../../code/transfer/upload.ts'
 import { ownVersions } from '../../code/user-paths.ts'
-import { DEPLOY } from '../builtins.ts'
-import type { DeployOrder, HostRef } from '../deployment.ts'
-import { type Deployment, deploymentOf, distinctHosts, rollbackOf } from '../deployment-rows.ts'
+import type { HostRef } from '../deployment.ts'
+import { type Deployment, deploymentOf, rollbackOf } from '../deployment-rows.ts'
 import { readDeploymentName } from '../shapes.ts'
 import type { DeployOptions } from './declare.ts'
-import { printRows } from './deployments.ts'
-import {
-  chooseHosts,
-  failureOn,
-  findName,
-  type Hosts,
-  hostsOf,
-  nameOfModule,
-  portalTo,
-  readHosts,
-  rowsNow,
-  whyAbsent,
-} from './hosts.ts'
+import { chooseHosts, findName, type Hosts, hostsOf, nameOfModule, readHosts } from './hosts.ts'
+import { rollOut } from './roll-out.ts'
+import { type Ordered, tell } from './rollout-progress.ts'
 
 /** Default `--drain`. @limit Option */
 const DEPLOYED_DRAIN_MS = 30_000
 
 type Options = DeployOptions['deploy']
-type Ordered = DeployOrder['release']
-
-interface Rollout {
-  readonly deployment: Deployment
-  readonly targets: readonly HostRef[]
-  /** Makes sure that a host has the code. Returns undefined if it cannot get it. */
-  releaseFor(host: HostRef, portal: Portal): Promise<Ordered | undefined> | Ordered | undefined
-}
 
 /** Deploys a module, or rolls a deployment back. Returns the exit code. */
 export async function deploy(given: string | undefined, options: Options): Promise<number> {
@@ -89,7 +64,7 @@ export async function deploy(given: string | undefined, options: Options): Promi
       return { ...shared, ...from, serial: deployment.serial + 1, version: id, entry: entries[0]! }
     }
     try {
-      await rollOut({ deployment, targets, releaseFor }, hosts, meshView, output)
+      await rollOut({ deployment, hosts, targets, releaseFor }, meshView, output)
     } finally {
       await project.close()
     }
@@ -146,7 +121,7 @@ async function rollBack(given: string | undefined, options: Options): Promise<nu
       // If either version needs the other one gone, as for a port, that holds in both directions.
       return { ...release, stopFirst: options.stopFirst ?? (release.stopFirst || current?.stopFirst === true) }
     }
-    await rollOut({ deployment, targets, releaseFor }, hosts, meshView, output)
+    await rollOut({ deployment, hosts, targets, releaseFor }, meshView, output)
   })
 }
 
@@ -159,58 +134,4 @@ function targetsOf(deployment: Deployment, hosts: Hosts, { on }: Options): HostR
   if (targets.length > 0) return targets
   const choice = hosts.members.map(showName).join(', ') || "none; 'greenroom up --allow-code' starts one"
   throw badOption(`no host that is up has ${deployment.name}, so give --on. Hosts that accept code: ${choice}`)
-}
-
-/** Changes one host after the other, up to the first failure. However it ends, it prints who has which version. */
-async function rollOut(rollout: Rollout, hosts: Hosts, meshView: MeshView, output: Output): Promise<void> {
-  const { deployment, targets } = rollout
-  const { name, serial, latest } = deployment
-  const change = { name, serial: serial + 1, hosts: distinctHosts([...deployment.hosts, ...targets]) }
-  const skipped: string[] = []
-  const known = new Map(
-    hosts.answers.map(({ host, deployments }) => [
-      host.id,
-      showVersion(deployments.find((one) => one.name === name)?.current),
-    ]),
-  )
-  // At once, because the hosts may not answer in time, and npx repeats the signal, which ends the process.
-  const unlink = currentScope().onCancel(() => {
-    const versions = targets.map(({ name: host, id }) => `${host}: ${known.get(id) ?? 'away'}`)
-    tell(output, `interrupted, with ${name} on ${versions.join('; ')}`)
-  })
-  const update = async (host: HostRef): Promise<unknown> => {
-    const portal = portalTo(meshView, hosts, host, latest?.drainMs ?? 0)
-    if (portal === undefined) return skipped.push(`${showName(host)} ${whyAbsent(hosts, host)}`)
-    const release = await rollout.releaseFor(host, portal)
-    if (release === undefined) return skipped.push(`${showName(host)} has no version of it`)
-    tell(output, `deploying ${showVersion(release)} to ${host.name}`)
-    known.set(host.id, `${known.get(host.id)}, or ${showVersion(release)} if that was ready`)
-    const hasStarted = await ask(portal, DEPLOY, { ...change, release }, operatorName())
-    known.set(host.id, showVersion(release))
-    const what = `${name} ${hasStarted ? 'now runs' : 'already runs'} ${showVersion(release)}`
-    return output.json || (await output.line(visible(`${host.name}: ${what}`)))
-  }
-  try {
-    // All commands take the same order, so two at once meet on the first host that they share.
-    for (const host of targets)
-      await update(host).catch((error: unknown) => {
-        throw failureOn(host, error)
-      })
-  } finally {
-    unlink()
-    const rows = await rowsNow(meshView, name)
-    if (output.json) await output.document(rows)
-    else if (rows.length > 0) await printRows(output, rows)
-  }
-  if (skipped.length === 0) return
-  const cure = `deploy again later, or drop a host with 'greenroom undeploy ${name} --on <host>'`
-  throw new CommandError('DEPLOY_INCOMPLETE', EXIT.failed, `${skipped.join(', and ')}: ${cure}`)
-}
-
-function showVersion(release: Ordered | undefined): string {
-  return release === undefined ? 'no version' : `version ${shortVersion(release.version)}`
-}
-
-function tell(output: Output, progress: string): void {
-  if (!output.json) output.note(visible(progress))
 }

@@ -1,0 +1,70 @@
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import type { Output } from '../../../cli/output/output.ts'
+import type { Portal } from '../../../index.ts'
+import { operatorName } from '../../../node/actor/operator-name.ts'
+import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { DEPLOY } from '../builtins.ts'
+import type { DeployOrder, HostRef } from '../deployment.ts'
+import { type Deployment, distinctHosts } from '../deployment-rows.ts'
+import { printRows } from './deployments.ts'
+import { failureOn, type Hosts, portalTo, rowsNow, whyAbsent } from './hosts.ts'
+import { type Ordered, RolloutProgress } from './rollout-progress.ts'
+
+/** The plan of a deploy or a rollback. */
+export interface Rollout {
+  readonly deployment: Deployment
+  /** The hosts, as they answered before the rollout. */
+  readonly hosts: Hosts
+  /** All commands take the same order, so two at once meet on the first host that they share. */
+  readonly targets: readonly HostRef[]
+  /** Makes sure that a host has the code. Returns undefined if it cannot get it. */
+  releaseFor(host: HostRef, portal: Portal): Promise<Ordered | undefined> | Ordered | undefined
+}
+
+/** Changes one host after the other, up to the first failure. However it ends, it prints who has which version. */
+export async function rollOut(rollout: Rollout, meshView: MeshView, output: Output): Promise<void> {
+  const { deployment, hosts, targets } = rollout
+  const progress = new RolloutProgress(deployment.name, hosts, output)
+  const unlink = currentScope().onCancel(() => progress.interrupted(targets))
+  try {
+    for (const host of targets) await updateHost(host, rollout, meshView, progress)
+  } finally {
+    unlink()
+    await printVersions(deployment.name, meshView, output)
+  }
+  progress.requireComplete()
+}
+
+/** Gives a host its release and waits until that runs. Skips a host that is away or cannot get the code. */
+async function updateHost(
+  host: HostRef,
+  rollout: Rollout,
+  meshView: MeshView,
+  progress: RolloutProgress,
+): Promise<void> {
+  const { deployment, hosts } = rollout
+  try {
+    const portal = portalTo(meshView, hosts, host, deployment.latest?.drainMs ?? 0)
+    if (portal === undefined) return progress.skipped(host, whyAbsent(hosts, host))
+    const release = await rollout.releaseFor(host, portal)
+    if (release === undefined) return progress.skipped(host, 'has no version of it')
+    progress.began(host, release)
+    const hasStarted = await ask(portal, DEPLOY, orderOf(rollout, release), operatorName())
+    await progress.finished(host, release, hasStarted)
+  } catch (error) {
+    throw failureOn(host, error)
+  }
+}
+
+function orderOf({ deployment, targets }: Rollout, release: Ordered): DeployOrder {
+  const { name, serial, hosts } = deployment
+  return { name, serial: serial + 1, hosts: distinctHosts([...hosts, ...targets]), release }
+}
+
+/** Asks the hosts what they run now, and prints it. */
+async function printVersions(name: string, meshView: MeshView, output: Output): Promise<void> {
+  const rows = await rowsNow(meshView, name)
+  if (output.json) await output.document(rows)
+  else if (rows.length > 0) await printRows(output, rows)
+}

@@ -1,0 +1,70 @@
+import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import type { Output } from '../../../cli/output/output.ts'
+import { showName, visible } from '../../../cli/output/text.ts'
+import { shortVersion } from '../../code/format/manifest.ts'
+import type { DeployOrder, HostRef } from '../deployment.ts'
+import type { Hosts } from './hosts.ts'
+
+/** A release as the command sends it. The host adds who deployed it, and when. */
+export type Ordered = DeployOrder['release']
+
+/** Tracks what a rollout has done on each host, and tells the user. */
+export class RolloutProgress {
+  readonly #name: string
+  readonly #output: Output
+  /** What each host runs, in words, by its id. */
+  readonly #versions = new Map<string, string>()
+  /** Each host that was left out, with the reason. */
+  readonly #skipped: string[] = []
+
+  constructor(name: string, { answers }: Hosts, output: Output) {
+    this.#name = name
+    this.#output = output
+    for (const { host, deployments } of answers) {
+      const status = deployments.find((one) => one.name === name)
+      this.#versions.set(host.id, showVersion(status?.current))
+    }
+  }
+
+  /** @param why continues a sentence that begins with the host */
+  skipped(host: HostRef, why: string): void {
+    this.#skipped.push(`${showName(host)} ${why}`)
+  }
+
+  began(host: HostRef, release: Ordered): void {
+    const version = showVersion(release)
+    tell(this.#output, `deploying ${version} to ${host.name}`)
+    this.#versions.set(host.id, `${this.#versions.get(host.id)}, or ${version} if that was ready`)
+  }
+
+  /** @param hasStarted false if the host ran that release already */
+  async finished(host: HostRef, release: Ordered, hasStarted: boolean): Promise<void> {
+    const version = showVersion(release)
+    this.#versions.set(host.id, version)
+    if (this.#output.json) return
+    const runs = hasStarted ? 'now runs' : 'already runs'
+    await this.#output.line(visible(`${host.name}: ${this.#name} ${runs} ${version}`))
+  }
+
+  /** Asks no host, because they may not answer in time: npx repeats the signal, which ends the process. */
+  interrupted(targets: readonly HostRef[]): void {
+    const versions = targets.map(({ name, id }) => `${name}: ${this.#versions.get(id) ?? 'away'}`)
+    tell(this.#output, `interrupted, with ${this.#name} on ${versions.join('; ')}`)
+  }
+
+  /** @throws CommandError `DEPLOY_INCOMPLETE` if a host was skipped */
+  requireComplete(): void {
+    if (this.#skipped.length === 0) return
+    const cure = `deploy again later, or drop a host with 'greenroom undeploy ${this.#name} --on <host>'`
+    throw new CommandError('DEPLOY_INCOMPLETE', EXIT.failed, `${this.#skipped.join(', and ')}: ${cure}`)
+  }
+}
+
+/** Prints a line of progress, unless the output is JSON. */
+export function tell(output: Output, progress: string): void {
+  if (!output.json) output.note(visible(progress))
+}
+
+function showVersion(release: Ordered | undefined): string {
+  return release === undefined ? 'no version' : `version ${shortVersion(release.version)}`
+}
