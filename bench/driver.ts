@@ -163,7 +163,9 @@ async function beside(subject: Subject, windowMs: number): Promise<Reading> {
       if (++pieces === 8) started.resolve()
       return streaming
     })
-    .finally(() => (streaming = false))
+    .finally(() => {
+      streaming = false
+    })
   await Promise.race([started.promise, pulled])
   const before = pieces
   const { us, ms } = await roundTrips(windowMs, call, () => pieces > before || !streaming)

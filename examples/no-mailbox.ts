@@ -7,7 +7,8 @@ let visits = 0
 export async function visit(): Promise<number> {
   const before = visits
   await sleep(50)
-  return (visits = before + 1)
+  visits = before + 1
+  return visits
 }
 
 let last: Promise<unknown> = Promise.resolve()

@@ -4,7 +4,8 @@ import { ActorDied, expose, openNursery, run } from '../index.ts'
 let done = 0
 
 export function work(job: number): string {
-  if (++done === 3) process.kill(process.pid, 'SIGKILL')
+  done += 1
+  if (done === 3) process.kill(process.pid, 'SIGKILL')
   return `job ${job} is done`
 }
 const workshop = expose(import.meta, { work })

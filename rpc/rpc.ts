@@ -121,7 +121,9 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
       const target = findBelow(peerId)
       return target && caller.callThrottled(target, call)
     },
-    refused: () => void (stats.callsRefused += 1),
+    refused: () => {
+      stats.callsRefused += 1
+    },
   })
   const builtins = options.builtins ?? new Builtins()
   const borrow = (id: string, loan: Borrowing): Portal =>
@@ -150,11 +152,17 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     ...bindMethods(treeAuth, OF_TREE_AUTH),
     portal: (target, result) => new Portal(caller, target, result),
     wire: (stream, peer) => libp2pWire(stream, owners.of(peer)),
-    serveRelays: (find) => void (findBelow = find),
+    serveRelays: (find) => {
+      findBelow = find
+    },
     builtins,
-    onUnacknowledgedCancel: (listener) => void (caller.onUnacknowledgedCancel = listener),
+    onUnacknowledgedCancel: (listener) => {
+      caller.onUnacknowledgedCancel = listener
+    },
     reportViolation: (peer, error) => violations.report(peer, error),
-    onViolation: (listener) => void (violations.onViolation = listener),
+    onViolation: (listener) => {
+      violations.onViolation = listener
+    },
     activeCalls: () => ({ made: caller.lanes.activeCalls(), served: callee.activeCalls() }),
     stats: (brief) => stats.read(brief),
     errors: () => stats.readErrors(),

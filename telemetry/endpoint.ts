@@ -33,7 +33,12 @@ export async function serveText(
   read: () => Promise<string>,
 ): Promise<MetricsEndpoint> {
   let reading: Promise<string> | undefined
-  const readOnce = async (): Promise<string> => await (reading ??= read().finally(() => (reading = undefined)))
+  const readOnce = async (): Promise<string> => {
+    reading ??= read().finally(() => {
+      reading = undefined
+    })
+    return await reading
+  }
   let isLocal = true
   const server = new HttpServer(MAX_SCRAPERS, SCRAPE_REQUEST_MS)
   server.serve((request, response) => void answer(request, response, isLocal, readOnce))

@@ -46,9 +46,10 @@ function family(
 
 function histogram(name: string, labels: string[], { counts, sum, count }: ReturnType<typeof bucketsOf>): string[] {
   let below = 0
-  const buckets = counts.map((inBucket, i) =>
-    sample(`${name}_bucket`, [...labels, `le="${LATENCY_BOUNDS[i] ?? '+Inf'}"`], (below += inBucket)),
-  )
+  const buckets = counts.map((inBucket, i) => {
+    below += inBucket
+    return sample(`${name}_bucket`, [...labels, `le="${LATENCY_BOUNDS[i] ?? '+Inf'}"`], below)
+  })
   return [sample(`${name}_count`, labels, count), sample(`${name}_sum`, labels, sum), ...buckets]
 }
 

@@ -174,7 +174,10 @@ async function whileChecking(check: () => Promise<void>, body: () => Promise<voi
         isLast = isDone
       }
     }
-    await Promise.all([body().then(() => (isDone = true), fail), watch().catch(fail)])
+    const finish = (): void => {
+      isDone = true
+    }
+    await Promise.all([body().then(finish, fail), watch().catch(fail)])
   })
   if (errors.length > 0) throw errors[0]
 }

@@ -26,7 +26,10 @@ export function cutOff(...actors: readonly TestActor[]): Disposable {
   if (all.some((runtime) => partitioned?.includes(runtime)))
     throw new InvalidArgument('there is a partition already: dispose of that one first')
   partitioned = all
-  const undo: (() => void)[] = [() => (partitioned = undefined)]
+  const forget = (): void => {
+    partitioned = undefined
+  }
+  const undo: (() => void)[] = [forget]
   const sides = new Map(all.map(({ self, root }) => [self.id, actors.some(({ id }) => id === root)]))
   for (const { self, network } of all) {
     const isAcross = (peer: string): boolean => sides.get(peer) === !sides.get(self.id)

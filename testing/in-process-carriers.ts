@@ -95,7 +95,9 @@ class InProcessCarrier implements Carrier {
       this.#network = network
       this.#self = { name: message.name, id: identity.peerId }
       this.#events.onMessage({ type: 'identified', id: identity.peerId })
-      const namespaces = await importModules(message.modules, (url) => (module = url))
+      const namespaces = await importModules(message.modules, (url) => {
+        module = url
+      })
       const carriers = new InProcessCarriers()
       const runtime = await startRuntime({
         ...message,

@@ -49,7 +49,8 @@ export class TestMachines {
 
   /** Starts a root on a machine. @throws GreenroomError `IDENTITY_IN_USE` */
   async boot(machine: TestMachine, config: RootConfig, start: () => Promise<ActorRuntime>): Promise<ActorRuntime> {
-    await (this.#created ??= mkdir(this.#folder, { mode: 0o700 }))
+    this.#created ??= mkdir(this.#folder, { mode: 0o700 })
+    await this.#created
     await mkdir(machine.folder, { recursive: true, mode: 0o700 })
     if (!config.keepsIdentity) return await machine.scope.run(start)
     // The rendezvous notices a second use only in another process.

@@ -23,7 +23,8 @@ export class Socket extends AbstractMessageStream {
 
   constructor(url: string, log: Logger) {
     super({ log, direction: 'outbound' })
-    const socket = (this.#socket = new WebSocket(url))
+    const socket = new WebSocket(url)
+    this.#socket = socket
     socket.binaryType = 'arraybuffer'
     socket.addEventListener('message', ({ data }) => {
       this.received += 1

@@ -107,8 +107,10 @@ async function main(nursery: Nursery): Promise<void> {
   await using upserts = await openUpserts(postgres.url)
   using bare = openBareSqlite(join(folder, 'bare.db'))
   const members: Record<StoreName, Member[]> = { sqlite: [], postgres: [] }
-  const member = async (name: StoreName, step: number): Promise<Member> =>
-    (members[name][step] ??= await startMember(nursery, name, step))
+  const member = async (name: StoreName, step: number): Promise<Member> => {
+    members[name][step] ??= await startMember(nursery, name, step)
+    return members[name][step]
+  }
   const subjects = Object.entries({
     sqlite: (await member('sqlite', 0)).subject,
     workerd: await new Subject(workerd, KEYS[0]!).warm(),
@@ -129,7 +131,8 @@ async function main(nursery: Nursery): Promise<void> {
     const reading: Record<string, number> = {}
     for (const step of STEPS.keys()) {
       const { subject } = await member(name, step)
-      const rate = (reading[`rate${step}`] = await subject.rate('many', windowMs))
+      const rate = await subject.rate('many', windowMs)
+      reading[`rate${step}`] = rate
       if (step > 0) reading[`kept${step}`] = rate / reading[`rate${step - 1}`]!
     }
     const [small, large] = [await members[name][0]!.portal.run(memory), await members[name].at(-1)!.portal.run(memory)]

@@ -72,7 +72,9 @@ export async function startWorkerd(folder: string): Promise<Counters & AsyncDisp
     await new Promise((resolve, reject) => {
       request({ host: '127.0.0.1', port, agent, method, path: `/${key}` }, (response) => {
         let text = ''
-        response.on('data', (part: Buffer) => (text += part.toString()))
+        response.on('data', (part: Buffer) => {
+          text += part.toString()
+        })
         response.on('end', () => (response.statusCode === 200 ? resolve(Number(text)) : reject(new Error(text))))
       })
         .on('error', reject)

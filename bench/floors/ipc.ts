@@ -21,7 +21,8 @@ class IpcLink implements Link {
   }
 
   send(frame: unknown): void {
-    if (this.#batch.push(frame) === 1) queueMicrotask(() => this.#flush())
+    this.#batch.push(frame)
+    if (this.#batch.length === 1) queueMicrotask(() => this.#flush())
   }
 
   drained(): Promise<void> | undefined {
@@ -62,10 +63,14 @@ await runFloor<undefined>(import.meta.filename, {
   connect: async (_, peer) => {
     const link = new IpcLink(peer)
     let json: ReturnType<typeof startJsonEcho> | undefined
+    const jsonEcho = (): ReturnType<typeof startJsonEcho> => {
+      json ??= startJsonEcho()
+      return json
+    }
     return {
       calls: link,
       data: link,
-      extras: { spawn: async () => await spawn(), lifetime, json: () => (json ??= startJsonEcho()) },
+      extras: { spawn: async () => await spawn(), lifetime, json: jsonEcho },
       close: async () => await json?.close(),
     }
   },

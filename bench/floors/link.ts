@@ -42,7 +42,8 @@ export class FrameLink implements Link {
   send(frame: unknown): void {
     const body = encode(frame)
     this.#batchBytes += HEADER_BYTES + body.byteLength
-    if (this.#batch.push(body) === 1) queueMicrotask(() => this.#flush())
+    this.#batch.push(body)
+    if (this.#batch.length === 1) queueMicrotask(() => this.#flush())
   }
 
   drained(): Promise<void> | undefined {

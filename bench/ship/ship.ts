@@ -79,7 +79,8 @@ async function emptyHost(): Promise<Running> {
   await codeHost?.closed
   for (const folder of [store, join(homeOf(laptop), 'state/greenroom/code-hashes')])
     rmSync(folder, { recursive: true, force: true })
-  return (codeHost = await up(alpha, bare, '--name', 'alpha', '--allow-code'))
+  codeHost = await up(alpha, bare, '--name', 'alpha', '--allow-code')
+  return codeHost
 }
 
 /** Runs a new program that starts an actor and calls it. Times are from its `startActor`. */

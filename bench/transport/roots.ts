@@ -33,11 +33,16 @@ async function call(): Promise<void> {
 }
 
 if (process.argv[2] === 'callee') {
-  await run(async () => process.connected && (await once(process, 'disconnect')), {
-    ...options,
-    name: 'echo',
-    modules: [actors],
-  })
+  await run(
+    async () => {
+      if (process.connected) await once(process, 'disconnect')
+    },
+    {
+      ...options,
+      name: 'echo',
+      modules: [actors],
+    },
+  )
 } else {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'greenroom-bench-'))
   Object.assign(process.env, { XDG_RUNTIME_DIR: directory.path, XDG_STATE_HOME: join(directory.path, 'state') })

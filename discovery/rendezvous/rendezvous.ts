@@ -149,11 +149,13 @@ export class Rendezvous {
       if (isRescan && directory === this.#main) await this.#options.afterRepair?.()
       return true
     }
-    return await (this.#repairing = repair().catch((error: unknown) => {
+    const repairing = repair().catch((error: unknown) => {
       // After a logout the runtime directory is missing until the next login.
       areaLog('discovery').debug(`${directory.roots} cannot be restored yet: ${describeError(error)}`)
       return false
-    }))
+    })
+    this.#repairing = repairing
+    return await repairing
   }
 }
 

@@ -4,7 +4,9 @@ import type * as Shop from './shop.ts'
 const add = named<typeof Shop.add>('cart#add')
 const checkOut = named<typeof Shop.checkOut>('cart#checkOut')
 const element = (id: string): HTMLElement => document.getElementById(id)!
-const show = (id: string, text: unknown): void => void (element(id).textContent = String(text))
+const show = (id: string, text: unknown): void => {
+  element(id).textContent = String(text)
+}
 const showError = (error: Error): void => show('status', error.cause ?? error)
 
 async function main(): Promise<void> {

@@ -39,7 +39,8 @@ export class ExitHandlers {
 
   /** Runs the handlers within `ms`. Never rejects; later calls return the same promise. */
   run(ms: number): Promise<void> {
-    return (this.#running ??= this.#run(ms))
+    this.#running ??= this.#run(ms)
+    return this.#running
   }
 
   async #run(ms: number): Promise<void> {

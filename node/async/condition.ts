@@ -4,7 +4,10 @@ export class Condition {
 
   /** Resolves once `holds` returns true. It is asked now and after each {@link notify}. */
   async until(holds: () => boolean): Promise<void> {
-    while (!holds()) await (this.#change ??= Promise.withResolvers()).promise
+    while (!holds()) {
+      this.#change ??= Promise.withResolvers()
+      await this.#change.promise
+    }
   }
 
   notify(): void {

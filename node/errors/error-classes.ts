@@ -48,7 +48,9 @@ interface Registry {
   readonly ids: WeakMap<object, string>
 }
 const KEY = Symbol.for('greenroom/error-classes/1')
-const { copies, ids } = ((globalThis as { [KEY]?: Registry })[KEY] ??= { copies: new Map(), ids: new WeakMap() })
+const globals = globalThis as { [KEY]?: Registry }
+globals[KEY] ??= { copies: new Map(), ids: new WeakMap() }
+const { copies, ids } = globals[KEY]
 
 for (const [name, Class] of BUILT_IN) ids.set(Class.prototype as object, name)
 const OWN_CLASSES = new Map<string, ErrorClass>(

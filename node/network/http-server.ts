@@ -42,7 +42,8 @@ export class HttpServer extends Server {
     return this.on('request', (request, response) => {
       const { socket } = request
       const responses = this.#clients.get(socket)?.responses
-      if (responses === undefined || responses.push(response) > MAX_PIPELINED_REQUESTS) return dropHttpClient(socket)
+      responses?.push(response)
+      if (responses === undefined || responses.length > MAX_PIPELINED_REQUESTS) return dropHttpClient(socket)
       response.once('prefinish', () => this.#waitFor(socket, 2 * this.#requestMs))
       response.once('finish', () => {
         responses.shift()

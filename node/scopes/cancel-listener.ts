@@ -27,7 +27,9 @@ export abstract class CancelListener {
     else this.#before.#after = this.#after
     if (this.#after === undefined) scope.#last = this.#before
     else this.#after.#before = this.#before
-    this.#scope = this.#before = this.#after = undefined
+    this.#scope = undefined
+    this.#before = undefined
+    this.#after = undefined
   }
 
   /** Appends a listener, which must not be linked yet. */

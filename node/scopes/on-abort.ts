@@ -26,7 +26,10 @@ export function onAbort(signals: readonly AbortSignal[], callback: Callback): ()
 
 function add(signal: AbortSignal, callback: Callback): void {
   let callbacks = callbacksOfSignals.get(signal)
-  if (callbacks === undefined) callbacksOfSignals.set(signal, (callbacks = new Set()))
+  if (callbacks === undefined) {
+    callbacks = new Set()
+    callbacksOfSignals.set(signal, callbacks)
+  }
   if (callbacks.size === 0) signal.addEventListener('abort', notifyAll)
   callbacks.add(callback)
 }

@@ -28,7 +28,8 @@ export function collectAll(): void {
 }
 
 function collector(): Collector {
-  return (collect ??= obtainGc() ?? (() => {}))
+  collect ??= obtainGc() ?? (() => {})
+  return collect
 }
 
 /**

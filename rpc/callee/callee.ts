@@ -279,7 +279,10 @@ export class Callee {
   }
 
   #ended({ counter, began, peer }: Task, outcome: CallOutcome, error: unknown): void {
-    if (outcome === 'failed' && counter !== undefined) (counter.errors ??= new RecentErrors()).add(error, peer)
+    if (outcome === 'failed' && counter !== undefined) {
+      counter.errors ??= new RecentErrors()
+      counter.errors.add(error, peer)
+    }
     if (counter !== undefined && began !== undefined) this.#options.stats.servedEnded(counter, began, outcome)
     this.#running -= 1
     if (this.#options.guests !== undefined) this.#options.guests.load.unanswered -= 1

@@ -20,21 +20,28 @@ export async function untilDelivered(connection: Connection): Promise<void> {
   let unsent = connection.streams.filter(carriesReplies)
   // The last replies may not have reached their streams yet.
   await delay(POLL_MS, undefined, { signal: currentScope().signal })
-  await pollWhileOpen(() => (unsent = unsent.filter(hasUnsentBytes)).length === 0)
+  await pollWhileOpen(() => {
+    unsent = unsent.filter(hasUnsentBytes)
+    return unsent.length === 0
+  })
   let isAnswered = false
   // The first ping may join an earlier one that is still unanswered.
   void ping(connection)
     .then(async () => await ping(connection))
     .catch(() => {})
-    .finally(() => (isAnswered = true))
+    .finally(() => {
+      isAnswered = true
+    })
   await pollWhileOpen(() => isAnswered)
 }
 
 /** Waits until the replies so far have reached the operating system, which sends them even while this thread blocks. */
 export async function untilSent(connection: Connection): Promise<void> {
   let unsent = connection.streams.filter(carriesReplies)
-  const isSent = (): boolean =>
-    (unsent = unsent.filter(hasUnsentBytes)).length === 0 && (socketOf(connection)?.writableLength ?? 0) === 0
+  const isSent = (): boolean => {
+    unsent = unsent.filter(hasUnsentBytes)
+    return unsent.length === 0 && (socketOf(connection)?.writableLength ?? 0) === 0
+  }
   await pollUntil(() => connection.status !== 'open' || isSent(), 1)
 }
 

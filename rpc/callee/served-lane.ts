@@ -186,7 +186,8 @@ export class ServedLane {
   }
 
   #accountOf(task: Task): HeapAccount {
-    return (task.heap ??= new HeapAccount(this.#dispatcher.budget))
+    task.heap ??= new HeapAccount(this.#dispatcher.budget)
+    return task.heap
   }
 
   #onFrame(frame: unknown): void {

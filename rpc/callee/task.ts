@@ -44,7 +44,8 @@ export class Task extends CancelScope {
   /** Cancels the task at the caller's deadline. */
   arm(timeoutMs: number, self: ActorRef): void {
     const ms = Math.min(timeoutMs, 2 ** 31 - 1)
-    const deadline = (this.deadline = now() + ms)
+    const deadline = now() + ms
+    this.deadline = deadline
     const late = (): void => {
       this.#timer = postpone(this, deadline, late)
       if (this.#timer !== undefined) return

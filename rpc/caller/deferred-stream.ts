@@ -49,13 +49,14 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
     if (this.#isDone) return DONE
     const unlink = currentScope().onCancel((reason) => this.#leave(reason))
     try {
-      for (let attempt = await this.#attempt; attempt !== undefined; attempt = await (this.#attempt = attempt.next)) {
+      for (let attempt = await this.#attempt; attempt !== undefined; attempt = await this.#attempt) {
         try {
           const step = await attempt.stream.next()
           if (step.done !== true) return step
         } catch (error) {
           if ((await attempt.next) === undefined) throw error
         }
+        this.#attempt = attempt.next
       }
       await this.#call.outcome
     } catch (error) {
@@ -119,7 +120,8 @@ export class DeferredStream<T> implements AsyncIterableIterator<T, undefined>, A
   }
 
   #leave(reason: Cancelled): void {
-    this.#call.cancel((this.#left ??= reason))
+    this.#left ??= reason
+    this.#call.cancel(this.#left)
   }
 
   /** The call's error explains a death, a timeout or a signal. A cancel says less than the stream that it has cut. */

@@ -84,7 +84,9 @@ export class Lanes {
     const lane = this.#add(target, before)
     this.#former.add(before)
     let broken = false
-    wire.onClose = () => void (broken = true)
+    wire.onClose = () => {
+      broken = true
+    }
     await hasArrived(before)
     before.retire()
     if (broken) await this.#open(lane, target)

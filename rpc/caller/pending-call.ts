@@ -124,7 +124,8 @@ export class PendingCall extends CancelListener implements RunningCall {
   join(group: CallGroup): void {
     this.#group = group
     group.enter()
-    group.link((this.#groupLink = new GroupLink(this)))
+    this.#groupLink = new GroupLink(this)
+    group.link(this.#groupLink)
   }
 
   /** Assigns the call to a lane and counts it as started. */

@@ -103,7 +103,8 @@ export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, Asy
 
   async return(): Promise<IteratorResult<T, undefined>> {
     if (!this.#ended) {
-      this.#returned = this.#left ??= new Cancelled('the consumer', 'it left the stream')
+      this.#left ??= new Cancelled('the consumer', 'it left the stream')
+      this.#returned = this.#left
       await this.cancel(this.#left)
     }
     return { done: true, value: undefined }

@@ -80,7 +80,9 @@ class GraphReader {
 
   #indexCost(node: readonly unknown[]): number {
     const keys: string[] = []
-    this.#pairs(node, 1, (key) => typeof key === 'string' && keys.push(key))
+    this.#pairs(node, 1, (key) => {
+      if (typeof key === 'string') keys.push(key)
+    })
     return indexCost(keys)
   }
 

@@ -68,7 +68,8 @@ export class HeapMeter {
    * @param mayGrow whether the value may exceed that while the heap has room
    */
   constructor(room?: number, isSentOn = false, mayGrow: boolean = room === undefined) {
-    this.#room = this.#limit = room ?? Math.max(valueBudget.free, HEAP_BYTES * MIN_HEAP_SHARE)
+    this.#limit = room ?? Math.max(valueBudget.free, HEAP_BYTES * MIN_HEAP_SHARE)
+    this.#room = this.#limit
     this.#mayGrow = mayGrow
     this.#isSentOn = isSentOn
   }
@@ -79,7 +80,8 @@ export class HeapMeter {
 
   /** Call this before allocating. @throws LimitExceeded */
   spend(bytes: number): void {
-    if ((this.#spent += bytes) > this.#limit) this.#grow(bytes)
+    this.#spent += bytes
+    if (this.#spent > this.#limit) this.#grow(bytes)
   }
 
   /** Notes a part that makes the whole value a graph when it is encoded again. @throws LimitExceeded */
@@ -94,7 +96,8 @@ export class HeapMeter {
   #grow(bytes: number): void {
     const room = this.#mayGrow ? heapRoom(HEAP_BYTES * MAX_HEAP_FILL, bytes + MIN_GROWTH_BYTES) : 0
     if (room < bytes + MIN_GROWTH_BYTES) throw tooLarge(this.#room)
-    this.#room = this.#limit = this.#spent - bytes + room
+    this.#limit = this.#spent - bytes + room
+    this.#room = this.#limit
   }
 }
 

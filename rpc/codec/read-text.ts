@@ -20,7 +20,11 @@ export function readText(bytes: Buffer, start: number, size: number): string {
   if (size > SHORT_BYTES) return bytes.toString('utf8', start, end)
   const codes = CODES[size]!
   let bits = 0
-  for (let i = 0; i < size; i++) bits |= codes[i] = bytes[start + i]!
+  for (let i = 0; i < size; i++) {
+    const code = bytes[start + i]!
+    codes[i] = code
+    bits |= code
+  }
   if (bits < 0x80) return String.fromCharCode.apply(undefined, codes)
   return readTwoByteText(codes) ?? bytes.toString('utf8', start, end)
 }

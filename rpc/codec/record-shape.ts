@@ -65,7 +65,8 @@ export class RecordShape {
     const encoded = bytes.toString('latin1', start, end)
     if (cachedBytes + encoded.length > MAX_SHAPE_CACHE_BYTES) {
       cache.clear()
-      cachedBytes = compiled = 0
+      cachedBytes = 0
+      compiled = 0
     }
     if (cache.size >= SHAPES_PER_CONSTRUCTOR) {
       if (cache.size % SHAPES_PER_CONSTRUCTOR === 0) sharedEmpty = emptyConstructor()
@@ -82,9 +83,17 @@ export class RecordShape {
     return this.#build === undefined ? this.#readByKey(source) : new this.#build(source)
   }
 
+  /** Compiles the shape once it has been read often enough. */
+  #countRead(): void {
+    this.#untilCompiled -= 1
+    if (this.#untilCompiled > 0) return
+    compiled += 1
+    if (compiled <= MAX_COMPILED_SHAPES) this.#compile()
+  }
+
   #readByKey(source: ValueSource): object {
     const keys = this.#keys
-    if (this.#untilCompiled > 0 && --this.#untilCompiled === 0 && compiled++ < MAX_COMPILED_SHAPES) this.#compile()
+    if (this.#untilCompiled > 0) this.#countRead()
     const object = this.#empty === undefined ? {} : new this.#empty()
     for (let i = 0; i < keys.length; i++) object[keys[i]!] = source.value()
     return object

@@ -19,9 +19,16 @@ export function skipValue(bytes: Buffer, start: number, hasRecords = true): numb
   const keyCounts = new Map<number, number>()
   let at = start
   let pending = 1
-  const uint = (size: number): number => bytes.readUIntBE((at += size) - size, size)
-  const skip = (size: number): void => void (at += size)
-  const expect = (count: number): void => void (pending += count)
+  const uint = (size: number): number => {
+    at += size
+    return bytes.readUIntBE(at - size, size)
+  }
+  const skip = (size: number): void => {
+    at += size
+  }
+  const expect = (count: number): void => {
+    pending += count
+  }
 
   const skipRecord = (id: number): void => {
     const count = keyCounts.get(id) ?? 0

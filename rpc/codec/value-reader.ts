@@ -60,7 +60,8 @@ export class ValueReader {
         return true
       case 0xcb:
         this.meter.spend(COST.number)
-        return this.#view.getFloat64((this.at += 8) - 8)
+        this.at += 8
+        return this.#view.getFloat64(this.at - 8)
       case 0xcc:
       case 0xcd:
       case 0xce:

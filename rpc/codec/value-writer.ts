@@ -251,8 +251,14 @@ class KeySets {
     if (entry > 0 && entry <= sets.length && isSameKeys(sets[entry - 1]!.keys, keys)) return entry - 1
     const bucket = hashKeys(keys) & (BUCKETS - 1)
     entry = this.#buckets[bucket]!
-    for (let i = 0; entry > 0 && i < MAX_COMPARISONS; i++, entry = sets[entry - 1]!.next)
-      if (isSameKeys(sets[entry - 1]!.keys, keys)) return (this.#recent[slot] = entry) - 1
+    for (let i = 0; entry > 0 && i < MAX_COMPARISONS; i++) {
+      const set = sets[entry - 1]!
+      if (isSameKeys(set.keys, keys)) {
+        this.#recent[slot] = entry
+        return entry - 1
+      }
+      entry = set.next
+    }
     if (sets.length === RECORD_IDS) this.clear()
     entry = this.#sets.push({ keys, bucket, next: this.#buckets[bucket]! })
     this.#buckets[bucket] = entry

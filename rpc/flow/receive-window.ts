@@ -80,7 +80,10 @@ export class ReceiveWindow {
     // What was consumed before the stream went idle must not grow the window again.
     this.#items -= items + this.#takenItems
     this.#bytes -= bytes + this.#takenBytes
-    this.#takenItems = this.#takenBytes = this.#recentItems = this.#recentBytes = 0
+    this.#takenItems = 0
+    this.#takenBytes = 0
+    this.#recentItems = 0
+    this.#recentBytes = 0
     this.#update(0, 0)
   }
 

@@ -124,7 +124,8 @@ export class Stats {
   now(): BatchTime {
     if (this.#moment !== undefined) return this.#moment
     queueMicrotask(this.#endMoment)
-    return (this.#moment = new BatchTime())
+    this.#moment = new BatchTime()
+    return this.#moment
   }
 
   /** Records the end of an outgoing call, timed at the batch that brought its reply. */
@@ -165,7 +166,10 @@ export class Stats {
     if (!this.#streams.delete(stream)) return
     this.#itemsReceived += stream.itemsReceived
     this.#itemsSent += stream.itemsSent
-    if (stream.queued > 0 && this.#unread.push(new WeakRef(stream)) >= this.#pruneAt) this.#pruneUnread()
+    if (stream.queued > 0) {
+      this.#unread.push(new WeakRef(stream))
+      if (this.#unread.length >= this.#pruneAt) this.#pruneUnread()
+    }
   }
 
   /** Returns a function's counter. Pass only ids that exist, so that peers cannot fill the table. */

@@ -90,7 +90,9 @@ export class Channel implements CountedStream {
           if (type === ITEM) this.#receiver.onItem(bytes, size)
           else this.#receiver.onPiece(bytes, undefined, size)
         },
-        onViolation: (error) => void (this.#failure ??= error),
+        onViolation: (error) => {
+          this.#failure ??= error
+        },
         onClose: (error) => this.#onClose(error),
       },
       'turn',
@@ -296,8 +298,10 @@ export class Channel implements CountedStream {
     this.#closed = true
     this.#stats?.streamClosed(this)
     if (!this.#left && !(this.#endSent && this.#receiver.ended)) this.#failure ??= this.#cut(cause)
-    if (!this.#receiver.ended)
-      this.#receiver.fail((this.#failure ??= new ProtocolError('the stream was left before its end')))
+    if (!this.#receiver.ended) {
+      this.#failure ??= new ProtocolError('the stream was left before its end')
+      this.#receiver.fail(this.#failure)
+    }
     this.#sender.close()
     this.#link?.leave(this.#gate)
     this.#events.onClose?.(this.#failure)

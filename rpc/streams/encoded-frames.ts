@@ -30,15 +30,23 @@ export class EncodedFrames {
   /** Removes the oldest frame, which has `size` bytes. The next {@link push} may overwrite it. */
   shift(size: number): Buffer {
     let chunk = this.#first!
-    while (chunk.read === chunk.written) chunk = this.#first = this.#later.shift()!
-    const frame = chunk.bytes.subarray(chunk.read, (chunk.read += size))
-    if (chunk === this.#last && chunk.read === chunk.written) chunk.read = chunk.written = 0
+    while (chunk.read === chunk.written) {
+      chunk = this.#later.shift()!
+      this.#first = chunk
+    }
+    const frame = chunk.bytes.subarray(chunk.read, chunk.read + size)
+    chunk.read += size
+    if (chunk === this.#last && chunk.read === chunk.written) {
+      chunk.read = 0
+      chunk.written = 0
+    }
     return frame
   }
 
   clear(): void {
     this.#later.clear()
-    this.#first = this.#last = undefined
+    this.#first = undefined
+    this.#last = undefined
   }
 
   #chunkFor(size: number): Chunk {
@@ -48,6 +56,7 @@ export class EncodedFrames {
     const chunk = { bytes: Buffer.allocUnsafeSlow(Math.max(size, usual)), read: 0, written: 0 }
     if (last === undefined) this.#first = chunk
     else this.#later.push(chunk)
-    return (this.#last = chunk)
+    this.#last = chunk
+    return chunk
   }
 }

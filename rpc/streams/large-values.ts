@@ -67,7 +67,9 @@ export function sendLargeArguments(
   const scope = whileItRuns(call, onFailure, async (scope) => {
     let isAccepted = false
     channel = new Channel((await openPart(scope)).wire, {
-      onEnd: () => void (isAccepted = true),
+      onEnd: () => {
+        isAccepted = true
+      },
       onClose: (error) => {
         // A callee that has read the arguments closes the stream without waiting for END.
         if (!scope.cancelled && (!isAccepted || isPartial())) onFailure(cutError(peer, error))

@@ -39,7 +39,8 @@ export function decodeCallFrame(bytes: Buffer, admit: (functionId: string) => He
     const fields = [CALL, reader.value(), reader.value(), null]
     const start = reader.at
     try {
-      reader.meter = meter = admit(typeof fields[2] === 'string' ? fields[2] : '')
+      meter = admit(typeof fields[2] === 'string' ? fields[2] : '')
+      reader.meter = meter
       fields[ARGUMENTS] = reader.value()
     } catch (error) {
       if (meter !== undefined && !(error instanceof LimitExceeded)) throw error

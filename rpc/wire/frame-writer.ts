@@ -95,13 +95,17 @@ export class FrameWriter {
   take(): Uint8Array {
     const bytes = this.waiting
     if (this.#slab.length > MAX_SLAB_BYTES) this.#slab = Buffer.alloc(0)
-    this.#start = this.#frame = this.#end = this.#slab.length === 0 ? 0 : this.#end
+    if (this.#slab.length === 0) this.#end = 0
+    this.#start = this.#end
+    this.#frame = this.#end
     return bytes
   }
 
   clear(): void {
     this.#slab = Buffer.alloc(0)
-    this.#start = this.#frame = this.#end = 0
+    this.#start = 0
+    this.#frame = 0
+    this.#end = 0
   }
 
   /** Writes an array header. The elements must follow. */

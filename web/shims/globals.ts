@@ -35,7 +35,8 @@ let channel: InstanceType<typeof MessageChannel> | undefined
 
 /** Posts a message, because browsers delay timers: by 4 ms when nested, and up to a minute in a hidden tab. */
 export function setImmediate(callback: () => void): void {
-  if (immediates.push(callback) > 1) return
+  immediates.push(callback)
+  if (immediates.length > 1) return
   channel ??= new MessageChannel()
   channel.port1.addEventListener('message', runImmediates, { once: true })
   channel.port1.start()

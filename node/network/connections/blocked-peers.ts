@@ -23,7 +23,9 @@ export class BlockedPeers {
   /** Blocks the peers that pass a test, in place of an earlier test, until the returned function is called. */
   refuse(isRefused: (peer: string) => boolean): () => void {
     this.#isRefused = isRefused
-    return () => (this.#isRefused = undefined)
+    return () => {
+      this.#isRefused = undefined
+    }
   }
 
   has(peer: string): boolean {

@@ -125,9 +125,11 @@ export class ConnectionMonitor implements Startable {
     watched.read = socket.bytesRead
     watched.written = socket.bytesWritten
     if (watched.read === read) {
-      const { ended } = (watched.silence ??= new Silence())
+      watched.silence ??= new Silence()
+      watched.silence.checks += 1
+      const { ended, checks } = watched.silence
       // A peer that was only busy needs no second connection.
-      if (++watched.silence.checks === 1) void ping(connection).then(() => ended.abort(), ignore)
+      if (checks === 1) void ping(connection).then(() => ended.abort(), ignore)
       return
     }
     watched.silence?.ended.abort()

@@ -54,7 +54,10 @@ async function preferHandoff(
     isAccepted = true
     relayDial.abort(new Error('the peer has accepted a direct connection'))
   })
-  void direct.then(() => (isDirect = true), ignore).then(() => headStart.resolve())
+  const onDirect = (): void => {
+    isDirect = true
+  }
+  void direct.then(onDirect, ignore).then(() => headStart.resolve())
   const giveUp = (): void => {
     relayDial.abort(signal.reason)
     // Aborting this signal would close the connected socket.

@@ -84,7 +84,8 @@ export function relayTransport(secrets: MeshSecrets): (components: Components) =
     }
     const dial = withHandoff(dialRelay, components.transportManager, secrets)
     // The stock filters know neither WebSocket paths nor nanomsg.
-    transport.dialFilter = transport.listenFilter = (all) => all.filter((address) => isRelayed(address.toString()))
+    transport.listenFilter = (all) => all.filter((address) => isRelayed(address.toString()))
+    transport.dialFilter = transport.listenFilter
     return Object.defineProperties(transport, { [serviceDependencies]: { value: [] }, dial: { value: dial } })
   }
 }

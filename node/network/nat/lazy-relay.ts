@@ -24,8 +24,13 @@ export function lazyRelay(secrets: MeshSecrets): LazyRelay {
   let loading: Promise<Transport> | undefined
   let load = async (): Promise<Transport> => await Promise.reject(new Error('the actor has not started'))
   // A failure is not kept, because loading needs a free file descriptor.
-  const loaded = async (): Promise<Transport> =>
-    made ?? (await (loading ??= load().finally(() => (loading = undefined))))
+  const loaded = async (): Promise<Transport> => {
+    if (made !== undefined) return made
+    loading ??= load().finally(() => {
+      loading = undefined
+    })
+    return await loading
+  }
   const make = (components: Components): Transport => {
     load = async () => {
       const transport = (await relayTransport(secrets))(components)

@@ -93,7 +93,9 @@ export class PortMapper {
       this.#warning = undefined
       this.#backoff.reset()
     } else pauseMs = this.#backoff.next()
-    this.#timer = setTimeout(() => void (this.#round = this.#check()), pauseMs).unref()
+    this.#timer = setTimeout(() => {
+      this.#round = this.#check()
+    }, pauseMs).unref()
   }
 
   #warn(): void {
@@ -156,8 +158,10 @@ export class PortMapper {
     const found: Gateway[] = []
     if (routers === true) {
       await this.#request(async (signal) => {
-        for await (const gateway of this.#client.findGateways({ signal, searchInterval: 1_000 }))
-          if (found.push(gateway) === MAX_GATEWAYS) break
+        for await (const gateway of this.#client.findGateways({ signal, searchInterval: 1_000 })) {
+          found.push(gateway)
+          if (found.length === MAX_GATEWAYS) break
+        }
       })
     } else {
       for (const url of routers)

@@ -54,7 +54,8 @@ function keepingAddresses(listener: Listener): Listener {
   let latest: Multiaddr[] = []
   const getAddrs = (): Multiaddr[] => {
     try {
-      return (latest = read())
+      latest = read()
+      return latest
     } catch (error) {
       if (latest.length === 0) throw error
       return latest

@@ -46,7 +46,9 @@ export class BusyPoll {
       return
     }
     this.#polling = false
-    if (!this.#answered) this.#skipping = this.#backoff = Math.min(2 * this.#backoff + 1, MAX_WRITES_SKIPPED)
+    if (this.#answered) return
+    this.#backoff = Math.min(2 * this.#backoff + 1, MAX_WRITES_SKIPPED)
+    this.#skipping = this.#backoff
   }
 
   constructor(enabled = hasSpareCpu && isTuned('GREENROOM_BUSY_POLL')) {
