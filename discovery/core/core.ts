@@ -156,7 +156,7 @@ const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
   beat: election.onHeartbeatTimer,
   lease: election.onLeaseTimer,
   claims: claims.onClaimsTimer,
-  office: claims.onGrantsTimer,
+  claimTable: claims.onGrantsTimer,
 }
 
 function onMessage(turn: Turn, from: string, via: 'stream' | 'gossip', message: Message): void {

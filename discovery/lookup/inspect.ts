@@ -28,7 +28,7 @@ function snapshot(options: SnapshotOptions = {}): DiscoverySnapshot {
 /** Takes a snapshot of the given actor's view. @throws InvalidArgument when an option is invalid */
 export function takeSnapshot(current: Discovery, options: SnapshotOptions): DiscoverySnapshot {
   const { limit = SNAPSHOT_MEMBERS, after } = readOptions('discovery.snapshot', options, SNAPSHOT_OPTIONS)
-  const { state, mesh, self, refusals, traffic, reigns } = current
+  const { state, mesh, self, refusals, traffic, arbiterChanges } = current
   return readSnapshot(state, {
     mesh,
     self,
@@ -36,7 +36,7 @@ export function takeSnapshot(current: Discovery, options: SnapshotOptions): Disc
     at: Date.now(),
     limit,
     after: readCursor(after),
-    reigns: reigns.toArray(),
+    arbiterChanges: arbiterChanges.toArray(),
     counters: { ...refusals, ...traffic },
   })
 }

@@ -30,7 +30,7 @@ export interface SnapshotRequest {
   readonly at: number
   readonly limit: number
   readonly after: Seniority | undefined
-  readonly reigns?: readonly LeadershipSnapshot[]
+  readonly arbiterChanges?: readonly LeadershipSnapshot[]
   /** Counters kept outside the core. */
   readonly counters?: Readonly<Record<string, number>>
 }
@@ -49,7 +49,7 @@ export function readSnapshot(state: CoreState, request: SnapshotRequest): Discov
     self: selfOf(state, self),
     arbiter: arbiterOf(state, self, refOf),
     election: electionOf(state),
-    reigns: request.reigns ?? [],
+    reigns: request.arbiterChanges ?? [],
     digest: showDigest(registry.digest),
     counts: {
       actors: count,

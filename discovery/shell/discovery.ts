@@ -81,7 +81,7 @@ export interface Discovery {
   readonly refusals: Refusals
   readonly traffic: DiscoveryTraffic
   /** Recent arbiter changes. */
-  readonly reigns: Ring<LeadershipSnapshot>
+  readonly arbiterChanges: Ring<LeadershipSnapshot>
   readonly metadata: OwnMetadata
   /** The core's clock in milliseconds. Compare the core's times only with this. */
   now(): number

@@ -7,7 +7,7 @@ import type { DiscoveryOptions } from './discovery.ts'
 import type { LeadershipSnapshot } from './snapshot.ts'
 
 /** Number of recent arbiter changes that an actor keeps. */
-const MAX_KEPT_REIGNS = 32
+const MAX_ARBITER_CHANGES = 32
 
 type EventHandlersOptions = Pick<DiscoveryOptions, 'network' | 'profile' | 'rendezvous'>
 
@@ -17,7 +17,7 @@ export class EventHandlers {
   readonly #options: EventHandlersOptions
   readonly #joined = Promise.withResolvers<void>()
   readonly #log = areaLog('discovery')
-  readonly reigns = new Ring<LeadershipSnapshot>({ maxItems: MAX_KEPT_REIGNS })
+  readonly arbiterChanges = new Ring<LeadershipSnapshot>({ maxItems: MAX_ARBITER_CHANGES })
 
   constructor(state: CoreState, options: EventHandlersOptions) {
     this.#state = state
@@ -65,7 +65,7 @@ export class EventHandlers {
   #recordLeader({ token, provisional }: Event & { readonly type: 'arbiter' }): void {
     const { registry, election } = this.#state
     const arbiter = token && { name: registry.get(token.peerId)?.name ?? '', id: token.peerId }
-    this.reigns.push({ since: Date.now(), term: token?.term ?? election.term, arbiter, provisional })
+    this.arbiterChanges.push({ since: Date.now(), term: token?.term ?? election.term, arbiter, provisional })
   }
 }
 

@@ -183,8 +183,8 @@ class Shell implements Discovery {
     return this.#inbox.refusals
   }
 
-  get reigns(): Ring<LeadershipSnapshot> {
-    return this.#handlers.reigns
+  get arbiterChanges(): Ring<LeadershipSnapshot> {
+    return this.#handlers.arbiterChanges
   }
 
   now(): number {

@@ -64,7 +64,7 @@ export function reviewClaimTable(turn: Turn): void {
     if (table.token.term + 1 === token.term) {
       table.token = token
       table.serial = 0
-      setTimer(turn, 'office', turn.now)
+      setTimer(turn, 'claimTable', turn.now)
       return
     }
   }
@@ -95,7 +95,7 @@ export function handleRenewal(turn: Turn, via: string, message: Claims): Reply[]
     }
     grantNext(turn, table, claimant.name, toNotify)
   }
-  setTimerBy(turn, 'office', party.expiresAt)
+  setTimerBy(turn, 'claimTable', party.expiresAt)
   return [...toNotify].map((one) => answer(table, one, leadership.shortest.name))
 }
 
@@ -117,7 +117,7 @@ export function reviewGracePeriod(turn: Turn): void {
   const { table } = turn.state.claims
   if (table === undefined || turn.now >= Math.max(table.openAt, table.clearAt)) return
   measureGracePeriod(turn, table)
-  setTimer(turn, 'office', turn.now)
+  setTimer(turn, 'claimTable', turn.now)
 }
 
 function open(turn: Turn): void {
@@ -142,7 +142,7 @@ function open(turn: Turn): void {
   state.claims.table = table
   measureGracePeriod(turn, table)
   if (complete) for (const grant of inherited.grants) inherit(turn, table, grant, leadership.longest)
-  if (table.openAt > now) setTimer(turn, 'office', table.openAt)
+  if (table.openAt > now) setTimer(turn, 'claimTable', table.openAt)
 }
 
 /** A predecessor that was wrongly declared dead may lead for another lease, and renew claims until its end. */
@@ -164,12 +164,12 @@ function inherit(turn: Turn, table: ClaimTable, { actor, life, id, name, fence }
   const claimant = add(turn, table, party, { id, name, waited: 0 })
   if (claimant.over !== undefined) return
   restoreClaimHolder(table, claimant, fence, new Set())
-  setTimerBy(turn, 'office', party.expiresAt)
+  setTimerBy(turn, 'claimTable', party.expiresAt)
 }
 
 function close(turn: Turn): void {
   turn.state.claims.table = undefined
-  clearTimer(turn, 'office')
+  clearTimer(turn, 'claimTable')
 }
 
 function partyOf(
@@ -312,7 +312,7 @@ function expiryOf(
 function armNext(turn: Turn, table: ClaimTable): void {
   let next = turn.now < table.openAt ? table.openAt : Infinity
   for (const party of table.parties.values()) next = Math.min(next, party.expiresAt)
-  if (next < Infinity) setTimer(turn, 'office', next)
+  if (next < Infinity) setTimer(turn, 'claimTable', next)
 }
 
 /** Names that differ only in Unicode normalisation are one lock. */

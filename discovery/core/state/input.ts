@@ -17,7 +17,7 @@ export type TimerName =
   | 'beat'
   | 'lease'
   | 'claims'
-  | 'office'
+  | 'claimTable'
 
 /** `refused` means that the port is closed or has another peer. `failed` is any less certain failure. */
 export type DialOutcome = 'reached' | 'refused' | 'failed'

@@ -8,7 +8,7 @@ import { CoreHarness, endFact, events, page, published, record, recordFact, sent
 
 const { lease, heartbeat: beat, rankDelay } = profiles.loopback
 /** How long an arbiter itself counts a lease: clocks may differ by the rest. */
-const reign = lease * (1 - CLOCK_MARGIN)
+const leadershipMs = lease * (1 - CLOCK_MARGIN)
 
 /** A root of inc 10 among older and younger ones, joined, that has not elected yet. */
 function rootAmong(others: Record<string, number>, inc = 10): CoreHarness {
@@ -276,7 +276,7 @@ describe('an arbiter', () => {
     const sentAt = core.now
     core.now += 200
     acknowledge(core, effects, ['b'])
-    core.pass(sentAt + reign - core.now - 1)
+    core.pass(sentAt + leadershipMs - core.now - 1)
     expect(isArbiter(core.state, core.now)).toBe(true)
     const last = core.pass(1)
     expect(isArbiter(core.state, core.now)).toBe(false)
@@ -341,7 +341,7 @@ describe('an arbiter', () => {
     core.give({ type: 'connected', peerId: 'b' })
     const met = core.learn([recordFact('b', { inc: 11 })])
     expect(sent(met, 'beat').map(({ to }) => to)).toEqual(['b'])
-    core.pass(lease + reign - 1)
+    core.pass(lease + leadershipMs - 1)
     expect(isArbiter(core.state, core.now)).toBe(true)
     core.pass(1)
     expect(isArbiter(core.state, core.now)).toBe(false)

@@ -12,7 +12,7 @@ const { claimLease, claimRenew, lease } = profiles.loopback
 const earlier = { term: 1, inc: 1, peerId: 'former' }
 const margin = lease / 3
 
-/** Of its tree, so that it keeps its office alone. */
+/** Of its tree, so that it stays the arbiter alone. */
 const below = { inc: 2, parent: 'arb', root: 'arb' }
 
 /** The arbiter of a mesh of one, with books that are open. */
