@@ -79,6 +79,12 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
     await host.greenroom('deploy', 'bank.js')
     expect(await host.call('bank#about')).toEqual({ edition: 'three', release: GREENROOM_VERSION })
     expect(await host.deployments()).toMatchObject([{ groups: ['banks'] }])
-    expect(await host.greenroom('history')).toMatch(/(deployed .*bank[^]*){4}/)
+    const history = await host.greenroom('history')
+    expect(history.match(/(deployed|rolled) bank/g)).toEqual([
+      'deployed bank',
+      'deployed bank',
+      'rolled bank',
+      'deployed bank',
+    ])
   })
 })

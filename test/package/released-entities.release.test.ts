@@ -6,7 +6,6 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../support/postgres.ts'
-import type { Program } from '../support/program.ts'
 import { releasesSince } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { BankMachine, outputOf, stop } from './support/bank-machine.ts'
@@ -26,31 +25,42 @@ async function main() {
 await run(main, { name, store, modules: [accounts], profile: 'lan' })
 `
 
+/** Takes a key that each member serves, and calls it at both. The other member passes the call on. */
 const CALLER = `
-import { run, waitForActor } from 'greenroom'
+import { groupMembers, run, sleep, waitForActor } from 'greenroom'
 import { accounts, read, servedBy } from './bank.js'
-const [key, ...names] = process.argv.slice(2)
-async function main() {
-  const [first, second] = await Promise.all(names.map((name) => waitForActor(name)))
+
+async function keyServedBy(name) {
+  for (let n = 0; ; n++) {
+    const key = process.argv[2] + n
+    if ((await accounts.get(key).run(servedBy)) === name) return key
+  }
+}
+async function exercise(key, members) {
   const inTurn = []
-  for (const member of [first, second, first, second]) inTurn.push(await member.call('account#deposit', key, 1))
-
+  for (const member of [...members, ...members]) inTurn.push(await member.call('account#deposit', key, 1))
   const repeated = []
-  for (const member of [first, second]) repeated.push(await member.call('account#deposit', { key, id: 'order' }, 10))
-
-  const outer = { key: key + ' outer', id: 'forward' }
-  const failure = await first.call('account#forward', outer, key, 100, first.name).catch((error) => error.cause.message)
-  const nested = await second.call('account#forward', outer, key, 100, first.name)
-
-  await Promise.all([first, second].flatMap((member) => Array.from({ length: 20 }, () => member.call('account#deposit', key, 1))))
-  const servers = await Promise.all(Array.from({ length: 40 }, (_, n) => accounts.get('key ' + n).run(servedBy)))
-  const state = await accounts.get(key).run(read)
-  console.log(JSON.stringify({ inTurn, repeated, failure, nested, state, servers: [...new Set(servers)].sort() }))
+  for (const member of members) repeated.push(await member.call('account#deposit', { key, id: 'order' }, 10))
+  const burst = (member) => Array.from({ length: 20 }, () => member.call('account#deposit', key, 1))
+  await Promise.all(members.flatMap(burst))
+  return { inTurn, repeated, state: await accounts.get(key).run(read) }
+}
+async function main() {
+  while (groupMembers('entity:account').length < 2) await sleep(20)
+  const members = [await waitForActor('old'), await waitForActor('new')]
+  const [ofOld, ofNew] = [await keyServedBy('old'), await keyServedBy('new')]
+  const served = [await exercise(ofOld, members), await exercise(ofNew, members)]
+  const nested = [
+    await members[0].call('account#forward', ofOld, ofNew, 100),
+    await members[1].call('account#forward', ofNew, ofOld, 100),
+  ]
+  console.log(JSON.stringify({ served, nested }))
 }
 await run(main, { profile: 'lan' })
 `
 
 const ORDER = { key: 'ada', id: 'order-1' }
+const TRANSFER = { key: 'ada', id: 'transfer-1' }
 const ADA =
   "{ cents: 5, notes: Map(1) { 2001-09-09T01:46:40.000Z => [ 1180591620717411303424n, -0, Uint8Array(2) [ 0, 255 ], 'é😀' ] } }"
 
@@ -70,24 +80,28 @@ async function startMember(
   store: string,
   env: Record<string, string> = {},
 ): Promise<AsyncDisposable> {
-  const member: Program = await machine.start(machine.write('member.js', MEMBER), [name, store], env)
+  const member = await machine.start(machine.write('member.js', MEMBER), [name, store], env)
   await member.waitForLine('serving', 30_000)
   return { [Symbol.asyncDispose]: async () => await stop(member) }
 }
 
-/** Leaves states, a receipt, a timer and a send in a store. The last two fall due, but cannot succeed yet. */
+/** Leaves states and receipts in a store, a timer and a send that cannot succeed yet, and half of a nested call. */
 async function fill(machine: BankMachine, store: string): Promise<void> {
-  await using _member = await startMember(machine, 'bank', store, { NO_BONUS: '1' })
+  await using _member = await startMember(machine, 'bank', store, { FAULTY: '1' })
   await machine.call('account#deposit', ORDER, 5)
   await machine.greenroom('call', 'bank', 'account#annotate', 'ada')
   await machine.greenroom('call', 'bank', 'account#depositLater', 'bob', '0', '20')
   await machine.greenroom('call', 'bank', 'account#sendBonus', 'ada', '"bob"', '300')
+  const forward = ['call', 'bank', 'account#forward', JSON.stringify(TRANSFER), '"eve"', '7']
+  expect(await machine.failureOf(...forward)).toContain('failed after the inner call')
 }
 
 async function expectWhole(machine: BankMachine, store: string): Promise<void> {
   await using _member = await startMember(machine, 'bank', store)
   expect(await machine.call('account#deposit', ORDER, 5)).toBe(5)
   expect(await machine.call('account#read', 'ada')).toBe(ADA)
+  // The inner call must get the id that it had in the other build, or it would commit twice.
+  expect(await machine.call('account#forward', TRANSFER, 'eve', 7)).toBe(7)
   const hasBonuses = async (): Promise<boolean> => (await machine.call('account#read', 'bob')) === '{ cents: 320 }'
   await eventually('the timer and the send have run', hasBonuses, 30_000)
 }
@@ -120,19 +134,10 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
       await using _old = await startMember(older, 'old', store)
       await using _new = await startMember(newer, 'new', store)
 
-      for (const [machine, ...args] of [
-        [older, 'ada', 'new', 'old'],
-        [newer, 'bob', 'old', 'new'],
-      ] as const) {
-        const caller = await machine.start(machine.write('caller.js', CALLER), args)
-        expect(JSON.parse(await outputOf(caller))).toEqual({
-          inTurn: [1, 2, 3, 4],
-          repeated: [14, 14],
-          failure: 'failed after the inner call',
-          nested: 114,
-          state: '{ cents: 154 }',
-          servers: ['new', 'old'],
-        })
+      const outcome = { inTurn: [1, 2, 3, 4], repeated: [14, 14], state: '{ cents: 54 }' }
+      for (const [keyPrefix, machine] of Object.entries({ older, newer })) {
+        const caller = await machine.start(machine.write('caller.js', CALLER), [keyPrefix])
+        expect(JSON.parse(await outputOf(caller))).toEqual({ served: [outcome, outcome], nested: [154, 154] })
       }
     })
 

@@ -31,18 +31,18 @@ export function servedBy() {
 export function depositLater(self, ms, cents) {
   self.setTimer('later', ms, bonus, cents)
 }
-/** Fails, and so stays in the store, while the member has NO_BONUS set. */
+/** Fails, and so stays in the store, while the member has FAULTY set. */
 export function bonus(self, cents) {
-  if (process.env.NO_BONUS) throw new Error('no bonus yet')
+  if (process.env.FAULTY) throw new Error('no bonus yet')
   deposit(self, cents)
 }
 export function sendBonus(self, to, cents) {
   self.send(accounts.get(to), bonus, cents)
 }
 /** The inner call commits even if this one then fails. */
-export async function forward(self, to, cents, failOn) {
+export async function forward(self, to, cents) {
   const result = await accounts.get(to).run(deposit, cents)
-  if (currentActor().name === failOn) throw new Error('failed after the inner call')
+  if (process.env.FAULTY) throw new Error('failed after the inner call')
   return result
 }
 const functions = { deposit, annotate, read, servedBy, depositLater, bonus, sendBonus, forward }
@@ -104,6 +104,13 @@ export class BankMachine {
   /** Runs a command that must succeed, and returns its stdout. */
   async greenroom(...args: string[]): Promise<string> {
     return await outputOf(await this.start(this.#build.command, args))
+  }
+
+  /** Runs a command that must fail, and returns its stderr. */
+  async failureOf(...args: string[]): Promise<string> {
+    const program = await this.start(this.#build.command, args)
+    expect((await program.waitForExit(STEP_MS)).code).not.toBe(0)
+    return program.stderr.join('\n')
   }
 
   /** Calls a function of the actor `bank`. */
