@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { LogFollower } from '../../../cli/model/log-follower.ts'
 import { MeshFeed } from '../../../cli/model/mesh-feed.ts'
 import { cancelScope, type MeshObserver } from '../../../index.ts'
+import type { MeshPoll } from '../../../cli/model/mesh-poll.ts'
 import { FEATURE_POLLS } from '../../../cli/views/features.ts'
 import { LargeMesh } from '../dashboard/support/large-mesh.ts'
 
@@ -20,10 +21,10 @@ async function beside(task: () => Promise<unknown>, check: () => Promise<void>):
   expect(vi.getTimerCount()).toBe(0)
 }
 
-async function openFeed(onFailure: 'throw' | 'retry'): Promise<MeshFeed> {
+async function openFeed(onFailure: 'throw' | 'retry', polls = FEATURE_POLLS): Promise<MeshFeed> {
   return new MeshFeed(await new LargeMesh(1, 1).connect(), {
     intervalMs: 1_000,
-    polls: FEATURE_POLLS,
+    polls,
     onFailure,
     onChange: () => {},
   })
@@ -46,6 +47,25 @@ test('a feed that throws a failed round stops following the events', async () =>
   const failure = new Error('no root answers')
   await expect((await openFeed('throw')).run(() => Promise.reject(failure))).rejects.toBe(failure)
   expect(vi.getTimerCount()).toBe(0)
+})
+
+test("a feed reads a feature's poll at the longer of the two intervals, and a copy of the model keeps its value", async () => {
+  const countEvery = (intervalMs: number): MeshPoll<number> => {
+    const read = vi.fn(async (): Promise<number> => read.mock.calls.length)
+    return { intervalMs, open: () => ({ read }) }
+  }
+  const polls = [countEvery(100), countEvery(3_000)]
+  const feed = await openFeed('throw', polls)
+  const { model } = feed.reader
+  await beside(
+    async () => await feed.run(async () => {}),
+    async () => {
+      const paused = model.copy()
+      await vi.advanceTimersByTimeAsync(3_500)
+      expect(polls.map((poll) => model.polled(poll))).toEqual([4, 2])
+      expect(polls.map((poll) => paused.polled(poll))).toEqual([1, 1])
+    },
+  )
 })
 
 test('a log keeps its lines while it cannot be read, and has each line once after a retry', async () => {
