@@ -82,11 +82,13 @@ function descendants(): Entry[] {
 }
 
 function fromProc(): Entry[] {
+  const ownStart = readStat(process.pid)?.startedAt ?? 0
   const entries: Entry[] = []
   for (const name of readdirSync('/proc')) {
     const pid = Number(name)
     const stat = Number.isInteger(pid) ? readStat(pid) : undefined
-    if (stat === undefined) continue
+    // Most processes are older than this one. They cannot descend from it, so their other files are not read.
+    if (stat === undefined || stat.startedAt < ownStart) continue
     const command = read(`/proc/${pid}/cmdline`).replaceAll('\0', ' ').trim() || `[${stat.name}] ${stat.state}`
     const marked = read(`/proc/${pid}/environ`).includes(mark)
     entries.push({ pid, ppid: stat.ppid, command, key: `${pid}@${stat.startedAt}`, marked })
@@ -94,12 +96,12 @@ function fromProc(): Entry[] {
   return entries
 }
 
-function readStat(pid: number): { name: string; state: string; ppid: number; startedAt: string } | undefined {
+function readStat(pid: number): { name: string; state: string; ppid: number; startedAt: number } | undefined {
   // The name is in parentheses and may itself contain any character.
   const [, name, rest] = /^\d+ \((.*)\) (.*)$/s.exec(read(`/proc/${pid}/stat`)) ?? []
   if (name === undefined || rest === undefined) return undefined
   const fields = rest.split(' ')
-  return { name, state: fields[0] ?? '?', ppid: Number(fields[1]), startedAt: fields[19] ?? '' }
+  return { name, state: fields[0] ?? '?', ppid: Number(fields[1]), startedAt: Number(fields[19]) }
 }
 
 function fromPs(): Entry[] {
@@ -156,11 +158,19 @@ function show({ pid, ppid, command }: LiveProcess): string {
  */
 export function watchLeftovers(ms = 5_000): () => Promise<void> {
   const processes = watchProcesses()
+  const expectNoneOpen = watchResources(ms)
+  return async () => {
+    await processes.expectNoneLeft(ms)
+    await expectNoneOpen()
+  }
+}
+
+/** The part of {@link watchLeftovers} that looks only at this process: its sockets, handles and timers. */
+export function watchResources(ms: number): () => Promise<void> {
   // Node opens these at their first use, and they would count as leftovers.
   void [process.stdout, process.stderr]
   const before = countResources()
   return async () => {
-    await processes.expectNoneLeft(ms)
     await eventually('nothing is left', () => expectEmpty(resourcesBeyond(before)), ms)
   }
 }

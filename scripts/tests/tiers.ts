@@ -1,0 +1,21 @@
+// The tiers of tests. A file's suffix is its tier, and a file without one is `quick`.
+import { globSync } from 'node:fs'
+import { root } from '../run-command.ts'
+
+/** In the order in which they run. */
+export const TIERS = ['quick', 'process', 'cluster', 'release'] as const
+
+export type Tier = (typeof TIERS)[number]
+
+/** Tells vitest's configuration the path of a file that lists the test files to run, one on each line. */
+export const FILES_VARIABLE = 'GREENROOM_TEST_FILES'
+
+export function tierOf(file: string): Tier {
+  return TIERS.find((tier) => file.endsWith(`.${tier}.test.ts`)) ?? 'quick'
+}
+
+/** The paths of all test files from the project's folder, with forward slashes. */
+export function testFiles(): string[] {
+  const files = globSync('{test,examples}/**/*.test.ts', { cwd: root, exclude: ['**/node_modules'] })
+  return files.map((file) => file.replaceAll('\\', '/')).toSorted()
+}
