@@ -1,83 +1,28 @@
-// Each host is a resident root in a process of its own, with its own files. This process is the laptop.
-import { randomBytes } from 'node:crypto'
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { DoctorReport } from '../../../cli/commands/doctor.ts'
 import { DEPLOY, SET_UP_DEPLOYED, UNDEPLOY } from '../../../features/deploy/builtins.ts'
 import type { DeploymentRecord } from '../../../features/deploy/deployment.ts'
 import { showState } from '../../../features/deploy/deployment-rows.ts'
-import { findActors, type JoinedMesh, joinMesh, service, waitForActor } from '../../../index.ts'
+import { findActors, service, waitForActor } from '../../../index.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { startInProcess } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
-import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { Machine } from '../../support/machine.ts'
-import type { Program } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
-import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { command, price, rows, ShopProject } from './support.ts'
+import { expectRedeploysFailNoCall, Host, LISTEN, useStudio } from './studio.ts'
+import { command, price, rows } from './support.ts'
 
-const directory = useRuntimeDir()
-expectNothingLeft(10_000)
+const studio = useStudio()
 vi.setConfig({ testTimeout: 300_000 })
 
-const LISTEN = '/ip4/127.0.0.1/tcp/0'
 const NEVER_LOADS = "console.log('loading'); await new Promise((go) => setTimeout(go, 1e6))"
-let laptop: JoinedMesh
-let project: ShopProject
-
-beforeEach(async () => {
-  const secret = join(directory.path, 'secret')
-  writeFileSync(secret, randomBytes(32).toString('hex'), { mode: 0o600 })
-  vi.stubEnv('GREENROOM_SECRET_FILE', secret)
-  project = new ShopProject(directory.path)
-  laptop = await joinMesh({ mesh: 'studio', name: 'laptop', listen: [LISTEN], profile: 'lan' })
-})
-afterEach(async () => {
-  await laptop.leave()
-  vi.unstubAllEnvs()
-})
-
-class Host implements AsyncDisposable {
-  readonly machine: Machine
-  /** Where its code and its records are. */
-  readonly kept: string
-  program!: Program
-  readonly #name: string
-  readonly #flags: readonly string[]
-
-  constructor(name: string, flags: readonly string[]) {
-    const seed = laptop.actor.addresses.find((address) => address.startsWith('/ip4/'))
-    this.machine = new Machine(join(directory.path, name), { env: { GREENROOM_JOIN: seed } })
-    this.kept = join(this.machine.state, 'studio.kept')
-    this.#name = name
-    this.#flags = flags
-  }
-
-  async start(code = ['--allow-code']): Promise<this> {
-    const flags = ['--name', this.#name, '--listen', LISTEN, '--profile', 'lan', ...code, ...this.#flags]
-    this.program = await this.machine.start('up', ...flags)
-    await this.program.waitForLine('is up', 30_000)
-    await eventually('the laptop sees it', () => findActors(this.#name).length > 0, 20_000)
-    return this
-  }
-
-  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
-    this.program.kill(signal)
-    await this.program.waitForExit(20_000)
-    await eventually('the laptop misses it', () => findActors(this.#name).length === 0, 60_000)
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.stop()
-  }
-}
 
 async function up(name: string, ...flags: string[]): Promise<Host> {
-  return await new Host(name, flags).start()
+  return await new Host(studio, name, flags).start()
 }
 
 async function expectStates(expected: Record<string, string>): Promise<void> {
@@ -102,32 +47,7 @@ const deploy = async (code: number, ...args: string[]) => await command(code, 'd
 test.each([[['alpha']], [['alpha', 'beta']]])(
   'ten redeploys under load, one broken, fail no call on %j',
   async (names) => {
-    await using hosts = new AsyncDisposableStack()
-    for (const name of names) hosts.use(await up(name))
-    await deploy(0, project.write('0'), '--on', ...names, '--group', 'shops')
-    const seen = new Set<string>()
-    const failures: unknown[] = []
-    let isOver = false
-    const load = Array.from({ length: 8 }, async (_, caller) => {
-      // The slowest calls are always in flight when a drain begins.
-      while (!isOver)
-        await service('shops')
-          .run(price, caller * 40)
-          .then(seen.add.bind(seen), failures.push.bind(failures))
-    })
-    try {
-      for (let round = 1; round <= 10; round++) {
-        const top = round === 6 ? "setTimeout(() => { throw new Error('broken') }, 200)" : ''
-        await deploy(round === 6 ? 1 : 0, project.write(String(round), { top }))
-      }
-      await eventually('the last edition answers', () => seen.has('10'))
-    } finally {
-      isOver = true
-      await Promise.all(load)
-    }
-    expect(failures).toEqual([])
-    expect([...seen].map(Number).toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3, 4, 5, 7, 8, 9, 10])
-    await eventually('one shop is left on each', () => findActors('shop').length === names.length)
+    await expectRedeploysFailNoCall(studio, names, 10)
   },
 )
 
@@ -135,20 +55,20 @@ test('a host that was away is named, is then behind, and catches up with the nex
   await using _alpha = await up('alpha', '--tag', 'eu')
   await using beta = await up('beta', '--tag', 'eu')
   await using _gamma = await up('gamma')
-  await deploy(0, project.write('one'), '--on', 'tag=eu', '--group', 'shops')
+  await deploy(0, studio.project.write('one'), '--on', 'tag=eu', '--group', 'shops')
   await beta.stop('SIGKILL')
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'away' })
-  expect((await deploy(1, project.write('two'))).stderr).toContain('beta is away')
+  expect((await deploy(1, studio.project.write('two'))).stderr).toContain('beta is away')
   await beta.start([])
-  expect((await deploy(1, project.file)).stderr).toContain('beta is up, but runs without --allow-code')
+  expect((await deploy(1, studio.project.file)).stderr).toContain('beta is up, but runs without --allow-code')
   await beta.stop()
   await beta.start()
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
-  expect((await deploy(0, project.file)).stdout).toMatch(/alpha: shop already runs.*\nbeta: shop now runs/)
+  expect((await deploy(0, studio.project.file)).stdout).toMatch(/alpha: shop already runs.*\nbeta: shop now runs/)
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running' })
 
   // A second rollback completes the first, and neither needs the project.
-  rmSync(project.folder, { recursive: true })
+  rmSync(studio.project.folder, { recursive: true })
   await beta.stop()
   await deploy(1, 'shop', '--rollback')
   await beta.start()
@@ -169,15 +89,15 @@ test('a rollback takes every host off the bad version or changes none, and repea
   await using beta = await up('beta')
   await using _gamma = await up('gamma')
   const versions = async (): Promise<(string | null)[]> => (await rows()).map(({ version }) => version)
-  await deploy(0, project.write('seven'), '--on', 'alpha', 'beta')
+  await deploy(0, studio.project.write('seven'), '--on', 'alpha', 'beta')
   await beta.stop()
-  await deploy(1, project.write('eight'))
+  await deploy(1, studio.project.write('eight'))
   expect(await diagnose()).toEqual(['ok shop on alpha is running', 'warning shop on beta is away'])
   await beta.start()
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
   expect(await diagnose()).toContain('warning shop on beta is running, behind')
   const good = await versions()
-  await deploy(0, project.write('nine'), '--on', 'alpha', 'beta', 'gamma')
+  await deploy(0, studio.project.write('nine'), '--on', 'alpha', 'beta', 'gamma')
   const bad = await versions()
   expect((await deploy(1, 'shop', '--rollback')).stderr).toContain('greenroom undeploy shop --on gamma')
   expect(await versions()).toEqual(bad)
@@ -192,9 +112,9 @@ test('a rollback takes every host off the bad version or changes none, and repea
 test('a failure on one host ends the rollout, and a rollback evens the hosts out', async () => {
   await using hosts = new AsyncDisposableStack()
   for (const name of ['alpha', 'beta', 'gamma']) hosts.use(await up(name))
-  await deploy(0, project.write('one'), '--on', 'alpha,beta,gamma', '--group', 'shops')
+  await deploy(0, studio.project.write('one'), '--on', 'alpha,beta,gamma', '--group', 'shops')
   const top = "if (process.env.XDG_STATE_HOME!.includes('beta')) throw new Error('not on beta')"
-  const { stdout, stderr } = await deploy(1, project.write('two', { top }), '--group', 'stalls')
+  const { stdout, stderr } = await deploy(1, studio.project.write('two', { top }), '--group', 'stalls')
   expect(stderr).toMatch(/greenroom: beta: .*not on beta.*\n +at .*caf%C3%A9\/shop\.ts:2/)
   expect(stdout).toMatch(/alpha .* running .*\n.* beta .* running, behind .*\n.* gamma .* running, behind/)
   await deploy(0, '--rollback')
@@ -205,8 +125,8 @@ test('a failure on one host ends the rollout, and a rollback evens the hosts out
 
 test('a syntax error in an imported file is shown with its line, and a failed first deploy leaves nothing', async () => {
   await using alpha = await up('alpha')
-  writeFileSync(join(project.folder, 'till.ts'), '// The till\nconst total: = 3\n')
-  const { stderr } = await deploy(1, project.write('one', { top: "import './till.ts'" }), '--on', 'alpha')
+  writeFileSync(join(studio.project.folder, 'till.ts'), '// The till\nconst total: = 3\n')
+  const { stderr } = await deploy(1, studio.project.write('one', { top: "import './till.ts'" }), '--on', 'alpha')
   expect(stderr).toMatch(/caf%C3%A9\/till\.ts:2\n[^]*const total: = 3/)
   expect(await rows()).toEqual([])
   expect(existsSync(join(alpha.kept, 'deployments'))).toBe(false)
@@ -214,9 +134,9 @@ test('a syntax error in an imported file is shown with its line, and a failed fi
 
 test('a record that cannot be written leaves the old version serving', async () => {
   await using alpha = await up('alpha')
-  await deploy(0, project.write('one'), '--on', 'alpha', '--group', 'shops')
+  await deploy(0, studio.project.write('one'), '--on', 'alpha', '--group', 'shops')
   chmodSync(join(alpha.kept, 'deployments'), 0o755)
-  expect((await deploy(1, project.write('two'))).stderr).toContain('chmod 700')
+  expect((await deploy(1, studio.project.write('two'))).stderr).toContain('chmod 700')
   await eventually('one shop is left', () => findActors('shop').length === 1)
   expect(await edition()).toBe('one')
 })
@@ -228,7 +148,7 @@ test('--stop-first hands a port over, and restores the old version if the new on
   const { port } = probe.address() as AddressInfo
   await probe[Symbol.asyncDispose]()
   const web = (text: string, before = ''): string =>
-    project.write(text, {
+    studio.project.write(text, {
       top: "import { createServer } from 'node:http'",
       serve: `${before}; createServer((_, out) => out.setHeader('connection', 'close').end('${text}')).listen(${port}, '127.0.0.1')`,
     })
@@ -247,10 +167,10 @@ test('a main function may open a pool, is restarted after a crash, and cleans up
   await using alpha = await up('alpha')
   const work = 'console.log(await pool.run(price)); await sleep(1e9)'
   const serve = `try { await openPool({ modules: [shop], size: 1 }, async (pool) => { ${work} }) } finally { await new Promise((go) => setTimeout(go, 100)); console.log('tidied') }`
-  expect((await deploy(1, project.write('one', { serve }), '--on', 'alpha', '--main', 'srve')).stderr).toContain(
+  expect((await deploy(1, studio.project.write('one', { serve }), '--on', 'alpha', '--main', 'srve')).stderr).toContain(
     'shop#price, shop#serve',
   )
-  await deploy(0, project.file, '--on', 'alpha', '--main', 'serve', '--group', 'shops')
+  await deploy(0, studio.project.file, '--on', 'alpha', '--main', 'serve', '--group', 'shops')
   await alpha.program.waitForLine('[shop] one')
   for (let restarts = 1; restarts <= 5; restarts++) {
     await command(0, 'kill', (await rows())[0]!.actor!)
@@ -268,10 +188,10 @@ test('a main function may open a pool, is restarted after a crash, and cleans up
 test('two deploys at once leave the same version on every host', async () => {
   await using _alpha = await up('alpha')
   await using _beta = await up('beta')
-  await deploy(0, project.write('one'), '--on', 'alpha', 'beta', '--group', 'shops')
-  const other = join(project.folder, 'other.ts')
-  renameSync(project.write('two'), other)
-  const commands = [other, project.write('three')].map((file) =>
+  await deploy(0, studio.project.write('one'), '--on', 'alpha', 'beta', '--group', 'shops')
+  const other = join(studio.project.folder, 'other.ts')
+  renameSync(studio.project.write('two'), other)
+  const commands = [other, studio.project.write('three')].map((file) =>
     startInProcess('deploy', file, '--name', 'shop', '--mesh', 'studio'),
   )
   const codes = await Promise.all(commands.map(async (one) => (await one.waitForExit(60_000)).code))
@@ -282,22 +202,28 @@ test('two deploys at once leave the same version on every host', async () => {
 
 test.each([[[]], [['--stop-first']]])('Ctrl-C during a start leaves the old version, with flags %j', async (flags) => {
   await using alpha = await up('alpha')
-  await deploy(0, project.write('one'), '--on', 'alpha', '--group', 'shops')
+  await deploy(0, studio.project.write('one'), '--on', 'alpha', '--group', 'shops')
   const [before] = await rows()
-  const running = startInProcess('deploy', project.write('two', { top: NEVER_LOADS }), ...flags, '--mesh', 'studio')
+  const running = startInProcess(
+    'deploy',
+    studio.project.write('two', { top: NEVER_LOADS }),
+    ...flags,
+    '--mesh',
+    'studio',
+  )
   await alpha.program.waitForLine('loading', 30_000)
   running.interrupt()
   expect((await running.waitForExit()).code).toBe(130)
   await expectStates({ 'shop@alpha': 'running' })
   expect(await rows()).toMatchObject([{ version: before!.version }])
   expect(await edition()).toBe('one')
-  await deploy(0, project.write('three'))
+  await deploy(0, studio.project.write('three'))
 })
 
 test('unreadable records and damaged trees are reported and left, while other deployments start', async () => {
   await using alpha = await up('alpha')
   const names = ['corrupt', 'newer', 'damaged', 'missing', 'Café 1']
-  for (const name of names) await deploy(0, project.write(name), '--on', 'alpha', '--name', name)
+  for (const name of names) await deploy(0, studio.project.write(name), '--on', 'alpha', '--name', name)
   const versions = new Map((await rows()).map(({ name, version }) => [name, version!]))
   await alpha.stop('SIGKILL')
   const recordOf = (name: string): string => join(alpha.kept, 'deployments', `${name}.json`)
@@ -321,11 +247,11 @@ test('unreadable records and damaged trees are reported and left, while other de
     /problem corrupt on alpha is unreadable: .*\nproblem damaged .* restarting: /,
   )
   expect(alpha.program.stdout.join()).not.toContain('tampered')
-  expect((await deploy(1, project.file, '--name', 'newer')).stderr).toContain('upgrade greenroom')
+  expect((await deploy(1, studio.project.file, '--name', 'newer')).stderr).toContain('upgrade greenroom')
   await command(1, 'undeploy', 'newer')
   expect(readFileSync(recordOf('newer'), 'utf8')).toBe(newer)
   renameSync(recordOf('corrupt'), `${recordOf('corrupt')}.old`)
-  for (const name of ['corrupt', 'damaged', 'missing']) await deploy(0, project.write(name), '--name', name)
+  for (const name of ['corrupt', 'damaged', 'missing']) await deploy(0, studio.project.write(name), '--name', name)
   await expectStates({ ...others, 'corrupt@alpha': 'running', 'damaged@alpha': 'running', 'missing@alpha': 'running' })
 
   await alpha.machine.run('leave')
@@ -334,7 +260,7 @@ test('unreadable records and damaged trees are reported and left, while other de
 
 test('up without --allow-code names the deployments that it does not start', async () => {
   await using alpha = await up('alpha')
-  for (const name of ['shop', 'till']) await deploy(0, project.write('one'), '--on', 'alpha', '--name', name)
+  for (const name of ['shop', 'till']) await deploy(0, studio.project.write('one'), '--on', 'alpha', '--name', name)
   const flags = ['up', '--name', 'alpha', '--listen', LISTEN, '--profile', 'lan']
   expect(await alpha.machine.fail(...flags)).toContain(`stop it with 'kill ${alpha.program.pid}'`)
   await alpha.stop()
@@ -351,13 +277,13 @@ test('up without --allow-code names the deployments that it does not start', asy
 
 test('a file replaces the deployment of its name from any checkout, but from another package only with --name', async () => {
   await using _alpha = await up('alpha')
-  await deploy(0, project.write('one'), '--on', 'alpha', '--group', 'shops')
-  const checkout = join(directory.path, 'checkout')
+  await deploy(0, studio.project.write('one'), '--on', 'alpha', '--group', 'shops')
+  const checkout = join(studio.folder, 'checkout')
   const copy = (text: string, to = 'shop.ts'): string => {
-    cpSync(project.write(text), join(checkout, to))
+    cpSync(studio.project.write(text), join(checkout, to))
     return join(checkout, to)
   }
-  cpSync(project.folder, checkout, { recursive: true })
+  cpSync(studio.project.folder, checkout, { recursive: true })
   await deploy(0, copy('two'))
   expect((await deploy(2, copy('three', 'src/shop.ts'))).stderr).toContain('this is my-shop/src/shop.ts')
   writeFileSync(join(checkout, 'package.json'), '{ "name": "other", "type": "module" }')
@@ -370,7 +296,12 @@ test('a file replaces the deployment of its name from any checkout, but from ano
 test('a deploy warns once of an import that leads nowhere', async () => {
   await using _alpha = await up('alpha')
   await using _beta = await up('beta')
-  const { stderr } = await deploy(0, project.write('one', { serve: "await import('./gone.ts')" }), '--on', 'alpha,beta')
+  const { stderr } = await deploy(
+    0,
+    studio.project.write('one', { serve: "await import('./gone.ts')" }),
+    '--on',
+    'alpha,beta',
+  )
   expect(stderr.match(/not found.*/g)).toEqual(["not found: './gone.ts', which shop.ts imports"])
 })
 
@@ -379,8 +310,13 @@ test.each([
   ['a later', ['one']],
 ])('Ctrl-C in %s rollout prints what each host runs', async (_, earlier) => {
   await using alpha = await up('alpha')
-  for (const text of earlier) await deploy(0, project.write(text), '--on', 'alpha')
-  const running = await alpha.machine.start('deploy', project.write('two', { top: NEVER_LOADS }), '--on', 'alpha')
+  for (const text of earlier) await deploy(0, studio.project.write(text), '--on', 'alpha')
+  const running = await alpha.machine.start(
+    'deploy',
+    studio.project.write('two', { top: NEVER_LOADS }),
+    '--on',
+    'alpha',
+  )
   await alpha.program.waitForLine('loading', 30_000)
   running.kill('SIGINT')
   expect((await running.waitForExit()).code).toBe(130)
@@ -391,11 +327,11 @@ test.each([
 
 test('output is read from the laptop, also live and after a crash, and the last error stays in view', async () => {
   await using alpha = await up('alpha')
-  const flag = JSON.stringify(join(directory.path, 'broken'))
+  const flag = JSON.stringify(join(studio.folder, 'broken'))
   const top = `if ((await import('node:fs')).existsSync(${flag})) { console.error('no stock'); throw new Error('closed') }`
   const log = `(await import(String('${new URL('../../../index.ts', import.meta.url).href}'))).currentActor().log`
   const serve = `console.log('open'); console.error('x'.repeat(1e4)); ${log}.warn('low\\non change')`
-  await deploy(0, project.write('one', { top, serve }), '--on', 'alpha', '--main', 'serve')
+  await deploy(0, studio.project.write('one', { top, serve }), '--on', 'alpha', '--main', 'serve')
   const { stdout } = await command(0, 'logs', 'shop')
   expect(stdout).toMatch(/INFO +shop \(\w{8}\) stdout: open/)
   expect(stdout).toMatch(/WARN +shop \(\w{8}\) stderr: x{8000}/)
@@ -426,20 +362,20 @@ test('deploying needs its right, and a deployment outlasts the grant', async () 
   const [holder] = /12D3\w+/.exec((await command(0, 'can')).stdout)!
   const grant = async (...rights: string[]): Promise<void> => {
     const text = await alpha.machine.run('grant', holder, rights.join(','))
-    const accepting = await new Machine(directory.path, {
-      env: { XDG_RUNTIME_DIR: directory.path, XDG_STATE_HOME: process.env.XDG_STATE_HOME },
+    const accepting = await new Machine(studio.folder, {
+      env: { XDG_RUNTIME_DIR: studio.folder, XDG_STATE_HOME: process.env.XDG_STATE_HOME },
     }).run('grant', '--accept', text)
     expect(accepting).not.toBe('')
   }
   expect((await command(1, 'deployments')).stderr).toContain("'see'")
   await grant('all', 'code')
-  expect((await deploy(1, project.write('one'), '--on', 'alpha')).stderr).toContain("'deploy'")
-  await alpha.machine.run('deploy', project.file, '--on', 'alpha')
+  expect((await deploy(1, studio.project.write('one'), '--on', 'alpha')).stderr).toContain("'deploy'")
+  await alpha.machine.run('deploy', studio.project.file, '--on', 'alpha')
   expect((await command(1, 'undeploy', 'shop')).stderr).toContain("'deploy'")
   await grant('deploy')
-  await deploy(0, project.write('two'))
+  await deploy(0, studio.project.write('two'))
   const [before] = await rows()
-  const starting = deploy(1, project.write('three', { top: NEVER_LOADS }))
+  const starting = deploy(1, studio.project.write('three', { top: NEVER_LOADS }))
   await alpha.program.waitForLine('loading', 30_000)
   await alpha.machine.run('revoke', holder)
   expect((await starting).stderr).toContain('was revoked')
@@ -449,7 +385,7 @@ test('deploying needs its right, and a deployment outlasts the grant', async () 
 // Security: Deploy a file outside the shipped version
 test('a host refuses malformed orders, and writes no record outside its folder', async () => {
   await using alpha = await up('alpha')
-  await deploy(0, project.write('one'), '--on', 'alpha', '--name', '../shop')
+  await deploy(0, studio.project.write('one'), '--on', 'alpha', '--name', '../shop')
   const folder = join(alpha.kept, 'deployments')
   expect(readdirSync(folder)).toEqual(['%2E%2E%2Fshop.json'])
   const stored = readFileSync(join(folder, '%2E%2E%2Fshop.json'), 'utf8')
@@ -474,7 +410,7 @@ test('a host refuses malformed orders, and writes no record outside its folder',
 
 test('this release and the last one print the history of deployments', async () => {
   await using alpha = await up('alpha')
-  await deploy(0, project.write('one'), '--on', 'alpha')
+  await deploy(0, studio.project.write('one'), '--on', 'alpha')
   await command(0, 'undeploy', 'shop')
   expect(await alpha.machine.run('history')).toMatch(/@\S+ .*deployed .*shop[^]*undeployed .*shop/)
   const older = alpha.machine.with({ build: await releasedBuild('0.2.0') })

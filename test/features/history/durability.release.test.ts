@@ -7,6 +7,7 @@ import { type HistoryEntry, verifyHistory } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { expectKillsLoseNothing } from './kill-writers.ts'
 import { openStore, readAll, STUDIO } from './support.ts'
 
 const runtime = useRuntimeDir()
@@ -15,25 +16,7 @@ expectNothingLeft()
 const LONG = { timeout: 240_000 }
 
 test('100 kills of two concurrent writers and sealers lose no acknowledged entry', LONG, async () => {
-  const store = await openStore()
-  const acknowledged: string[] = []
-  const killWriters = async (): Promise<void> => {
-    for (let kill = 0; kill < 50; kill++) {
-      await using program = await startProgram(new URL('fixtures/writer.ts', import.meta.url))
-      await program.waitForLine(` ${1 + 5 * kill}.`)
-      program.kill()
-      expect(await program.waitForExit()).toMatchObject({ signal: 'SIGKILL' })
-      acknowledged.push(...program.stdout.map((line) => line.split(' ')[0]!))
-    }
-  }
-  await Promise.all([killWriters(), killWriters()])
-  await store.add()
-  const { entries, gaps } = await readAll(STUDIO)
-  const stored = new Set(entries.map(({ id }) => id))
-  expect(acknowledged.length).toBeGreaterThan(10_000)
-  expect(acknowledged.filter((id) => !stored.has(id))).toEqual([])
-  expect({ gaps, count: entries.length }).toEqual({ gaps: [], count: stored.size })
-  expect((await verifyHistory(STUDIO)).problems).toEqual([])
+  expect(await expectKillsLoseNothing(100)).toBeGreaterThan(10_000)
 })
 
 test('verify notices a change of any byte, and names the entry that has it', LONG, async () => {
