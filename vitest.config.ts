@@ -1,5 +1,8 @@
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { configDefaults, defineConfig } from 'vitest/config'
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { FILES_VARIABLE, testFiles, type Tier, tierOf, TIERS } from './scripts/tests/tiers.ts'
+import { groupFiles } from './scripts/tests/worker-groups.ts'
 import { deadline } from './test/support/headroom.ts'
 
 // Hundreds of test processes load the same sources. The cache spares them type stripping and compilation.
@@ -9,38 +12,45 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('node_modules/.cache
 const limit = deadline(60_000)
 
 /**
- * The tiers, in the order in which they run. A file's suffix is its tier, and a file without one is `quick`.
- *
- * No tier has more workers than CI has cores. Roots in separate processes give each other 150 ms for a probe and 1.5 s
- * for a lease, and a neighbour that starts 25 processes can stall them for longer. So those files run alone.
+ * Each tier ends before the next begins. Tests spend about a quarter of their time waiting, so three workers fill the two
+ * cores of CI. Roots in separate processes give each other 150 ms for a probe and 1.5 s for a lease, so they get fewer.
  */
-const TIERS = [
-  { name: 'quick', workers: 2 },
-  { name: 'process', workers: 2 },
-  { name: 'cluster', workers: 1 },
-  { name: 'release', workers: 1 },
-]
-const filesOf = (tier: string): string => `{test,examples}/**/*${tier === 'quick' ? '' : `.${tier}`}.test.ts`
+const WORKERS: Record<Tier, number> = { quick: 3, process: 3, cluster: 2, release: 1 }
 
 export default defineConfig({
   test: {
     pool: 'forks',
     globalSetup: 'test/support/global-setup.ts',
-    setupFiles: 'test/support/fast-imports.ts',
+    setupFiles: 'test/support/file-setup.ts',
     testTimeout: limit,
     hookTimeout: limit,
     retry: 0,
     // the sources run on Node's own type stripping, as they do for a person and in the children that tests start
     experimental: { viteModuleRunner: false },
-    projects: TIERS.map(({ name, workers }, groupOrder) => ({
-      extends: true,
-      test: {
-        name,
-        include: [filesOf(name)],
-        exclude: [...configDefaults.exclude, ...TIERS.slice(groupOrder + 1).map((later) => filesOf(later.name))],
-        maxWorkers: workers,
-        sequence: { groupOrder },
-      },
-    })),
+    projects: [...Map.groupBy(chosenFiles(), tierOf)].flatMap(([tier, files]) => projectsOf(tier, files)),
   },
 })
+
+function chosenFiles(): string[] {
+  const list = process.env[FILES_VARIABLE]
+  return list === undefined ? testFiles() : readFileSync(list, 'utf8').split('\n')
+}
+
+/** A worker runs the files of one project only. */
+function projectsOf(tier: Tier, files: string[]): TestProjectInlineConfiguration[] {
+  // A release file runs for minutes, so its imports do not matter.
+  const { shared, isolated } =
+    tier === 'release' ? { shared: [], isolated: files } : groupFiles(files, import.meta.dirname)
+  const project = (name: string, include: string[], isolate: boolean): TestProjectInlineConfiguration => ({
+    extends: true,
+    test: {
+      name: `${tier}-${name}`,
+      include,
+      isolate,
+      maxWorkers: WORKERS[tier],
+      sequence: { groupOrder: TIERS.indexOf(tier) },
+    },
+  })
+  const projects = shared.map((group, index) => project(String(index + 1), group, false))
+  return isolated.length === 0 ? projects : [...projects, project('isolated', isolated, true)]
+}

@@ -1,64 +1,63 @@
-// Runs the project's checks in order. vitest.config.ts defines the tiers of tests.
+// Runs the project's checks in order. CONTRIBUTING.md describes the tiers of tests.
 //
-//   npm test                          the static checks and the quick tier
-//   npm test -- --ci                  those, the build, the package, and the process and cluster tiers
-//   npm run test:release              every check and every tier
-//   npm test -- --only=types,lint     only these checks
-//   npm test -- test/rpc              the test files of any tier whose path contains this
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+//   npm test                                  the static checks and the quick tier
+//   npm test -- --ci                          those, the package, and the process and cluster tiers
+//   npm run test:release                      every check and every tier
+//   npm run test:release -- --area=entities   the test files of these areas
+//   npm run test:release -- --resume          leaves out the test files that have passed
+//   npm test -- --only=types,lint             only these checks
+//   npm test -- test/rpc                      the test files of any tier whose path contains this
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, relative } from 'node:path'
+import { isAbsolute, join, normalize, relative } from 'node:path'
 import { parseArgs } from 'node:util'
+import { packedTarball } from '../test/support/installed.ts'
 import { endCommands, root, runCommand } from './run-command.ts'
 import type { CommandResult } from './run-command.ts'
+import { Journal, JOURNAL_VARIABLE } from './tests/journal.ts'
+import { type Counts, readReport } from './tests/read-report.ts'
+import { selectFiles } from './tests/select-files.ts'
+import { FILES_VARIABLE, testFiles, type Tier, TIERS } from './tests/tiers.ts'
 
 /** The longest that one tool may take, in milliseconds. */
 const toolLimit = 5 * 60_000
 /** How many lines of a failed check's output are shown: the last ones. */
 const shownLines = 300
-/** Characters of what a failed test says that are shown once more at the end. */
-const shownCharacters = 200
 
-interface Counts {
-  passed: number
-  failed: number
-  skipped: number
-  /** What failed, a line each. */
-  failures: readonly string[]
+interface CheckResult extends CommandResult {
+  /** Set by the tests. */
+  readonly counts?: Counts
 }
 
-/** The part of vitest's JSON report that is read here. */
-interface Report {
-  testResults: {
-    name: string
-    status: string
-    assertionResults: { status: string; fullName: string; failureMessages: string[] }[]
-  }[]
-}
-
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { only: { type: 'string' }, ci: { type: 'boolean' }, release: { type: 'boolean' } },
-})
-const temporary = mkdtempSync(join(tmpdir(), 'greenroom-check-'))
-const report = join(temporary, 'tests.json')
-
-const checks: Record<string, () => Promise<CommandResult>> = {
+const checks: Record<string, () => Promise<CheckResult>> = {
   types: checkTypes,
   lint: () => runCommand('oxlint', [], toolLimit),
   format: () => runCommand('oxfmt', ['--check'], toolLimit),
   unused: () => runCommand('knip', ['--no-progress'], toolLimit),
-  build,
+  build: () => runCommand('node', ['scripts/build.ts'], toolLimit),
   package: checkPackage,
   tests: runTests,
 }
 
-const selection = values.only?.split(',') ?? defaultChecks()
-const unknown = selection.filter((name) => checks[name] === undefined)
-if (unknown.length > 0) {
-  console.error(`There is no check named ${unknown.join(', ')}: choose from ${Object.keys(checks).join(', ')}.`)
-  process.exit(2)
-}
+const { values, positionals } = orExit(() =>
+  parseArgs({
+    allowPositionals: true,
+    options: {
+      only: { type: 'string' },
+      ci: { type: 'boolean' },
+      release: { type: 'boolean' },
+      area: { type: 'string', multiple: true },
+      resume: { type: 'boolean' },
+    },
+  }),
+)
+const areas = (values.area ?? []).flatMap((list) => list.split(','))
+const namesFiles = positionals.length > 0 || areas.length > 0
+const selection = orExit(chosenChecks)
+const chosenFiles = orExit(() =>
+  selectFiles(testFiles(), { tiers: chosenTiers(), areas, parts: positionals.map(fromRoot) }),
+)
+const temporary = mkdtempSync(join(tmpdir(), 'greenroom-check-'))
 
 let interrupted = false
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
@@ -68,40 +67,78 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   })
 }
 
-const failed: string[] = []
-let counts: Counts = { passed: 0, failed: 0, skipped: 0, failures: [] }
-for (const [name, check] of Object.entries(checks)) {
-  if (interrupted || !selection.includes(name)) continue
-  const started = performance.now()
-  let { ok, output } = await check()
-  let remark = ''
-  if (name === 'tests') {
-    counts = readCounts()
-    if (counts.passed + counts.failed === 0) {
-      ok = false
-      output += '\nNo test ran.\n'
-    }
-    if (counts.failed > 0) ok = false
-    remark = `  ${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`
-  }
-  const seconds = ((performance.now() - started) / 1000).toFixed(1)
-  console.log(`${ok ? 'ok    ' : 'FAILED'} ${name.padEnd(8)} ${seconds.padStart(6)} s${remark}`)
-  if (!ok) {
-    failed.push(name)
-    console.log(tail(output))
+const results = await runChecks()
+rmSync(temporary, { recursive: true, force: true })
+printSummary()
+if (interrupted) process.exitCode = 130
+else if (failedChecks().length > 0) process.exitCode = 1
+
+/** Reads a part of the command line. A mistake there is printed without a stack. */
+function orExit<T>(read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    console.error((error as Error).message)
+    process.exit(2)
   }
 }
-rmSync(temporary, { recursive: true, force: true })
 
-for (const failure of counts.failures) console.log(failure)
-if (failed.length > 0) console.log(`failed: ${failed.join(', ')}`)
-if (selection.includes('tests')) console.log(`${counts.passed} passed, ${counts.failed} failed`)
-process.exitCode = interrupted ? 130 : failed.length > 0 ? 1 : 0
+function chosenChecks(): string[] {
+  const all = Object.keys(checks)
+  if (values.only === undefined) {
+    if (namesFiles) return ['tests']
+    if (values.release === true) return all
+    return ['types', 'lint', 'format', 'unused', ...(values.ci === true ? ['package'] : []), 'tests']
+  }
+  const names = values.only.split(',')
+  const unknown = names.filter((name) => !all.includes(name))
+  if (unknown.length > 0)
+    throw new Error(`There is no check named ${unknown.join(', ')}: choose from ${all.join(', ')}.`)
+  return names
+}
 
-function defaultChecks(): string[] {
-  if (positionals.length > 0) return ['tests']
-  if (values.ci === true || values.release === true) return Object.keys(checks)
-  return ['types', 'lint', 'format', 'unused', 'tests']
+function chosenTiers(): readonly Tier[] {
+  if (values.release === true) return TIERS
+  if (values.ci === true) return ['quick', 'process', 'cluster']
+  return positionals.length > 0 ? TIERS : ['quick']
+}
+
+/** Shells complete paths as `./test/rpc`, and editors copy them whole. */
+function fromRoot(part: string): string {
+  return (isAbsolute(part) ? relative(root, part) : normalize(part)).replaceAll('\\', '/')
+}
+
+async function runChecks(): Promise<Map<string, CheckResult>> {
+  const ended = new Map<string, CheckResult>()
+  for (const [name, check] of Object.entries(checks)) {
+    if (interrupted || !selection.includes(name)) continue
+    const started = performance.now()
+    const result = await check()
+    printResult(name, result, performance.now() - started)
+    ended.set(name, result)
+  }
+  return ended
+}
+
+function printResult(name: string, { ok, output, counts }: CheckResult, ms: number): void {
+  const seconds = (ms / 1000).toFixed(1).padStart(6)
+  const remark =
+    counts === undefined ? '' : `  ${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`
+  console.log(`${ok ? 'ok    ' : 'FAILED'} ${name.padEnd(8)} ${seconds} s${remark}`)
+  if (!ok) console.log(tail(output))
+}
+
+function failedChecks(): string[] {
+  return [...results].filter(([, { ok }]) => !ok).map(([name]) => name)
+}
+
+function printSummary(): void {
+  const { passed = 0, failed = 0, failures = [] } = results.get('tests')?.counts ?? {}
+  for (const failure of failures) console.log(failure)
+  if (failedChecks().length > 0) console.log(`failed: ${failedChecks().join(', ')}`)
+  if (values.release === true && (interrupted || failed > 0))
+    console.log('To continue, add --resume to the same command.')
+  if (selection.includes('tests')) console.log(`${passed} passed, ${failed} failed`)
 }
 
 /** The dashboard's page is a project of its own, with the browser's types instead of Node's. */
@@ -110,65 +147,46 @@ async function checkTypes(): Promise<CommandResult> {
   return library.ok ? await runCommand('tsc', ['-p', 'cli/dashboard/page'], toolLimit) : library
 }
 
-async function build(): Promise<CommandResult> {
-  return await runCommand('node', ['scripts/build.ts'], toolLimit)
-}
-
-/** Packs once what would be published, and lets both judges look at that same file. */
+/** Checks the tarball that the tests install, so that a run builds and packs only once. */
 async function checkPackage(): Promise<CommandResult> {
-  if (!selection.includes('build')) {
-    const built = await build()
-    if (!built.ok) return built
+  let file: string
+  try {
+    file = await packedTarball()
+  } catch (error) {
+    return { ok: false, output: (error as Error).message }
   }
-  const packed = await runCommand('npm', ['pack', '--ignore-scripts', '--pack-destination', temporary], toolLimit)
-  const tarball = readdirSync(temporary).find((name) => name.endsWith('.tgz'))
-  if (!packed.ok || tarball === undefined) return { ok: false, output: packed.output }
-  const file = join(temporary, tarball)
   const publint = await runCommand('publint', ['run', file, '--strict'], toolLimit)
   const attw = await runCommand('attw', [file, '--profile', 'esm-only', '--format', 'ascii'], toolLimit)
   return { ok: publint.ok && attw.ok, output: `${publint.output}\n${attw.output}` }
 }
 
-async function runTests(): Promise<CommandResult> {
-  const reporters = ['json', 'minimal', './scripts/progress-reporter.ts'].map((name) => `--reporter=${name}`)
-  const projects = chosenTiers().map((tier) => `--project=${tier}`)
-  const args = ['run', ...reporters, `--outputFile.json=${report}`, ...projects, ...positionals]
-  const result = await runCommand('vitest', args, Infinity, true)
-  return existsSync(report) ? result : { ...result, ok: false }
+async function runTests(): Promise<CheckResult> {
+  const journal = new Journal(join(root, 'node_modules', '.cache', 'passed-tests.txt'))
+  const files = values.resume === true ? withoutPassed(chosenFiles, journal) : chosenFiles
+  if (files.length === 0 && chosenFiles.length > 0) return { ok: true, output: '' }
+  journal.markPending(files)
+  const report = join(temporary, 'tests.json')
+  const { ok } = await runVitest(files, journal, report)
+  const counts = readReport(report)
+  if (counts.passed + counts.failed === 0) return { ok: false, output: 'No test ran.', counts }
+  return { ok: ok && counts.failed === 0, output: '', counts }
 }
 
-/** An empty list means every tier. */
-function chosenTiers(): string[] {
-  if (values.release === true) return []
-  if (values.ci === true) return ['quick', 'process', 'cluster']
-  return positionals.length > 0 ? [] : ['quick']
+function withoutPassed(files: readonly string[], journal: Journal): string[] {
+  const passed = journal.passedFiles()
+  const rest = files.filter((file) => !passed.has(file))
+  console.log(`${files.length - rest.length} of ${files.length} files passed in an earlier run, and are left out.`)
+  return rest
 }
 
-function readCounts(): Counts {
-  const results = existsSync(report) ? (JSON.parse(readFileSync(report, 'utf8')) as Report).testResults : []
-  const tests = results.flatMap(({ assertionResults }) => assertionResults)
-  const count = (wanted: string): number => tests.filter(({ status }) => status === wanted).length
-  // a file that fails outside its tests, like in an import or a hook, counts as one failure, else no number would
-  // show it
-  const brokenFiles = results.filter(
-    (file) => file.status === 'failed' && file.assertionResults.every((test) => test.status !== 'failed'),
-  )
-  return {
-    passed: count('passed'),
-    failed: count('failed') + brokenFiles.length,
-    skipped: tests.length - count('passed') - count('failed'),
-    failures: [
-      ...brokenFiles.map(({ name }) => relative(root, name)),
-      ...results.flatMap(({ name, assertionResults }) =>
-        assertionResults
-          .filter(({ status }) => status === 'failed')
-          .map(({ fullName, failureMessages }) => {
-            const [why = ''] = (failureMessages[0] ?? '').split('\n')
-            return `${relative(root, name)}: ${fullName}: ${why.slice(0, shownCharacters)}`
-          }),
-      ),
-    ],
-  }
+async function runVitest(files: readonly string[], journal: Journal, report: string): Promise<CommandResult> {
+  // The list is too long for the command line of Windows.
+  const list = join(temporary, 'files.txt')
+  writeFileSync(list, files.join('\n'))
+  process.env[FILES_VARIABLE] = list
+  process.env[JOURNAL_VARIABLE] = journal.path
+  const reporters = ['json', 'minimal', './scripts/tests/progress-reporter.ts'].map((name) => `--reporter=${name}`)
+  return await runCommand('vitest', ['run', ...reporters, `--outputFile.json=${report}`], Infinity, true)
 }
 
 function tail(output: string): string {

@@ -1,4 +1,5 @@
 // Streams between this build and the first release, over TCP, where this build offers growing windows.
+// Isolated: it loads a second copy of the library.
 import { expect, test } from 'vitest'
 import { expose } from '../../index.ts'
 import type { startNetwork } from '../../node/network/network.ts'

@@ -8,6 +8,7 @@ import config from '../../oxlint.config.ts'
 
 const project = fileURLToPath(new URL('../../', import.meta.url))
 const runtime = useRuntimeDir()
+const jsPlugins = [join(project, 'scripts/lint-plugin.ts')]
 
 /** What the pure core may not use, as the whole code of a file. */
 const FORBIDDEN = {
@@ -27,7 +28,7 @@ const FORBIDDEN = {
 
 /** Lints files with the project's rules, and returns the paths of those that break one. */
 function refused(files: Record<string, string>): string[] {
-  writeFileSync(join(runtime.path, '.oxlintrc.json'), JSON.stringify(config))
+  writeFileSync(join(runtime.path, '.oxlintrc.json'), JSON.stringify({ ...config, jsPlugins }))
   for (const [path, code] of Object.entries(files)) {
     mkdirSync(dirname(join(runtime.path, path)), { recursive: true })
     writeFileSync(join(runtime.path, path), `${code}\n`)
@@ -63,4 +64,22 @@ test('lint refuses an import from a higher layer or sub-folder', () => {
     'features/chaos/cli/declare.ts': "export * from '../../../cli/io.ts'",
   }
   expect(refused({ ...upwards, ...downwards })).toEqual(Object.keys(upwards))
+})
+
+test('lint refuses the comma operator, and any use of the value of an assignment', () => {
+  const hidden = {
+    comma: 'return (step(a), a)',
+    condition: 'if ((a = step(a)) > 1) step(a)',
+    loop: 'for (; (a = step(a)); ) step(a)',
+    returned: 'return (a ??= 1)',
+    arrow: 'return () => (a = 1)',
+    argument: 'step((a += 1))',
+    chain: 'step.one = step.other = a',
+  }
+  const plain = { statement: 'a = step(a)\nreturn a', counting: 'for (a = 0; a < 9; a += 2) step(a)' }
+  const files = Object.entries({ ...hidden, ...plain }).map(([name, body]) => [
+    `${name}.js`,
+    `export function tried(a, step) {\n${body}\n}`,
+  ])
+  expect(refused(Object.fromEntries(files))).toEqual(Object.keys(hidden).map((name) => `${name}.js`))
 })

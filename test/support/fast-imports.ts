@@ -1,8 +1,7 @@
-// A test file loads about a thousand modules, and resolving their imports takes longer than compiling them: Node asks
+// A worker loads about a thousand modules, and resolving their imports takes longer than compiling them: Node asks
 // the disk about each import, and vitest reports it to its main process. This hook spares both most of that work.
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { registerHooks, type ResolveFnOutput, type ResolveHookSync } from 'node:module'
-import { expect } from 'vitest'
 
 const checkout = new URL('../..', import.meta.url).href
 /** The folder of the installed package that a file belongs to. */
@@ -36,5 +35,11 @@ const resolve: ResolveHookSync = (specifier, context, next) => {
   })
 }
 
-// vitest must see every import to replace a module with its mock.
-if (!readFileSync(expect.getState().testPath!, 'utf8').includes('vi.mock(')) registerHooks({ resolve })
+let isRegistered = false
+
+/** Adds the hook to this process, unless it has it already. */
+export function speedUpImports(): void {
+  if (isRegistered) return
+  isRegistered = true
+  registerHooks({ resolve })
+}

@@ -7,7 +7,7 @@ const IDLE_LOOP_MS = 50
 /** Maximum factor applied to deadlines. A slower machine cannot run these tests. */
 const MAX_HEADROOM = 10
 
-/** A test's processes share the cores with each other, and with one other test file. */
+/** A test's processes share the cores with each other, and with other test files. */
 const SHARING = 2
 /** Passes the measurement from the test runner to its workers and their programs. */
 const VARIABLE = 'TEST_HEADROOM'

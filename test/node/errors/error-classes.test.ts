@@ -1,3 +1,4 @@
+// Isolated: it fills the process's table of error classes.
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// Isolated: it loads a second copy of the library.
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checkout, execute } from '../../support/installed.ts'

@@ -1,0 +1,88 @@
+import { relative } from 'node:path'
+import type { Reporter, TestModule } from 'vitest/node'
+import { Journal, JOURNAL_VARIABLE } from './journal.ts'
+import { type Tier, tierOf } from './tiers.ts'
+
+/** How many of the slowest files are listed at the end. */
+const SLOWEST = 10
+/** Milliseconds that the tests of one quick file may take, while three files share two cores. */
+const QUICK_BUDGET_MS = 6_000
+
+/**
+ * Prints a line as each test file ends, with its failures and skips, so that a long run shows where it is. The run ends
+ * with the time of each tier, the slowest files, and the quick files that exceed their budget.
+ */
+export default class ProgressReporter implements Reporter {
+  /** When each tier's first file started and its last one ended. */
+  readonly #tiers = new Map<Tier, { start: number; end: number }>()
+  #total = 0
+  #done = 0
+
+  onTestRunStart(files: readonly unknown[]): void {
+    this.#total = files.length
+  }
+
+  onTestModuleQueued(file: TestModule): void {
+    const tier = tierOf(file.moduleId)
+    const now = performance.now()
+    if (!this.#tiers.has(tier)) this.#tiers.set(tier, { start: now, end: now })
+  }
+
+  onTestModuleEnd(file: TestModule): void {
+    const tier = this.#tiers.get(tierOf(file.moduleId))
+    if (tier !== undefined) tier.end = performance.now()
+    this.#done += 1
+    printFile(file, `${this.#done}/${this.#total}`)
+    recordIfPassed(file)
+  }
+
+  onTestRunEnd(files: readonly TestModule[]): void {
+    const slowestFirst = files.toSorted((a, b) => timeOf(b) - timeOf(a))
+    console.log('tiers:')
+    for (const [name, { start, end }] of this.#tiers) console.log(`${showTime(end - start)}  ${name}`)
+    printList('slowest files:', slowestFirst.slice(0, SLOWEST))
+    printList(
+      `quick files over their budget of ${QUICK_BUDGET_MS / 1000} s (make them cheaper, or move them to the process tier):`,
+      slowestFirst.filter((file) => tierOf(file.moduleId) === 'quick' && timeOf(file) > QUICK_BUDGET_MS),
+    )
+  }
+}
+
+function printFile(file: TestModule, count: string): void {
+  console.log(`${file.ok() ? 'ok    ' : 'FAILED'} ${count.padStart(7)} ${showFile(file)}`)
+  for (const test of file.children.allTests()) {
+    const result = test.result()
+    if (result.state === 'failed')
+      console.log(`       failed: ${test.fullName}: ${result.errors[0]?.message.slice(0, 500)}`)
+    if (result.state === 'skipped') console.log(`       skipped: ${test.fullName} ${result.note ?? ''}`)
+  }
+}
+
+function printList(title: string, files: readonly TestModule[]): void {
+  if (files.length > 0) console.log(title)
+  for (const file of files) console.log(showFile(file))
+}
+
+/** A file with a skipped test has not passed, because an interruption skips the remaining tests too. */
+function recordIfPassed(file: TestModule): void {
+  const journal = process.env[JOURNAL_VARIABLE]
+  const hasPassed = file.ok() && [...file.children.allTests()].every((test) => test.result().state === 'passed')
+  if (journal !== undefined && hasPassed) new Journal(journal).markPassed(pathOf(file))
+}
+
+/** Milliseconds that a file's hooks and tests took. Imports are left out, because a worker's first file pays for all. */
+function timeOf(file: TestModule): number {
+  return file.diagnostic().duration
+}
+
+function pathOf(file: TestModule): string {
+  return relative('.', file.moduleId).replaceAll('\\', '/')
+}
+
+function showFile(file: TestModule): string {
+  return `${showTime(timeOf(file))}  ${pathOf(file)}`
+}
+
+function showTime(ms: number): string {
+  return `${(ms / 1000).toFixed(1).padStart(6)} s`
+}

@@ -1,0 +1,111 @@
+// Importing the library takes longer than most files' tests, so test files share worker processes. This module finds
+// the files that can. It reads the sources, so that no result depends on which files happen to meet in a worker.
+import { existsSync, readFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
+
+const NEEDS_OWN_PROCESS = [
+  // These last as long as the process.
+  /\bvi\.mock\(/,
+  /\bsetFlagsFromString\(/,
+  // This would count the timers that the library's modules still set for earlier files.
+  /\bvi\.getTimerCount\(/,
+  // A comment gives any other reason.
+  /^\/\/ Isolated: /m,
+]
+
+/** A process never returns to real mesh time, so such files share only with each other. */
+const SKIPS_MESH_TIME = /\bfakeClock\(\{ mesh: true/
+
+/** A process has these tables, and refuses a name that another module has registered. An entity's kind is a namespace. */
+const REGISTRATIONS = [
+  ['namespace', /\bexpose\(\s*import\.meta,\s*(?:\{[^}]*\}|\w+),\s*'([^']+)'/g],
+  ['namespace', /\bentity(?:<.*>)?\(\s*import\.meta,\s*'([^']+)'/g],
+  ['error', /\bregisterError\((\w+)\)/g],
+  ['error', /\bregisterError\(\w+, '([^']+)'/g],
+] as const
+
+const RELATIVE_IMPORT = /(?:^import (?!type )[^']*|^export [^'=(]* from |\bimport\()'(\.[^']+\.ts)'/gm
+
+interface TestModule {
+  readonly needsOwnProcess: boolean
+  readonly skipsMeshTime: boolean
+  /** Such as `namespace shop`. */
+  readonly names: readonly string[]
+  /** The paths of the fixtures, support files and examples that it imports. */
+  readonly imports: readonly string[]
+}
+
+interface Group {
+  readonly files: string[]
+  readonly skipsMeshTime: boolean
+  /** The module that registers each name. */
+  readonly owners: Map<string, TestModule>
+}
+
+export interface WorkerGroups {
+  /** The files of one list can run in one process, in any order. */
+  readonly shared: string[][]
+  /** Each of these needs a process of its own. */
+  readonly isolated: string[]
+}
+
+/** @param files paths from `folder`, with forward slashes */
+export function groupFiles(files: readonly string[], folder: string): WorkerGroups {
+  const read = new Map<string, TestModule>()
+  const groups: Group[] = []
+  const isolated: string[] = []
+  for (const file of files) {
+    const modules = modulesOf(file, folder, read)
+    if (modules.some((module) => module.needsOwnProcess)) isolated.push(file)
+    else addFile(groupFor(modules, groups), file, modules)
+  }
+  return { shared: groups.map((group) => group.files), isolated }
+}
+
+/** The first group in which these modules can load. Adds one if there is none. */
+function groupFor(modules: readonly TestModule[], groups: Group[]): Group {
+  const skipsMeshTime = modules.some((module) => module.skipsMeshTime)
+  const fitting = groups.find(
+    (group) => group.skipsMeshTime === skipsMeshTime && !modules.some((module) => clashes(module, group)),
+  )
+  if (fitting !== undefined) return fitting
+  const group: Group = { files: [], skipsMeshTime, owners: new Map() }
+  groups.push(group)
+  return group
+}
+
+function clashes(module: TestModule, { owners }: Group): boolean {
+  return module.names.some((name) => owners.has(name) && owners.get(name) !== module)
+}
+
+function addFile(group: Group, file: string, modules: readonly TestModule[]): void {
+  group.files.push(file)
+  for (const module of modules) for (const name of module.names) group.owners.set(name, module)
+}
+
+/** The file, and all that it imports apart from the library. */
+function modulesOf(file: string, folder: string, read: Map<string, TestModule>): TestModule[] {
+  const paths = new Set([file])
+  for (const path of paths) {
+    if (!read.has(path)) read.set(path, readModule(path, folder))
+    for (const imported of read.get(path)!.imports) paths.add(imported)
+  }
+  return [...paths].map((path) => read.get(path)!)
+}
+
+function readModule(path: string, folder: string): TestModule {
+  const text = readFileSync(join(folder, path), 'utf8')
+  const names = REGISTRATIONS.flatMap(([table, pattern]) =>
+    [...text.matchAll(pattern)].map(([, name]) => `${table} ${name}`),
+  )
+  const imports = [...text.matchAll(RELATIVE_IMPORT)]
+    .map(([, specifier]) => posix.join(path, '..', specifier!))
+    // A test may hold the text of a program, whose imports lead elsewhere.
+    .filter((imported) => /^(test|examples|bench)\//.test(imported) && existsSync(join(folder, imported)))
+  return {
+    needsOwnProcess: NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text)),
+    skipsMeshTime: SKIPS_MESH_TIME.test(text),
+    names,
+    imports,
+  }
+}

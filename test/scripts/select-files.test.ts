@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest'
+import { AREAS } from '../../scripts/tests/areas.ts'
+import { selectFiles } from '../../scripts/tests/select-files.ts'
+import { testFiles, TIERS } from '../../scripts/tests/tiers.ts'
+
+const QUICK = 'test/patterns/entity/entity.test.ts'
+const RELEASE = 'test/web/entity.release.test.ts'
+const OTHER = 'test/rpc/calls.process.test.ts'
+const FILES = [QUICK, RELEASE, OTHER]
+const ALL = { tiers: TIERS, areas: [], parts: [] }
+
+test('tiers narrow a selection, and areas and parts of paths add up', () => {
+  expect(selectFiles(FILES, ALL)).toEqual(FILES)
+  expect(selectFiles(FILES, { ...ALL, tiers: ['quick', 'process'] })).toEqual([QUICK, OTHER])
+  expect(selectFiles(FILES, { ...ALL, areas: ['entities'] })).toEqual([QUICK, RELEASE])
+  expect(selectFiles(FILES, { ...ALL, areas: ['entities'], tiers: ['quick'] })).toEqual([QUICK])
+  expect(selectFiles(FILES, { ...ALL, areas: ['calls'], parts: ['web'] })).toEqual([RELEASE, OTHER])
+})
+
+test('a misspelt area or path is an error, not a shorter run', () => {
+  expect(() => selectFiles(FILES, { ...ALL, areas: ['entity'] })).toThrow('no area named entity: choose from entities,')
+  expect(() => selectFiles(FILES, { ...ALL, parts: ['web', 'test/rcp'] })).toThrow('No test file has test/rcp')
+})
+
+test('every test file is in an area, and every part of an area matches a file', () => {
+  const files = testFiles()
+  const inAreas = new Set(selectFiles(files, { ...ALL, areas: Object.keys(AREAS) }))
+  expect(files.filter((file) => !inAreas.has(file))).toEqual([])
+  const parts = Object.values(AREAS).flat()
+  expect(parts.filter((part) => !files.some((file) => file.includes(part)))).toEqual([])
+})

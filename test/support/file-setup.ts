@@ -1,0 +1,26 @@
+// Runs before each test file. Most files share a worker process, so each must leave it as it found it.
+import { readFileSync } from 'node:fs'
+import { afterAll, expect, vi } from 'vitest'
+import { permanentLogLevel, setLogLevel } from '../../node/actor/log.ts'
+import { speedUpImports } from './fast-imports.ts'
+
+// vitest must see every import to replace a module with its mock.
+if (!/\bvi\.mock\(/.test(readFileSync(expect.getState().testPath!, 'utf8'))) speedUpImports()
+
+const environment = { ...process.env }
+const folder = process.cwd()
+const logLevel = permanentLogLevel()
+
+afterAll(() => {
+  vi.useRealTimers()
+  vi.unstubAllGlobals()
+  vi.unstubAllEnvs()
+  restoreEnvironment()
+  process.chdir(folder)
+  setLogLevel(logLevel)
+})
+
+function restoreEnvironment(): void {
+  for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name]
+  Object.assign(process.env, environment)
+}
