@@ -51,7 +51,7 @@ export default defineConfig({
           'test',
           'scripts',
         ],
-        'web/ runs in browsers: it may import from patterns/topic, rpc/ and node/ only.',
+        'web/ runs in browsers: it may import from patterns/topic, patterns/entity, rpc/ and node/ only.',
       ),
     ]),
     restrictImports('examples/**', [

@@ -72,7 +72,7 @@ describe('an actor', () => {
   })
 
   test('is not started below the deepest level', () => {
-    const runtime = { self: { name: 'deep', id: '' }, options: { depth: MAX_DEPTH } } as ActorRuntime
+    const runtime = { self: { name: 'deep', id: '' }, options: { depth: MAX_DEPTH }, state: new Map() } as ActorRuntime
     expect(() => spawnActor(runtime, actorSpec('a', {}, settings, 'process'), new ChildRecorder('actor', 'a'))).toThrow(
       `'a' would be ${MAX_DEPTH + 1} levels below its root, but the limit is ${MAX_DEPTH}`,
     )

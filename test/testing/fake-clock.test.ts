@@ -248,6 +248,7 @@ describe('cutOff', () => {
     let answer: string | undefined
     const call = donny.portal.run(hi).then((text) => {
       answer = text
+      return text
     })
     const childs = await donny.act(() =>
       openNursery(async (nursery) => await (await nursery.runInActor({ name: 'child' }, hi)).result()),

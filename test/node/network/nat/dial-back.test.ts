@@ -174,6 +174,7 @@ test('a failed dial-back is reported only after DIAL_BACK_MS, so timing reveals 
   const asked = asking(handler, [INSIDE], INSIDE)
   const answered = asked.ask().then((reached) => {
     answer = reached
+    return reached
   })
   await eventually('it was refused', () => refused === 1)
   await expect(asked.ask()).rejects.toThrow(/./)
