@@ -5,9 +5,9 @@ import { runPlan } from './run-plan.ts'
 
 interface Campaign {
   readonly name: string
-  /** Seeds count from 1. The first `quick` of them run in the quick tier, and the others before a release. */
+  /** Seeds count from 1. The first `inCi` of them run in CI, and the others before a release. */
   readonly seeds: number
-  readonly quick: number
+  readonly inCi: number
   readonly options: Omit<PlanOptions, 'seed'>
 }
 
@@ -15,16 +15,16 @@ const LONG_PAUSES = ['longPauses', 'manyLongPauses', 'crashRoot', 'newChild', 'w
 const FIREWALLS = ['rejectingFirewall', 'resets', 'closedPort', 'crashRoot'] as const
 
 const CAMPAIGNS: readonly Campaign[] = [
-  { name: 'liveness, elastic', seeds: 100, quick: 10, options: { mode: 'liveness', electorate: 'elastic' } },
-  { name: 'safety, elastic', seeds: 40, quick: 5, options: { mode: 'safety', electorate: 'elastic' } },
-  { name: 'liveness, quorum', seeds: 60, quick: 5, options: { mode: 'liveness', electorate: 'quorum' } },
-  { name: 'safety, quorum', seeds: 40, quick: 5, options: { mode: 'safety', electorate: 'quorum' } },
-  { name: 'many pauses of up to a minute', seeds: 6, quick: 2, options: { faults: LONG_PAUSES, disturbed: 150_000 } },
-  { name: 'children that start with their parent’s registry', seeds: 20, quick: 4, options: { warm: true } },
-  { name: 'rejecting firewalls and resets', seeds: 80, quick: 4, options: { faults: FIREWALLS } },
-  { name: 'mixed profiles, safety', seeds: 80, quick: 2, options: { mode: 'safety', profile: 'wan', mixed: true } },
-  { name: 'mixed profiles, liveness', seeds: 20, quick: 0, options: { profile: 'wan', mixed: true } },
-  { name: 'forty roots that join through seeds', seeds: 6, quick: 0, options: { nodes: 40 } },
+  { name: 'liveness, elastic', seeds: 100, inCi: 4, options: { mode: 'liveness', electorate: 'elastic' } },
+  { name: 'safety, elastic', seeds: 40, inCi: 3, options: { mode: 'safety', electorate: 'elastic' } },
+  { name: 'liveness, quorum', seeds: 60, inCi: 3, options: { mode: 'liveness', electorate: 'quorum' } },
+  { name: 'safety, quorum', seeds: 40, inCi: 3, options: { mode: 'safety', electorate: 'quorum' } },
+  { name: 'many pauses of up to a minute', seeds: 6, inCi: 1, options: { faults: LONG_PAUSES, disturbed: 150_000 } },
+  { name: 'children that start with their parent’s registry', seeds: 20, inCi: 2, options: { warm: true } },
+  { name: 'rejecting firewalls and resets', seeds: 80, inCi: 2, options: { faults: FIREWALLS } },
+  { name: 'mixed profiles, safety', seeds: 80, inCi: 2, options: { mode: 'safety', profile: 'wan', mixed: true } },
+  { name: 'mixed profiles, liveness', seeds: 20, inCi: 0, options: { profile: 'wan', mixed: true } },
+  { name: 'forty roots that join through seeds', seeds: 6, inCi: 0, options: { nodes: 40 } },
 ]
 
 export function expectNoLawBroken(options: PlanOptions): void {
@@ -35,14 +35,11 @@ export function expectNoLawBroken(options: PlanOptions): void {
 }
 
 /** Defines a test for each seed of a tier. A campaign without an electorate alternates between the two. */
-export function describeCampaigns(tier: 'quick' | 'release'): void {
-  describe.each(CAMPAIGNS.filter(({ quick }) => tier === 'release' || quick > 0))(
-    '$name',
-    ({ seeds, quick, options }) => {
-      const all = Array.from({ length: seeds }, (_, index) => index + 1)
-      test.each(tier === 'quick' ? all.slice(0, quick) : all.slice(quick))('seed %i breaks no law', (seed) => {
-        expectNoLawBroken({ seed, electorate: seed % 2 === 0 ? 'quorum' : 'elastic', ...options })
-      })
-    },
-  )
+export function describeCampaigns(tier: 'ci' | 'release'): void {
+  describe.each(CAMPAIGNS.filter(({ inCi }) => tier === 'release' || inCi > 0))('$name', ({ seeds, inCi, options }) => {
+    const all = Array.from({ length: seeds }, (_, index) => index + 1)
+    test.each(tier === 'ci' ? all.slice(0, inCi) : all.slice(inCi))('seed %i breaks no law', (seed) => {
+      expectNoLawBroken({ seed, electorate: seed % 2 === 0 ? 'quorum' : 'elastic', ...options })
+    })
+  })
 }

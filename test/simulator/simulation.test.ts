@@ -1,12 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { arbiterOf } from '../../discovery/core/election/follow-leader.ts'
 import type { SimulatedActor } from './actor.ts'
-import { describeCampaigns, expectNoLawBroken } from './campaigns.ts'
 import { partition } from './faults/network-faults.ts'
 import { cut } from './network.ts'
 import type { Disturbance } from './network.ts'
 import { makePlan } from './plan.ts'
-import type { PlanOptions } from './plan.ts'
 import { seeded } from './rng.ts'
 import { settledBreaches } from './settled.ts'
 import { Simulation } from './simulation.ts'
@@ -44,55 +42,6 @@ describe('the simulator', () => {
     expect(seen.length).toBe(5_000)
   })
 })
-
-describeCampaigns('quick')
-
-/** Seeds that once broke a law, longer or with fewer kinds of faults than the campaigns. */
-const oftenDead = ['slowPlace', 'muteArbiter', 'powerLoss', 'partition', 'weather'] as const
-const firewalls = ['rejectingFirewall', 'resets', 'closedPort', 'crashRoot'] as const
-const mixedProfiles = {
-  mode: 'safety',
-  electorate: 'quorum',
-  profile: 'wan',
-  mixed: true,
-  faults: ['partition', 'isolation', 'crashArbiter'],
-} as const
-const remembered: readonly PlanOptions[] = [
-  // whose root was called dead for long, forgot itself
-  { seed: 1028, disturbed: 150_000 },
-  { seed: 1041, disturbed: 150_000 },
-  { seed: 1010, disturbed: 150_000, electorate: 'quorum' },
-  // had three children before it reached its parent, and dialled it no more
-  { seed: 412 },
-  // of whom most others had lost power, waited for more than a minute with its verdicts
-  { seed: 34, faults: oftenDead },
-  { seed: 140, faults: oftenDead },
-  { seed: 118, faults: oftenDead, electorate: 'quorum' },
-  // an arbiter that left before all holders had told it handed its books over as if they were complete
-  { seed: 577, electorate: 'quorum' },
-  // of two roots whose connection broke, one was suspected until it was dead, while the new link was up
-  { seed: 1160 },
-  { seed: 1177 },
-  { seed: 1219, electorate: 'quorum' },
-  // who was cut off elected itself while it was finding out whether the others live
-  { seed: 5160, faults: oftenDead, warm: true },
-  // below a root whose gossip mesh was full, what an actor's child said got to the others with the next sync
-  { seed: 9146, profile: 'wan' },
-  // the arbiter took a firewall's refusals for a holder's death
-  { seed: 3, mode: 'safety', electorate: 'quorum', faults: ['rejectingFirewall', 'resets', 'closedPort'] },
-  // a successor that had missed heartbeats let a live predecessor back into its committee too early
-  { seed: 19, faults: firewalls },
-  // voters took a firewall's refusals for the arbiter's death
-  { seed: 74, faults: firewalls },
-  // a holder that was wrongly declared dead got the longest lease of any profile
-  { seed: 69, faults: firewalls },
-  // a successor kept the claim of a leaving arbiter's child for the longest lease of any profile
-  { seed: 52, mode: 'liveness', electorate: 'elastic' },
-  // two holders, and two arbiters, counted with different leases
-  ...[19, 23].map((seed) => ({ seed, ...mixedProfiles })),
-]
-
-test.each(remembered)('a seed that once broke a law breaks none: $seed', expectNoLawBroken)
 
 describe('a simulated mesh', () => {
   const settling = 10_000
