@@ -75,8 +75,8 @@ export class TestMachines {
 
 /** Gives the current machine the secret and bans of a mesh, as an invitation would. A member keeps its own. */
 export async function copyMembership(ledger: Ledger): Promise<void> {
-  if ((await readMembership(ledger.mesh)) !== undefined) return
   const paths = meshPaths(ledger.mesh)
+  if ((await readMembership(paths)) !== undefined) return
   await foundMembership(paths, ledger.newest)
   await saveLedger(paths.ledger, ledger)
 }

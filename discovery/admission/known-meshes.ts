@@ -2,7 +2,7 @@ import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isRunning, runtimeDirectory, userDirectory } from '../../node/system/platform.ts'
 import { isFounder, readMembership, storedGuestInvitation } from './membership.ts'
-import { isMeshName, meshPaths, meshStateDirectory } from './mesh-paths.ts'
+import { isMeshName, type MeshPaths, meshPaths, meshStateDirectory } from './mesh-paths.ts'
 import { readEntry, rendezvousLimits } from '../rendezvous/rendezvous-entry.ts'
 
 const MAX_KNOWN_MESHES = 1_000
@@ -36,23 +36,23 @@ export async function knownMeshes(): Promise<KnownMesh[]> {
   const names = new Set([...saved, ...(await namesIn(userDirectory(runtimeDirectory())))])
   const meshes: KnownMesh[] = []
   for (const name of [...names].filter(isMeshName).toSorted().slice(0, MAX_KNOWN_MESHES)) {
+    const paths = meshPaths(name)
     // A damaged file is reported when the mesh is opened.
-    const membership = await readMembership(name).catch(() => undefined)
+    const membership = await readMembership(paths).catch(() => undefined)
     const founded = membership !== undefined && isFounder(membership)
-    const guest = (await storedGuestInvitation(name).catch(() => undefined)) === undefined ? {} : { guest: true }
+    const guest = (await storedGuestInvitation(paths).catch(() => undefined)) === undefined ? {} : { guest: true }
     meshes.push({
       name,
       joined: saved.includes(name) && !founded,
       founded,
       ...guest,
-      programs: await countPrograms(name),
+      programs: await countPrograms(paths),
     })
   }
   return meshes
 }
 
-async function countPrograms(mesh: string): Promise<number> {
-  const { runtime, running } = meshPaths(mesh)
+async function countPrograms({ runtime, running }: MeshPaths): Promise<number> {
   const alive = new Set<string>()
   for (const roots of [join(runtime, 'roots'), join(running, 'roots')]) {
     const files = (await namesIn(roots)).filter((file) => file.endsWith('.json') && !alive.has(file))

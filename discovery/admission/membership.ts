@@ -3,7 +3,7 @@ import { mkdir, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
-import { meshPaths, type MeshPaths } from './mesh-paths.ts'
+import type { MeshPaths } from './mesh-paths.ts'
 import {
   clearTemporaryFiles,
   isDenied,
@@ -40,33 +40,25 @@ export function beganWith({ invitation }: Membership, secret: Uint8Array): boole
 }
 
 /** @throws GreenroomError `RENDEZVOUS_UNSAFE`, `RENDEZVOUS_UNUSABLE` */
-export async function readMembership(
-  mesh: string,
-  paths: MeshPaths = meshPaths(mesh),
-): Promise<Membership | undefined> {
+export async function readMembership(paths: MeshPaths): Promise<Membership | undefined> {
   const bytes = await readPrivateFile(paths.membership, MAX_MEMBERSHIP_BYTES, { holdsMeshSecret: true })
   if (bytes === undefined) return await readFormerFile(paths)
   const membership = decode(bytes)
   if (membership !== undefined) return membership
   throw new GreenroomError(
     'RENDEZVOUS_UNUSABLE',
-    `${paths.membership} is damaged, and may hold the only copy of the secret of mesh '${mesh}': restore it from a backup, or move it aside to use the secret in ${paths.ledger} if that exists`,
+    `${paths.membership} is damaged, and may hold the only copy of the secret of mesh '${paths.mesh}': restore it from a backup, or move it aside to use the secret in ${paths.ledger} if that exists`,
   )
 }
 
 /** Saves a membership, replacing an earlier one of that mesh. */
-export async function saveMembership(
-  mesh: string,
-  membership: Membership,
-  paths: MeshPaths = meshPaths(mesh),
-): Promise<void> {
+export async function saveMembership(paths: MeshPaths, membership: Membership): Promise<void> {
   await openStateDirectory(paths)
   await replacePrivateFile(paths.membership, encode(membership))
 }
 
 /** The invitation by which this machine is a guest of a mesh. A membership takes precedence. */
-export async function storedGuestInvitation(mesh: string): Promise<string | undefined> {
-  const paths = meshPaths(mesh)
+export async function storedGuestInvitation(paths: MeshPaths): Promise<string | undefined> {
   if (!existsSync(paths.guest) || existsSync(paths.membership)) return undefined
   const bytes = await readPrivateFile(paths.guest, MAX_MEMBERSHIP_BYTES)
   const text = bytes && decodeText(bytes, paths.guest)
@@ -74,8 +66,7 @@ export async function storedGuestInvitation(mesh: string): Promise<string | unde
   throw new GreenroomError('RENDEZVOUS_UNUSABLE', `${paths.guest} is damaged: run 'greenroom join <invitation>' again`)
 }
 
-export async function saveGuestInvitation(mesh: string, invitation: string): Promise<void> {
-  const paths = meshPaths(mesh)
+export async function saveGuestInvitation(paths: MeshPaths, invitation: string): Promise<void> {
   await openStateDirectory(paths)
   await replacePrivateFile(paths.guest, `${invitation}\n`)
 }
@@ -92,7 +83,7 @@ export async function foundMembership(paths: MeshPaths, secret: Uint8Array): Pro
   } catch (error) {
     if (!isDenied(error)) throw error
   }
-  return await readMembership(paths.mesh, paths)
+  return await readMembership(paths)
 }
 
 /** Removes the durable files of a mesh. */

@@ -64,11 +64,11 @@ export async function openMesh(mesh: string): Promise<MeshFiles> {
   await openRendezvousFolder(paths.runtime)
   let stored = await readStoredMesh(paths)
   if (given !== undefined && stored.ledger !== undefined)
-    if (stored.hasConflict || !belongsTo(stored.ledger, stored.membership, given)) throw nameInUse(mesh)
+    if (stored.hasConflict || !belongsTo(stored.ledger, stored.membership, given)) throw nameInUse(paths)
   const first = given ?? stored.ledger?.newest ?? randomBytes(SECRET_BYTES)
   if (stored.membership === undefined) {
     // Founding a mesh of that name would hide the real one.
-    if (given === undefined && (await storedGuestInvitation(mesh)) !== undefined) throw onlyAGuest(mesh)
+    if (given === undefined && (await storedGuestInvitation(paths)) !== undefined) throw onlyAGuest(mesh)
     try {
       await foundMembership(paths, first)
     } catch (error) {
@@ -86,7 +86,7 @@ export async function openMesh(mesh: string): Promise<MeshFiles> {
       `${paths.state} is not writable, or its disk is full. Set XDG_STATE_HOME to a writable directory`,
     )
   if (!hasConflict) return await openDurable(paths, { ...stored, membership, ledger })
-  if (!isFounder(membership)) throw nameInUse(mesh)
+  if (!isFounder(membership)) throw nameInUse(paths)
   // The first release founded one mesh for each runtime directory. Only one of them can have the state directory.
   return await openTransient(
     paths,
@@ -118,9 +118,9 @@ async function openDurable(
   }
   const keep = async (): Promise<boolean> => {
     const news = await saveLedger(paths.ledger, ledger)
-    const saved = await readMembership(mesh, paths)
+    const saved = await readMembership(paths)
     if (saved === undefined || !Buffer.from(saved.secret).equals(ledger.newest))
-      await saveMembership(mesh, { ...(saved ?? membership), secret: ledger.newest }, paths)
+      await saveMembership(paths, { ...(saved ?? membership), secret: ledger.newest })
     for (const folder of folders) await updateRuntimeSecret(folder, ledger.newest)
     return news
   }

@@ -31,7 +31,7 @@ export async function readStoredMesh(paths: MeshPaths): Promise<StoredMesh> {
   // A rotation writes the ledger, the membership and then the copies. Reading in reverse finds no unknown secret.
   const found = new Map<string, Ledger | undefined>()
   for (const folder of new Set([session ?? runtime, runtime])) found.set(folder, await readRuntimeLedger(folder, mesh))
-  const membership = await readMembership(mesh, paths)
+  const membership = await readMembership(paths)
   const saved = await readLedger(paths.ledger, mesh)
   let ledger = membership === undefined ? saved : ledgerWith(membership.secret, saved, mesh)
   let hasUnsaved = false
@@ -75,8 +75,7 @@ export async function secretHere(mesh: string): Promise<Uint8Array | undefined> 
   return (await readStoredMesh(meshPaths(mesh))).ledger?.newest ?? (await readGivenSecret())
 }
 
-export function nameInUse(mesh: string): GreenroomError {
-  const { state, runtime } = meshPaths(mesh)
+export function nameInUse({ mesh, state, runtime }: MeshPaths): GreenroomError {
   return new GreenroomError(
     'MESH_NAME_IN_USE',
     `this machine already has a mesh '${mesh}' with another secret, perhaps the only copy. To keep both, set XDG_STATE_HOME and XDG_RUNTIME_DIR to other directories for one of them. ` +

@@ -1,5 +1,6 @@
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { saveGuestInvitation } from '../../discovery/admission/membership.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { encodeGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
@@ -17,6 +18,6 @@ export async function acceptAsGuest(text: string): Promise<Welcome> {
         "pass the invitation in GREENROOM_JOIN or the 'join' option, which store nothing",
     )
   const welcome = await checkInvitation(text, operatorName())
-  await saveGuestInvitation(mesh, encodeGuestInvitation(invitation))
+  await saveGuestInvitation(meshPaths(mesh), encodeGuestInvitation(invitation))
   return welcome
 }

@@ -54,19 +54,20 @@ export function meshOfInvitation(text: string, expected: string | undefined): st
 export async function redeemOnce(text: string): Promise<{ readonly mesh: string; readonly membership: Membership }> {
   const invitation = readInvitation(text)
   const { mesh, id, addresses, doorKey } = invitation
-  const known = await readMembership(mesh)
+  const paths = meshPaths(mesh)
+  const known = await readMembership(paths)
   if (known?.invitation === id) return { mesh, membership: known }
   // Check for a name conflict before spending a use of the invitation.
   const here = known === undefined || isFounder(known) ? await secretHere(mesh) : undefined
-  if (here !== undefined && !Buffer.from(joinKeyOf(here)).equals(doorKey)) throw nameInUse(mesh)
+  if (here !== undefined && !Buffer.from(joinKeyOf(here)).equals(doorKey)) throw nameInUse(paths)
   const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentScope().signal)
   const membership = { secret, invitation: id, addresses }
-  await saveMembership(mesh, membership)
+  await saveMembership(paths, membership)
   // Keep the previous membership's secret as a former one. The mesh may no longer list it.
   const now = Date.now()
   const hasChanged = known !== undefined && !Buffer.from(known.secret).equals(secret)
   const former = hasChanged ? [{ secret: known.secret, replacedAt: now, until: now }] : []
   const ledger = new Ledger(mesh, { secret, former, rotation, bans, known: new Map() })
-  await saveLedger(meshPaths(mesh).ledger, ledger)
+  await saveLedger(paths.ledger, ledger)
   return { mesh, membership }
 }

@@ -1,6 +1,7 @@
 import type { PeerHint } from '../../discovery/core/state/input.ts'
 import { readJoinAddresses, readJoinSeeds } from '../../discovery/seeds/join-addresses.ts'
 import { type Membership, readMembership, storedGuestInvitation } from '../../discovery/admission/membership.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readAddresses } from '../../node/network/read-addresses.ts'
 import { readEnv } from '../../node/input/environment.ts'
@@ -49,7 +50,7 @@ export function readJoinTarget(
 /** The given or stored invitation by which a program is a guest; undefined for a member. */
 export async function guestInvitationOf({ mesh, join }: JoinTarget): Promise<string | undefined> {
   if (typeof join === 'string') return isGuestInvitation(join) ? join : undefined
-  return mesh === undefined || join.length > 0 ? undefined : await storedGuestInvitation(mesh)
+  return mesh === undefined || join.length > 0 ? undefined : await storedGuestInvitation(meshPaths(mesh))
 }
 
 /**
@@ -61,7 +62,7 @@ export async function findSeeds({ mesh, join }: JoinTarget): Promise<MeshSeeds> 
   let membership: Membership | undefined
   if (typeof join === 'string') membership = (await redeemOnce(join)).membership
   else if (join.length > 0) return { mesh, ...readJoinSeeds(join) }
-  else if (mesh !== undefined) membership = await readMembership(mesh)
+  else if (mesh !== undefined) membership = await readMembership(meshPaths(mesh))
   return { mesh, hints: readJoinAddresses(membership?.addresses ?? []), places: [] }
 }
 

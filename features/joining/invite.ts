@@ -17,6 +17,7 @@ import { isInMemory } from '../../node/network/transports/transport-addresses.ts
 import { parseRights } from '../../rpc/access/rights.ts'
 import { GUEST_LIMITS, type GuestLimits } from '../gateway/feature.ts'
 import { storedGuestInvitation } from '../../discovery/admission/membership.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 
 /** Options for `invite`. */
 export interface InviteOptions extends InvitationLimits, GuestLimits {
@@ -57,7 +58,7 @@ const INVITE_OPTIONS: OptionTypes<InviteOptions> = {
 export async function invite(mesh: string, options: InviteOptions = {}): Promise<string> {
   const unread = options
   options = readOptions('invite', options, INVITE_OPTIONS)
-  if ((await storedGuestInvitation(mesh)) !== undefined) throw onlyAGuest(mesh, 'inviting')
+  if ((await storedGuestInvitation(meshPaths(mesh))) !== undefined) throw onlyAGuest(mesh, 'inviting')
   // Even `can: undefined` means a guest. A missing value must not hand out the mesh secret.
   if ('can' in unread) {
     if (options.uses !== undefined)

@@ -5,6 +5,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { saveMembership } from '../../../discovery/admission/membership.ts'
+import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import {
   acceptInvitation,
   currentActor,
@@ -212,7 +213,7 @@ describe('with an invitation', () => {
     await onMachine('torn', async () => {
       const mesh = await joinMesh({ mesh: 'studio' })
       await mesh.leave()
-      await saveMembership('studio', { secret: new Uint8Array(32), invitation: 'one', addresses: [] })
+      await saveMembership(meshPaths('studio'), { secret: new Uint8Array(32), invitation: 'one', addresses: [] })
       await expect(joinMesh({ mesh: 'studio' })).rejects.toMatchObject({ code: 'MESH_NAME_IN_USE' })
       expect(await leaveMesh('studio')).toBe(true)
       expect((await knownMeshes()).filter(({ name }) => name === 'studio')).toEqual([])
