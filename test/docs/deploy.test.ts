@@ -1,9 +1,10 @@
-import { execFileSync, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { greenroomCommand } from '../../cli/program.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const files = ['docs/operations/hosts.md', ...globSync('examples/deploy/*', { cwd: root })]
@@ -35,11 +36,9 @@ describe('the recipes for real machines', () => {
   const used = Map.groupBy(uses, ({ subcommand }) => subcommand)
 
   test.each([...used])('use options that greenroom %s has', (subcommand, all) => {
-    const help = execFileSync(process.execPath, [join(root, 'cli/index.ts'), subcommand, '--help'], {
-      encoding: 'utf8',
-    })
+    const { options: declared } = greenroomCommand().commands.find((one) => one.name() === subcommand)!
     const wanted = new Set(all.flatMap(({ options }) => options))
-    expect([...wanted].filter((option) => !new RegExp(`\\s${option}\\b`).test(help))).toEqual([])
+    expect([...wanted].filter((option) => !declared.some(({ long }) => long === option))).toEqual([])
   })
 
   test('name variables that are read', () => {

@@ -10,7 +10,7 @@ const index = new URL('docs/README.md', root)
 function filesMatching(...patterns: readonly string[]): string[] {
   return patterns.flatMap((pattern) => {
     const files = globSync(pattern, { cwd: root })
-    expect(files, pattern).not.toEqual([])
+    if (files.length === 0) throw new Error(`no file matches ${pattern}`)
     return files
   })
 }

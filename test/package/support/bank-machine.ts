@@ -1,6 +1,6 @@
+import assert from 'node:assert/strict'
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect } from 'vitest'
 import type { DeploymentRow } from '../../../features/deploy/deployment-rows.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Program, startProgram } from '../../support/program.ts'
@@ -109,7 +109,7 @@ export class BankMachine {
   /** Runs a command that must fail, and returns its stderr. */
   async failureOf(...args: string[]): Promise<string> {
     const program = await this.start(this.#build.command, args)
-    expect((await program.waitForExit(STEP_MS)).code).not.toBe(0)
+    assert.notEqual((await program.waitForExit(STEP_MS)).code, 0)
     return program.stderr.join('\n')
   }
 
@@ -140,7 +140,7 @@ export class BankMachine {
 /** The stdout of a program that must succeed. */
 export async function outputOf(program: Program): Promise<string> {
   const { code } = await program.waitForExit(STEP_MS)
-  expect(code, program.stderr.join('\n')).toBe(0)
+  assert.equal(code, 0, program.stderr.join('\n'))
   return program.stdout.join('\n')
 }
 

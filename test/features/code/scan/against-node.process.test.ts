@@ -28,7 +28,7 @@ const CALLEES = new Map<string, Import['kind']>([
 
 function filesOf(pattern: string): string[] {
   const files = globSync(pattern, { cwd: checkout }).map((file) => realpathSync(join(checkout, file)))
-  expect(files, pattern).not.toEqual([])
+  if (files.length === 0) throw new Error(`no file matches ${pattern}`)
   return files
 }
 
@@ -94,7 +94,7 @@ test.each(SAMPLES)('the scan finds the imports that acorn finds in %s', async (p
   for (const file of filesOf(pattern)) {
     const source = readFileSync(file, 'utf8')
     const { imports } = await findImports(source, file)
-    expect(sorted(imports), file).toEqual(sorted(parsedImports(source, file)))
+    expect({ file, imports: sorted(imports) }).toEqual({ file, imports: sorted(parsedImports(source, file)) })
   }
 })
 
