@@ -74,6 +74,7 @@ export class ConnectionMonitor implements Startable {
   readonly #checkMs: number
   readonly #watched = new Map<Connection, Watched>()
   #timer: NodeJS.Timeout | undefined
+  #isReadingTable = false
 
   constructor(events: TypedEventTarget<Libp2pEvents>, checkMs = CONNECTION_CHECK_MS) {
     this.#checkMs = checkMs
@@ -114,8 +115,11 @@ export class ConnectionMonitor implements Startable {
 
   async #checkAll(): Promise<void> {
     for (const watched of this.#watched.values()) this.#keepAlive(watched)
-    if (!this.#watched.values().some(isOverdue)) return
+    // A large table can take longer to read than a check. Further reads would fill the process's thread pool.
+    if (this.#isReadingTable || !this.#watched.values().some(isOverdue)) return
+    this.#isReadingTable = true
     const backlogOf = await readTcpTable()
+    this.#isReadingTable = false
     for (const watched of this.#watched.values())
       if (isOverdue(watched)) this.#examine(watched, backlogOf(watched.socket))
   }

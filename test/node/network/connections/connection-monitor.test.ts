@@ -1,5 +1,7 @@
 import { readFileSync } from 'node:fs'
-import { beforeEach, expect, test } from 'vitest'
+import files from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { ActorDied } from '../../../../index.ts'
 import { TCP_KEEPALIVE_MS } from '../../../../node/network/connections/connection-monitor.ts'
 import { relayedBy } from '../../../../node/network/connections/multiaddrs.ts'
@@ -116,6 +118,25 @@ test('a peer that is silent on new connections too is waited for', async () => {
   release()
   expect(await call).toBe(1)
 })
+
+test.runIf(process.platform === 'linux')(
+  "checks that come faster than the kernel's table is read do not pile up",
+  async () => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+    onTestFinished(() => void vi.useRealTimers())
+    await using _route = await startRoute('', 40)
+    const readFile = vi.spyOn(files, 'readFile')
+    syncBuiltinESMExports()
+    try {
+      vi.advanceTimersByTime(20 * 40)
+      // One read for each of the two actors.
+      expect(readFile.mock.calls.filter(([path]) => path === '/proc/net/tcp')).toHaveLength(2)
+    } finally {
+      readFile.mockRestore()
+      syncBuiltinESMExports()
+    }
+  },
+)
 
 test('a connection stays open while its pings are queued behind data on a slow link', async () => {
   await using route = await startRoute('', 100)
