@@ -51,6 +51,7 @@ function projectsOf(tier: Tier, files: string[]): TestProjectInlineConfiguration
       sequence: { groupOrder: TIERS.indexOf(tier) },
     },
   })
-  const projects = shared.map((group, index) => project(String(index + 1), group, false))
-  return isolated.length === 0 ? projects : [...projects, project('isolated', isolated, true)]
+  // Projects run in the order of their names. The first group is the largest and goes last, so no worker ends up idle.
+  const projects = shared.toReversed().map((group, index) => project(`shared-${index + 1}`, group, false))
+  return isolated.length === 0 ? projects : [project('isolated', isolated, true), ...projects]
 }

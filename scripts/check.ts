@@ -1,4 +1,4 @@
-// Runs the project's checks in order. CONTRIBUTING.md describes the tiers of tests.
+// Runs the project's checks. CONTRIBUTING.md describes the tiers of tests.
 //
 //   npm test                                  the static checks and the quick tier
 //   npm test -- --ci                          those, the package, and the process and cluster tiers
@@ -67,7 +67,8 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   })
 }
 
-const results = await runChecks()
+const results = new Map<string, CheckResult>()
+await runChecks()
 rmSync(temporary, { recursive: true, force: true })
 printSummary()
 if (interrupted) process.exitCode = 130
@@ -108,16 +109,17 @@ function fromRoot(part: string): string {
   return (isAbsolute(part) ? relative(root, part) : normalize(part)).replaceAll('\\', '/')
 }
 
-async function runChecks(): Promise<Map<string, CheckResult>> {
-  const ended = new Map<string, CheckResult>()
-  for (const [name, check] of Object.entries(checks)) {
-    if (interrupted || !selection.includes(name)) continue
-    const started = performance.now()
-    const result = await check()
-    printResult(name, result, performance.now() - started)
-    ended.set(name, result)
-  }
-  return ended
+/** No tool keeps both cores busy, so they run at once. The tests wait for them, because tests have timeouts. */
+async function runChecks(): Promise<void> {
+  await Promise.all(selection.filter((name) => name !== 'tests').map(runCheck))
+  if (selection.includes('tests') && !interrupted) await runCheck('tests')
+}
+
+async function runCheck(name: string): Promise<void> {
+  const started = performance.now()
+  const result = await checks[name]!()
+  printResult(name, result, performance.now() - started)
+  results.set(name, result)
 }
 
 function printResult(name: string, { ok, output, counts }: CheckResult, ms: number): void {

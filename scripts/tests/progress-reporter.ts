@@ -6,7 +6,7 @@ import { type Tier, tierOf } from './tiers.ts'
 /** How many of the slowest files are listed at the end. */
 const SLOWEST = 10
 /** Milliseconds that the tests of one quick file may take, while three files share two cores. */
-const QUICK_BUDGET_MS = 6_000
+const QUICK_BUDGET_MS = 10_000
 
 /**
  * Prints a line as each test file ends, with its failures and skips, so that a long run shows where it is. The run ends

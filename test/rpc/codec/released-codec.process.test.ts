@@ -1,4 +1,3 @@
-// Isolated: it loads a second copy of the library.
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checkout, execute } from '../../support/installed.ts'
