@@ -3,7 +3,7 @@
 /** A test file belongs to each area that lists a part of its path. Every file belongs to at least one. */
 export const AREAS: Readonly<Record<string, readonly string[]>> = {
   entities: ['entit', 'package/shop'],
-  deploy: ['deploy', 'ship', 'features/code/', 'features/hosting/', 'package/shop'],
+  deploy: ['deploy', '/ship', 'features/code/', 'features/hosting/', 'package/shop'],
   patterns: [
     'pool',
     'service',

@@ -2,6 +2,7 @@
 // the files that can. It reads the sources, so that no result depends on which files happen to meet in a worker.
 import { existsSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { registrationsOf } from './registrations.ts'
 
 const NEEDS_OWN_PROCESS = [
   // These last as long as the process.
@@ -15,14 +16,6 @@ const NEEDS_OWN_PROCESS = [
 
 /** A process never returns to real mesh time, so such files share only with each other. */
 const SKIPS_MESH_TIME = /\bfakeClock\(\{ mesh: true/
-
-/** A process has these tables, and refuses a name that another module has registered. An entity's kind is a namespace. */
-const REGISTRATIONS = [
-  ['namespace', /\bexpose\(\s*import\.meta,\s*(?:\{[^}]*\}|\w+),\s*'([^']+)'/g],
-  ['namespace', /\bentity(?:<.*>)?\(\s*import\.meta,\s*'([^']+)'/g],
-  ['error', /\bregisterError\((\w+)\)/g],
-  ['error', /\bregisterError\(\w+, '([^']+)'/g],
-] as const
 
 const RELATIVE_IMPORT = /(?:^import (?!type )[^']*|^export [^'=(]* from |\bimport\()'(\.[^']+\.ts)'/gm
 
@@ -95,15 +88,13 @@ function modulesOf(file: string, folder: string, read: Map<string, TestModule>):
 
 function readModule(path: string, folder: string): TestModule {
   const text = readFileSync(join(folder, path), 'utf8')
-  const names = REGISTRATIONS.flatMap(([table, pattern]) =>
-    [...text.matchAll(pattern)].map(([, name]) => `${table} ${name}`),
-  )
+  const { names, hasUnknownName } = registrationsOf(path, text)
   const imports = [...text.matchAll(RELATIVE_IMPORT)]
     .map(([, specifier]) => posix.join(path, '..', specifier!))
     // A test may hold the text of a program, whose imports lead elsewhere.
     .filter((imported) => /^(test|examples|bench)\//.test(imported) && existsSync(join(folder, imported)))
   return {
-    needsOwnProcess: NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text)),
+    needsOwnProcess: hasUnknownName || NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text)),
     skipsMeshTime: SKIPS_MESH_TIME.test(text),
     names,
     imports,

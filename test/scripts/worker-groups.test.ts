@@ -23,6 +23,7 @@ function groupsOf(sources: Record<string, string>): WorkerGroups {
 
 test.each([
   call('expose', "import.meta, {\n  price,\n}, 'shop'"),
+  call('expose', "\n  import.meta,\n  { async *prices() { yield { total: 1 } } },\n  'shop',\n"),
   call('entity<Cart>', "import.meta, 'cart', { add }"),
   call('registerError', 'SoldOut'),
   call('registerError', "SoldOut, 'shop/SoldOut'"),
@@ -42,18 +43,19 @@ test.each([
   })
 })
 
-test.each([call('vi.mock', "'node:os'"), '// Isolated: fills a table.'])(
-  'a lasting change isolates every file that loads it: %s',
-  (change) => {
-    const groups = groupsOf({
-      'support.ts': change,
-      'a.test.ts': change,
-      'b.test.ts': "await import('./support.ts')",
-      'c.test.ts': call('fakeClock', ''),
-    })
-    expect(groups).toEqual({ shared: [['test/c.test.ts']], isolated: ['test/a.test.ts', 'test/b.test.ts'] })
-  },
-)
+test.each([
+  call('vi.mock', "'node:os'"),
+  call('expose', 'import.meta, { price }, anyName'),
+  '// Isolated: fills a table.',
+])('a lasting change isolates every file that loads it: %s', (change) => {
+  const groups = groupsOf({
+    'support.ts': change,
+    'a.test.ts': change,
+    'b.test.ts': "await import('./support.ts')",
+    'c.test.ts': call('fakeClock', ''),
+  })
+  expect(groups).toEqual({ shared: [['test/c.test.ts']], isolated: ['test/a.test.ts', 'test/b.test.ts'] })
+})
 
 test('files that skip mesh time share only with each other', () => {
   const skipping = call('fakeClock', '{ mesh: true }')
