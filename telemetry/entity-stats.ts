@@ -3,6 +3,10 @@ export interface EntityStats {
   readonly kind: string
   /** Names the store, without a password. */
   readonly store: string
+  /** Why this member cannot use its store now, with the cure. Absent while it can. */
+  readonly storeProblem?: string | undefined
+  /** Reasons why a store that works needs attention, each with its cure. */
+  readonly storeWarnings?: readonly string[] | undefined
   /** Keys that have a call now. */
   readonly active: number
   /** Calls that were answered with a result. Timers and sends are not among them. */

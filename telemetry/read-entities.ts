@@ -4,7 +4,7 @@ import type { EntityStats } from './entity-stats.ts'
 
 /** The longest key fits. Longer errors are cut. */
 const MAX_TEXT = 1_024
-/** Above what this build sends of kinds, hot keys or failures. */
+/** Above what this build sends of kinds, hot keys, failures or warnings. */
 const MAX_ENTRIES = 64
 
 const text = v.map(v.string, (given) => truncate(given, MAX_TEXT))
@@ -13,6 +13,8 @@ const ENTITIES = readable(
   v.object({
     kind: text,
     store: text,
+    storeProblem: v.lenient(text),
+    storeWarnings: v.optional(readable(text)),
     active: v.count,
     succeeded: v.count,
     failed: v.count,
