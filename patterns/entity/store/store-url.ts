@@ -36,11 +36,13 @@ export function readStoreUrl(given: unknown, what: string): string {
     }
     case 'postgres':
     case 'postgresql':
-      return parsePostgres(text) === undefined
-        ? refuse(
-            'is not a URL like postgres://USER:PASSWORD@HOST:5432/DATABASE: check the port, and write @ / ? # in a name or password as %40 %2F %3F %23',
-          )
-        : `${scheme.toLowerCase()}:${rest}`
+      if (parsePostgres(text) === undefined)
+        return refuse(
+          'is not a URL like postgres://USER:PASSWORD@HOST:5432/DATABASE: check the port, and write @ / ? # in a name or password as %40 %2F %3F %23',
+        )
+      if (!/^[\w-]{0,63}$/.test(storeSchema(text) ?? ''))
+        return refuse('has an invalid schema: use 1 to 63 letters, digits, _ or -')
+      return `${scheme.toLowerCase()}:${rest}`
     case 'file':
       if (DATABASE_FILE.test(rest)) return refuse(`names a database, but file: is for a module: use sqlite:${rest}`)
       return URL.parse(text, pathToFileURL(`${resolve()}/`).href)?.href ?? refuse('is not a valid file: URL')
@@ -57,8 +59,14 @@ export function showStore(url: string): string {
   const parsed = parsePostgres(url)
   if (parsed === undefined) return 'an invalid URL'
   const { protocol, username, host, pathname, searchParams } = parsed
-  const socket = searchParams.has('host') ? `?host=${searchParams.get('host')}` : ''
-  return `${protocol}//${username && `${username}@`}${host === NO_HOST ? '' : host}${pathname}${socket}`
+  const shown = ['host', 'schema'].filter((name) => searchParams.get(name))
+  const query = shown.map((name) => `${name}=${searchParams.get(name)}`).join('&')
+  return `${protocol}//${username && `${username}@`}${host === NO_HOST ? '' : host}${pathname}${query && `?${query}`}`
+}
+
+/** The `schema` parameter of a PostgreSQL URL. An empty one counts as absent. */
+export function storeSchema(url: string): string | undefined {
+  return parsePostgres(url)?.searchParams.get('schema') || undefined
 }
 
 /** The store of a named mesh on this machine. `greenroom leave` removes nothing in its folder. */
