@@ -1,13 +1,11 @@
 // PostgreSQL and PgBouncer of a test's own, in a temporary folder.
-import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process'
-import { randomInt } from 'node:crypto'
-import { once } from 'node:events'
+import { type ChildProcess, execFile } from 'node:child_process'
 import { chownSync, existsSync, globSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
-import { eventually } from './eventually.ts'
+import { end, onFreePort, signalAll, startServer } from './server-process.ts'
 
 const NOBODY = 65_534
 const isRoot = process.getuid?.() === 0
@@ -34,9 +32,13 @@ export interface PostgresOptions {
   readonly settings?: Readonly<Record<string, string | number>>
 }
 
+export type Place = Pick<PostgresOptions, 'address' | 'namespace'>
+
 export interface Postgres extends AsyncDisposable {
   /** An empty database, which the ordinary user `greenroom` owns. */
   readonly url: string
+  readonly address: string
+  readonly port: number
   /** Returns the URL of another one. @param options of `create database` */
   newDatabase(options?: string): Promise<string>
   /** Connects the superuser to the database of `url`, also from outside the namespace. */
@@ -47,6 +49,16 @@ export interface Postgres extends AsyncDisposable {
   crash(): Promise<void>
   /** Starts it again, on the same port. */
   start(): Promise<void>
+  /** Changes a setting and tells the server to reload. It lasts through restarts. `settings` of the options take precedence. */
+  configure(name: string, value: string): Promise<void>
+  /** Starts a copy that streams from this server, with its options except for `place`. The caller disposes of it. */
+  startStandby(place?: Place): Promise<Postgres>
+  /** Ends the server, replaces its data with a copy of `primary`, and starts it as a standby of that. */
+  follow(primary: Postgres): Promise<void>
+  /** Makes a standby a primary, which waits for no standby of its own. */
+  promote(): Promise<void>
+  /** The folder of its data and its Unix socket. */
+  readonly folder: string
   /** Stops all its processes until the result is disposed. */
   freeze(): Disposable
   /** Starts a PgBouncer in transaction mode, which ends with the server. Returns what turns a URL into one through it. */
@@ -71,16 +83,23 @@ export function postgresProgram(name: string): string {
 
 /** Starts a server, which takes about a second. Disposal ends it and removes its files. */
 export async function startPostgres(options: PostgresOptions = {}): Promise<Postgres> {
+  return await startInFolder(options)
+}
+
+/** Starts a standby of `original`, or else a server with new data. */
+async function startInFolder(options: PostgresOptions, original?: Postgres): Promise<Postgres> {
   const { password, address = '127.0.0.1', namespace = [], fsync = true } = options
   const enter = typeof namespace === 'string' ? ['ip', 'netns', 'exec', namespace] : namespace
   const method = password === undefined ? 'trust' : 'scram-sha-256'
-  const initdb = [...AS_USER, postgresProgram('initdb'), ...'-D data -U postgres -E UTF8 --locale C -N'.split(' ')]
   const folder = mkdtempSync(join(tmpdir(), 'greenroom-postgres-'))
   const settings = Object.entries({
     listen_addresses: address,
     unix_socket_directories: folder,
     dynamic_shared_memory_type: 'mmap',
     fsync,
+    // A standby that was away finds the log that it has missed, and asks for it soon.
+    wal_keep_size: '512MB',
+    wal_retrieve_retry_interval: '100ms',
     ...options.settings,
   }).map(([name, value]) => `--${name}=${value}`)
   const bouncers: ChildProcess[] = []
@@ -114,12 +133,14 @@ export async function startPostgres(options: PostgresOptions = {}): Promise<Post
 
   try {
     if (isRoot) chownSync(folder, NOBODY, NOBODY)
-    await promisify(execFile)(initdb[0]!, initdb.slice(1), { cwd: folder })
-    writeFileSync(join(folder, 'data/pg_hba.conf'), `local all all trust\nhost all all all ${method}\n`)
+    if (original === undefined) await createData(folder, method)
+    else await copyData(original, folder)
     port = await onFreePort(launch)
-    const secret = password === undefined ? '' : `password ${pg.escapeLiteral(password)}`
-    await sql(`create user greenroom ${secret}`, urlOf('postgres'))
-    await create('greenroom')
+    if (original === undefined) {
+      const secret = password === undefined ? '' : `password ${pg.escapeLiteral(password)}`
+      await sql(`create user greenroom ${secret}`, urlOf('postgres'))
+      await create('greenroom')
+    }
   } catch (error) {
     await dispose()
     throw error
@@ -127,11 +148,31 @@ export async function startPostgres(options: PostgresOptions = {}): Promise<Post
 
   return {
     url: urlOf('greenroom'),
+    address,
+    port,
+    folder,
     newDatabase: async (how) => await create(`greenroom_${++databases}`, how),
     connect,
     sql,
     crash: async () => await end(server, 'SIGQUIT'),
     start: async () => await launch(port),
+    async configure(name, value) {
+      await sql(`alter system set ${name} = ${pg.escapeLiteral(value)}`)
+      await sql('select pg_reload_conf()')
+    },
+    async startStandby(place) {
+      return await startInFolder({ ...options, ...place }, this)
+    },
+    async follow(primary) {
+      await end(server, 'SIGQUIT')
+      rmSync(join(folder, 'data'), { recursive: true })
+      await copyData(primary, folder)
+      await launch(port)
+    },
+    async promote() {
+      const [result] = await sql('select pg_promote() promoted')
+      if (result?.['promoted'] !== true) throw new Error('the standby was not promoted within a minute')
+    },
     freeze() {
       const frozen = server!
       signalAll(frozen, 'SIGSTOP')
@@ -156,60 +197,27 @@ export async function startPostgres(options: PostgresOptions = {}): Promise<Post
   }
 }
 
-/** Draws ports below those of outgoing connections, so that none takes the port of a server that is down. */
-async function onFreePort(listen: (port: number) => Promise<void>): Promise<number> {
-  for (let attempts = 1; ; attempts++) {
-    const port = randomInt(20_000, 32_000)
-    try {
-      await listen(port)
-      return port
-    } catch (error) {
-      if (attempts === 5 || !String(error).includes('already in use')) throw error
-    }
-  }
+async function createData(folder: string, method: string): Promise<void> {
+  await runIn(folder, 'initdb', '-D data -U postgres -E UTF8 --locale C -N'.split(' '))
+  const rules = [
+    'local all all trust',
+    `host all all all ${method}`,
+    'local replication all trust',
+    'host replication all all trust',
+  ]
+  writeFileSync(join(folder, 'data/pg_hba.conf'), `${rules.join('\n')}\n`)
 }
 
-async function startServer([command = '', ...args]: string[], cwd: string, ready: RegExp): Promise<ChildProcess> {
-  const child = spawn(command, args, { cwd, stdio: ['ignore', 'ignore', 'pipe'] })
-  let log = ''
-  let hasEnded = false
-  child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    log = (log + text).slice(-10_000)
-  })
-  child
-    .on('error', (error) => {
-      log += error.message
-    })
-    .on('close', () => {
-      hasEnded = true
-    })
-  try {
-    await eventually('the server is ready', () => hasEnded || ready.test(log), 30_000)
-    if (hasEnded) throw new Error(`the server has ended: ${log}`)
-    return child
-  } catch (error) {
-    await end(child, 'SIGQUIT')
-    throw error
-  }
+/** The copy goes through the Unix socket, which every namespace reaches. The standby then streams over TCP. */
+async function copyData(primary: Postgres, folder: string): Promise<void> {
+  const source = ['-h', primary.folder, '-p', String(primary.port), '-U', 'postgres']
+  await runIn(folder, 'pg_basebackup', [...source, ...'-D data -c fast -X fetch -N -R --no-manifest'.split(' ')])
+  // This also drops what `configure` has set on the primary.
+  const upstream = `host=${primary.address} port=${primary.port} user=postgres`
+  writeFileSync(join(folder, 'data/postgresql.auto.conf'), `primary_conninfo = '${upstream}'\n`)
 }
 
-async function end(child: ChildProcess | undefined, signal: NodeJS.Signals): Promise<void> {
-  if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
-  const closed = once(child, 'close')
-  child.kill(signal)
-  signalAll(child, 'SIGCONT')
-  await closed
-}
-
-/** Signals a server and its children, which have process groups of their own. */
-function signalAll(server: ChildProcess, signal: NodeJS.Signals): void {
-  if (!server.kill(signal)) return
-  const children = spawnSync('pgrep', ['-P', String(server.pid)], { encoding: 'utf8' }).stdout.match(/\d+/g) ?? []
-  for (const pid of children) {
-    try {
-      process.kill(Number(pid), signal)
-    } catch {
-      // It has just ended.
-    }
-  }
+async function runIn(folder: string, program: string, args: readonly string[]): Promise<void> {
+  const [command = '', ...rest] = [...AS_USER, postgresProgram(program), ...args]
+  await promisify(execFile)(command, rest, { cwd: folder })
 }
