@@ -43,7 +43,8 @@ export async function startTcpProxy(target: number): Promise<TcpProxy> {
   }
   function resetAll(): void {
     held = []
-    for (const client of clients) client.resetAndDestroy()
+    // Node cannot reset a socket that is being shut down, and would leak it.
+    for (const client of clients) if (!client.writableEnded) client.resetAndDestroy()
     for (const socket of sockets) socket.destroy()
   }
 
