@@ -25,7 +25,7 @@ export async function describeDroppedFlags(
   if (given.has('--allow-code')) given.add('--allow-spawn')
   const dropped = (await readFlags(mesh)).filter(([flag]) => !given.has(flag))
   if (dropped.length === 0) return undefined
-  return `the last start also had ${visible(dropped.flat().join(' '))}; this one runs without`
+  return `the last start also had ${visible(dropped.flatMap(withoutPassword).join(' '))}; this one runs without`
 }
 
 /** The root works without this, so a failure is only logged. */
@@ -36,6 +36,12 @@ export async function storeFlags(mesh: string, options: MembershipOptions['up'])
   } catch (error) {
     areaLog('discovery').info(`the flags of this start could not be stored: ${describeError(error)}`)
   }
+}
+
+/** Release 0.3.0 stored the password of some misspelt URLs. */
+function withoutPassword(words: readonly string[]): readonly string[] {
+  const [flag, url] = words
+  return flag === '--store' && url !== undefined ? [flag, showStore(url)] : words
 }
 
 /** Each flag with its values. */

@@ -62,16 +62,18 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   if (options.dashboard === undefined && options.act === true) throw badOption('--act requires --dashboard')
   // Checked before an invitation is used up.
   const store = givenStore(options.store)
+  // A store from the environment counts like the flag, both in this start's notes and in the next one's.
+  const settings: MembershipOptions['up'] = { ...options, ...(store && { store }) }
   if (typeof options.dashboard === 'string') readDashboardAddress(options.dashboard)
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, logFile, hasSecret } = await residentRootOf(mesh)
   if (pid !== undefined) throw alreadyUp(pid, mesh)
   const notStarted = options.allowCode === true ? undefined : await describeNotStarted(mesh)
-  for (const note of [await describeDroppedFlags(mesh, options), notStarted])
+  for (const note of [await describeDroppedFlags(mesh, settings), notStarted])
     if (note !== undefined) openOutput(false).note(note)
   if (options.detach === true) await upInBackground(mesh, logFile, invitation, options.json === true)
-  else await upHere(mesh, !hasSecret, { ...options, ...(store && { store }) })
+  else await upHere(mesh, !hasSecret, settings)
 }
 
 /** The invitation's mesh overrides the environment and the current context, but not `--mesh` or `--context`. */

@@ -1,7 +1,8 @@
-import { readFileSync, statSync } from 'node:fs'
+import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { Machine } from '../../support/machine.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { machine } from '../support/detached-peer.ts'
@@ -32,6 +33,20 @@ test('up names the flags that its last start had, once', async () => {
   expect(await notesOf('--allow-spawn', '--tag', 'gpu,eu', '--no-history', '--name', 'a')).toBe('')
   expect(await notesOf('--name', 'b', '--no-history')).toMatch(/also had --allow-spawn --tag gpu,eu; this one runs/)
   expect(await notesOf('--name', 'b', '--no-history')).toBe('')
+})
+
+test('up counts a store from the environment like the flag, and shows no stored password', async () => {
+  const home = new Machine(join(runtime.path, 'a'))
+  const notesOf = async (GREENROOM_STORE: string | undefined): Promise<string> => {
+    const peer = await home.with({ env: { GREENROOM_STORE } }).up('rex')
+    await peer.stop()
+    return peer.program.stderr.filter((line) => line.includes('last start')).join()
+  }
+  expect(await notesOf('memory:')).toBe('')
+  expect(await notesOf('memory:')).toBe('')
+  const stored = [['--store', 'postgres://ada:hunter2@db/shop']]
+  writeFileSync(join(home.state, 'studio.kept', 'up-flags.json'), JSON.stringify(stored))
+  expect(await notesOf(undefined)).toContain('also had --store postgres://ada@db/shop;')
 })
 
 test.each([[[]], [['--json']]])(
