@@ -59,6 +59,7 @@ const OF_CALLEE = [
   'allow',
   'perform',
   'setGuard',
+  'peerHas',
   'tasksOf',
   'isSameTree',
   'silence',

@@ -24,6 +24,7 @@ export interface EntityStats {
     readonly key: string
     readonly name: string | undefined
     readonly attempts: number
+    /** Only a note, for a peer that lacks the right `logs`. */
     readonly error: string
   }[]
   /** The busiest keys of the last 10 to 20 seconds, at most 5, the busiest first. The rates are lower bounds. */

@@ -10,6 +10,9 @@ import { Encoded } from '../../rpc/codec/value-writer.ts'
 import { isBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { isInvoke, PING } from '../../rpc/builtins.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
+import type { ActorVitals } from '../../nursery/events/actor-vitals.ts'
+import { VITALS } from '../../nursery/events/builtins.ts'
+import { withoutErrorTexts } from '../../nursery/inspect/without-error-texts.ts'
 import { USE_SERVICE } from '../../nursery/runtime/builtins.ts'
 import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
 import { type Context, forwardContext } from '../../rpc/streams/context.ts'
@@ -159,6 +162,12 @@ function forwarded(session: GuestSession, { functionId, kind }: GuestRequest, up
       return ofKind(kind, 'value', () => portal.stats())
     case GATEWAY_FUNCTIONS.cancelActor:
       return ofKind(kind, 'value', ([why]) => portal.cancelActor({ reason: `${guest.name}: ${readReason(why)}` }))
+    case VITALS.id:
+      // The actor goes by the gateway's rights, not the guest's.
+      return ofKind(kind, 'value', async (args) => {
+        const vitals = (await portal[CALL_BY_ID](functionId, args)) as ActorVitals
+        return account.allows('logs') ? vitals : withoutErrorTexts(vitals)
+      })
     case USE_SERVICE.id:
       return ofKind(kind, 'value', () => upstream.useService())
     default:

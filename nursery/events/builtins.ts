@@ -19,7 +19,7 @@ export const TREE = defineBuiltin({
   result: returns<ActorTree>(),
 })
 
-/** Returns `ActorVitals`. */
+/** Returns `ActorVitals`. Without the right `logs`, a note replaces the error of each failing timer. */
 export const VITALS = defineBuiltin({
   name: 'vitals',
   needs: 'see',

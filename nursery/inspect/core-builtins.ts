@@ -33,6 +33,7 @@ import {
   type RecallBounds,
 } from '../events/observed.ts'
 import { readVitalsOf } from './read-vitals.ts'
+import { withoutErrorTexts } from './without-error-texts.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
 import { DRAINED } from '../process/planned-stop.ts'
 import { setupBuiltin } from '../spawn/serve-setup.ts'
@@ -50,7 +51,10 @@ export const core: Feature = {
     },
   builtins: [
     serve(TREE, (runtime, _peer, timeoutMs) => describeActor(runtime, { timeoutMs, children: MAX_TREE_CHILDREN })),
-    serve(VITALS, (runtime, _peer, roundTripMs, brief) => readVitalsOf(runtime, roundTripMs, brief)),
+    serve(VITALS, async (runtime, peer, roundTripMs, brief) => {
+      const vitals = await readVitalsOf(runtime, roundTripMs, brief)
+      return runtime.rpc.peerHas(peer, 'logs') ? vitals : withoutErrorTexts(vitals)
+    }),
     serve(ERRORS, ({ rpc, discovery }) =>
       rpc
         .errors()

@@ -1,10 +1,27 @@
 import * as option from '../../node/input/option-types.ts'
-import { defineBuiltin, returns } from '../../rpc/functions/define-builtin.ts'
+import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
 
-/** Returns the paths of the entities that the running call of an entity is calling. It serves to find call cycles. */
+/** Returns the paths of the entities that the running call of an entity is calling. Release 0.3.0 finds call cycles with it. */
 export const ENTITY_WAITS = defineBuiltin({
   name: 'entityWaits',
-  needs: 'membership',
+  needs: 'see',
   args: [['path', option.string()]],
   result: returns<string[]>(),
+})
+
+/** A search for a call cycle, on its way along the nested call from one entity's path to another. */
+export interface CycleProbe {
+  /** Random, and the same on the whole way. */
+  readonly id: string
+  readonly from: string
+  readonly to: string
+  /** How often it has been passed on. */
+  readonly hops: number
+}
+
+/** Returns nothing. Passes `{ id, from, to, hops }` on to the entities that the running call of `to` is calling. */
+export const ENTITY_PROBE = defineBuiltin({
+  name: 'entityProbe',
+  needs: 'membership',
+  args: [['probe', unchecked<CycleProbe>()]],
 })

@@ -3,7 +3,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { LazyState, RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
-import { ENTITY_WAITS } from './builtins.ts'
+import { ENTITY_PROBE, ENTITY_WAITS } from './builtins.ts'
 import type { EntityClient } from './client/client.ts'
 import type { EntityHost } from './host/host.ts'
 import { kinds } from './kind.ts'
@@ -17,10 +17,20 @@ export const entityClients: LazyState<EntityClient> = new LazyState(
 
 /** Serves the kinds of entities that are among an actor's modules. */
 export const entities: Feature = {
-  builtins: [serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => entityHosts.of(runtime)?.waitsOf(path) ?? [])],
+  builtins: [
+    serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => entityHosts.of(runtime)?.waitsOf(path) ?? []),
+    serve(ENTITY_PROBE, serveProbe),
+  ],
   start: () => ({ afterSync: serveKinds }),
   afterSetup: (runtime) => entityHosts.of(runtime)?.join(),
   vitals: (runtime) => entityHosts.of(runtime)?.vitals(),
+}
+
+async function serveProbe(runtime: ActorRuntime, _peer: string, probe: unknown): Promise<void> {
+  const host = entityHosts.of(runtime)
+  if (host === undefined) return
+  const { receiveProbe } = await import('./host/cycles.ts')
+  receiveProbe(await entityClients.load(runtime), probe, (path) => host.waitsOf(path))
 }
 
 async function serveKinds(runtime: ActorRuntime): Promise<void> {

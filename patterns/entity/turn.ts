@@ -72,9 +72,11 @@ export class Turn extends CancelScope {
   }
 }
 
-export function callCycle(paths: readonly string[]): GreenroomError {
+/** @param paths `undefined` stands for any number of paths that are not known */
+export function callCycle(paths: readonly (string | undefined)[]): GreenroomError {
+  const shown = paths.map((path) => (path === undefined ? '…' : JSON.stringify(path)))
   return new GreenroomError(
     'CALL_CYCLE',
-    `calls wait for each other: ${paths.map((path) => JSON.stringify(path)).join(' -> ')}. Make one of them with self.send`,
+    `calls wait for each other: ${shown.join(' -> ')}. Make one of them with self.send`,
   )
 }

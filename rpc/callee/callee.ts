@@ -11,6 +11,7 @@ import {
 } from '../../node/errors/errors.ts'
 import { describeLookalike } from '../../node/input/names.ts'
 import type { Guard } from '../access/guard.ts'
+import type { Right } from '../access/rights.ts'
 import { findLent } from '../access/loans.ts'
 import { isInvoke } from '../builtins.ts'
 import { MAX_UNCHECKED_BYTES, valueBudget } from '../codec/heap-budget.ts'
@@ -118,6 +119,11 @@ export class Callee {
   setGuard(guard: Guard): void {
     this.#dispatcher.guard = guard
     for (const lanes of this.#lanes.values()) for (const lane of lanes) lane.greetGuard()
+  }
+
+  /** Whether a peer has a right here. Without a guard, every member has all. */
+  peerHas(peer: string, right: Right): boolean {
+    return this.#dispatcher.guard?.allows(peer, right) ?? true
   }
 
   /** A peer's unanswered calls, or undefined if it has no lane. */
