@@ -218,6 +218,18 @@ export const METRICS: readonly Metric[] = [
     byKind(({ failingTimers }) => [[failingTimers]]),
   ),
   gauge(
+    'greenroom.entity.store.problems',
+    '{problem}',
+    '1 while the member cannot use its store, else 0',
+    byKind(({ storeProblem }) => [[storeProblem === undefined ? 0 : 1]]),
+  ),
+  gauge(
+    'greenroom.entity.store.warnings',
+    '{warning}',
+    'Reasons why a store that works needs attention',
+    byKind(({ storeWarnings = [] }) => [[storeWarnings.length]]),
+  ),
+  gauge(
     'greenroom.entity.keys.active',
     '{key}',
     'Keys that have a call now',

@@ -74,7 +74,7 @@ function drawActor({ name, id, status, arbiter, modules, version, tags, groups }
     status === 'up' ? '' : status,
     modules.length === 0 ? '' : `serves ${modules.join(', ')}`,
     version === null ? '' : `version ${version}`,
-    labelsOf({ tags, groups }).join(' '),
+    labelsOf({ tags, groups, modules }).join(' '),
   ].filter((word) => word !== '')
   const line = `${arbiter ? '*' : ' '} ${'  '.repeat(depth)}${showRef({ name, id })}`
   return [line, ...words.map(visible)].join('  ')

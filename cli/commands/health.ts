@@ -1,13 +1,18 @@
 import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
-import { residentRootOf } from '../../index.ts'
+import { LOOK } from '../../discovery/shell/builtins.ts'
+import { MAX_SNAPSHOT_ENTRIES } from '../../discovery/shell/snapshot.ts'
+import { type ActorVitals, type MemberSnapshot, type Portal, readVitals, residentRootOf } from '../../index.ts'
 import { localInterfaces } from '../../node/network/connections/local-interfaces.ts'
 import { isOfThisMachine } from '../../node/network/connections/multiaddrs.ts'
+import { type LocalStoreFault, localStoreFaults, showStoreFault } from '../../patterns/entity/cli/local-store-faults.ts'
 import type { Target } from '../../rpc/caller/target.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { askAll, unanswered } from '../../features/observer/ask-all.ts'
 import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
 import { withOwnConnection } from '../mesh/with-own-connection.ts'
+import type { Output } from '../output/output.ts'
 import { showMs, visible } from '../output/text.ts'
 
 /** Default `health --timeout`. @limit Other */
@@ -19,34 +24,59 @@ export interface HealthReport {
   readonly id: string
   readonly pid: number
   readonly rttMs: number
+  /** The actors of its tree that lack their store. A resident root's report has those of the whole machine. */
+  readonly storeFaults: readonly LocalStoreFault[]
+}
+
+/** This machine's roots that `health` asks. */
+interface LocalRoots {
+  readonly files: Awaited<ReturnType<typeof readMesh>>
+  /** At least one. */
+  readonly roots: readonly Entry[]
 }
 
 /**
  * Pings this machine's resident root or, if it has none, all its programs of the mesh. Other machines are never asked,
  * so an outage elsewhere restarts no container.
  *
- * @throws CommandError `UNHEALTHY` when none runs or one does not answer
+ * @throws CommandError `UNHEALTHY` when none runs, one does not answer, or an actor here lacks a store that others have
  */
 export async function health(options: MeshCommandOptions): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
-    const reports = await pingLocalRoots(mesh, options.timeout ?? HEALTH_MS)
+    const timeoutMs = options.timeout ?? HEALTH_MS
+    const local = await findLocalRoots(mesh)
+    const pinged = await pingAll(local, timeoutMs)
+    const faults = await readStoreFaults(local, timeoutMs, output)
+    const lines = faults.map(showStoreFault)
+    // If no member has the store, restarting every container would not mend the database.
+    if (faults.some(({ worksElsewhere }) => worksElsewhere)) throw unhealthy(lines.join('\n'))
+    for (const line of lines) output.note(`warning: ${line}`)
+    const reports = pinged.map((report): HealthReport => {
+      const storeFaults = faults.filter(({ root }) => pinged.length === 1 || root === report.id)
+      return { ...report, storeFaults }
+    })
     if (output.json) return await output.document(reports)
     for (const { name, pid, rttMs } of reports)
       await output.line(`${visible(name)} (process ${pid}) answers in ${showMs(rttMs)}`)
   })
 }
 
-async function pingLocalRoots(mesh: string, timeoutMs: number): Promise<HealthReport[]> {
+async function findLocalRoots(mesh: string): Promise<LocalRoots> {
   const { pid: resident, hasSecret } = await residentRootOf(mesh)
   const nobody = `no program of mesh '${mesh}' is up on this machine: start one, such as 'greenroom up --mesh ${mesh}'`
   // Opening an unknown mesh would found it.
   if (hasSecret !== true) throw unhealthy(nobody)
   const files = await readMesh(mesh)
-  const entries = files.roots
-  const roots = entries.filter(({ pid }) => resident === undefined || pid === resident).sort((a, b) => a.pid - b.pid)
+  const roots = files.roots
+    .filter(({ pid }) => resident === undefined || pid === resident)
+    .sort((a, b) => a.pid - b.pid)
   if (roots.length === 0) throw unhealthy(nobody)
+  return { files, roots }
+}
+
+async function pingAll({ files, roots }: LocalRoots, timeoutMs: number): Promise<Omit<HealthReport, 'storeFaults'>[]> {
   const ping = async (root: Entry): Promise<number> =>
-    await withOwnConnection(files, localTarget(root), async (portal) => await portal.ping())
+    await withOwnConnection(files, rootTarget(root), async (portal) => await portal.ping())
   const answers = await askAll(roots, ping, timeoutMs)
   const failures = unanswered(answers).map(
     ({ actor: { name, pid }, silent }) =>
@@ -56,11 +86,41 @@ async function pingLocalRoots(mesh: string, timeoutMs: number): Promise<HealthRe
   return answers.map(({ actor: { name, peerId, pid }, value }) => ({ name, id: peerId, pid, rttMs: value! }))
 }
 
+/** A local root has the records of the whole mesh, so no other machine is asked. */
+async function readStoreFaults(
+  { files, roots }: LocalRoots,
+  timeoutMs: number,
+  output: Output,
+): Promise<LocalStoreFault[]> {
+  const list = async (root: Entry): Promise<MemberSnapshot[]> =>
+    await withOwnConnection(files, rootTarget(root), listActors)
+  const [{ value: actors = [], silent } = {}] = await askAll(roots.slice(0, 1), list, timeoutMs)
+  // The root has just answered a ping, so this is no reason to restart it.
+  if (silent !== undefined) output.note(`warning: the stores of entities were not checked: ${silent}`)
+  const vitalsOf = async (actor: MemberSnapshot): Promise<ActorVitals> =>
+    await withOwnConnection(files, localTarget(actor), async (portal) => await readVitals(portal, { brief: true }))
+  return await localStoreFaults(actors, new Set(files.roots.map(({ peerId }) => peerId)), vitalsOf)
+}
+
+async function listActors(root: Portal): Promise<MemberSnapshot[]> {
+  let page = await ask(root, LOOK, { limit: MAX_SNAPSHOT_ENTRIES })
+  const actors = [...page.members]
+  while (page.next !== null) {
+    page = await ask(root, LOOK, { limit: MAX_SNAPSHOT_ENTRIES, after: page.next })
+    actors.push(...page.members)
+  }
+  return actors
+}
+
+function rootTarget({ name, peerId, addrs }: Entry): Target {
+  return localTarget({ name, id: peerId, addresses: addrs })
+}
+
 /** An announced address may lead through a load balancer or a relay, so it is the last resort. */
-function localTarget({ name, peerId, addrs }: Entry): Target {
+function localTarget({ name, id, addresses }: Target): Target {
   const interfaces = localInterfaces()
-  const local = addrs.filter((address) => isOfThisMachine(address, interfaces))
-  return { name, id: peerId, addresses: local.length > 0 ? local : addrs }
+  const local = addresses.filter((address) => isOfThisMachine(address, interfaces))
+  return { name, id, addresses: local.length > 0 ? local : addresses }
 }
 
 /** Docker's health checks know only the exit codes 0 and 1. */

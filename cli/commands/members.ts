@@ -20,6 +20,7 @@ export interface MemberReport {
   readonly version: string | null
   readonly tags: readonly string[]
   readonly groups: readonly string[]
+  readonly modules: readonly string[]
   /** Live actors of its tree, itself included. */
   readonly actors: number
   /** Milliseconds since the epoch, by the root's clock. */
@@ -45,7 +46,7 @@ async function readMembers(meshView: MeshView, timeoutMs?: number): Promise<Memb
   const answers = await askAll(roots, async (root) => await roundTrip(meshView.portal(root)), timeoutMs)
   const arbiter = meshView.arbiter()?.id
   return answers.map((answer) => {
-    const { name, id, status, version, tags, groups, incarnation, addresses } = answer.actor
+    const { name, id, status, version, tags, groups, modules, incarnation, addresses } = answer.actor
     return {
       name,
       id,
@@ -56,6 +57,7 @@ async function readMembers(meshView: MeshView, timeoutMs?: number): Promise<Memb
       version,
       tags,
       groups,
+      modules,
       actors: count.get(id) ?? 1,
       startedAt: incarnation,
       addresses,

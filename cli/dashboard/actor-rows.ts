@@ -13,7 +13,12 @@ import type { ActorDetail, ActorRow, LogRow, Reading, TreeLink } from './message
 import { refOf } from './ref-of.ts'
 
 /** The terminal's labels are cut to fit a column. */
-const HEALTH_WORDS: Readonly<Record<string, string>> = { unasked: 'not polled', drains: 'draining', late: 'lagging' }
+const HEALTH_WORDS: Readonly<Record<string, string>> = {
+  unasked: 'not polled',
+  drains: 'draining',
+  late: 'lagging',
+  nostore: 'no store',
+}
 
 const rows = new WeakMap<ActorView, ActorRow>()
 
@@ -30,6 +35,7 @@ export function actorRow(actor: ActorView): ActorRow {
     startedAt: member.incarnation,
     tags: member.tags.map(visible),
     groups: member.groups.map(visible),
+    modules: member.modules.map(visible),
     health: HEALTH_WORDS[text] ?? text.toLowerCase(),
     tone,
     silent,

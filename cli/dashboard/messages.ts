@@ -22,6 +22,7 @@ export interface ActorRow extends Ref {
   readonly startedAt: number
   readonly tags: readonly string[]
   readonly groups: readonly string[]
+  readonly modules: readonly string[]
   readonly health: string
   readonly tone: Tone
   /** Why the last poll failed. */

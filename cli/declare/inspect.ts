@@ -121,7 +121,7 @@ function declare(declaration: Declaration) {
       .option(...TIMEOUT),
     health: look(
       'health',
-      "exits with 0 if this machine's resident root answers or, without one, all its programs of the mesh do",
+      "exits with 0 if this machine's resident root answers or, without one, all its programs of the mesh do, and no actor here lacks a store that other members have",
       ['greenroom health', 'greenroom health --mesh studio --timeout 2s'],
     ).option(...TIMEOUT),
     doctor: look('doctor', 'checks this machine and the mesh for problems, and suggests fixes', [

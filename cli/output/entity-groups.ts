@@ -11,8 +11,19 @@ export function isStoreGroup(group: string): boolean {
   return group.startsWith(STORE_GROUP)
 }
 
+/** The part of an actor's record that says which entities it serves. */
+export interface GroupsAndModules {
+  readonly groups: readonly string[]
+  readonly modules: readonly string[]
+}
+
+/** The kinds that an actor serves, with or without its store. A user's own group may be named like that of a kind. */
+export function servedKinds({ groups, modules }: GroupsAndModules): string[] {
+  return groups.flatMap((group) => kindOfGroup(group) ?? []).filter((kind) => modules.includes(kind))
+}
+
 /** An actor's groups, without those that it has joined to serve entities. */
-export function shownGroups(groups: readonly string[]): readonly string[] {
-  if (!groups.some(isStoreGroup)) return groups
-  return groups.filter((group) => !isStoreGroup(group) && kindOfGroup(group) === undefined)
+export function shownGroups(actor: GroupsAndModules): string[] {
+  const ofKinds = servedKinds(actor).map((kind) => KIND_GROUP + kind)
+  return actor.groups.filter((group) => !isStoreGroup(group) && !ofKinds.includes(group))
 }

@@ -37,8 +37,8 @@ export function showName({ name, id }: ActorRef): string {
 }
 
 /** An actor's tags, and its groups as `@group`. */
-export function labelsOf({ tags, groups }: Pick<MemberSnapshot, 'tags' | 'groups'>): string[] {
-  return [...tags, ...shownGroups(groups).map((group) => `@${group}`)]
+export function labelsOf(actor: Pick<MemberSnapshot, 'tags' | 'groups' | 'modules'>): string[] {
+  return [...actor.tags, ...shownGroups(actor).map((group) => `@${group}`)]
 }
 
 /** The width of escaped text in terminal columns. */

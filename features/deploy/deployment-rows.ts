@@ -28,6 +28,8 @@ export interface DeploymentRow {
   readonly restarts: number
   /** The last error, also if it runs again. It may have several lines. */
   readonly problem: string | null
+  /** Set if the actor or a descendant cannot use the store of its entities, or has another one than other members. */
+  readonly storeFault: 'unusable' | 'mismatch' | null
 }
 
 /** A deployment across the mesh. */
@@ -49,9 +51,14 @@ export function deploymentRows(answers: readonly HostDeployments[]): DeploymentR
   return [...names].sort().flatMap((name) => rowsOf(deploymentOf(name, answers), answers))
 }
 
-/** A row's state in a word or two, such as `running` or `running, behind`. */
-export function showState({ state, behind }: DeploymentRow): string {
-  return behind ? `${state}, behind` : state
+const STORE_FAULT_WORDS = { unusable: 'no store', mismatch: 'split store' } as const
+
+/** A row's state in a few words, such as `running` or `running, behind`. */
+export function showState({ state, behind, storeFault }: DeploymentRow): string {
+  const words: string[] = [state]
+  if (storeFault !== null) words.push(STORE_FAULT_WORDS[storeFault])
+  if (behind) words.push('behind')
+  return words.join(', ')
 }
 
 export function deploymentOf(name: string, answers: readonly HostDeployments[]): Deployment {
@@ -126,14 +133,24 @@ function rowsOf({ name, hosts, latest, records }: Deployment, answers: readonly 
     if (state === 'undeployed') return []
     const isWanted = hosts.some(({ id }) => id === host.id)
     const behind = current !== undefined && !(isWanted && isSameRelease(current, latest))
-    return [{ name, host, state, behind, ...releaseFields(status), actor, restarts, problem }]
+    return [{ name, host, state, behind, ...releaseFields(status), actor, restarts, problem, storeFault: null }]
   })
   const absent = hosts
     .filter(({ id }) => !present.some(({ host }) => host.id === id))
     .map((host): DeploymentRow => {
       const behind = answers.some((answer) => answer.host.id === host.id)
       const state = behind ? 'missing' : 'away'
-      return { name, host, state, behind, ...releaseFields({}), actor: null, restarts: 0, problem: null }
+      return {
+        name,
+        host,
+        state,
+        behind,
+        ...releaseFields({}),
+        actor: null,
+        restarts: 0,
+        problem: null,
+        storeFault: null,
+      }
     })
   return [...present, ...absent].sort((a, b) => compareHosts(a.host, b.host))
 }

@@ -51,6 +51,7 @@ describe('greenroom members', () => {
       version: '1.2.3',
       tags: ['root'],
       groups: [],
+      modules: expect.any(Array) as string[],
       actors: 4,
       startedAt: expect.any(Number) as number,
       addresses: expect.arrayContaining([expect.stringContaining('/ip4/127.0.0.1/tcp/')]) as string[],

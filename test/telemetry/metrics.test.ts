@@ -72,9 +72,20 @@ describe('the text for Prometheus', () => {
       ['repeats_total{kind="cart"}', 5],
       ['timers_fired_total{kind="cart"}', 6],
       ['timers_failing{kind="cart"}', 1],
+      ['store_problems{kind="cart"}', 0],
+      ['store_warnings{kind="cart"}', 0],
       ['keys_active{kind="cart"}', 3],
       ['hot_key_rate{kind="cart",key="ada"}', 12.5],
     ])
+  })
+
+  test("counts a store's problem and its warnings", () => {
+    const reading = readingOf('alice', {})
+    const entities = [{ ...reading.entities![0]!, storeProblem: 'it is read-only', storeWarnings: ['one', 'two'] }]
+    expect(Object.fromEntries(entitySamples({ ...reading, entities }))).toMatchObject({
+      'store_problems{kind="cart"}': 1,
+      'store_warnings{kind="cart"}': 2,
+    })
   })
 
   test('leaves out entities of another shape, and keeps the rest', () => {

@@ -4,13 +4,15 @@ import { showName, visible } from '../../../cli/output/text.ts'
 import { type Finding, note, ok, problem, warning } from '../../../cli/views/finding.ts'
 import { type DeploymentRow, deploymentRows, showState } from '../deployment-rows.ts'
 import { readHosts } from './hosts.ts'
+import { withStoreFaults } from './with-store-faults.ts'
 
 const CHECK = 'deployments'
 
 /** One finding for each deployment on each host. Another check reports the hosts that do not answer. */
 export async function checkDeployments(meshView: MeshView, timeoutMs: number): Promise<Finding[]> {
   try {
-    return deploymentRows((await readHosts(meshView, timeoutMs)).answers).map(judge)
+    const { answers } = await readHosts(meshView, timeoutMs)
+    return withStoreFaults(deploymentRows(answers), meshView.members()).map(judge)
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
     return [note(CHECK, `the deployments cannot be listed: ${error.message}`)]
@@ -30,6 +32,7 @@ function judge(row: DeploymentRow): Finding {
     const drop = `'greenroom undeploy ${name} --on ${host}'`
     return warning(CHECK, what, `run 'greenroom up --allow-code' on that host, or drop it with ${drop}`)
   }
+  if (row.storeFault !== null) return problem(CHECK, what, "the check 'stores' gives the reason")
   if (row.behind) return warning(CHECK, what, 'the host has missed a change: deploy again, or repeat the undeploy')
   return row.problem === null ? ok(CHECK, what) : note(CHECK, `${what}, and has failed before${why}`, logs)
 }

@@ -7,6 +7,7 @@ import { askAll, unanswered } from '../../observer/ask-all.ts'
 import { DEPLOYMENTS } from '../builtins.ts'
 import { type DeploymentRow, deploymentRows, findHost, type HostDeployments } from '../deployment-rows.ts'
 import { readDeployments } from '../shapes.ts'
+import { withStoreFaults } from './with-store-faults.ts'
 
 /** Time between two requests of a live view for the deployments of a root with `allowCode`. @limit Observing */
 const DEPLOYMENTS_POLL_MS = 2_000
@@ -60,11 +61,11 @@ class DeploymentReader {
       const problem = silent.find(({ host }) => host.id === row.host.id)?.why ?? null
       return { ...row, state: 'away', behind: false, actor: null, problem }
     })
-    return hosts.length + rows.length === 0 ? undefined : { rows, silent }
+    return hosts.length + rows.length === 0 ? undefined : { rows: withStoreFaults(rows, meshView.members()), silent }
   }
 }
 
-export function deploymentTone({ state, behind }: DeploymentRow): 'good' | 'warn' | 'bad' {
-  if (state === 'restarting' || state === 'unreadable') return 'bad'
+export function deploymentTone({ state, behind, storeFault }: DeploymentRow): 'good' | 'warn' | 'bad' {
+  if (state === 'restarting' || state === 'unreadable' || storeFault !== null) return 'bad'
   return state === 'running' && !behind ? 'good' : 'warn'
 }

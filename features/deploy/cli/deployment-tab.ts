@@ -10,7 +10,7 @@ import { DEPLOYMENTS_POLL, deploymentTone } from './deployment-reader.ts'
 const COLUMNS: readonly GridColumn<DeploymentRow>[] = [
   { title: 'DEPLOYMENT', width: 14, rank: 0, cell: ({ name }) => visible(name) },
   { title: 'HOST', width: 12, rank: 2, cell: ({ host }) => showName(host) },
-  { title: 'STATE', width: 18, rank: 1, cell: (row) => span(showState(row), deploymentTone(row)) },
+  { title: 'STATE', width: 20, rank: 1, cell: (row) => span(showState(row), deploymentTone(row)) },
   { title: 'VERSION', width: 12, rank: 3, cell: ({ version }) => shortVersion(version ?? '-') },
   numeric('RESTARTS', { width: 8, rank: 5 }, ({ restarts }) => span(String(restarts), restarts > 0 ? 'bad' : 'plain')),
   { title: 'LAST ERROR', width: 10, wide: true, rank: 4, cell: ({ problem }) => visible(oneLine(problem ?? '')) },

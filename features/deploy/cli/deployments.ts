@@ -7,6 +7,7 @@ import { shortVersion } from '../../code/format/manifest.ts'
 import { type DeploymentRow, deploymentRows, showState } from '../deployment-rows.ts'
 import type { DeployOptions } from './declare.ts'
 import { readHosts } from './hosts.ts'
+import { withStoreFaults } from './with-store-faults.ts'
 
 const COLUMNS: readonly Column<DeploymentRow>[] = [
   { title: 'NAME', cell: ({ name }) => visible(name) },
@@ -22,10 +23,12 @@ const COLUMNS: readonly Column<DeploymentRow>[] = [
 export async function deployments(options: DeployOptions['deployments']): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
     const { answers, silent } = await readHosts(meshView)
-    const rows = deploymentRows(answers)
+    const rows = withStoreFaults(deploymentRows(answers), meshView.members())
     if (output.json) await output.document(rows)
     else if (rows.length > 0) await printRows(output, rows)
     else if (silent.length === 0) output.note("nothing is deployed: 'greenroom deploy <module> --on <host>' deploys")
+    if (rows.some(({ storeFault }) => storeFault !== null))
+      output.note("'greenroom doctor' says what is wrong with the store")
     for (const { actor, silent: why } of silent) output.note(`${showName(actor)} has not answered: ${why}`)
     return silent.length === 0 ? EXIT.done : EXIT.failed
   })

@@ -2,12 +2,25 @@ import type { ActorView } from '../../../cli/model/mesh-model.ts'
 import { fit, showCount, showRate, visible } from '../../../cli/output/text.ts'
 import { type Line, span } from '../../../cli/views/line.ts'
 import { entityRows } from './entity-rows.ts'
+import { storeReport } from './store-report.ts'
 
 /** A longer key or timer name is cut, so that the error beside it stays on the screen. */
 const KEY_COLUMNS = 32
 
-/** An actor's part of each kind of entity that it serves. */
+/** What is wrong with an actor's store, and its part of each kind of entity that it serves. */
 export function entityLines(actor: ActorView): Line[] {
+  return [...storeLines(actor), ...kindLines(actor)]
+}
+
+function storeLines({ vitals }: ActorView): Line[] {
+  const { problem, warnings } = storeReport(vitals ?? {})
+  return [
+    ...(problem === undefined ? [] : [[span(`  no store: ${visible(problem)}`, 'bad')]]),
+    ...warnings.map((text) => [span(`  warning: ${visible(text)}`, 'warn')]),
+  ]
+}
+
+function kindLines(actor: ActorView): Line[] {
   const show = (text: string): string => `'${fit(visible(text), KEY_COLUMNS)}'`
   return entityRows(actor).flatMap(({ kind, store, active, failingTimers, failures, hotKeys, rates }): Line[] => {
     const { calls, failed, repeated, timersFired } = rates ?? {}

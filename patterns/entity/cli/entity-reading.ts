@@ -26,6 +26,8 @@ function escaped(row: EntityRow): EntityRow {
     ...row,
     kind: visible(row.kind),
     store: visible(row.store),
+    storeProblem: row.storeProblem && visible(row.storeProblem),
+    storeWarnings: row.storeWarnings?.map(visible),
     hotKeys: row.hotKeys.map((one) => ({ ...one, key: visible(one.key) })),
     failures: row.failures.map(({ key, name, attempts, error }) => ({
       key: visible(key),

@@ -1,9 +1,17 @@
 import type { FeatureView } from '../../../cli/views/feature-view.ts'
+import { checkStores } from './check-stores.ts'
 import { entityLines } from './entity-lines.ts'
 import { entityReading, isEntityService } from './entity-reading.ts'
+import { storeReport } from './store-report.ts'
 
 export const entityView: FeatureView = {
+  health: {
+    label: 'nostore',
+    meaning: 'it cannot use the store of its entities',
+    applies: (vitals) => storeReport(vitals).problem !== undefined,
+  },
   ownsPattern: isEntityService,
   watch: { section: { title: 'entities', lines: entityLines } },
   dashboard: { reading: entityReading },
+  doctor: { mesh: checkStores },
 }

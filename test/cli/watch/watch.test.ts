@@ -110,7 +110,16 @@ describe('the screen', () => {
       textAt({ ...START, ...view }, 100, 40, { ...seen, model }).replaceAll(/ +/g, ' ')
     expect(show({})).not.toContain('deployments')
     expect(show({ tab: 'deployments' })).toContain('--allow-code')
-    const unknown = { version: null, previous: null, groups: [], main: null, by: null, at: null, actor: null }
+    const unknown = {
+      version: null,
+      previous: null,
+      groups: [],
+      main: null,
+      by: null,
+      at: null,
+      actor: null,
+      storeFault: null,
+    }
     const away = { ...unknown, name: 'shop', host: member('rose'), behind: false, restarts: 0, problem: null }
     const problem = `RangeError: \u001b[2J ${'too '.repeat(20)}far\n    at shop.ts:3`
     const failing = { ...away, host: member('globe'), version: 'ab'.repeat(32), behind: true, restarts: 3, problem }

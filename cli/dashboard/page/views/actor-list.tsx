@@ -106,10 +106,10 @@ export function ActorList(): VNode {
   )
 }
 
-export function Labels({ actor: { groups, tags } }: { actor: ActorRow }): VNode {
+export function Labels({ actor }: { actor: ActorRow }): VNode {
   return (
     <>
-      {[...shownGroups(groups).map((group) => `@${group}`), ...tags].map((q) => (
+      {[...shownGroups(actor).map((group) => `@${group}`), ...actor.tags].map((q) => (
         <a class="tag" href={href('actors', { q })}>
           {q}
         </a>

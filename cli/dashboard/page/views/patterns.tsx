@@ -48,7 +48,7 @@ export const patterns = computed(() => {
     return found.get(kind + name)!
   }
   for (const actor of actors.value.values()) {
-    for (const group of shownGroups(actor.groups)) if (!group.startsWith(OWN_GROUPS)) entry('service', group)
+    for (const group of shownGroups(actor)) if (!group.startsWith(OWN_GROUPS)) entry('service', group)
     for (const figures of actor.reading?.patterns ?? [])
       if (Object.hasOwn(KINDS, figures.kind)) entry(figures.kind, figures.name).uses.push({ actor, figures })
   }

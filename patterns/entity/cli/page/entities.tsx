@@ -1,6 +1,6 @@
 import { computed } from '@preact/signals'
 import type { VNode } from 'preact'
-import { isStoreGroup, kindOfGroup } from '../../../../cli/output/entity-groups.ts'
+import { isStoreGroup, servedKinds } from '../../../../cli/output/entity-groups.ts'
 import type { ActorRow } from '../../../../cli/dashboard/messages.ts'
 import type { FeaturePage } from '../../../../cli/dashboard/page/feature-page.ts'
 import { count, rate } from '../../../../cli/dashboard/page/format.ts'
@@ -35,14 +35,12 @@ type HotKey = EntityRow['hotKeys'][number]
 const entityKinds = computed((): Kind[] => {
   const found = new Map<string, Member[]>()
   for (const actor of actors.value.values()) {
-    const { groups, silent } = actor
     const reading: EntityReading | undefined = actor.reading
     for (const name of reading?.calledKinds ?? []) if (!found.has(name)) found.set(name, [])
     const reported = new Map(reading?.entities?.map((one) => [one.kind, one]))
-    const joined = groups.some(isStoreGroup) ? groups.flatMap((group) => kindOfGroup(group) ?? []) : []
-    for (const name of new Set([...joined, ...reported.keys()])) {
+    for (const name of new Set([...servedKinds(actor), ...reported.keys()])) {
       if (!found.has(name)) found.set(name, [])
-      found.get(name)!.push({ actor, figures: silent === undefined ? reported.get(name) : undefined })
+      found.get(name)!.push({ actor, figures: actor.silent === undefined ? reported.get(name) : undefined })
     }
   }
   return Array.from(found, ([name, members]) => ({ name, members })).sort(byName)
@@ -113,6 +111,9 @@ function KindCard({ name, members }: Kind): VNode {
   const failing = sum(({ failingTimers }) => failingTimers)
   // One store can have several addresses, so only the ids in the groups tell whether members disagree.
   const storeIds = new Set(members.flatMap(({ actor }) => actor.groups.filter(isStoreGroup)))
+  const withoutStore = members.filter(
+    ({ actor }) => servedKinds(actor).includes(name) && !actor.groups.some(isStoreGroup),
+  )
   const stores = [...new Set(all.map(({ store }) => store))].join(', ')
   const trendOf = ({ id }: ActorRow): (number | undefined)[] =>
     readings.get(id)?.map(({ entities }: EntityReading) => entities?.find(({ kind }) => kind === name)?.rates?.calls) ??
@@ -134,6 +135,7 @@ function KindCard({ name, members }: Kind): VNode {
         <h2 class="clip">{name}</h2>
         {members.length === 0 && <Badge tone="bad">no members</Badge>}
         {storeIds.size > 1 && <Badge tone="bad">stores differ</Badge>}
+        {withoutStore.length > 0 && <Badge tone="bad">{count(withoutStore.length)} without store</Badge>}
         {all.length < members.length && (
           <Badge tone="warn">
             {count(all.length)} of {count(members.length)} measured
@@ -155,6 +157,7 @@ function KindCard({ name, members }: Kind): VNode {
           {count(failing)}
         </Figure>
       </dl>
+      <StoreTexts members={members} />
       <Failures name={name} failures={all.flatMap(({ failures }) => failures)} total={failing ?? 0} />
       <Table
         name={`${name}-members`}
@@ -174,6 +177,30 @@ function KindCard({ name, members }: Kind): VNode {
         </p>
       )}
     </section>
+  )
+}
+
+/** Each problem and warning of the store, once, with the members that report it. */
+function StoreTexts({ members }: Pick<Kind, 'members'>): VNode | null {
+  const problems = members.flatMap(({ actor, figures }) =>
+    figures?.storeProblem === undefined ? [] : [{ actor, text: figures.storeProblem, tone: 'bad' }],
+  )
+  const warnings = members.flatMap(({ actor, figures }) =>
+    (figures?.storeWarnings ?? []).map((text) => ({ actor, text, tone: 'warn' })),
+  )
+  const byText = Map.groupBy([...problems, ...warnings], ({ text }) => text)
+  if (byText.size === 0) return null
+  return (
+    <ul class="store-texts" aria-label="Store problems and warnings">
+      {Array.from(byText, ([text, reports]) => (
+        <li>
+          {reports.map(({ actor }) => (
+            <Located actor={actor} />
+          ))}
+          <p class={`${reports[0]!.tone} toned`}>{text}</p>
+        </li>
+      ))}
+    </ul>
   )
 }
 
