@@ -160,7 +160,7 @@ async function startInFolder(options: PostgresOptions, original?: Postgres): Pro
       await sql(`alter system set ${name} = ${pg.escapeLiteral(value)}`)
       await sql('select pg_reload_conf()')
     },
-    async startStandby(place) {
+    async startStandby(this: Postgres, place) {
       return await startInFolder({ ...options, ...place }, this)
     },
     async follow(primary) {
