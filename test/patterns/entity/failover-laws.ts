@@ -5,6 +5,8 @@ import { eventually } from '../../support/eventually.ts'
 import { type FailoverSite, onSite, Pending, POLL_MS, type Route } from './failover-site.ts'
 import { act, add, type Box, boxes, countOf, hook, inBox } from './support.ts'
 
+export const ADD_ONE = hook((self) => add(self, 1))
+
 /** A function that adds 1 when the test lets it. */
 export class SlowAdd implements Disposable {
   hasBegun = false
@@ -29,11 +31,20 @@ export async function counts(): Promise<{ ada: number; bob: number }> {
   return { ada: await countOf('ada'), bob: await countOf('bob') }
 }
 
-/** Runs a function as ada, and leaves its commit visible on the primary alone. Its caller gives up, so nothing repeats it. */
-export async function commitOnPrimaryAlone(site: FailoverSite, body: (self: Self<Box>) => unknown): Promise<void> {
+/** Runs a hook as ada, and leaves its commit on the primary alone. Its caller gives up, so nothing repeats it. */
+export async function commitOnPrimaryAlone(
+  site: FailoverSite,
+  name: string,
+  options: { id?: string } = {},
+): Promise<void> {
   await site.stopStandby()
   const caller = new AbortController()
-  const call = new Pending(boxes.get('ada').with({ signal: caller.signal }).run(act, hook(body)))
+  const call = new Pending(
+    boxes
+      .get('ada')
+      .with({ ...options, signal: caller.signal })
+      .run(act, name),
+  )
   await site.untilCommitWaits()
   caller.abort()
   await expect(call.result()).rejects.toThrow(/abort/)
@@ -50,16 +61,16 @@ export async function listed(key: string): Promise<number | undefined> {
   return row?.state.count
 }
 
-export function addAndSend(slow: SlowAdd): (self: Self<Box>) => number {
+function addAndSend(slow: SlowAdd): (self: Self<Box>) => number {
   return (self) => {
     self.send(boxes.get('bob'), act, slow.name)
     return add(self, 1)
   }
 }
 
-export function failoverLaws(route: Route): void {
+export function failoverLaws(route: Route, members = 1): void {
   const law = (title: string, body: (site: FailoverSite) => Promise<void>): void =>
-    test(title, async () => await onSite(route, body))
+    test(title, async () => await onSite(route, body, members))
 
   law('a repeat does not report a commit that the standby lacks, and the failover keeps its result', async (site) => {
     await site.stopStandby()
@@ -99,7 +110,7 @@ export function failoverLaws(route: Route): void {
   })
 
   law('a read, a watch and a list show no state that the failover then loses', async (site) => {
-    await commitOnPrimaryAlone(site, (self) => add(self, 1))
+    await commitOnPrimaryAlone(site, ADD_ONE)
     const views = [countOf('ada'), firstWatched('ada'), listed('ada')].map((view) => new Pending(view))
     await site.tempt(() => views.every((view) => view.isSettled))
     await site.failOver()

@@ -1,5 +1,5 @@
 // A test mesh whose store is a PostgreSQL primary with a synchronous standby.
-import { openTestMesh } from '../../../testing/index.ts'
+import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { PostgresPair } from '../../support/postgres-pair.ts'
 import type { Postgres } from '../../support/postgres.ts'
@@ -47,19 +47,21 @@ export async function onSite(route: Route, body: (site: FailoverSite) => Promise
   for (const name of 'abc'.slice(0, members)) await mesh.startActor(name, { modules: [boxes] })
   await mesh.act(async () => {
     for (const key of ['ada', 'bob']) await boxes.get(key).run(add, 1)
-    await body(new FailoverSite(pair, balancer, ports))
+    await body(new FailoverSite(mesh, pair, balancer, ports))
   })
 }
 
 /** The steps of a failover. */
 export class FailoverSite {
+  readonly mesh: TestMesh
   readonly pair: PostgresPair
   readonly #balancer: TcpProxy
   /** The port to which the load balancer forwards for each server. */
   readonly #ports: ReadonlyMap<Postgres, number>
   #isStandbyAway = false
 
-  constructor(pair: PostgresPair, balancer: TcpProxy, ports: ReadonlyMap<Postgres, number>) {
+  constructor(mesh: TestMesh, pair: PostgresPair, balancer: TcpProxy, ports: ReadonlyMap<Postgres, number>) {
+    this.mesh = mesh
     this.pair = pair
     this.#balancer = balancer
     this.#ports = ports
@@ -98,7 +100,12 @@ export class FailoverSite {
   async losePrimary(): Promise<void> {
     await this.pair.primary.crash()
     if (this.#isStandbyAway) await this.startStandby()
-    this.#balancer.moveTo(this.#ports.get(this.pair.standby)!)
+    this.sendMembersTo(this.pair.standby)
+  }
+
+  /** Moves the load balancer. With two hosts in the URL, the members choose for themselves. */
+  sendMembersTo(server: Postgres): void {
+    this.#balancer.moveTo(this.#ports.get(server)!)
   }
 
   /** Gives the members the chance to act on what the read-only standby says. Ends early if they do. */
@@ -118,7 +125,7 @@ export class FailoverSite {
     await this.pair.primary.crash()
     if (this.#isStandbyAway) await this.startStandby()
     await this.pair.promote()
-    this.#balancer.moveTo(this.#ports.get(this.pair.primary)!)
+    this.sendMembersTo(this.pair.primary)
   }
 
   async untilTimersHaveFired(): Promise<void> {
