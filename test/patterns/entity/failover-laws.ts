@@ -69,77 +69,83 @@ function addAndSend(slow: SlowAdd): (self: Self<Box>) => number {
 }
 
 export function failoverLaws(route: Route, members = 1): void {
-  const law = (title: string, body: (site: FailoverSite) => Promise<void>): void =>
-    test(title, async () => await onSite(route, body, members))
+  const withSite = async (body: (site: FailoverSite) => Promise<void>): Promise<void> =>
+    await onSite(route, body, members)
 
-  law('a repeat does not report a commit that the standby lacks, and the failover keeps its result', async (site) => {
-    await site.stopStandby()
-    const call = new Pending(boxes.get('ada').run(add, 1))
-    await site.restartPrimary()
-    await site.tempt(() => call.isSettled)
-    const wasEarly = call.isSettled
-    await site.failOver()
+  test('a repeat does not report a commit that the standby lacks, and the failover keeps its result', async () =>
+    await withSite(async (site) => {
+      await site.stopStandby()
+      const call = new Pending(boxes.get('ada').run(add, 1))
+      await site.restartPrimary()
+      await site.tempt(() => call.isSettled)
+      const wasEarly = call.isSettled
+      await site.failOver()
 
-    const result = await call.result()
-    expect({ wasEarly, result, stored: await countOf('ada') }).toEqual({ wasEarly: false, result: 2, stored: 2 })
-  })
+      const result = await call.result()
+      expect({ wasEarly, result, stored: await countOf('ada') }).toEqual({ wasEarly: false, result: 2, stored: 2 })
+    }))
 
-  law('a call and its send take effect once each, although the failover loses their first commit', async (site) => {
-    using slow = new SlowAdd()
-    await site.stopStandby()
-    const call = new Pending(inBox('ada', addAndSend(slow)))
-    await site.restartPrimary()
-    await site.tempt(() => slow.hasBegun, POLL_MS)
-    await site.failOver()
-    slow.finish()
+  test('a call and its send take effect once each, although the failover loses their first commit', async () =>
+    await withSite(async (site) => {
+      using slow = new SlowAdd()
+      await site.stopStandby()
+      const call = new Pending(inBox('ada', addAndSend(slow)))
+      await site.restartPrimary()
+      await site.tempt(() => slow.hasBegun, POLL_MS)
+      await site.failOver()
+      slow.finish()
 
-    expect(await call.result()).toBe(2)
-    await site.untilTimersHaveFired()
-    expect(await counts()).toEqual({ ada: 2, bob: 2 })
-  })
+      expect(await call.result()).toBe(2)
+      await site.untilTimersHaveFired()
+      expect(await counts()).toEqual({ ada: 2, bob: 2 })
+    }))
 
-  law('a send whose function runs during the failover takes effect once', async (site) => {
-    using slow = new SlowAdd()
-    await inBox('ada', addAndSend(slow))
-    await eventually('the send runs', () => slow.hasBegun)
-    await site.failOver()
-    slow.finish()
+  test('a send whose function runs during the failover takes effect once', async () =>
+    await withSite(async (site) => {
+      using slow = new SlowAdd()
+      await inBox('ada', addAndSend(slow))
+      await eventually('the send runs', () => slow.hasBegun)
+      await site.failOver()
+      slow.finish()
 
-    await site.untilTimersHaveFired()
-    expect(await counts()).toEqual({ ada: 2, bob: 2 })
-  })
+      await site.untilTimersHaveFired()
+      expect(await counts()).toEqual({ ada: 2, bob: 2 })
+    }))
 
-  law('a read, a watch and a list show no state that the failover then loses', async (site) => {
-    await commitOnPrimaryAlone(site, ADD_ONE)
-    const views = [countOf('ada'), firstWatched('ada'), listed('ada')].map((view) => new Pending(view))
-    await site.tempt(() => views.every((view) => view.isSettled))
-    await site.failOver()
+  test('a read, a watch and a list show no state that the failover then loses', async () =>
+    await withSite(async (site) => {
+      await commitOnPrimaryAlone(site, ADD_ONE)
+      const views = [countOf('ada'), firstWatched('ada'), listed('ada')].map((view) => new Pending(view))
+      await site.tempt(() => views.every((view) => view.isSettled))
+      await site.failOver()
 
-    const [read, watch, list] = await Promise.all(views.map(async (view) => await view.result()))
-    expect({ read, watch, list, stored: await countOf('ada') }).toEqual({ read: 1, watch: 1, list: 1, stored: 1 })
-  })
+      const [read, watch, list] = await Promise.all(views.map(async (view) => await view.result()))
+      expect({ read, watch, list, stored: await countOf('ada') }).toEqual({ read: 1, watch: 1, list: 1, stored: 1 })
+    }))
 
-  law('a call outlasts a read-only standby that is promoted a little later', async (site) => {
-    await site.losePrimary()
-    const call = new Pending(boxes.get('ada').run(add, 1))
-    await site.temptWithStandby(() => call.isSettled)
-    await site.pair.promote()
+  test('a call outlasts a read-only standby that is promoted a little later', async () =>
+    await withSite(async (site) => {
+      await site.losePrimary()
+      const call = new Pending(boxes.get('ada').run(add, 1))
+      await site.temptWithStandby(() => call.isSettled)
+      await site.pair.promote()
 
-    expect(await call.result()).toBe(2)
-    expect(await countOf('ada')).toBe(2)
-  })
+      expect(await call.result()).toBe(2)
+      expect(await countOf('ada')).toBe(2)
+    }))
 
   // PostgreSQL answers such a commit with success, and only adds a warning.
-  law("an administrator's cancel of a commit that waits for the standby is not taken for success", async (site) => {
-    await site.stopStandby()
-    const call = new Pending(boxes.get('ada').run(add, 1))
-    await site.untilCommitWaits()
-    await site.pair.primary.sql("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'")
-    await site.tempt(() => call.isSettled)
-    const wasEarly = call.isSettled
-    await site.failOver()
+  test("an administrator's cancel of a commit that waits for the standby is not taken for success", async () =>
+    await withSite(async (site) => {
+      await site.stopStandby()
+      const call = new Pending(boxes.get('ada').run(add, 1))
+      await site.untilCommitWaits()
+      await site.pair.primary.sql("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'")
+      await site.tempt(() => call.isSettled)
+      const wasEarly = call.isSettled
+      await site.failOver()
 
-    const result = await call.result()
-    expect({ wasEarly, result, stored: await countOf('ada') }).toEqual({ wasEarly: false, result: 2, stored: 2 })
-  })
+      const result = await call.result()
+      expect({ wasEarly, result, stored: await countOf('ada') }).toEqual({ wasEarly: false, result: 2, stored: 2 })
+    }))
 }
