@@ -115,6 +115,28 @@ function filterForwarded(router: readonly string[], rules: readonly string[]): D
   return { list: () => apply(`list ${table}\n`), [Symbol.dispose]: () => void apply(`delete ${table}\n`) }
 }
 
+/** An IPv4 address with a port. */
+export interface Endpoint {
+  readonly address: string
+  readonly port: number
+}
+
+/** Makes a router send new connections for a floating address to `holder`. Open ones stay with the earlier holder. */
+export function pointFloatingAddress(router: readonly string[], floating: Endpoint, holder: Endpoint): void {
+  const { status, stderr } = nft(
+    { command: router },
+    `add table ip floating
+    flush table ip floating
+    table ip floating {
+      chain point {
+        type nat hook prerouting priority dstnat
+        ip daddr ${floating.address} tcp dport ${floating.port} dnat to ${holder.address}:${holder.port}
+      }
+    }\n`,
+  )
+  if (status !== 0) throw new Error(`nft on the router: ${stderr.trim()}`)
+}
+
 export interface Translation {
   /** The action for unsolicited inbound connections. Default `drop`. */
   readonly strangers?: 'drop' | 'reject with tcp reset'

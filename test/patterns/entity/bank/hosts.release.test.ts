@@ -6,10 +6,16 @@ import { INSTALL_MS, newProject, packedTarball } from '../../../support/installe
 import { whyNoPostgres } from '../../../support/postgres.ts'
 import { audit, tally } from './support/audit.ts'
 import { seeds } from './support/in-mesh.ts'
-import { Bank, newBankProject } from './support/on-hosts.ts'
+import { Bank, type Fault, newBankProject } from './support/on-hosts.ts'
 
 const reason = whyNoNetwork() ?? whyNoPostgres()
 const UNFENCED = new URL('fixtures/unfenced-store.ts', import.meta.url).href
+/** Each lone restart exposes only the few commits that wait at that moment, so there are several. */
+const FAILOVERS: Fault[] = [
+  'fail over',
+  'depose a running primary',
+  ...Array<Fault>(3).fill('fail over after a restart without the standby'),
+]
 
 describe.skipIf(reason !== undefined)(
   `a bank on three hosts${reason === undefined ? '' : `: ${reason}`}`,
@@ -27,7 +33,7 @@ describe.skipIf(reason !== undefined)(
     })
 
     test.each(seeds(1))('loses and doubles nothing, and is linearizable, under every fault (seed %i)', async (seed) => {
-      const bank = await Bank.open({ workspace, bare, seed })
+      const bank = await Bank.open({ workspace, bare, seed, route: 'a URL with two hosts' })
       await bank.round()
       const { calls, books } = await bank.close()
       const counts = tally(calls, books)
@@ -41,9 +47,18 @@ describe.skipIf(reason !== undefined)(
       )
     })
 
+    test.each(seeds(1))('loses and doubles nothing in failovers behind one address (seed %i)', async (seed) => {
+      const bank = await Bank.open({ workspace, bare, seed, route: 'a floating address' })
+      await bank.round(FAILOVERS)
+      const { calls, books } = await bank.close()
+      console.log(`seed ${seed}: ${bank.happened.join(', ')}\n${JSON.stringify(tally(calls, books))}`)
+
+      expect(audit(calls, books)).toEqual({})
+    })
+
     test('fails its audit when the store has no revision check', async () => {
       const store = (database: string): string => `${UNFENCED}?store=${encodeURIComponent(database)}`
-      const bank = await Bank.open({ workspace, bare, seed: 1, store })
+      const bank = await Bank.open({ workspace, bare, seed: 1, route: 'a floating address', store })
       await bank.round(['cut a host from the others', 'deploy'])
       const { calls, books } = await bank.close()
       expect(Object.keys(audit(calls, books))).toEqual(expect.arrayContaining(['lost', 'not linearizable']))

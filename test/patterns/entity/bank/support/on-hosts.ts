@@ -1,22 +1,22 @@
-// The bank on three hosts, deployed with the installed package. A fourth host has PostgreSQL.
+// The bank on three hosts, deployed with the installed package. Two more have PostgreSQL and its standby.
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { mkdtemp, realpath, rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { onTestFinished } from 'vitest'
 import { block, type Verdict } from '../../../../hosts/support/firewall.ts'
 import { freeze } from '../../../../hosts/support/routes.ts'
 import { CodeHosts, STEP_MS } from '../../../../package/support/code-hosts.ts'
 import { between, pick, type Rng, seeded, shuffled } from '../../../../simulator/rng.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { newProject } from '../../../../support/installed.ts'
-import { type Postgres, startPostgres } from '../../../../support/postgres.ts'
 import { isAlive } from '../../../../support/process-watcher.ts'
 import { type Program, startProgram } from '../../../../support/program.ts'
 import type { Books, Call } from '../fixtures/teller.ts'
+import { Database, type Route, TABLES } from './database.ts'
 
 const HOSTS = ['alpha', 'beta', 'gamma']
+const SERVERS = ['database1', 'database2'] as const
 const FILES = [
   '../fixtures/accounts.ts',
   '../fixtures/teller.ts',
@@ -49,6 +49,7 @@ interface Setup {
   readonly workspace: string
   readonly bare: string
   readonly seed: number
+  readonly route: Route
   /** Turns the database's URL into the store's. */
   readonly store?: (database: string) => string
 }
@@ -57,6 +58,7 @@ interface Strike {
   readonly name: string
   readonly ms: number
   readonly verdict: Verdict
+  readonly table: string
 }
 
 export type Fault = keyof Bank['faults']
@@ -88,17 +90,19 @@ export class Bank {
       await this.#deploy()
       await eventually('the old actors have ended', () => !before.some(isAlive), STEP_MS)
     },
-    'crash PostgreSQL': async ({ ms }: Strike): Promise<void> => {
-      await this.#postgres.crash()
-      await delay(ms / 2)
-      await this.#postgres.start()
-    },
+    'restart the primary': async ({ ms }: Strike): Promise<void> => await this.#database.restartPrimary(ms / 2),
+    'restart the standby': async ({ ms }: Strike): Promise<void> => await this.#database.restartStandby(ms),
+    'fail over': async ({ ms }: Strike): Promise<void> => await this.#database.failOver(ms / 2),
+    'fail over after a restart without the standby': async ({ ms }: Strike): Promise<void> =>
+      await this.#database.failOverAfterLoneRestart(ms / 2),
+    'depose a running primary': async ({ ms }: Strike): Promise<void> => await this.#database.depose(ms),
+    'lock a table': async ({ table, ms }: Strike): Promise<void> => await this.#database.lock(table, ms),
     'cut a host from the others': async (strike: Strike): Promise<void> =>
       await this.#cut(
         strike,
         HOSTS.filter((other) => other !== strike.name),
       ),
-    'cut a host from the database': async (strike: Strike): Promise<void> => await this.#cut(strike, ['database']),
+    'cut a host from the database': async (strike: Strike): Promise<void> => await this.#cut(strike, SERVERS),
   }
 
   readonly #hosts: CodeHosts
@@ -107,12 +111,12 @@ export class Bank {
   readonly #journal: string
   readonly #roots = new Map<string, Program>()
   readonly #tellers = new Map<string, Program>()
-  #postgres!: Postgres
+  #database!: Database
   #store = ''
   #shifts = 0
 
   private constructor(setup: Setup) {
-    this.#hosts = new CodeHosts([...HOSTS, 'database'], setup)
+    this.#hosts = new CodeHosts([...HOSTS, ...SERVERS], setup)
     this.#random = seeded(setup.seed)
     this.#app = join(setup.workspace, 'app')
     this.#journal = join(this.#hosts.machines.directory, 'calls')
@@ -121,11 +125,10 @@ export class Bank {
 
   static async open(setup: Setup): Promise<Bank> {
     const bank = new Bank(setup)
-    const { address, command } = bank.#hosts.host('database')
-    const postgres = await startPostgres({ address, namespace: command })
-    bank.#postgres = postgres
-    onTestFinished(() => postgres[Symbol.asyncDispose]())
-    bank.#store = setup.store?.(postgres.url) ?? postgres.url
+    const hosts = bank.#hosts
+    bank.#database = await Database.start(hosts.machines.network.router, hosts.host(SERVERS[0]), hosts.host(SERVERS[1]))
+    const url = bank.#database.urlFor(setup.route)
+    bank.#store = setup.store?.(url) ?? url
     for (const name of HOSTS) await bank.#up(name)
     await bank.#deploy()
     for (const name of HOSTS) await bank.#startTellers(name)
@@ -137,8 +140,9 @@ export class Bank {
     const cuts = faults.filter((fault) => fault.startsWith('cut'))
     for (const fault of shuffled(this.#random, faults)) {
       await this.#untilRecovered()
-      // A partition may overlap a kill or a freeze. A rollout would rightly fail in one.
-      const overlaps = /^(freeze|kill an actor|crash)/.test(fault) && cuts.length > 0 && this.#random() < 0.5
+      // A partition may overlap a kill, a freeze or a failover. A rollout would rightly fail in one.
+      const overlaps =
+        /^(freeze|kill an actor|restart|fail over$)/.test(fault) && cuts.length > 0 && this.#random() < 0.5
       await Promise.all([fault, ...(overlaps ? [pick(this.#random, cuts)!] : [])].map((one) => this.#inject(one)))
     }
     await this.#untilRecovered()
@@ -151,8 +155,9 @@ export class Bank {
       if ((await teller.waitForExit(STEP_MS)).code !== 0)
         throw new Error(`a teller failed: ${teller.stderr.join('\n')}`)
     // A commit that a partition has held up could still arrive while the books are read.
-    await this.#postgres.sql("select pg_terminate_backend(pid, 5000) from pg_stat_activity where usename = 'greenroom'")
-    const pending = async (): Promise<unknown[]> => await this.#postgres.sql('select name from greenroom.timers')
+    const { primary } = this.#database
+    await primary.sql("select pg_terminate_backend(pid, 5000) from pg_stat_activity where usename = 'greenroom'")
+    const pending = async (): Promise<unknown[]> => await primary.sql('select name from greenroom.timers')
     await eventually('all sends and timers have fired', async () => (await pending()).length === 0, STEP_MS)
     const books = JSON.parse(await this.#hosts.greenroom('run', 'teller-program.ts')) as Books
     // A kill may cut a line short.
@@ -168,6 +173,7 @@ export class Bank {
       name: pick(this.#random, HOSTS)!,
       ms: Math.round(between(this.#random, ...FAULT_MS)),
       verdict: pick(this.#random, ['drop', 'drop', 'reject with tcp reset'] as const)!,
+      table: pick(this.#random, TABLES)!,
     }
     try {
       await this.faults[fault](strike)
