@@ -60,7 +60,7 @@ describe('the search for a linearization', () => {
 describe('the audit', () => {
   /** A call to `ada` about 5 cents, which lasts from `at` to `at + 1`. Without `seen`, it has no answer. */
   function call(fn: FunctionName, id: string, at: number, seen?: [string, number], threw = false): Call {
-    const begun = { serial: id, key: 'ada', fn, order: { id, cents: 5, to: 'bob', ms: 0 }, invoked: at }
+    const begun = { serial: id, key: 'ada', fn, order: { id, cents: 5, to: 'bob', ms: 0 }, invoked: at, timeoutMs: 1 }
     if (seen === undefined) return begun
     const outcome = threw ? 'threw' : 'returned'
     return { ...begun, end: { at: at + 1, outcome, seen: { last: seen[0], cents: seen[1] } } }

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { whyNoNetwork } from '../../../hosts/support/network.ts'
 import { INSTALL_MS, newProject, packedTarball } from '../../../support/installed.ts'
 import { whyNoPostgres } from '../../../support/postgres.ts'
-import { audit, tally } from './support/audit.ts'
+import { audit, givenUpEarly, tally } from './support/audit.ts'
 import { seeds } from './support/in-mesh.ts'
 import { Bank, type Fault, newBankProject } from './support/on-hosts.ts'
 
@@ -40,6 +40,7 @@ describe.skipIf(reason !== undefined)(
       console.log(`seed ${seed}: ${bank.happened.join(', ')}\n${JSON.stringify(counts)}`)
 
       expect(audit(calls, books)).toEqual({})
+      expect(givenUpEarly(calls)).toEqual([])
       expect(new Set(bank.happened)).toEqual(new Set(Object.keys(bank.faults)))
       expect(counts['returned']).toBeGreaterThan(calls.length / 2)
       expect(Object.keys(counts)).toEqual(
@@ -54,6 +55,7 @@ describe.skipIf(reason !== undefined)(
       console.log(`seed ${seed}: ${bank.happened.join(', ')}\n${JSON.stringify(tally(calls, books))}`)
 
       expect(audit(calls, books)).toEqual({})
+      expect(givenUpEarly(calls)).toEqual([])
     })
 
     test('fails its audit when the store has no revision check', async () => {

@@ -22,6 +22,8 @@ const EXPECTED_CODES = new Set(['DEADLINE_EXCEEDED', 'NO_MEMBER', 'STORE_FAILED'
 const NEW: Seen = { last: '', cents: 0 }
 /** Timers are due by the wall clock, in whole milliseconds. */
 const CLOCK_SLACK_MS = 5
+/** Node counts a timeout from the start of the event loop's turn, which is earlier on a busy machine. */
+const DEADLINE_SLACK_MS = 1_000
 const CASES_SHOWN = 5
 
 /** What a function does to a state: it adds cents, throws, or changes nothing. */
@@ -65,6 +67,16 @@ export function tally(calls: readonly Call[], books: Books): Record<string, numb
     ...Object.keys(books.archives).map(() => 'deletes'),
   ]
   return Object.fromEntries([...Map.groupBy(words, (word) => word)].map(([word, all]) => [word, all.length]))
+}
+
+/** Describes some calls that failed before their deadline. Every fault of the bank passes, so none should. */
+export function givenUpEarly(calls: readonly Call[]): string[] {
+  const cases = calls.flatMap(({ serial, invoked, timeoutMs, end }) =>
+    end?.outcome === 'unanswered' && end.at < invoked + timeoutMs - DEADLINE_SLACK_MS
+      ? `${serial}: ${end.message}`
+      : [],
+  )
+  return cases.slice(0, CASES_SHOWN)
 }
 
 class Audit {
