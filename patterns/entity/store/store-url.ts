@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { unquote } from '../../../node/input/unquote.ts'
+import { MISPLACED_PASSWORD, parsePostgresUrl } from './postgres-url.ts'
 
 const FORMS = 'sqlite:PATH, postgres://USER:PASSWORD@HOST/DATABASE, memory:, or the file: URL of a module'
 const DATABASE_FILE = /^(?:[a-z]:)?[^:@=]*\.(?:db|sqlite)3?$/i
@@ -30,21 +31,23 @@ export function readStoreUrl(given: unknown, what: string): string {
       const path = unquote(rest).replace(/^\/\/(?:\/(?=[a-z]:))?/i, '')
       if (path === ':memory:' || path === '/:memory:')
         return refuse("names no file: use 'memory:' for a store in memory")
-      if (path === '' || /:\/\/|:[^/\\]*@|\?\w+=|\p{Cc}/u.test(path))
+      if (path === '' || /:\/\/|\?\w+=|\p{Cc}/u.test(path) || hasPassword(path))
         return refuse("needs only the path of a file after 'sqlite:', such as sqlite:shop.db")
       return `sqlite:${resolve(path.replace(/^~(?=[/\\])/, homedir))}`
     }
     case 'postgres':
     case 'postgresql':
-      if (parsePostgres(text) === undefined)
+      if (parsePostgresUrl(text) === undefined)
         return refuse(
-          'is not a URL like postgres://USER:PASSWORD@HOST:5432/DATABASE: check the port, and write @ / ? # in a name or password as %40 %2F %3F %23',
+          'is not a URL like postgres://USER:PASSWORD@HOST:5432/DATABASE?NAME=VALUE: check the port, put ? before the first parameter and & between parameters, and write @ / ? # = in a name or password as %40 %2F %3F %23 %3D',
         )
       if (!/^[\w-]{0,63}$/.test(storeSchema(text) ?? ''))
         return refuse('has an invalid schema: use 1 to 63 letters, digits, _ or -')
       return `${scheme.toLowerCase()}:${rest}`
     case 'file':
       if (DATABASE_FILE.test(rest)) return refuse(`names a database, but file: is for a module: use sqlite:${rest}`)
+      if (hasPassword(rest.replace(/[?#].*/s, '')))
+        return refuse("needs the path of a module after 'file:': put its options after a ?")
       return URL.parse(text, pathToFileURL(`${resolve()}/`).href)?.href ?? refuse('is not a valid file: URL')
     default:
       return refuse(DATABASE_FILE.test(text) ? `has no scheme: use sqlite:${text}` : `names no store: use ${FORMS}`)
@@ -56,17 +59,12 @@ export function showStore(url: string): string {
   if (url.startsWith('memory:')) return 'memory:'
   if (url.startsWith('sqlite:')) return url
   if (url.startsWith('file:')) return url.replace(/[?#].*/s, '')
-  const parsed = parsePostgres(url)
-  if (parsed === undefined) return 'an invalid URL'
-  const { protocol, username, host, pathname, searchParams } = parsed
-  const shown = ['host', 'schema'].filter((name) => searchParams.get(name))
-  const query = shown.map((name) => `${name}=${searchParams.get(name)}`).join('&')
-  return `${protocol}//${username && `${username}@`}${host === NO_HOST ? '' : host}${pathname}${query && `?${query}`}`
+  return parsePostgresUrl(url)?.shown ?? 'an invalid URL'
 }
 
 /** The `schema` parameter of a PostgreSQL URL. An empty one counts as absent. */
 export function storeSchema(url: string): string | undefined {
-  return parsePostgres(url)?.searchParams.get('schema') || undefined
+  return parsePostgresUrl(url)?.parameters.findLast(([name]) => name === 'schema')?.[1] || undefined
 }
 
 /** The store of a named mesh on this machine. `greenroom leave` removes nothing in its folder. */
@@ -75,11 +73,7 @@ export function defaultStore(mesh: string): string {
   return `sqlite:${join(meshPaths(mesh).state, 'entities', `${mesh.replaceAll(/[A-Z]/g, '+$&')}.db`)}`
 }
 
-/** PostgreSQL allows a user without a host, for a Unix socket. `URL` does not. */
-const NO_HOST = 'no-host.invalid'
-
-function parsePostgres(text: string): URL | undefined {
-  // With an @ or # after the host, a part of the password would be taken for the host or the database.
-  if (!/^postgres(?:ql)?:\/\/[^/?#]*(?:[/?][^@#]*)?$/i.test(text)) return undefined
-  return URL.parse(text.replace('@/', `@${NO_HOST}/`)) ?? undefined
+/** Whether a path looks like a database's URL with a password. Messages show paths in full. */
+function hasPassword(path: string): boolean {
+  return /:[^/\\]*@/.test(path) || MISPLACED_PASSWORD.test(path)
 }
