@@ -1,132 +1,236 @@
-// The connections to PostgreSQL, and its errors.
-import { createRequire } from 'node:module'
-import { Socket } from 'node:net'
-import type Pg from 'pg'
-import { describeError } from '../../../node/errors/errors.ts'
+// The connections of one actor to PostgreSQL. `pg.Pool` would replace a connection whose statement still runs.
+import { TLSSocket } from 'node:tls'
+import { areaLog } from '../../../node/actor/log.ts'
+import { Condition } from '../../../node/async/condition.ts'
+import { Fifo } from '../../../node/async/fifo.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { startRealTimer } from '../../../node/scopes/clock.ts'
+import { LoopTimer } from '../../../node/scopes/loop-timer.ts'
+import { type Connection, FIND_THE_WAIT } from './postgres-connection.ts'
+import { Connector } from './postgres-connector.ts'
+import { canBindChannel, loadPg } from './postgres-driver.ts'
+import { explain, Fault, faultOf, isFromServer } from './postgres-errors.ts'
+import { readSettings, type Settings } from './postgres-settings.ts'
 import { showStore } from './store-url.ts'
 import { StoreFailed } from './store.ts'
 
-/** Connections of one actor to PostgreSQL. @limit Entities */
+/** Connections of one actor to PostgreSQL, including those that are being opened or closed. @limit Entities */
 const POSTGRES_CONNECTIONS = 4
-/** The wait for a connection to PostgreSQL. Calls are then repeated until their deadline. @limit Entities */
-const POSTGRES_CONNECT_MS = 5_000
-/** The wait for an answer of PostgreSQL. Calls are then repeated until their deadline. @limit Entities */
-const POSTGRES_QUERY_MS = 10_000
+/** The wait for one of an actor's connections to PostgreSQL to become free. Calls are then repeated until their deadline. @limit Entities */
+const POSTGRES_QUEUE_MS = 5_000
+/** An unused connection is closed after this time. @limit Internal */
+const IDLE_MS = 10_000
+/** How long a connection to a server of second choice is reused. A new one then looks for the first. @limit Internal */
+const SECOND_CHOICE_MS = 2_000
+/** The wait at disposal for statements and sessions to end. Their sockets are then destroyed. @limit Internal */
+const DISPOSAL_MS = 2_000
 
-/** Cures by SQLSTATE or system code. None of these errors passes by itself. */
-const CURES: readonly (readonly [RegExp, string])[] = [
-  [
-    /^28|password|SASL|authentication/,
-    'correct the user and password in the URL, PGPASSWORD or ~/.pgpass, and check pg_hba.conf',
-  ],
-  [/^3D000|no such database|database .* does not exist/, 'create the database with createdb, or correct the URL'],
-  [/^53100/, 'free some space on its disk'],
-  [/^25006/, 'name the primary server, and let it accept writes'],
-  [/^42501/, "connect as the database's owner, or grant this user rights on the schema greenroom and its tables"],
-  [/^GR001/, 'upgrade greenroom'],
-  [/^(GR002|3F000|42P01|42883)/, 'restore the database, or restart all members to use the new one'],
-  [/^GR003/, "run ALTER ROLE with SET default_transaction_isolation = 'read committed' for this user"],
-  [/SSL|certificate/i, "correct sslmode and sslrootcert in the URL, or the server's certificate"],
-  [/^ERR_INVALID_URL/, 'percent-encode special characters in the URL'],
-]
-/** Lost connections, conflicts, exhausted resources, locks, shutdowns, and a row that an import has just inserted. */
-const TRANSIENT = /^(08|40|53|55P03|57|23505)/
+const LOOPBACK = /^(?:(?:::ffff:)?127\.|::1$|0\.0\.0\.0$)/i
 
 export type Query = <Row>(text: string, values?: readonly unknown[]) => Promise<Row[]>
 
 export interface Pool extends AsyncDisposable {
-  /** Runs an unnamed statement, which also works behind PgBouncer. @throws StoreFailed */
+  /**
+   * Runs an unnamed statement, which also works behind PgBouncer. A text without values may have several statements,
+   * and gives the rows of the last. After a transient failure, the statement may or may not have committed.
+   *
+   * @throws StoreFailed whose `cause.code` is the SQLSTATE
+   */
   readonly query: Query
   /** Takes a connection for a transaction. Disposal closes it, which rolls back. */
   reserve(): Promise<{ query: Query } & Disposable>
+  /** What is wrong with the newest connection, although it works. */
+  warnings(): readonly string[]
 }
 
-/** @throws StoreFailed if `pg` is missing */
+/** Connects at the first statement. @throws StoreFailed if `pg` is missing, or a parameter of the URL is refused */
 export function openPool(url: string, from: readonly string[]): Pool {
   const pg = loadPg(from)
-  const sockets = new Set<Socket>()
-  const pool = new pg.Pool({
-    connectionString: url,
-    max: POSTGRES_CONNECTIONS,
-    connectionTimeoutMillis: POSTGRES_CONNECT_MS,
-    query_timeout: POSTGRES_QUERY_MS,
-    fallback_application_name: 'greenroom',
-    allowExitOnIdle: true,
-    // The global parsers belong to the program.
-    types: { getTypeParser: (type: number) => parserOf(type) },
-    stream: () => {
-      const socket: Socket = new Socket().once('close', () => sockets.delete(socket))
-      sockets.add(socket)
-      return socket
-    },
-  })
-  // A broken connection fails its query, or is replaced if it was idle.
-  pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}))
-  const explained = async <T>(work: () => Promise<T>): Promise<T> => {
+  try {
+    const settings = readSettings(url, process.env, canBindChannel(pg))
+    return new ConnectionPool(url, settings, (signal) => new Connector(pg, settings, signal))
+  } catch (error) {
+    throw error instanceof Fault ? explain(error, url) : error
+  }
+}
+
+interface Pooled {
+  /** The value of `performance.now()` from which the connection is not reused. */
+  expires: number
+  idleTimer?: NodeJS.Timeout
+}
+
+class ConnectionPool implements Pool {
+  readonly #url: string
+  readonly #settings: Settings
+  readonly #connector: Connector
+  readonly #disposed = new AbortController()
+  /** Each connection until its session has ended on the server. */
+  readonly #open = new Map<Connection, Pooled>()
+  readonly #idle = new Set<Connection>()
+  readonly #waiting = new Fifo<(connection: Connection | Promise<Connection>) => void>()
+  readonly #slotFreed = new Condition()
+  #opening = 0
+  #warning: string | undefined
+  #hasWarned = false
+
+  constructor(url: string, settings: Settings, newConnector: (signal: AbortSignal) => Connector) {
+    this.#url = url
+    this.#settings = settings
+    this.#connector = newConnector(this.#disposed.signal)
+  }
+
+  readonly query: Query = async <Row>(text: string, values?: readonly unknown[]) => {
+    const connection = await this.#take()
     try {
-      return await work()
+      const rows = await this.#run<Row>(connection, text, values)
+      this.#putBack(connection)
+      return rows
     } catch (error) {
-      throw explain(error, url, pool.ending)
+      // The session may be in a failed transaction, or a cancel request may be on its way.
+      connection.end()
+      throw error
     }
   }
-  const queryOn =
-    (on: Pg.Pool | Pg.PoolClient): Query =>
-    async <Row>(text: string, values: readonly unknown[] = []) =>
-      (await explained(async () => await on.query(text, [...values]))).rows as Row[]
-  return {
-    query: queryOn(pool),
-    async reserve() {
-      const client = await explained(async () => await pool.connect())
-      return { query: queryOn(client), [Symbol.dispose]: () => client.release(true) }
-    },
-    async [Symbol.asyncDispose]() {
-      // A server that hangs never answers the goodbye, so nothing waits for that.
-      if (!pool.ending) pool.end().catch(() => {})
-      await Promise.all(
-        [...sockets].map(async (socket) => await new Promise((done) => socket.destroy().once('close', done))),
-      )
-    },
-  }
-}
 
-/** Bundlers do not follow this `require`, so `pg` stays out of every bundle. */
-function loadPg(from: readonly string[]): typeof Pg {
-  for (const base of [import.meta.url, ...from.filter((url) => url.startsWith('file:'))]) {
-    try {
-      return createRequire(base)('pg') as typeof Pg
-    } catch (error) {
-      if (!describeError(error).includes("Cannot find module 'pg'"))
-        throw new StoreFailed(`the package pg cannot be loaded (${describeError(error)}): install it again`, {
-          cause: error,
-        })
+  async reserve(): Promise<{ query: Query } & Disposable> {
+    const connection = await this.#take()
+    return {
+      query: async <Row>(text: string, values?: readonly unknown[]) => await this.#run<Row>(connection, text, values),
+      [Symbol.dispose]: () => connection.end(),
     }
   }
-  throw new StoreFailed("a PostgreSQL store needs the package pg: run 'npm install pg' in your project")
-}
 
-function parserOf(type: number): (text: string) => unknown {
-  const [BYTEA, BIGINT, INTEGER, JSON_TYPE] = [17, 20, 23, 114]
-  if (type === BYTEA) return parseBytes
-  return type === BIGINT || type === INTEGER ? Number : type === JSON_TYPE ? JSON.parse : String
-}
+  warnings(): readonly string[] {
+    return this.#warning === undefined ? [] : [this.#warning]
+  }
 
-/** Reads both settings of `bytea_output`. */
-function parseBytes(text: string): Uint8Array {
-  if (text.startsWith('\\x')) return Buffer.from(text.slice(2), 'hex')
-  const unescaped = (_: string, code: string): string =>
-    code === '\\' ? code : String.fromCodePoint(parseInt(code, 8))
-  return Buffer.from(text.replaceAll(/\\(\\|\d{3})/g, unescaped), 'latin1')
-}
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#disposed.abort()
+    for (const serve of this.#waiting.clear()) serve(Promise.reject(this.#closedError()))
+    for (const connection of this.#open.keys()) connection.end()
+    const allEnded = this.#slotFreed.until(() => this.#slotsInUse === 0)
+    await waitAtMost(DISPOSAL_MS, allEnded)
+    for (const connection of this.#open.keys()) connection.destroy()
+    await allEnded
+  }
 
-function explain(error: unknown, url: string, isClosed: boolean): StoreFailed {
-  const location = showStore(url)
-  if (isClosed) return new StoreFailed(`the store ${location} is closed`)
-  const { code = '', message = '', severity } = error as Partial<Pg.DatabaseError>
-  const why = (message || code).replaceAll(url, location)
-  const cure = CURES.find(([pattern]) => pattern.test(`${code} ${why}`))?.[1]
-  const isTransient = cure === undefined && (severity === undefined || TRANSIENT.test(code))
-  const otherwise = isTransient ? 'check that the server runs and can be reached' : "see the server's log"
-  // The original may hold the URL or the client, and so the password.
-  const cause = Object.assign(new Error(why), { code })
-  return new StoreFailed(`the store ${location} failed (${why}): ${cure ?? otherwise}`, { cause, isTransient })
+  get #slotsInUse(): number {
+    return this.#open.size + this.#opening
+  }
+
+  async #run<Row>(connection: Connection, text: string, values?: readonly unknown[]): Promise<Row[]> {
+    try {
+      return await connection.query<Row>(text, values)
+    } catch (error) {
+      // The other connections lead to the same server. New ones find the one that has taken over.
+      if (faultOf(error).isReadOnly || !isFromServer(error)) this.#stopReusing()
+      throw this.#explain(error)
+    }
+  }
+
+  async #take(): Promise<Connection> {
+    if (this.#disposed.signal.aborted) throw this.#closedError()
+    try {
+      return await ((this.#waiting.size === 0 ? this.#claim() : undefined) ?? this.#waitInLine())
+    } catch (error) {
+      throw this.#explain(error)
+    }
+  }
+
+  /** Takes an idle connection, or a free slot for a new one. */
+  #claim(): Connection | Promise<Connection> | undefined {
+    // The one that was used last, so that the others can time out.
+    const connection = [...this.#idle].findLast((one) => !one.isEnding)
+    if (connection === undefined) return this.#slotsInUse < POSTGRES_CONNECTIONS ? this.#connect() : undefined
+    this.#idle.delete(connection)
+    clearTimeout(this.#open.get(connection)!.idleTimer)
+    connection.socket.ref()
+    return connection
+  }
+
+  #waitInLine(): Promise<Connection> {
+    const { promise, resolve, reject } = Promise.withResolvers<Connection>()
+    const serve = (connection: Connection | Promise<Connection>): void => {
+      timer.stop()
+      resolve(connection)
+    }
+    const timer = new LoopTimer(POSTGRES_QUEUE_MS, () => {
+      this.#waiting.remove(serve)
+      const why = `all ${POSTGRES_CONNECTIONS} connections were busy for ${POSTGRES_QUEUE_MS} ms`
+      reject(new Fault(why, FIND_THE_WAIT, { isTransient: true }))
+    })
+    this.#waiting.push(serve)
+    return promise
+  }
+
+  #serveWaiting(): void {
+    while (this.#waiting.size > 0) {
+      const connection = this.#claim()
+      if (connection === undefined) return
+      this.#waiting.shift()!(connection)
+    }
+  }
+
+  async #connect(): Promise<Connection> {
+    this.#opening += 1
+    try {
+      const { connection, isSecondChoice } = await this.#connector.connect()
+      this.#open.set(connection, { expires: isSecondChoice ? performance.now() + SECOND_CHOICE_MS : Infinity })
+      void connection.ended.then(() => this.#forget(connection))
+      if (this.#disposed.signal.aborted) connection.end()
+      this.#checkEncryption(connection)
+      return connection
+    } finally {
+      this.#opening -= 1
+      this.#onSlotFreed()
+    }
+  }
+
+  #putBack(connection: Connection): void {
+    const pooled = this.#open.get(connection)
+    if (pooled === undefined || performance.now() >= pooled.expires) return connection.end()
+    const idleMs = Math.min(IDLE_MS, pooled.expires - performance.now())
+    // An idle connection does not keep the program running.
+    pooled.idleTimer = startRealTimer(idleMs, () => connection.end()).unref()
+    connection.socket.unref()
+    this.#idle.add(connection)
+    this.#serveWaiting()
+  }
+
+  #stopReusing(): void {
+    for (const pooled of this.#open.values()) pooled.expires = 0
+    for (const connection of this.#idle) connection.end()
+  }
+
+  #forget(connection: Connection): void {
+    clearTimeout(this.#open.get(connection)?.idleTimer)
+    this.#open.delete(connection)
+    this.#idle.delete(connection)
+    this.#onSlotFreed()
+  }
+
+  #onSlotFreed(): void {
+    this.#slotFreed.notify()
+    this.#serveWaiting()
+  }
+
+  #checkEncryption({ socket, endpoint: { name, address } }: Connection): void {
+    const isExposed = !(socket instanceof TLSSocket) && address !== undefined && !LOOPBACK.test(address)
+    this.#warning =
+      isExposed && this.#settings.tls.mode !== 'disable'
+        ? `the store ${showStore(this.#url)} is reached without TLS, so keys and states travel to ${name} as plain text: set ssl = on in postgresql.conf and sslmode=verify-full in the URL, or accept this with sslmode=disable`
+        : undefined
+    if (this.#warning === undefined || this.#hasWarned) return
+    this.#hasWarned = true
+    areaLog('store').warn(this.#warning)
+  }
+
+  #explain(error: unknown): StoreFailed {
+    return this.#disposed.signal.aborted ? this.#closedError() : explain(error, this.#url)
+  }
+
+  #closedError(): StoreFailed {
+    return new StoreFailed(`the store ${showStore(this.#url)} is closed`)
+  }
 }

@@ -66,13 +66,10 @@ describe.skipIf(reason !== undefined)(`PostgreSQL${reason === undefined ? '' : `
   })
 
   it('names the cure of a lasting error, and never the password', async () => {
-    const readOnly = await server.newDatabase()
-    await server.sql(`alter database ${readOnly.split('/').at(-1)} set default_transaction_read_only = on`)
     for (const [url, cure] of [
       [server.url.replace(PASSWORD, `${PASSWORD}2`), 'correct the user and password'],
       [`${server.url.replace(`:${PASSWORD}`, '')}?password=${PASSWORD}2`, 'correct the user and password'],
       [`${server.url}_missing`, 'createdb'],
-      [readOnly, 'primary server'],
       [await server.newDatabase("encoding 'LATIN1' template template0"), 'UTF8'],
     ] as const) {
       const error = await opened(url).catch((failure: unknown) => failure)
