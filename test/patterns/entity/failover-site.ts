@@ -11,7 +11,7 @@ import { add, boxes } from './support.ts'
 export type Route = 'a load balancer' | 'PgBouncer' | 'a URL with two hosts'
 
 /** A wrong answer has this long to appear. Callers repeat a call after at most 250 ms. */
-export const REPEAT_MS = 500
+const REPEAT_MS = 500
 /** The same for what members find by polling, once a second. */
 export const POLL_MS = 1_300
 /** For the members to get over a fault. */
