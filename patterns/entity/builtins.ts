@@ -25,3 +25,11 @@ export const ENTITY_PROBE = defineBuiltin({
   needs: 'membership',
   args: [['probe', unchecked<CycleProbe>()]],
 })
+
+/** Returns whether this member's store has the mark that the caller has written, or null if it has no store. */
+export const ENTITY_MARK = defineBuiltin({
+  name: 'entityMark',
+  needs: 'membership',
+  args: [['id', option.string(64)]],
+  result: returns<boolean | null>(),
+})

@@ -37,6 +37,7 @@ export interface Refusal {
    * - `SPENT`: no attempt of this round has changed anything, or ever will.
    * - `EXPIRED`: the store has purged receipts up to `purged`, which is past this round's.
    * - `UNAVAILABLE`: the store failed for now, and the attempt may have committed.
+   * - `STORE_FAILED`: the same, but it will not pass by itself.
    * - The others are codes of errors.
    */
   readonly code: 'STALE' | 'SPENT' | 'EXPIRED' | 'UNAVAILABLE' | 'STORE_FAILED' | 'STORE_MISMATCH' | 'STATE_TOO_NEW'

@@ -90,9 +90,9 @@ export class Attempts {
   /** Passes over a member whose store or code is at fault. Throws if another will not do better. */
   refused(member: Member, refusal: Refusal): void {
     const { code, message } = refusal ?? {}
-    this.#mayHaveRun ||= code === 'UNAVAILABLE'
+    this.#mayHaveRun ||= code === 'UNAVAILABLE' || code === 'STORE_FAILED'
     if (code === 'UNAVAILABLE') return this.#pass(member, new StoreFailed(message, { isTransient: true }))
-    if (code === 'STORE_FAILED') throw new StoreFailed(message)
+    if (code === 'STORE_FAILED') return this.#passOrThrow(member, new StoreFailed(message))
     if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
     if (code !== 'STATE_TOO_NEW')
       throw new ProtocolError(`${member.portal.name} does not serve ${this.#functionId} as an entity`)
@@ -143,6 +143,12 @@ export class Attempts {
   #pass(member: Member, error: Error): void {
     this.#passed = (this.#passed ?? new Set()).add(member)
     this.#last = error
+  }
+
+  /** A lasting fault may be this member's own, such as a wrong password. So each member is tried once. */
+  #passOrThrow(member: Member, error: Error): void {
+    this.#pass(member, error)
+    if (this.#members.choose(this.#key, this.#functionId, this.#passed) === undefined) throw error
   }
 
   /** A stream may have no deadline, but must not fail in silence for ever. */

@@ -42,8 +42,8 @@ export class EntityClient {
   readonly #runtime: ActorRuntime
   readonly #routers: Routers
   readonly #members = new Map<string, KindMembers>()
-  /** The latest time up to which a store is known to have purged. It is past only if some clock is wrong. */
-  #purged = 0
+  /** By kind, the time up to which its store is known to have purged. It is in the future only after a wrong clock. */
+  readonly #purged = new Map<string, number>()
 
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
@@ -69,7 +69,7 @@ export class EntityClient {
     const members = this.membersOf(kind)
     const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `calling ${functionId}`)
     const attempts = new Attempts(members, functionId, key, scope)
-    // host/calls.ts explains how rounds and repeats make a call commit once.
+    // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.
     let round = 0
     let expires = 0
     let isRepeat = false
@@ -79,7 +79,7 @@ export class EntityClient {
       if (parent?.isDurable !== undefined) await untilCancelled(scope, parent.isDurable)
       for (;;) {
         const member = attempts.nextNow() ?? (await attempts.next())
-        if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged) + timeoutMs + 1)
+        if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
         const idExpires = options.id === undefined ? (parent?.of.lastRun ?? 0) : expires - timeoutMs + IDEMPOTENT_MS
         const withId = id === undefined ? null : ([id, Math.max(expires, Math.ceil(idExpires))] as const)
         const envelope: Envelope = [key, callId, round, expires, isRepeat, withId, chain]
@@ -97,13 +97,13 @@ export class EntityClient {
           isRepeat = false
         } else if (reply?.code === 'STALE') await attempts.pause()
         else if (reply?.code === 'EXPIRED') {
-          this.#purged = Math.max(this.#purged, reply.purged ?? 0)
+          this.#purged.set(kind, Math.max(this.#purged.get(kind) ?? 0, reply.purged ?? 0))
           // Its receipt may have been purged, so another attempt could commit a second time.
           if (isRepeat) throw new StoreFailed(reply.message)
           await attempts.pause()
         } else {
           attempts.refused(member, reply)
-          isRepeat ||= reply.code === 'UNAVAILABLE'
+          isRepeat ||= reply.code === 'UNAVAILABLE' || reply.code === 'STORE_FAILED'
         }
       }
     } catch (error) {
@@ -217,7 +217,7 @@ export class EntityClient {
           attempts.failed(member, error)
           continue
         } finally {
-          // A silent member's stream is closed when it speaks again.
+          // A silent member's stream is closed when it speaks again. If it fails instead, nobody reads it any more.
           if (reading === undefined) await stream.return?.()
           else reading.then(async () => await stream.return?.()).catch(() => {})
         }

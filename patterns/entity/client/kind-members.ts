@@ -8,6 +8,7 @@ import { Member } from '../../service/member.ts'
 import type { Router } from '../../service/router.ts'
 import type { Routers } from '../../service/routers.ts'
 import { groupOf } from '../kind.ts'
+import { hasStore } from '../store-group.ts'
 
 /** A member is asked for a sign of life when a call has waited for it this long, and at most this often. */
 const PROBE_MS = 1_000
@@ -21,8 +22,8 @@ interface Waiter {
 }
 
 /**
- * Chooses among the members of a kind, and passes over silent ones. Nothing declares a frozen child dead, but a repeat
- * is safe, so a suspicion is enough here.
+ * Chooses among the members of a kind, and passes over those that are silent or lack their store. Nothing declares a frozen
+ * child dead, but a repeat is safe, so a suspicion is enough here.
  */
 export class KindMembers {
   readonly #runtime: ActorRuntime
@@ -31,6 +32,7 @@ export class KindMembers {
   readonly #waiters = new Set<Waiter>()
   readonly #probed = new Set<Member>()
   readonly #silent = new Set<Member>()
+  readonly #isFit = (member: Member): boolean => !this.#silent.has(member) && hasStore(member.record)
   #self: Member | undefined
   #timer: NodeJS.Timeout | undefined
   /** Counts half of {@link PROBE_MS}, so that calls need not read a clock. */
@@ -53,11 +55,14 @@ export class KindMembers {
     return choose(passed === undefined ? members : members.filter((member) => !passed.has(member)), key)
   }
 
-  /** The members that serve a function and answer, or else those that do not. */
+  /** The members that serve a function and are fit, or else those that answer, or else all. */
   candidates(functionId: string): readonly Member[] {
     const all = serving(this.router.members.select(), functionId)
     if (all.length === 0) return this.#drainingSelf()
-    const answering = this.#silent.size === 0 ? all : all.filter((member) => !this.#silent.has(member))
+    if (all.every(this.#isFit)) return all
+    const fit = all.filter(this.#isFit)
+    if (fit.length > 0) return fit
+    const answering = all.filter((member) => !this.#silent.has(member))
     return answering.length > 0 ? answering : all
   }
 
@@ -73,8 +78,8 @@ export class KindMembers {
   }
 
   /**
-   * Settles like `work`, or rejects with ActorDied if the member falls silent and there is another. The work is not
-   * cancelled, because an unanswered cancel would get a member killed that is only busy.
+   * Settles like `work`, or rejects with ActorDied if the member falls silent or loses its store, and there is another.
+   * The work is not cancelled, because an unanswered cancel would get a member killed that is only busy.
    */
   whileAnswering<T>(member: Member, work: Promise<T>): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -98,7 +103,7 @@ export class KindMembers {
   probe(member: Member): void {
     if (this.#probed.has(member)) return
     this.#probed.add(member)
-    // A probe is never cancelled, for the same reason as a call.
+    // A probe is never cancelled, for the same reason as a call. It rejects only when this actor ends.
     CancelScope.beside(this.#runtime.scope)
       .run(async () => await this.#probeUntilAnswered(member))
       .catch(() => {})
@@ -135,15 +140,26 @@ export class KindMembers {
     } while (this.#silent.has(member) && this.router.members.known().includes(member))
   }
 
+  /** A draining member has left all its groups, but is no longer among `members`, and finishes its calls. */
+  #whyToLeave(member: Member, members: readonly Member[]): string | undefined {
+    if (this.#silent.has(member))
+      return members.every((one) => this.#silent.has(one))
+        ? undefined
+        : `it has not answered for ${MEMBER_SILENCE_MS} ms`
+    const lacksStore = !hasStore(member.record) && members.includes(member)
+    return lacksStore && members.some(this.#isFit) ? 'it cannot use its store' : undefined
+  }
+
   #tick(): void {
     this.#ticks += 1
-    const hasOther = this.router.members.select().some((member) => !this.#silent.has(member))
+    const members = this.router.members.select()
     for (const waiter of this.#waiters) {
       const { member, since, reject } = waiter
       if (this.#ticks - since >= 2) this.probe(member)
-      if (!hasOther || !this.#silent.has(member)) continue
+      const why = this.#whyToLeave(member, members)
+      if (why === undefined) continue
       this.#waiters.delete(waiter)
-      reject(new ActorDied(member.portal, `it has not answered for ${MEMBER_SILENCE_MS} ms`, { lost: true }))
+      reject(new ActorDied(member.portal, why, { lost: true }))
     }
     if (this.#waiters.size > 0) return
     clearInterval(this.#timer)

@@ -51,11 +51,14 @@ class Pending {
   readonly sends: StoredTimer[] = []
   /** By name; undefined deletes it. */
   readonly timers = new Map<string, StoredTimer | undefined>()
+  /** A timer's function waits for the commits before it, so there is at most one. */
+  fired: StoreWrite['fired']
   clearsTimers = false
   isChanged = false
 
-  add({ clearsTimers, timers, sends }: Changes): void {
+  add({ clearsTimers, timers, sends, fired }: Changes): void {
     this.isChanged = true
+    this.fired ??= fired
     if (clearsTimers) {
       this.clearsTimers = true
       for (const [name, timer] of this.timers) if (timer !== undefined) this.timers.set(name, undefined)
@@ -65,7 +68,7 @@ class Pending {
   }
 
   toWrite(path: string, { rev: base, version, state }: Row): StoreWrite {
-    const { isChanged, receipts, clearsTimers, sends: setTimers } = this
+    const { isChanged, receipts, clearsTimers, fired, sends: setTimers } = this
     const deleteTimers: string[] = []
     for (const [name, timer] of this.timers)
       if (timer === undefined) deleteTimers.push(name)
@@ -73,7 +76,7 @@ class Pending {
     // A random revision never returns, as a counter would after a delete or a restore.
     const rev = !isChanged ? base : state === undefined ? 0 : 1 + Math.floor(Math.random() * 2 ** 52)
     const bytes = isChanged && state !== undefined ? toBytes(state) : undefined
-    return { path, base, rev, version, state: bytes, receipts, clearsTimers, deleteTimers, setTimers }
+    return { path, base, rev, version, state: bytes, receipts, clearsTimers, deleteTimers, setTimers, fired }
   }
 }
 
@@ -201,6 +204,10 @@ export class Loads {
       const batch = this.#waiting.splice(0, MAX_BATCH_KEYS)
       try {
         const results = await this.#store.load(batch.map(([request]) => request))
+        if (results.length === 0)
+          throw new StoreFailed(`the store ${this.#store.location} loads nothing: correct its load()`)
+        // A store may answer only the first ones. The others keep their order.
+        this.#waiting.unshift(...batch.splice(results.length))
         for (const [index, [, loaded]] of batch.entries()) loaded.resolve(results[index]!)
       } catch (error) {
         // The others would only wait for the same failure.

@@ -1,31 +1,4 @@
-// Why a call commits at most once, although its function may run several times and on several members.
-//
-// Routing and the lock of each key only make conflicts rare. Two members can serve one key for a while, and an attempt
-// that its caller has given up on can still be running. Safety comes from the store alone. It applies a call's state,
-// timers, sends and receipts as one write, and refuses that write in three cases:
-//
-// 1. The row's revision is not the one that the function saw. So no call builds on an old state, and a member may run
-//    on a cached row. A call that fails or changes nothing has its revision checked too. The member replies only after
-//    the store has answered. After a refusal it drops the row and replies STALE, and the caller tries again.
-// 2. One of the receipts exists. The attempts of a call are grouped into rounds, and those of a round write the same
-//    receipt, so at most one of them commits. A caller that does not know how an attempt ended marks the next ones as
-//    repeats. A repeat looks for the receipt first, and replies with the result in it.
-// 3. One of the receipts expires no later than the newest one that was purged. So a purge cannot let a late attempt in.
-//    A repeat then gets EXPIRED, and the call fails, because nobody can tell any more whether it has committed.
-//
-// A repeat that fails or changes nothing writes an empty receipt. Otherwise an earlier attempt could commit after the
-// caller has had that answer. An attempt that finds an empty receipt replies SPENT: the round has changed nothing and
-// never will, so the caller can safely begin the next one (client/client.ts).
-//
-// A call with an idempotency id keeps its result in a second receipt, which all calls with that id share. A nested call
-// commits by itself. Its id is derived from the outer call (turn.ts), so a second run of the outer function that makes
-// the same call finds the first one's result.
-//
-// A timer or send has no receipt. It runs only if the load finds it still due. Its write removes it and changes the
-// row's revision, so case 1 refuses a second member that has loaded it too.
-//
-// The lock is released before the commit, so that the calls of one key can share a write. A call may therefore see
-// changes that are not durable yet. If the store refuses those, it gets STALE as well (batches.ts).
+// Runs the calls of one member. docs/internals/commit-once.md explains why each commits at most once.
 import { pause } from '../../../node/async/wait-at-most.ts'
 import { NotExposed } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'

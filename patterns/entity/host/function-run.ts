@@ -57,7 +57,7 @@ export class FunctionRun {
     const turn = this.#turn
     turn.throwIfCancelled()
     if (turn.waits.length > 0) throw unawaitedCall(call, turn.waits[0]!)
-    const changes = Transaction.changesOf(this.#self!, call.timer?.name)
+    const changes = Transaction.changesOf(this.#self!, call.timer)
     if (storesResult(call, changes !== undefined)) this.result = encodeResult(call, value)
     this.changes = changes
     this.reply = [value]

@@ -1,28 +1,27 @@
 import { MAX_GROUPS } from '../../../discovery/records/metadata.ts'
-import { escapeText, fromBytes, pathOf, splitPath, storedText, TIMER_PREFIX, unescapeText } from '../store/format.ts'
-import { openActorStore } from '../store/open-store.ts'
+import { escapeText, pathOf, splitPath, storedText, TIMER_PREFIX, unescapeText } from '../store/format.ts'
 import type { Store, StoredRow, TimerEntry } from '../store/store.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
-import { wallTime } from '../../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { EntityStats } from '../../../telemetry/entity-stats.ts'
 import type { EntityClient } from '../client/client.ts'
 import type { EntityListOptions } from '../entity-types.ts'
 import { groupOf, type Kind, kinds } from '../kind.ts'
 import { checkEnvelope, IDEMPOTENT_MS, isAnswer, MAX_ENTITY_ID_BYTES, type Refusal, type Reply } from '../protocol.ts'
+import { hasStore, storeGroupOf, storeIdOf } from '../store-group.ts'
 import { storeRefusal } from './batches.ts'
 import { Calls } from './calls.ts'
 import { findCycle } from './cycles.ts'
 import { KindCounts, MAX_SHOWN_KEYS } from './kind-counts.ts'
+import { listPage } from './list-page.ts'
+import { hasMark } from './marks.ts'
+import { MemberStore } from './member-store.ts'
 import { ENTITY_POLL_MS, Timers } from './timers.ts'
-import { refuseNewer, stateOf } from './transaction.ts'
 import { Watches } from './watches.ts'
 
-/** With the store's id, the group by which members see that they share a store. */
-const STORE_GROUP = 'greenroom:store:'
 /** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
 /** A stopping member's wait for its last commit. */
@@ -32,7 +31,7 @@ const FAILING_WAIT_MS = 250
 
 interface Served {
   readonly counts: KindCounts
-  /** The peer ids of its members. */
+  /** The peer ids of its members, with their stores. */
   members: string
   /** Set while one of them has another store. */
   mismatch: Refusal | undefined
@@ -42,6 +41,7 @@ interface Served {
 export class EntityHost {
   readonly #runtime: ActorRuntime
   readonly #client: EntityClient
+  readonly #memberStore: MemberStore
   readonly #store: Store
   readonly #served: ReadonlyMap<string, Served>
   readonly #calls: Calls
@@ -49,15 +49,17 @@ export class EntityHost {
   readonly #watches: Watches
   #failing: { at: number; timers: TimerEntry[]; reading?: Promise<void> } = { at: -Infinity, timers: [] }
 
-  /** @throws StoreFailed, or InvalidArgument if the actor has no store */
+  /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store */
   static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<EntityHost> {
     const urls = served.map(({ meta }) => meta.url)
-    return new EntityHost(runtime, served, client, await openActorStore(runtime, urls))
+    return new EntityHost(runtime, served, client, await MemberStore.open(runtime, urls))
   }
 
-  private constructor(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient, store: Store) {
+  private constructor(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient, memberStore: MemberStore) {
+    const { store } = memberStore
     this.#runtime = runtime
     this.#client = client
+    this.#memberStore = memberStore
     this.#store = store
     this.#served = new Map(
       served.map(({ name }) => [name, { counts: new KindCounts(), members: '', mismatch: undefined }]),
@@ -91,13 +93,15 @@ export class EntityHost {
     const { discovery, drain, actor } = this.#runtime
     const names = [...this.#served.keys()]
     for (const name of names) this.#requireSameStore(name)
-    const groups = [STORE_GROUP + this.#store.id, ...names.map(groupOf)]
-    if (new Set([...actor.groups, ...groups]).size > MAX_GROUPS)
+    const groups = names.map(groupOf)
+    if (new Set([...actor.groups, this.#memberStore.group, ...groups]).size > MAX_GROUPS)
       throw new LimitExceeded(
         'MAX_GROUPS',
         `${actor.name} needs a group for its store and for each of its ${names.length} kinds, but may be in ${MAX_GROUPS}: serve some kinds from another actor`,
       )
     this.#runtime.atEnd(discovery.onEvent(() => this.#followMembers()))
+    // The store's group comes first, because a member without it counts as unfit.
+    this.#memberStore.start()
     for (const group of groups) discovery.metadata.join(group)
     drain.participants.add({
       onBegin: async () => {
@@ -114,7 +118,8 @@ export class EntityHost {
     const [key, callId, round, expires, isRepeat, withId, chain] = envelope
     const path = pathOf(kind.name, key)
     const lastRun = Math.max(expires, withId?.[1] ?? 0)
-    if (lastRun > wallTime() + MAX_EXPIRY_MS)
+    const { purger } = this.#memberStore
+    if (lastRun > purger.now() + MAX_EXPIRY_MS)
       throw new InvalidArgument(`the caller's clock is days ahead of that of ${this.#runtime.self.name}: correct one`)
     // A receipt belongs to one key and function, so a caller can read only results that it could have asked for.
     const receipt = { id: `c${callId}.${round}#${name}`, expires }
@@ -137,7 +142,8 @@ export class EntityHost {
     const { counts, mismatch } = this.#served.get(kind.name)!
     counts.called(key)
     try {
-      const reply = mismatch ?? (await this.#calls.serve(call))
+      const refusal = this.#refuse(kind) ?? (isRepeat ? undefined : purger.refuseEarly(expires))
+      const reply = refusal ?? (await this.#calls.serve(call))
       if (isAnswer(reply)) counts.succeeded += 1
       else if (reply.code === 'STORE_FAILED' || reply === mismatch) counts.failed += 1
       else counts.repeated += 1
@@ -149,27 +155,26 @@ export class EntityHost {
   }
 
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
-    const { mismatch } = this.#served.get(kind.name)!
-    if (mismatch !== undefined) yield mismatch
+    const refusal = this.#refuse(kind)
+    if (refusal !== undefined) yield refusal
     else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
   }
 
   /** Yields one page, which is empty at the end. The caller asks for the next, so a slow reader holds nothing here. */
   async *list(kind: Kind, { prefix = '', after }: EntityListOptions): AsyncGenerator<Reply, void> {
-    const { mismatch } = this.#served.get(kind.name)!
-    if (mismatch !== undefined) return yield mismatch
+    const refusal = this.#refuse(kind)
+    if (refusal !== undefined) return yield refusal
     const start = pathOf(kind.name, prefix)
     const listing = this.#store.list(start, after === undefined ? undefined : `${kind.name}/${escapeText(after)}`)
     const rows: StoredRow[] | Refusal = await untilCancelled(currentScope(), listing.catch(storeRefusal))
-    if (!Array.isArray(rows)) return yield rows
-    const refusal = rows.map(({ path, version }) => refuseNewer(kind, path, version)).find(Boolean)
-    yield (
-      refusal ?? [
-        rows.map(({ path, version, state }) => ({
-          key: splitPath(path).key,
-          state: stateOf(kind, { version, state: fromBytes(state) }),
-        })),
-      ]
+    yield Array.isArray(rows) ? listPage(kind, rows) : rows
+  }
+
+  /** Whether the store has the mark that another member has written. @throws StoreFailed */
+  async hasMark(peer: string, id: string): Promise<boolean> {
+    return await untilCancelled(
+      currentScope(),
+      hasMark(this.#store, peer, storedText(id, 'a mark', MAX_ENTITY_ID_BYTES)),
     )
   }
 
@@ -179,13 +184,17 @@ export class EntityHost {
 
   async vitals(): Promise<{ entities: EntityStats[] }> {
     const failing = (await this.#readFailing()).filter((timer) => this.#timers.isOwn(timer))
-    const entities = [...this.#served].map(([kind, { counts }]): EntityStats => {
+    const storeWarnings = this.#memberStore.warnings()
+    const entities = [...this.#served].map(([kind, { counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
       const timers = failing.filter(({ path }) => isOfKind(path))
       const { succeeded, failed, repeated, timersFired } = counts
+      const storeProblem = this.#memberStore.problem ?? mismatch?.message
       return {
         kind,
         store: this.#store.location,
+        ...(storeProblem === undefined ? {} : { storeProblem }),
+        ...(storeWarnings.length === 0 ? {} : { storeWarnings }),
         active: [...this.#calls.active.keys()].filter(isOfKind).length,
         succeeded,
         failed,
@@ -212,6 +221,7 @@ export class EntityHost {
           this.#failing = { at: performance.now(), timers }
         },
         () => {
+          // StoreHealth reports it.
           this.#failing = { at: performance.now(), timers: failing.timers }
         },
       )
@@ -223,7 +233,7 @@ export class EntityHost {
     const { path, id } = timer
     const { kind, key } = splitPath(path)
     const { counts } = this.#served.get(kind)!
-    const lastRun = Math.floor(wallTime()) + IDEMPOTENT_MS
+    const lastRun = this.#memberStore.purger.now() + IDEMPOTENT_MS
     counts.called(key)
     const call = { kind: kinds.get(kind)!, key, path, name: '', args: [], callId: id, lastRun, chain: [], timer }
     const reply = await this.#calls.serve(call)
@@ -235,7 +245,7 @@ export class EntityHost {
     const { discovery, self } = this.#runtime
     for (const [kind, served] of this.#served) {
       const records = discovery.directory.members(groupOf(kind))
-      const members = records.map(({ peerId, inc }) => `${peerId} ${inc}`).join()
+      const members = records.map((record) => `${record.peerId} ${record.inc} ${storeGroupOf(record)}`).join()
       if (members === served.members) continue
       served.members = members
       const message = this.#describeMismatch(kind)
@@ -252,6 +262,15 @@ export class EntityHost {
     }
   }
 
+  /** Callers of release 0.3.0 do not pass over a member without its store, so it sends them on at once. */
+  #refuse(kind: Kind): Refusal | undefined {
+    const { mismatch } = this.#served.get(kind.name)!
+    const { problem } = this.#memberStore
+    if (mismatch !== undefined || problem === undefined) return mismatch
+    const hasFitMember = this.#runtime.discovery.directory.members(kind.group).some(hasStore)
+    return hasFitMember ? { code: 'UNAVAILABLE', message: problem } : undefined
+  }
+
   #requireSameStore(kind: string): void {
     const message = this.#describeMismatch(kind)
     if (message !== undefined) throw new GreenroomError('STORE_MISMATCH', message)
@@ -259,14 +278,19 @@ export class EntityHost {
 
   #describeMismatch(kind: string): string | undefined {
     const { discovery, self } = this.#runtime
-    const own = STORE_GROUP + this.#store.id
+    const { group, copyMismatch } = this.#memberStore
+    if (copyMismatch !== undefined) return copyMismatch.message
     const other = discovery.directory
       .members(groupOf(kind))
-      .find(({ meta }) => meta.groups?.some((group) => group.startsWith(STORE_GROUP) && group !== own))
+      .find((record) => record.peerId !== self.id && hasStore(record) && storeGroupOf(record) !== group)
     if (other === undefined) return undefined
     const them = showActor({ name: other.name, id: other.peerId })
+    const cause =
+      storeIdOf(other) === this.#store.id
+        ? `${them} has found that some members use a copy of ${this.#store.location}, and its log names one`
+        : `${them} serves the entities '${kind}' from another store than ${showActor(self)}, which has ${this.#store.location}`
     return (
-      `${them} serves the entities '${kind}' from another store than ${showActor(self)}, which has ${this.#store.location}: ` +
+      `${cause}: ` +
       "give all members the same 'store' or GREENROOM_STORE, which across hosts is a PostgreSQL. 'greenroom entities export' and 'import' move the data"
     )
   }

@@ -1,4 +1,4 @@
-// Which receipts a call writes, and what those in the store mean for it. calls.ts explains why.
+// Which receipts a call writes, and what those in the store mean for it. docs/internals/commit-once.md explains why.
 import { decode } from '../../../rpc/codec/codec.ts'
 import type { Refusal, Reply } from '../protocol.ts'
 import type { StoredReceipt, StoreResult } from '../store/store.ts'

@@ -1,9 +1,9 @@
-import { PURGE_SLICE, splitPath, STORE_PAGE } from '../store/format.ts'
+import { splitPath, STORE_PAGE } from '../store/format.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { backoffMs } from '../../../node/async/backoff.ts'
 import { Condition } from '../../../node/async/condition.ts'
-import { pause, waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { describeError } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { isClockFaked, startRealTimer, startTimer, stopTimer, wallTime } from '../../../node/scopes/clock.ts'
@@ -24,9 +24,6 @@ const MAX_FIRING_KEYS = 256
 const MAX_DUE_TIMERS = 10_000
 /** A member fires another's timers if their oldest has stayed due this long. */
 const TAKE_OVER_MS = 2 * ENTITY_CALL_MS
-/** Receipts are purged this long after they expire, which allows for wrong clocks. */
-const PURGE_AFTER_MS = 60_000
-const PURGE_EVERY_MS = 10_000
 const MAX_ERROR_LENGTH = 500
 
 /** All in this process, which are several only in a test mesh. Under a fake clock they cannot wait for a poll. */
@@ -41,7 +38,7 @@ export interface TimersOptions {
   readonly fire: (timer: TimerEntry) => Promise<Reply>
 }
 
-/** Fires the timers and sends of this member's keys, and purges old receipts. */
+/** Fires the timers and sends of this member's keys. */
 export class Timers {
   readonly #options: TimersOptions
   /** The due timers of the keys that wait for their turn, and of those that have it. */
@@ -54,7 +51,6 @@ export class Timers {
   #wake = Promise.withResolvers<void>()
   #alarm: { readonly at: number; readonly timer: ReturnType<typeof startTimer> } | undefined
   #hasMore = false
-  #problem: string | undefined
 
   constructor(options: TimersOptions) {
     this.#options = options
@@ -68,8 +64,8 @@ export class Timers {
       running.delete(this)
       stopTimer(this.#alarm?.timer)
     })
-    // Both end only by that cancel.
-    void scope.run(async () => await Promise.allSettled([this.#pollAlways(), this.#purgeAlways()]))
+    // It ends only by that cancel.
+    scope.run(async () => await this.#pollAlways()).catch(() => {})
   }
 
   /** Takes timers that were just committed, so that they need not wait for a poll. */
@@ -101,17 +97,15 @@ export class Timers {
   }
 
   async #pollAlways(): Promise<void> {
-    const { runtime, store } = this.#options
+    const { runtime } = this.#options
     for (;;) {
       this.#wake = Promise.withResolvers()
       try {
         await this.#poll()
-        if (this.#problem !== undefined) areaLog('store').warn(`the store ${store.location} works again`)
-        this.#problem = undefined
       } catch (error) {
         runtime.scope.throwIfCancelled()
-        if (this.#problem === undefined) areaLog('store').warn(`timers wait for the store: ${describeError(error)}`)
-        this.#problem = describeError(error)
+        // StoreHealth reports it.
+        areaLog('store').debug(`timers wait for the store: ${describeError(error)}`)
       }
       await waitAtMost(ENTITY_POLL_MS, this.#wake.promise, { timer: startRealTimer, scopes: [runtime.scope] })
     }
@@ -136,7 +130,7 @@ export class Timers {
     this.#oldest = oldest
   }
 
-  /** A frozen member loses its keys by the probe. One that answers but cannot reach the store loses them by time. */
+  /** A frozen member loses its keys by the probe. One that answers but does not fire its timers loses them by time. */
   #isAbandoned({ path, id, due }: TimerEntry, oldest: Map<string, { id: string; since: number }>): boolean {
     const { kind, key } = splitPath(path)
     const members = this.#options.client.membersOf(kind)
@@ -218,17 +212,9 @@ export class Timers {
     const what = `${JSON.stringify(timer.name)} of ${JSON.stringify(timer.path)}`
     areaLog('store').warn(`${what} failed, and is tried again in ${ms / 1_000} s: ${error}`)
     const due = Math.floor(wallTime()) + ms
-    // The poll reports a store that is down.
+    // StoreHealth reports a failure. The timer then stays due, and the next poll finds it.
     await this.#options.store.postpone({ ...timer, due, attempts: timer.attempts + 1, error }).catch(() => {})
     this.#wakeAt(due)
-  }
-
-  async #purgeAlways(): Promise<void> {
-    const { runtime, store } = this.#options
-    for (let purged = 0; ;) {
-      await pause(purged === PURGE_SLICE ? 1 : PURGE_EVERY_MS, { timer: startRealTimer, scopes: [runtime.scope] })
-      purged = await store.purge(Math.floor(wallTime()) - PURGE_AFTER_MS).catch(() => 0)
-    }
   }
 }
 

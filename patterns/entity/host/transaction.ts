@@ -8,7 +8,7 @@ import {
   toBytes,
   unpack,
 } from '../store/format.ts'
-import type { StoredTimer } from '../store/store.ts'
+import type { StoredTimer, StoreWrite } from '../store/store.ts'
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
 import * as option from '../../../node/input/option-types.ts'
 import { showGiven } from '../../../node/input/read-options.ts'
@@ -37,6 +37,8 @@ export interface Changes {
   /** By stored name; undefined deletes it. */
   readonly timers: Iterable<readonly [string, StoredTimer | undefined]>
   readonly sends: readonly StoredTimer[]
+  /** The timer or send that made the call. */
+  readonly fired?: StoreWrite['fired']
 }
 
 /** The `self` of one run of a function. It changes nothing but itself. */
@@ -104,17 +106,17 @@ export class Transaction implements Self<unknown> {
   /**
    * What a function that has returned has changed, if anything.
    *
-   * @param fired the stored name of the timer that has called it
+   * @param fired the timer that has called it
    * @throws LimitExceeded, or InvalidArgument if the state cannot be stored
    */
-  static changesOf(self: Transaction, fired: string | undefined): Changes | undefined {
+  static changesOf(self: Transaction, fired: StoreWrite['fired']): Changes | undefined {
     const state = pack(self.state, 'state')
     const isSame = state === self.#before
     if (isSame && !self.#isDeleted && self.#timers === undefined && self.#sends === undefined && fired === undefined)
       return undefined
     checkSize(state, `the state of ${self.#turn.of.path}`, 'split it over several keys')
     const timers = self.#timers ?? new Map<string, StoredTimer | undefined>()
-    if (fired !== undefined && !timers.has(fired)) timers.set(fired, undefined)
+    if (fired !== undefined && !timers.has(fired.name)) timers.set(fired.name, undefined)
     // The row's revision fences its timers too, so a timer needs a row.
     const needsRow = self.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
     const version = self.#kind.migrations.length
@@ -124,6 +126,7 @@ export class Transaction implements Self<unknown> {
       clearsTimers: self.#isDeleted,
       timers,
       sends: self.#sends ?? [],
+      fired,
     }
   }
 

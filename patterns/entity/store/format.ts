@@ -1,18 +1,21 @@
-// The stored format, which all built-in stores share. Any change needs a new version and a migration.
+// The stored format, which all built-in stores share. Any change needs a migration (migrations.ts).
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { showGiven } from '../../../node/input/read-options.ts'
 import { decode, encodeInPlace } from '../../../rpc/codec/codec.ts'
 import { transferable } from '../../../rpc/codec/transferable.ts'
 import type { Store, StoredReceipt, StoredRow, StoredTimer } from './store.ts'
 
+/** The number of breaking migrations that this build knows, the first included. */
 export const STORE_FORMAT = 1
 
 /** Rows or timers in one page of a store. @limit Internal */
 export const STORE_PAGE = 1_000
-/** A page of rows ends with the one that passes this size. @limit Internal */
+/** A page of rows, or the answer to a load, ends with the one that passes this size. @limit Internal */
 export const STORE_PAGE_BYTES = 4 * 1024 * 1024
 /** Receipts that one transaction purges. @limit Internal */
 export const PURGE_SLICE = 5_000
+/** How far one purge goes beyond the last while the store is ahead of the clock. @limit Internal */
+export const PURGE_STEP_MS = 5_000
 /** An entity's key, in UTF-8. @limit Entities */
 const MAX_KEY_BYTES = 1_024
 /** An entity's encoded state. Also the arguments of a timer or send, and the result of a call that writes. @limit Entities */
@@ -21,6 +24,9 @@ export const MAX_STATE_BYTES = 1024 * 1024
 /** The names of timers begin with one of these. */
 export const TIMER_PREFIX = 'timer:'
 export const SEND_PREFIX = 'send:'
+
+/** Members write receipts under such paths to test their store. No kind can have this name. */
+export const OWN_PREFIX = 'greenroom/'
 
 /** One item of a store's content. */
 export type DumpEntry =

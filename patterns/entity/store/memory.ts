@@ -38,7 +38,9 @@ class Data {
     }
   }
 
-  apply({ path, base, rev, version, state, receipts, clearsTimers, deleteTimers, setTimers }: StoreWrite): boolean {
+  apply(write: StoreWrite): boolean {
+    const { path, base, rev, version, state, receipts, clearsTimers, deleteTimers, setTimers, fired } = write
+    if (fired !== undefined && this.timers.get(path)?.get(fired.name)?.id !== fired.id) return false
     if ((this.rows.get(path)?.rev ?? 0) !== base) return false
     if (receipts.some(({ id, expires }) => expires <= this.purged || this.receipts.has(keyOf(path, id)))) return false
     if (rev === 0 && this.rows.delete(path)) this.sorted = undefined

@@ -2,21 +2,27 @@ import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { areaLog, logProgress } from '../../../node/actor/log.ts'
+import { pause } from '../../../node/async/wait-at-most.ts'
 import { describeError, InvalidArgument } from '../../../node/errors/errors.ts'
 import { howToWrite } from '../../../node/files/private-files.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { settingsOf } from '../../../nursery/runtime/feature.ts'
 import { isPrivateMesh } from '../../../nursery/runtime/runtime-options.ts'
 import { entityStore } from './feature.ts'
+import { pendingMigrations, SCHEMA, schemaOf, type StoreSchema } from './migrations.ts'
 import { defaultStore, showStore } from './store-url.ts'
 import { type Store, StoreFailed } from './store.ts'
 
 export interface OpenStoreOptions {
   /** The URLs of modules from which `pg` is also resolved. */
   readonly from?: readonly string[]
-  /** Whether to create a missing store; default true. Otherwise that is an error. */
+  /** Whether to create a missing store; default true. Otherwise that is an error, and a read-only replica will do. */
   readonly create?: boolean
 }
+
+/** A starting member's wait for a store that is down or locked. It then fails with `STORE_FAILED`. @limit Entities */
+const STORE_START_MS = 30_000
+const STORE_RETRY_MS = 500
 
 const METHODS = ['load', 'commit', 'due', 'failing', 'postpone', 'list', 'purge', Symbol.asyncDispose] as const
 
@@ -27,6 +33,38 @@ const METHODS = ['load', 'commit', 'due', 'failing', 'postpone', 'list', 'purge'
  * @throws StoreFailed
  */
 export async function openStore(url: string, options: OpenStoreOptions = {}): Promise<Store> {
+  const store = await openByScheme(url, options)
+  try {
+    await refuseBreakingMigrations(schemaOf(store))
+    return store
+  } catch (error) {
+    await store[Symbol.asyncDispose]()
+    throw error
+  }
+}
+
+/**
+ * Opens the tables of a SQLite or PostgreSQL store, in order to migrate them. In PostgreSQL they need not exist.
+ *
+ * @throws StoreFailed
+ */
+export async function openSchema(url: string, { from = [], create = true }: OpenStoreOptions): Promise<StoreSchema> {
+  if (!url.startsWith('sqlite:'))
+    return await (await import('./postgres-schema.ts')).PostgresSchema.open(url, from, !create)
+  const { openSqlite } = await import('./sqlite.ts')
+  return (await openSqlite(url.slice('sqlite:'.length), create))[SCHEMA]
+}
+
+async function refuseBreakingMigrations(schema: StoreSchema | undefined): Promise<void> {
+  if (schema === undefined) return
+  const breaking = (await pendingMigrations(schema)).find(({ isBreaking }) => isBreaking)
+  if (breaking === undefined) return
+  throw new StoreFailed(
+    `the store ${schema.location} needs migration ${breaking.number}, after which older releases cannot use it: stop those, and run 'greenroom entities migrate'`,
+  )
+}
+
+async function openByScheme(url: string, options: OpenStoreOptions): Promise<Store> {
   const { create = true } = options
   const rest = url.slice(url.indexOf(':') + 1)
   if (url.startsWith('memory:')) return (await import('./memory.ts')).openMemory(rest, create)
@@ -44,7 +82,7 @@ export async function openStore(url: string, options: OpenStoreOptions = {}): Pr
  */
 export async function openActorStore(runtime: ActorRuntime, from: readonly string[]): Promise<Store> {
   const { store, storeError, memoryStore = '' } = settingsOf(runtime, entityStore)
-  if (store !== undefined) return await openStore(store === 'memory:' ? store + memoryStore : store, { from })
+  if (store !== undefined) return await openPatiently(runtime, store === 'memory:' ? store + memoryStore : store, from)
   if (storeError !== undefined) throw new InvalidArgument(storeError)
   const { mesh, name } = runtime.options
   if (isPrivateMesh(mesh))
@@ -58,11 +96,25 @@ export async function openActorStore(runtime: ActorRuntime, from: readonly strin
     const cure = `${howToWrite(dirname(dirname(file)), error)}, or set GREENROOM_STORE`
     throw new StoreFailed(`the store ${url} cannot be created (${describeError(error)}): ${cure}`, { cause: error })
   })
-  const opened = await openStore(url)
+  const opened = await openPatiently(runtime, url, from)
   const message = `the entities of mesh '${mesh}' are stored in ${file}`
   if (isNew) logProgress('store', message)
   else areaLog('store').info(message)
   return opened
+}
+
+/** After a reboot, a program often starts a little before its database. */
+async function openPatiently({ scope }: ActorRuntime, url: string, from: readonly string[]): Promise<Store> {
+  const deadline = performance.now() + STORE_START_MS
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await openStore(url, { from })
+    } catch (error) {
+      if (!(error instanceof StoreFailed && error.isTransient) || performance.now() > deadline) throw error
+      if (attempt === 1) areaLog('store').warn(`waiting up to ${STORE_START_MS / 1_000} s, because ${error.message}`)
+    }
+    await pause(STORE_RETRY_MS, { scopes: [scope] })
+  }
 }
 
 async function openModule(url: string): Promise<Store> {

@@ -1,14 +1,14 @@
-// The store in PostgreSQL. A commit is one statement, so a member that freezes holds no lock.
-import { type BulkStore, type DumpEntry, existsAlready } from './format.ts'
-import { openPool, type Pool, type Query } from './postgres-pool.ts'
-import { SCHEMA, SQL, TABLES } from './postgres-sql.ts'
-import { showStore } from './store-url.ts'
+// The store in Postgresql. A commit is one statement, so a member that freezes holds no lock.
+import { type BulkStore, type DumpEntry, existsAlready, STORE_PAGE_BYTES } from './format.ts'
+import { migrate, SCHEMA, type StoreSchema } from './migrations.ts'
+import { PostgresSchema } from './postgres-schema.ts'
+import { statementsFor, tablesIn } from './postgres-sql.ts'
 import { type StoredTimer, StoreFailed, type StoreResult, type StoreWrite } from './store.ts'
 
 /** Writes in one statement. Each takes a lock, and a server has about 6,400 for all its clients. @limit Internal */
 const COMMIT_WRITES = 256
-/** A statement ends with the write that passes this size. @limit Internal */
-const COMMIT_BYTES = 16 * 1024 * 1024
+/** No row has this revision, so a load with it always counts as news. */
+const UNKNOWN_REV = -1
 
 const TYPES = ['entity', 'timer', 'receipt'] as const
 
@@ -22,57 +22,40 @@ export async function openPostgres(
   url: string,
   { from = [], create = true }: { readonly from?: readonly string[]; readonly create?: boolean } = {},
 ): Promise<BulkStore> {
-  const location = showStore(url)
-  const pool = openPool(url, from)
+  const schema = await PostgresSchema.open(url, from, true)
   try {
-    const id = await prepare(pool.query, location, create)
-    await pool.query(SQL.verify, [id])
-    return storeOn(pool, id, location)
+    if ((await schema.applied()) === 0) await createStore(schema, create)
+    return await storeIn(schema, !create)
   } catch (error) {
-    await pool[Symbol.asyncDispose]()
+    await schema[Symbol.asyncDispose]()
     throw error
   }
 }
 
-/** Creates the schema if it is missing, and returns the store's id. */
-async function prepare(query: Query, location: string, create: boolean): Promise<string> {
-  const look = async (): Promise<{ encoding: string; tables: number }> =>
-    (
-      await query<{ encoding: string; tables: number }>(
-        "select getdatabaseencoding() encoding, count(*) tables from pg_tables where schemaname = 'greenroom' and tablename = 'meta'",
-      )
-    )[0]!
-  const { encoding, tables } = await look()
-  if (encoding !== 'UTF8')
-    throw new StoreFailed(
-      `the store ${location} has the encoding ${encoding}: create a database with 'createdb -E UTF8 -T template0'`,
-    )
-  if (tables === 0) {
-    if (!create)
-      throw new StoreFailed(`the store ${location} does not exist: check its URL, or start a program that uses it`)
-    await query(SCHEMA).catch(async (error: unknown) => {
-      // Another member may have been first.
-      if ((await look()).tables === 0) throw error
-    })
-  }
-  const [meta] = await query<{ id: string }>('select id from greenroom.meta')
-  if (meta === undefined)
-    throw new StoreFailed(`the store ${location} has no row in greenroom.meta: restore it from a backup`)
-  return meta.id
+async function createStore(schema: StoreSchema, isAllowed: boolean): Promise<void> {
+  if (!isAllowed)
+    throw new StoreFailed(`the store ${schema.location} does not exist: check its URL, or start a program that uses it`)
+  await migrate(schema)
 }
 
-function storeOn(pool: Pool, id: string, location: string): BulkStore {
+async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkStore & { [SCHEMA]: StoreSchema }> {
+  const { pool, location } = schema
+  const id = await schema.storeId()
+  const sql = statementsFor(schema.name, isReader)
+  const tables = tablesIn(schema.name)
   const ask = async <Row>(text: string, ...values: unknown[]): Promise<Row[]> =>
     await pool.query<Row>(text, [id, ...values])
+  await ask(sql.verify)
   return {
     id,
     location,
+    [SCHEMA]: schema,
     async load(wanted) {
       const columns = (['path', 'id', 'timer'] as const).map((name) => wanted.map((request) => request[name]))
       const rows = await ask<Loaded>(
-        SQL.load,
+        sql.load,
         ...columns,
-        wanted.map(({ knownRev }) => knownRev ?? 0),
+        wanted.map(({ knownRev }) => knownRev ?? UNKNOWN_REV),
       )
       return rows.map(({ rev, version, state, receipt, purged, ...timer }) => ({
         rev,
@@ -88,26 +71,26 @@ function storeOn(pool: Pool, id: string, location: string): BulkStore {
       for (let next = 0; next < writes.length;) {
         const slice = new Slice()
         while (next < writes.length && !slice.isFull) slice.add(writes[next++]!)
-        const [row] = await ask<{ refused: string[] }>(SQL.commit, ...slice.values())
+        const [row] = await ask<{ refused: string[] }>(slice.hasFired ? sql.commitFired : sql.commit, ...slice.values())
         const refused = new Set(row!.refused)
         applied.push(...slice.paths.filter((path) => !refused.has(path)))
       }
       return applied
     },
     due: async (kinds, until, after) =>
-      await ask(SQL.due, kinds, whole(until), after?.due ?? Number.MIN_SAFE_INTEGER, after?.id ?? ''),
-    failing: async (kinds) => await ask(SQL.failing, kinds),
+      await ask(sql.due, kinds, whole(until), after?.due ?? Number.MIN_SAFE_INTEGER, after?.id ?? ''),
+    failing: async (kinds) => await ask(sql.failing, kinds),
     postpone: async (timer) =>
-      void (await ask(SQL.postpone, timer.path, timer.name, timer.id, timer.due, timer.attempts, timer.error)),
-    list: async (prefix, after = '') => await ask(SQL.list, prefix, after),
-    purge: async (before) => (await ask<{ count: number }>(SQL.purge, whole(before)))[0]!.count,
-    kinds: async () => await ask(SQL.kinds),
-    timersOf: async (path) => await ask(SQL.timersOf, path),
+      void (await ask(sql.postpone, timer.path, timer.name, timer.id, timer.due, timer.attempts, timer.error)),
+    list: async (prefix, after = '') => await ask(sql.list, prefix, after),
+    purge: async (before) => (await ask<{ count: number }>(sql.purge, whole(before)))[0]!.count,
+    kinds: async () => await ask(sql.kinds),
+    timersOf: async (path) => await ask(sql.timersOf, path),
     async *dump() {
       using connection = await pool.reserve()
       await connection.query('begin isolation level repeatable read read only')
       for (const type of TYPES) {
-        const { key, read } = TABLES[type]
+        const { key, read } = tables[type]
         for (let last: Record<string, unknown> | undefined = {}; last !== undefined;) {
           const after: unknown[] = key.map((column) => last?.[column] ?? '')
           const rows = await connection.query<Record<string, unknown>>(read, [id, ...after])
@@ -119,7 +102,7 @@ function storeOn(pool: Pool, id: string, location: string): BulkStore {
     async restore(pages) {
       using connection = await pool.reserve()
       await connection.query('begin')
-      await connection.query(SQL.verify, [id])
+      await connection.query(sql.verify, [id])
       for await (const page of pages)
         for (const type of TYPES) {
           const entries = page.filter((entry) => entry.type === type)
@@ -127,7 +110,7 @@ function storeOn(pool: Pool, id: string, location: string): BulkStore {
           const bytes = new Bytes()
           const rows = JSON.stringify(entries.map((entry) => describeEntry(entry, bytes)))
           const inserted = new Set(
-            (await connection.query<object>(TABLES[type].insert, [id, rows, bytes.join()])).map(keyOf),
+            (await connection.query<object>(tables[type].insert, [id, rows, bytes.join()])).map(keyOf),
           )
           const existing = entries.find((entry) => !inserted.delete(keyOf(entry)))
           if (existing !== undefined && existing.type !== 'receipt') throw existsAlready(existing, location)
@@ -162,16 +145,22 @@ class Slice {
   readonly #rows: number[][] = []
   readonly #receipts: (string | number)[][] = []
   readonly #timed: object[] = []
+  readonly #fired: StoreWrite['fired'][] = []
   readonly #bytes = new Bytes()
 
   get isFull(): boolean {
-    return this.paths.length === COMMIT_WRITES || this.#bytes.size > COMMIT_BYTES
+    return this.paths.length === COMMIT_WRITES || this.#bytes.size > STORE_PAGE_BYTES
+  }
+
+  get hasFired(): boolean {
+    return this.#fired.some((timer) => timer !== undefined)
   }
 
   add(write: StoreWrite): void {
     const { path, base, rev, version, clearsTimers: clears, deleteTimers: deletes, setTimers } = write
     const state = this.#bytes.add(write.state)
     this.paths.push(path)
+    this.#fired.push(write.fired)
     this.#rows.push([base, rev, version, state.at, state.size])
     for (const { id, expires, result } of write.receipts) {
       const { at, size } = this.#bytes.add(result)
@@ -182,10 +171,18 @@ class Slice {
     this.#timed.push({ path, clears, deletes, timers })
   }
 
-  /** The arguments of `greenroom.apply`. */
+  /** The arguments of the function `apply`, and then the names and ids of the fired timers, if there are any. */
   values(): unknown[] {
     const timed = JSON.stringify(this.#timed)
-    return [this.paths, ...columnsOf(this.#rows, 5), ...columnsOf(this.#receipts, 5), timed, this.#bytes.join()]
+    const ofApply = [
+      this.paths,
+      ...columnsOf(this.#rows, 5),
+      ...columnsOf(this.#receipts, 5),
+      timed,
+      this.#bytes.join(),
+    ]
+    if (!this.hasFired) return ofApply
+    return [...ofApply, this.#fired.map((timer) => timer?.name), this.#fired.map((timer) => timer?.id)]
   }
 }
 

@@ -1,5 +1,4 @@
 // The thread of the SQLite store. It imports only types from the library, which would be a second copy in memory.
-import { randomUUID } from 'node:crypto'
 import { accessSync, chmodSync, constants, existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
@@ -10,7 +9,10 @@ import type { StoredRow, StoredTimer, StoreRequest, StoreResult, StoreWrite, Tim
 export interface SqliteSettings {
   readonly file: string
   readonly create: boolean
+  /** The newest that this build knows. */
   readonly format: number
+  /** The SQL that creates a store. */
+  readonly creation: string
   readonly timerPrefix: string
   readonly pageRows: number
   readonly pageBytes: number
@@ -21,16 +23,16 @@ export interface SqliteSettings {
 /** A failure follows the store's name in a message. */
 export type SqliteReply = { readonly value: unknown } | { readonly failure: string; readonly isTransient: boolean }
 
+interface Meta {
+  readonly format: number
+  readonly id: string
+  readonly purged: number
+  /** These two come with migration 2. */
+  readonly migration?: number
+  readonly meshes?: string
+}
+
 const TABLES = ['meta', 'entities', 'receipts', 'timers']
-const SCHEMA = `
-  create table meta (format integer not null, id text not null, purged integer not null) strict;
-  create table entities (path text primary key, rev integer not null, version integer not null, state blob not null) strict;
-  create table receipts (id text, path text, expires integer not null, result blob not null, primary key (id, path)) strict;
-  create table timers (path text, name text, id text not null, due integer not null, attempts integer not null,
-    error text not null, body blob not null, primary key (path, name)) strict;
-  create index receipts_expires on receipts (expires);
-  create index timers_due on timers (due, id);
-  create index timers_failing on timers (due) where attempts > 0;`
 const KIND = "substr(path, 1, instr(path, '/') - 1)"
 const TIMERS_OF_KINDS = `select path, name, id, due, attempts, error from timers
   where ${KIND} in (select value from json_each(?))`
@@ -66,7 +68,7 @@ export class SqliteDatabase {
 
   /** Returns the store's id. It writes nothing to a file that it refuses. */
   open(): string {
-    const { file, create, format } = this.#settings
+    const { file, create, creation } = this.#settings
     this.close()
     const found = statSync(file, { throwIfNoEntry: false })
     if (found === undefined && !create) throw new Refusal('does not exist: check the path')
@@ -85,9 +87,7 @@ export class SqliteDatabase {
     if (!this.#within('begin', () => this.#isStore())) {
       if (!create) throw new Refusal('has no entities of greenroom: check the path')
       this.#within('begin immediate', () => {
-        if (this.#isStore()) return
-        this.#db.exec(SCHEMA)
-        this.#run('insert into meta values (?, ?, 0)', format, randomUUID())
+        if (!this.#isStore()) this.#db.exec(creation)
       })
     }
     const { id } = this.#meta()
@@ -111,17 +111,18 @@ export class SqliteDatabase {
     const ofTimer = 'select * from timers where path = ? and name = ?'
     return this.#within('begin', () => {
       const { purged } = this.#meta()
-      return wanted.map(({ path, id, timer, knownRev = 0 }) => {
+      const results: StoreResult[] = []
+      let bytes = 0
+      for (const { path, id, timer: name, knownRev = 0 } of wanted) {
         const row = this.#get<StoredRow>(ofRow, knownRev, path)
-        return {
-          rev: row?.rev ?? 0,
-          version: row?.version ?? 0,
-          state: row?.state ?? undefined,
-          receipt: id === undefined ? undefined : this.#get<{ result: Uint8Array }>(ofReceipt, id, path)?.result,
-          timer: timer === undefined ? undefined : this.#get<StoredTimer>(ofTimer, path, timer),
-          purged,
-        }
-      })
+        const state = row?.state ?? undefined
+        const receipt = id === undefined ? undefined : this.#get<{ result: Uint8Array }>(ofReceipt, id, path)?.result
+        const timer = name === undefined ? undefined : this.#get<StoredTimer>(ofTimer, path, name)
+        results.push({ rev: row?.rev ?? 0, version: row?.version ?? 0, state, receipt, timer, purged })
+        bytes += (state?.length ?? 0) + (receipt?.length ?? 0) + (timer?.body.length ?? 0)
+        if (bytes > this.#settings.pageBytes) break
+      }
+      return results
     })
   }
 
@@ -188,6 +189,26 @@ export class SqliteDatabase {
     return this.#all('select * from timers where path = ? order by due, id limit ?', path)
   }
 
+  applied(): number {
+    return this.#meta().migration ?? 1
+  }
+
+  /** Runs the SQL of the migrations that follow number `applied`. */
+  migrate(applied: number, sql: string): void {
+    this.#within('begin immediate', () => {
+      if (this.applied() !== applied) throw new Refusal('was migrated by another process meanwhile: try again')
+      this.#db.exec(sql)
+    })
+  }
+
+  meshes(): Record<string, number> {
+    return JSON.parse(this.#meta().meshes!) as Record<string, number>
+  }
+
+  recordMesh(name: string, time: number): void {
+    this.#run('update meta set meshes = json_patch(meshes, ?)', JSON.stringify({ [name]: time }))
+  }
+
   beginDump(): void {
     this.#begin('begin')
     this.#dump = DUMPS.values().flatMap((sql) => this.#prepare(sql).iterate()) as Iterator<never>
@@ -216,7 +237,9 @@ export class SqliteDatabase {
   }
 
   #apply(write: StoreWrite, purged: number): boolean {
-    const { path, base, rev, receipts } = write
+    const { path, base, rev, receipts, fired } = write
+    const ofTimer = 'select 1 from timers where path = ? and name = ? and id = ?'
+    if (fired !== undefined && this.#get(ofTimer, path, fired.name, fired.id) === undefined) return false
     if ((this.#get<StoredRow>('select rev from entities where path = ?', path)?.rev ?? 0) !== base) return false
     for (const { id, expires } of receipts)
       if (expires <= purged || this.#get('select 1 from receipts where id = ? and path = ?', id, path)) return false
@@ -277,14 +300,13 @@ export class SqliteDatabase {
   }
 
   /** Every transaction reads it, so none runs on a file that was upgraded or removed meanwhile. */
-  #meta(): { id: string; purged: number } {
+  #meta(): Meta {
     const { file, format } = this.#settings
     if (statSync(file, { bigint: true, throwIfNoEntry: false })?.ino !== this.#inode)
       throw new Refusal('was removed or replaced while it was open: restart the programs that use it')
-    const meta = this.#get<{ format: number; id: string; purged: number }>('select * from meta')
-    if (meta?.format === format) return meta
-    if (meta === undefined || !(meta.format > format))
-      throw new Refusal('has no valid format: restore it from a backup')
+    const meta = this.#get<Meta>('select * from meta')
+    if (meta === undefined || !(meta.format >= 1)) throw new Refusal('has no valid format: restore it from a backup')
+    if (meta.format <= format) return meta
     throw new Refusal(`has format ${meta.format}, and this version reads format ${format}: upgrade greenroom`)
   }
 

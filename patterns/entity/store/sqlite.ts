@@ -15,7 +15,9 @@ import {
   STORE_PAGE_BYTES,
   TIMER_PREFIX,
 } from './format.ts'
+import { recordedSql, SCHEMA, type StoreSchema } from './migrations.ts'
 import type { SqliteDatabase, SqliteReply, SqliteSettings } from './sqlite-database.ts'
+import { SQLITE_MIGRATIONS } from './sqlite-migrations.ts'
 import { StoreFailed } from './store.ts'
 
 /** Milliseconds that SQLite waits for another process's lock. The call is then repeated until its deadline. @limit Entities */
@@ -29,7 +31,7 @@ import(url).then(({ serveDatabase }) => serveDatabase(settings))
 `
 
 /** @throws StoreFailed */
-export async function openSqlite(file: string, create: boolean = true): Promise<BulkStore> {
+export async function openSqlite(file: string, create: boolean = true): Promise<BulkStore & { [SCHEMA]: StoreSchema }> {
   const location = `sqlite:${file}`
   const thread = await SqliteThread.open(file, create)
   // A transaction that spans pages needs a connection of its own.
@@ -40,6 +42,7 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
   return {
     id: thread.storeId,
     location,
+    [SCHEMA]: schemaIn(thread, location),
     load: (wanted) => thread.run('load', wanted),
     commit: (writes) => thread.run('commit', writes),
     due: (kinds, until, after) => thread.run('due', kinds, until, after),
@@ -79,6 +82,21 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
   }
 }
 
+function schemaIn(thread: SqliteThread, location: string): StoreSchema {
+  return {
+    location,
+    migrations: SQLITE_MIGRATIONS,
+    isFallback: false,
+    applied: () => thread.run('applied'),
+    apply: (pending) => thread.run('migrate', pending[0]!.number - 1, recordedSql(pending, 'meta')),
+    script: async (pending) => `begin immediate;\n${recordedSql(pending, 'meta')}\ncommit;`,
+    meshes: () => thread.run('meshes'),
+    recordMesh: (name, time) => thread.run('recordMesh', name, time),
+    connectionWarnings: () => [],
+    [Symbol.asyncDispose]: () => thread[Symbol.asyncDispose](),
+  }
+}
+
 class SqliteThread implements AsyncDisposable {
   storeId = ''
   readonly #name: string
@@ -108,6 +126,7 @@ class SqliteThread implements AsyncDisposable {
       file,
       create,
       format: STORE_FORMAT,
+      creation: recordedSql(SQLITE_MIGRATIONS, 'meta'),
       timerPrefix: TIMER_PREFIX,
       pageRows: STORE_PAGE,
       pageBytes: STORE_PAGE_BYTES,

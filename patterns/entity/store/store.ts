@@ -10,7 +10,10 @@ export interface Store extends AsyncDisposable {
   readonly id: string
   /** Names the store in messages. It has no password. */
   readonly location: string
-  /** Returns one result for each request, in order. The parts of a result come from one snapshot. */
+  /**
+   * Returns one result for each request, in order. To bound its size it may stop early, after at least one. The parts of
+   * a result come from one snapshot, and are as durable as a commit.
+   */
   load(wanted: readonly StoreRequest[]): Promise<StoreResult[]>
   /**
    * Applies each write whole or not at all, and returns the paths of those that it applied. They are durable by then.
@@ -97,8 +100,8 @@ export interface StoreResult {
 }
 
 /**
- * The changes of one entity. A store refuses them if the row's revision is not `base`, if one of the receipts exists, or
- * if one has `expires <= purged`.
+ * The changes of one entity. A store refuses them if the row's revision is not `base`, if one of the receipts exists, if
+ * one has `expires <= purged`, or if the timer `fired` is not in the store.
  */
 export interface StoreWrite {
   readonly path: string
@@ -116,6 +119,8 @@ export interface StoreWrite {
   readonly deleteTimers: readonly string[]
   /** Timers to insert or replace. A send has the path of its target. */
   readonly setTimers: readonly StoredTimer[]
+  /** The timer or send of this path whose function made these changes, if any. */
+  readonly fired?: Pick<TimerEntry, 'name' | 'id'> | undefined
 }
 
 /** The store of entities is down, full, damaged or too new. The message names the cure. Code `STORE_FAILED`. */

@@ -1,5 +1,6 @@
-// A store module in memory, whose commits a test can intercept.
+// A store module in memory, whose commits of calls a test can intercept.
 import { randomUUID } from 'node:crypto'
+import { OWN_PREFIX } from '../../../patterns/entity/store/format.ts'
 import { openMemory } from '../../../patterns/entity/store/memory.ts'
 import type { Store } from '../../../index.ts'
 
@@ -19,6 +20,9 @@ export default function open(): Store {
   const store = openMemory(randomUUID(), true)
   const commit = store.commit.bind(store)
   return Object.assign(store, {
-    commit: (writes: Parameters<Store['commit']>[0]) => fault?.(() => commit(writes)) ?? commit(writes),
+    commit(writes: Parameters<Store['commit']>[0]) {
+      const isMark = writes.every(({ path }) => path.startsWith(OWN_PREFIX))
+      return fault === undefined || isMark ? commit(writes) : fault(() => commit(writes))
+    },
   })
 }

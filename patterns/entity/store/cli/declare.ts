@@ -14,6 +14,7 @@ export const storeCommands = commandGroup('Manage stored entities:', declare, {
   show: async () => (await import('./inspect.ts')).show,
   export: async () => (await import('./transfer.ts')).exportEntities,
   import: async () => (await import('./transfer.ts')).importEntities,
+  migrate: async () => (await import('./migrate.ts')).migrateStore,
 })
 
 export type StoreOptions = OptionsOf<typeof declare>
@@ -21,7 +22,7 @@ export type StoreOptions = OptionsOf<typeof declare>
 function declare(declaration: Declaration) {
   const entities = declaration.plain(
     'entities',
-    'lists, shows, exports and imports entities; it opens their store, so the mesh need not run',
+    'lists, shows, exports and imports entities, and migrates their store; the mesh need not run',
     ['greenroom entities --mesh shop', 'greenroom entities show cart ada', 'greenroom entities export shop.jsonl'],
   )
   const sub = (name: string, description: string, ...examples: string[]) =>
@@ -61,5 +62,13 @@ function declare(declaration: Declaration) {
       'greenroom entities import shop.jsonl --store postgres://shop@db/shop',
       'gunzip < shop.jsonl.gz | greenroom entities import -',
     ).argument('<file>', "output of 'greenroom entities export'; - reads standard input"),
+    migrate: sub(
+      'migrate',
+      "brings the store's tables up to this release",
+      'greenroom entities migrate --mesh shop',
+      'greenroom entities migrate --sql --store postgres://shop@db/shop > migrate.sql',
+    )
+      .option('--sql', 'changes nothing, and prints the SQL for an administrator')
+      .option('--create', 'creates the store if it is missing, in exactly the schema that the URL names'),
   }
 }

@@ -5,7 +5,15 @@ import { parseJson } from '../../../../cli/input/parse-json.ts'
 import * as shape from '../../../../node/input/shapes.ts'
 import { decode, encode } from '../../../../rpc/codec/codec.ts'
 import { transferable } from '../../../../rpc/codec/transferable.ts'
-import { type DumpEntry, MAX_STATE_BYTES, pathOf, splitPath, STORE_PAGE, STORE_PAGE_BYTES } from '../format.ts'
+import {
+  type DumpEntry,
+  MAX_STATE_BYTES,
+  OWN_PREFIX,
+  pathOf,
+  splitPath,
+  STORE_PAGE,
+  STORE_PAGE_BYTES,
+} from '../format.ts'
 
 const HEADER = { format: 'greenroom-entities', version: 1 } as const
 
@@ -25,7 +33,8 @@ const COUNTED = { entity: 'entities', timer: 'timers', receipt: 'receipts' } as 
 /** Yields the text of an export, a page at a time, and counts its entries. */
 export async function* writeExport(pages: AsyncIterable<DumpEntry[]>, counts: Counts): AsyncGenerator<string> {
   yield JSON.stringify(HEADER)
-  for await (const page of pages) {
+  for await (const entries of pages) {
+    const page = entries.filter(({ path }) => !path.startsWith(OWN_PREFIX))
     for (const { type } of page) counts[COUNTED[type]]++
     if (page.length > 0) yield page.map((entry) => safeJson(lineOf(entry))).join('\n')
   }

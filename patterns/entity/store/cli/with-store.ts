@@ -7,7 +7,9 @@ import { withMeshName } from '../../../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../../../cli/output/output.ts'
 import { visible } from '../../../../node/actor/safe-text.ts'
 import type { BulkStore } from '../format.ts'
+import { schemaOf } from '../migrations.ts'
 import { openStore } from '../open-store.ts'
+import { fallbackWarnings } from '../review-store.ts'
 import { defaultStore, showStore } from '../store-url.ts'
 import { givenStore } from './given-store.ts'
 
@@ -16,15 +18,19 @@ interface StoreChoice extends MeshChoice {
   readonly json?: boolean
 }
 
-/** Opens the first of `--store`, `GREENROOM_STORE` and the mesh's file. */
-export async function openChosenStore(options: StoreChoice, create = false): Promise<BulkStore> {
+/** The first of `--store`, `GREENROOM_STORE` and the mesh's file, and where to look for its driver. */
+export async function chooseStore(options: StoreChoice, create: boolean): Promise<{ url: string; from: string[] }> {
   const given = givenStore(options.store)
   const url = given ?? defaultStore(chooseMesh(options))
   if (create && given === undefined) await mkdir(dirname(url.slice('sqlite:'.length)), { recursive: true, mode: 0o700 })
   if (!/^(sqlite|postgres(ql)?):/.test(url))
     throw badOption(`the command cannot open the store ${showStore(url)}: give --store sqlite:PATH or postgres://…`)
   // A command that is installed globally finds `pg` in the current project.
-  const from = [pathToFileURL(join(process.cwd(), 'package.json')).href]
+  return { url, from: [pathToFileURL(join(process.cwd(), 'package.json')).href] }
+}
+
+export async function openChosenStore(options: StoreChoice, create = false): Promise<BulkStore> {
+  const { url, from } = await chooseStore(options, create)
   return (await openStore(url, { from, create })) as BulkStore
 }
 
@@ -40,5 +46,8 @@ export async function withStore(
     if (!output.json) output.note(note)
     await body(store, output)
     if (output.json) output.note(note)
+    const schema = schemaOf(store)
+    for (const warning of schema === undefined ? [] : fallbackWarnings(schema))
+      output.note(`warning: ${visible(warning)}`)
   })
 }

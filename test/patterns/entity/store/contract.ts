@@ -79,6 +79,37 @@ export function storeContract(name: string, newUrl: () => string | Promise<strin
       expect(await store.commit([...refused, write('a/5', { receipts: [receipt('r1', 11)] })])).toEqual(['a/5'])
     })
 
+    it('refuses the write of a timer that it does not have', async () => {
+      const store = await open()
+      const sends = range(3).map((at) => timer(`a/${at}`, 'send:1'))
+      await store.commit([...sends.map(({ path }) => write(path, { rev: 5 })), write('b/1', { setTimers: sends })])
+      const applied = await store.commit([
+        write('a/0', { base: 5, fired: sends[0] }),
+        write('a/1', { base: 5, fired: { name: 'send:1', id: 'other' } }),
+        write('a/2', { base: 5, fired: { name: 'send:2', id: sends[2]!.id } }),
+        write('a/3'),
+        write('a/4', { fired: sends[0] }),
+      ])
+      expect(applied).toEqual(['a/0', 'a/3'])
+    })
+
+    it('may answer only the first requests of a large load', async () => {
+      const store = await open()
+      const large = new Uint8Array(1024 * 1024)
+      const rest = (path: string) => ({
+        receipts: [{ ...receipt('r'), result: large }],
+        setTimers: [timer(path, 'timer:t', { body: large })],
+      })
+      await store.commit(range(8).map((at) => write(`a/${at}`, { rev: at + 1, state: large, ...rest(`a/${at}`) })))
+      const revs = async (more: (at: number) => object): Promise<number[]> =>
+        (await store.load(range(8).map((at) => ({ path: `a/${at}`, ...more(at) })))).map(({ rev }) => rev)
+      // A store in memory copies nothing.
+      const first = (count: number): number[] => range(name === 'memory' ? 8 : count).map((at) => at + 1)
+      expect(await revs(() => ({}))).toEqual(first(5))
+      expect(await revs(() => ({ id: 'r', timer: 'timer:t' }))).toEqual(first(2))
+      expect(await revs((at) => ({ knownRev: at + 1 }))).toHaveLength(8)
+    })
+
     it('applies receipts and timers also when it leaves or deletes the row', async () => {
       const store = await open()
       await store.commit([write('a/left', { rev: 5 }), write('a/deleted', { rev: 5 })])

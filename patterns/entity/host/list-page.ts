@@ -1,0 +1,30 @@
+import { describeError } from '../../../node/errors/errors.ts'
+import type { Kind } from '../kind.ts'
+import type { Reply } from '../protocol.ts'
+import { fromBytes, splitPath } from '../store/format.ts'
+import type { StoredRow } from '../store/store.ts'
+import { refuseNewer, stateOf } from './transaction.ts'
+
+/**
+ * Turns stored rows into a page of `list`. It ends before a state that cannot be migrated, so that the caller gets all
+ * others up to there.
+ *
+ * @throws Error naming the key, if that state is the first
+ */
+export function listPage(kind: Kind, rows: readonly StoredRow[]): Reply {
+  const refusal = rows.map(({ path, version }) => refuseNewer(kind, path, version)).find(Boolean)
+  if (refusal !== undefined) return refusal
+  const page: { key: string; state: unknown }[] = []
+  for (const { path, version, state } of rows) {
+    const { key } = splitPath(path)
+    try {
+      page.push({ key, state: stateOf(kind, { version, state: fromBytes(state) }) })
+    } catch (error) {
+      // The caller's next request begins with this row.
+      if (page.length > 0) break
+      const what = `the state of ${kind.name} ${JSON.stringify(key)} cannot be read (${describeError(error)})`
+      throw new Error(`${what}: correct the migration, or list the rest with 'after'`, { cause: error })
+    }
+  }
+  return [page]
+}

@@ -1,0 +1,71 @@
+// How the tables of a built-in store change. docs/internals/store-format.md has the rules.
+import type { Store } from './store.ts'
+
+/** One change of a store's tables. Once it is released, it never changes. */
+export interface Migration {
+  /** Counts from 1, which creates the store. */
+  readonly number: number
+  /**
+   * A compatible migration is applied by the first member that may. Members must work with it and without it. A breaking
+   * one is applied only by the command, and raises the store's format, so that older members refuse the store.
+   */
+  readonly isBreaking: boolean
+  readonly summary: string
+  readonly sql: string
+}
+
+/** The tables of one store, which may not exist yet. */
+export interface StoreSchema extends AsyncDisposable {
+  readonly location: string
+  /** All that this build knows, in order. */
+  readonly migrations: readonly Migration[]
+  /** Whether the URL names a schema, but this is the store that release 0.3.0 used in its place. */
+  readonly isFallback: boolean
+  /** The number of the store's last migration; 0 if there is no store. A later build may have applied it. */
+  applied(): Promise<number>
+  /** Applies the next migrations in one transaction. It rejects if another process was first. */
+  apply(pending: readonly Migration[]): Promise<void>
+  /** The same as SQL for an administrator. */
+  script(pending: readonly Migration[]): Promise<string>
+  /** When each mesh last used the store, by name, in milliseconds since 1970. It needs migration 2. */
+  meshes(): Promise<Readonly<Record<string, number>>>
+  recordMesh(name: string, time: number): Promise<void>
+  /** What is wrong with the connection, each with its cure. They have been logged. */
+  connectionWarnings(): readonly string[]
+}
+
+/** The key under which a SQLite or PostgreSQL store has its schema. A user's store cannot have it by accident. */
+export const SCHEMA: unique symbol = Symbol('schema')
+
+export function schemaOf(store: Store): StoreSchema | undefined {
+  return (store as { readonly [SCHEMA]?: StoreSchema })[SCHEMA]
+}
+
+export async function pendingMigrations(schema: StoreSchema): Promise<readonly Migration[]> {
+  return schema.migrations.slice(await schema.applied())
+}
+
+/** Applies what is pending, and returns it. Returns nothing if another process was first. @throws StoreFailed */
+export async function migrate(schema: StoreSchema): Promise<readonly Migration[]> {
+  const pending = await pendingMigrations(schema)
+  if (pending.length === 0) return []
+  try {
+    await schema.apply(pending)
+    return pending
+  } catch (error) {
+    if ((await pendingMigrations(schema)).length > 0) throw error
+    return []
+  }
+}
+
+/** The SQL of migrations, each with the update of the meta row that records it. @param meta the table's name */
+export function recordedSql(migrations: readonly Migration[], meta: string): string {
+  const parts = migrations.map(({ number, isBreaking, summary, sql }) => {
+    const heading = `-- Migration ${number}: ${summary}`
+    // The first one has no column for its number.
+    if (number === 1) return `${heading}\n${sql.trim()}`
+    const format = isBreaking ? ', format = format + 1' : ''
+    return `${heading}\n${sql.trim()}\nupdate ${meta} set migration = ${number}${format};`
+  })
+  return parts.join('\n\n')
+}

@@ -1,0 +1,100 @@
+import type { Migration } from './migrations.ts'
+
+/** Only ever append to this list. @param schema the quoted name of the store's schema */
+export function postgresMigrations(schema: string): readonly Migration[] {
+  return [
+    { number: 1, isBreaking: true, summary: 'creates the tables and functions', sql: creation(schema) },
+    {
+      number: 2,
+      isBreaking: false,
+      summary: 'records migrations and meshes, and lets receipts be purged in a published database',
+      sql: `
+-- Logical replication refuses to update a row that it cannot identify.
+alter table ${schema}.meta replica identity full;
+alter table ${schema}.meta
+  add column migration integer not null default 1,
+  add column created_at_migration integer not null default 1,
+  add column meshes jsonb not null default '{}';`,
+    },
+  ]
+}
+
+const TEXT = 'text collate "C" not null'
+
+/** In the function `apply`, the rows to store. */
+const CHANGED = `select path, rev, version, substr(bytes, at, size)
+    from unnest(paths, bases, revs, versions, ats, sizes) x(path, base, rev, version, at, size)
+    where rev not in (base, 0) and path <> all(refused)`
+
+function creation(schema: string): string {
+  return `
+do $$ begin if to_regnamespace('${schema}') is null then create schema ${schema}; end if; end $$;
+create table ${schema}.meta (format integer not null, id text not null, purged bigint not null);
+insert into ${schema}.meta values (1, gen_random_uuid(), 0);
+create table ${schema}.entities (path ${TEXT} primary key, rev bigint not null, version integer not null, state bytea not null);
+create table ${schema}.receipts (id ${TEXT}, path ${TEXT}, expires bigint not null, result bytea not null, primary key (id, path));
+create index on ${schema}.receipts (expires);
+create table ${schema}.timers (path ${TEXT}, name ${TEXT}, id ${TEXT}, due bigint not null, attempts integer not null,
+  error text not null, body bytea not null, primary key (path, name));
+create index on ${schema}.timers (due, id);
+create index on ${schema}.timers (due) where attempts > 0;
+
+create function ${schema}.is_store(store text, known integer) returns boolean language plpgsql stable as $$
+declare meta ${schema}.meta;
+begin
+  select * into meta from ${schema}.meta;
+  if meta.format > known then raise 'it has format %, and this version knows %', meta.format, known using errcode = 'GR001'; end if;
+  if meta.id is distinct from store then raise 'it was replaced by another store' using errcode = 'GR002'; end if;
+  return true;
+end $$;
+
+-- Rows that are absent cannot be locked, so this locks paths. Each later statement has a new snapshot, and so sees
+-- all that the last holder of the lock wrote. A plain statement would check against its snapshot from before the wait.
+-- The arrays are the columns of the writes and of their receipts. Starting a statement costs more than writing a row, so
+-- each handles all rows. None joins a table, because a plan that was made for an empty one would scan it.
+create function ${schema}.apply(paths text[], bases bigint[], revs bigint[], versions integer[], ats integer[], sizes integer[],
+  receipt_paths text[], ids text[], expiries bigint[], receipt_ats integer[], receipt_sizes integer[], timed jsonb, bytes bytea)
+returns text[] language plpgsql
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan set lock_timeout = 5000 as $$
+declare refused text[]; w record;
+begin
+  if current_setting('transaction_isolation') <> 'read committed' then
+    raise 'its isolation level is %', current_setting('transaction_isolation') using errcode = 'GR003';
+  end if;
+  -- One order for all locks prevents deadlocks.
+  perform pg_advisory_xact_lock(hash) from (select hashtextextended(path, 0) hash from unnest(paths) x(path) order by 1) hashes;
+  -- One snapshot for the receipts and the meta row, so a purge cannot come between them.
+  refused = array(
+    select path from unnest(paths, bases) x(path, base)
+      where base <> coalesce((select rev from ${schema}.entities where path = x.path), 0)
+    union all
+    select path from unnest(receipt_paths, ids, expiries) x(path, id, expires)
+      where expires <= (select purged from ${schema}.meta)
+        or (select true from ${schema}.receipts where id = x.id and path = x.path));
+  -- A new row must not replace one that an import has just inserted.
+  if 0 = any(bases) then
+    insert into ${schema}.entities ${CHANGED} and base = 0;
+  end if;
+  insert into ${schema}.entities ${CHANGED} and base <> 0
+    on conflict (path) do update set rev = excluded.rev, version = excluded.version, state = excluded.state;
+  if 0 = any(revs) then
+    delete from ${schema}.entities where path = any(array(
+      select path from unnest(paths, bases, revs) x(path, base, rev) where rev = 0 and base <> 0 and path <> all(refused)));
+  end if;
+  insert into ${schema}.receipts select id, path, expires, substr(bytes, at, size)
+    from unnest(receipt_paths, ids, expiries, receipt_ats, receipt_sizes) x(path, id, expires, at, size) where path <> all(refused);
+  if timed = '[]' then return refused; end if;
+  for w in select * from jsonb_to_recordset(timed) x(path text, clears boolean, deletes text[], timers jsonb) where path <> all(refused)
+  loop
+    if w.clears then delete from ${schema}.timers where path = w.path and starts_with(name, 'timer:'); end if;
+    if w.deletes <> '{}' then delete from ${schema}.timers where path = w.path and name = any(w.deletes); end if;
+    if w.timers <> '[]' then
+      insert into ${schema}.timers select path, name, id, due, attempts, error, substr(bytes, at, size)
+        from jsonb_to_recordset(w.timers) x(path text, name text, id text, due bigint, attempts integer, error text, at integer, size integer)
+        on conflict (path, name) do update set id = excluded.id, due = excluded.due, attempts = excluded.attempts,
+          error = excluded.error, body = excluded.body;
+    end if;
+  end loop;
+  return refused;
+end $$;`
+}
