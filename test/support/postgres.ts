@@ -96,6 +96,8 @@ async function startInFolder(options: PostgresOptions, original?: Postgres): Pro
     listen_addresses: address,
     unix_socket_directories: folder,
     dynamic_shared_memory_type: 'mmap',
+    // PostgreSQL 13 would store an MD5 hash, with which no SCRAM login works.
+    password_encryption: 'scram-sha-256',
     fsync,
     // A standby that was away finds the log that it has missed, and asks for it soon.
     wal_keep_size: '512MB',
