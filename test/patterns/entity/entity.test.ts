@@ -190,6 +190,25 @@ describe('migrations', () => {
   })
 })
 
+test('list yields the keys before a state whose migration throws, and then names that key', async () => {
+  const set = (self: Self<unknown>, state: unknown): void => {
+    self.state = state
+  }
+  const declare = (migrations: ((old: string) => unknown)[]): ReturnType<typeof entity<unknown>> =>
+    entity<unknown>({ url: import.meta.url }, 'name', { set }, { initial: () => '', migrations })
+  const { mesh } = await meshOf('memory:', 0)
+  const first = declare([])
+  await mesh.startActor('a', { modules: [first] })
+  await mesh.act(async () => {
+    for (const [key, state] of Object.entries({ a: 'x', b: null, c: 'y' })) await first.get(key).run(set, state)
+    const names = declare([(old) => old.toUpperCase()])
+    const listed = names.list()
+    expect((await listed.next()).value).toEqual({ key: 'a', state: 'X' })
+    expect(await failureOf(listed.next())).toEqual(saying('name "b"'))
+    expect(await Array.fromAsync(names.list({ after: 'b' }))).toEqual([{ key: 'c', state: 'Y' }])
+  })
+})
+
 describe('members', () => {
   test('with another store do not start, and sends to their kinds are refused', async () => {
     const { mesh } = await meshOf('memory:', 1)
