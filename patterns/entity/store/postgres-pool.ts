@@ -27,7 +27,7 @@ const DISPOSAL_MS = 2_000
 
 const LOOPBACK = /^(?:(?:::ffff:)?127\.|::1$|0\.0\.0\.0$)/i
 
-export type Query = <Row>(text: string, values?: readonly unknown[]) => Promise<Row[]>
+type Query = <Row>(text: string, values?: readonly unknown[]) => Promise<Row[]>
 
 export interface Pool extends AsyncDisposable {
   /**

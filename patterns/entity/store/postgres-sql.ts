@@ -1,8 +1,13 @@
 // The statements of the PostgreSQL store. In each, $1 is the store's id. They work with and without migration 2.
 import { PURGE_SLICE, PURGE_STEP_MS, STORE_FORMAT, STORE_PAGE, STORE_PAGE_BYTES } from './format.ts'
 
-/** Makes the commit wait for the disk and the standby, whatever the server's default. Stronger settings stay. */
-export const DURABLE = `case when current_setting('synchronous_commit') in ('off', 'local') then set_config('synchronous_commit', 'on', true) end`
+/**
+ * Makes the commit wait for the disk and the standby, whatever the server's default. Stronger settings stay. It also
+ * turns warnings on, because only a warning tells of a cancelled wait, and a pooler keeps no session's settings.
+ */
+export const DURABLE = `concat(
+  case when current_setting('synchronous_commit') in ('off', 'local') then set_config('synchronous_commit', 'on', true) end,
+  case when current_setting('client_min_messages') = 'error' then set_config('client_min_messages', 'warning', true) end)`
 
 const TIMER = 'path, name, id, due, attempts, error'
 const OF_KINDS = `split_part(path, '/', 1) = any($2)`
