@@ -38,7 +38,9 @@ export class Pending<T> {
 /** Runs `body` as an actor beside the members, and then ends all. The keys ada and bob begin with the count 1. */
 export async function onSite(route: Route, body: (site: FailoverSite) => Promise<void>, members = 1): Promise<void> {
   // Only processes crash here, so the page cache is as good as a disk.
-  await using pair = await PostgresPair.start({ fsync: false })
+  // The members must override a default that neither waits for the standby nor shows warnings.
+  const settings = { synchronous_commit: 'local', client_min_messages: 'error' }
+  await using pair = await PostgresPair.start({ fsync: false, settings })
   const ports = new Map<Postgres, number>()
   for (const server of [pair.primary, pair.standby]) ports.set(server, await portOf(server, route))
   await using balancer = await startTcpProxy(ports.get(pair.primary)!)
