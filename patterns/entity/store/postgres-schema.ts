@@ -117,7 +117,7 @@ end $$;`
 
 async function checkServer(pool: Pool, location: string): Promise<void> {
   const [server] = await pool.query<{ encoding: string; major: number }>(
-    "select getdatabaseencoding() encoding, current_setting('server_version_num')::integer / 10000 major",
+    "select getdatabaseencoding() as encoding, current_setting('server_version_num')::integer / 10000 major",
   )
   const { encoding, major } = server!
   if (major < OLDEST_POSTGRES)

@@ -1,4 +1,5 @@
 // The statements of the PostgreSQL store. In each, $1 is the store's id. They work with and without migration 2.
+// PostgreSQL 13 needs `as` before a column's name that is a keyword.
 import { PURGE_SLICE, PURGE_STEP_MS, STORE_FORMAT, STORE_PAGE, STORE_PAGE_BYTES } from './format.ts'
 
 /**
@@ -94,8 +95,8 @@ function loadedRows(schema: string): string {
       left join lateral (select * from ${schema}.receipts where id = w.id and path = w.path limit 1) r on true
       left join lateral (select * from ${schema}.timers where path = w.path and name = w.timer limit 1) t on true),
     loaded as (
-      select *, rev <> known or receipt is not null or body is not null is_news
-      from (select *, sum(${size}) over (order by n) - (${size}) before from asked) sized where before <= ${STORE_PAGE_BYTES})`
+      select *, (rev <> known or receipt is not null or body is not null) as is_news
+      from (select *, sum(${size}) over (order by n) - (${size}) as before from asked) sized where before <= ${STORE_PAGE_BYTES})`
 }
 
 /** The bases of the writes. One whose fired timer ($15, $16) is not in the store gets a base that no row has. */
@@ -123,7 +124,7 @@ function purge(schema: string): string {
 function page(query: string, columns: string, bytes: string, order: string, guard: string): string {
   return `
     select ${columns} from (
-      select *, sum(octet_length(${bytes})) over (order by ${order}) - octet_length(${bytes}) before
+      select *, sum(octet_length(${bytes})) over (order by ${order}) - octet_length(${bytes}) as before
       from (${query} order by ${order} limit ${STORE_PAGE}) first) sized
     where ${guard} and before <= ${STORE_PAGE_BYTES}`
 }
