@@ -112,14 +112,11 @@ export class FailoverSite {
 
   /** Gives the members the chance to act on what the read-only standby says. Ends early if they do. */
   async temptWithStandby(hasActed: () => boolean, ms = REPEAT_MS): Promise<void> {
-    // A member may hang up at once, so this counts past sessions too. The superuser asks in another database.
+    // A member may hang up at once, so this counts past transactions. The superuser asks in another database.
     const { standby } = this.pair
     const elsewhere = new URL('postgres', standby.url).href
-    const sessions = async (): Promise<number> => {
-      const [row] = await standby.sql("select sessions from pg_stat_database where datname = 'greenroom'", elsewhere)
-      return Number(row!['sessions'])
-    }
-    await giveChance(hasActed, async () => (await sessions()) > 0, ms)
+    const ofPast = "select from pg_stat_database where datname = 'greenroom' and xact_commit + xact_rollback > 0"
+    await giveChance(hasActed, async () => (await standby.sql(ofPast, elsewhere)).length > 0, ms)
   }
 
   /** Ends the primary and promotes the standby. The members meet no read-only server at the load balancer. */
