@@ -10,6 +10,7 @@ import {
   TIMER_PREFIX,
 } from './format.ts'
 import { type StoredReceipt, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from './store.ts'
+import { isUnchanged } from './timer-status.ts'
 
 class Data {
   readonly id = randomUUID()
@@ -88,13 +89,13 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
     id: shared.id,
     location: 'memory:',
     load: async (wanted) =>
-      wanted.map(({ path, id, timer, knownRev }) => {
+      wanted.map(({ path, id, timer, knownRev, skipsState }) => {
         const { rows, receipts, timers, purged } = data()
         const { rev = 0, version = 0, state } = rows.get(path) ?? {}
         return {
           rev,
           version,
-          state: rev === knownRev ? undefined : state,
+          state: rev === knownRev || skipsState === true ? undefined : state,
           receipt: id === undefined ? undefined : receipts.get(keyOf(path, id))?.result,
           timer: timer === undefined ? undefined : timers.get(path)?.get(timer),
           purged,
@@ -107,6 +108,16 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
     async postpone({ path, name: timerName, id, due, attempts, error }) {
       const timer = data().timers.get(path)?.get(timerName)
       if (timer?.id === id) data().put({ ...timer, type: 'timer', due, attempts, error })
+    },
+    async swapTimers(swaps) {
+      const swapped: string[] = []
+      for (const { from, to } of swaps) {
+        const stored = data().timers.get(from.path)?.get(from.name)
+        if (!isUnchanged(from, stored)) continue
+        data().put({ ...to, type: 'timer', body: stored!.body })
+        swapped.push(from.id)
+      }
+      return swapped
     },
     async list(prefix, after = '') {
       const page: StoredRow[] = []

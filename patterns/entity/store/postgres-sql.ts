@@ -22,6 +22,7 @@ export type Statements = Readonly<
     | 'due'
     | 'failing'
     | 'postpone'
+    | 'swapTimers'
     | 'list'
     | 'purge'
     | 'kinds'
@@ -54,6 +55,7 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
       order by due limit ${STORE_PAGE}`,
     postpone: `update ${schema}.timers set due = $5, attempts = $6, error = $7
       where ${isStore} and path = $2 and name = $3 and id = $4`,
+    swapTimers: swapTimers(schema),
     list: `${page(rows, 'path, rev, version, state', 'state', 'path', `${isStore} and ${confirmedIf('true')}`)}
       and starts_with(path, $2) order by path`,
     purge: purge(schema),
@@ -105,6 +107,25 @@ function fencedBases(schema: string): string {
     select case when w.name is null or exists (select from ${schema}.timers where path = w.path and name = w.name and id = w.id)
       then base else -1 end
     from unnest($2::text[], $3::bigint[], $15::text[], $16::text[]) with ordinality w(path, base, name, id, n) order by n)`
+}
+
+/**
+ * A locked timer is being changed, so it is skipped, and this statement cannot deadlock with a commit. With a synchronous
+ * standby it always waits, because no timer may run that a failover could lose.
+ */
+function swapTimers(schema: string): string {
+  const sync = `case when $3 or current_setting('synchronous_standby_names') <> '' then ${DURABLE}
+    else set_config('synchronous_commit', 'off', true) end`
+  // The insert always conflicts with the locked row. Unlike an update with a join, it never scans the table.
+  return `
+    insert into ${schema}.timers
+    select w.path, w.name, w.id, new_due, new_attempts, new_error, ''
+    from json_to_recordset($2) w(path text, name text, id text, due bigint, attempts integer, error text,
+        new_due bigint, new_attempts integer, new_error text),
+      lateral (select id, due, attempts, error from ${schema}.timers where path = w.path and name = w.name limit 1 for update skip locked) t
+    where (t.id, t.due, t.attempts, t.error) = (w.id, w.due, w.attempts, w.error) and ${isStoreIn(schema)} and (select ${sync}) is not null
+    on conflict (path, name) do update set due = excluded.due, attempts = excluded.attempts, error = excluded.error
+    returning id`
 }
 
 /** The server's clock restrains a member whose clock is ahead. If the server's own was ahead, purges go on in steps. */

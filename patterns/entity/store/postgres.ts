@@ -55,7 +55,8 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
       const rows = await ask<Loaded>(
         sql.load,
         ...columns,
-        wanted.map(({ knownRev }) => knownRev ?? UNKNOWN_REV),
+        // The statement leaves the state out for a null.
+        wanted.map(({ knownRev, skipsState }) => (skipsState === true ? null : (knownRev ?? UNKNOWN_REV))),
       )
       return rows.map(({ rev, version, state, receipt, purged, ...timer }) => ({
         rev,
@@ -82,6 +83,21 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
     failing: async (kinds) => await ask(sql.failing, kinds),
     postpone: async (timer) =>
       void (await ask(sql.postpone, timer.path, timer.name, timer.id, timer.due, timer.attempts, timer.error)),
+    async swapTimers(swaps, mustSync) {
+      const rows = swaps.map(({ from: { path, name, id: timerId, due, attempts, error }, to }) => ({
+        path,
+        name,
+        id: timerId,
+        due,
+        attempts,
+        error,
+        new_due: to.due,
+        new_attempts: to.attempts,
+        new_error: to.error,
+      }))
+      const swapped = await ask<{ id: string }>(sql.swapTimers, JSON.stringify(rows), mustSync)
+      return swapped.map((row) => row.id)
+    },
     list: async (prefix, after = '') => await ask(sql.list, prefix, after),
     purge: async (before) => (await ask<{ count: number }>(sql.purge, whole(before)))[0]!.count,
     kinds: async () => await ask(sql.kinds),

@@ -4,7 +4,7 @@ import { dirname } from 'node:path'
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import { parentPort } from 'node:worker_threads'
 import type { BulkStore, DumpEntry } from './format.ts'
-import type { StoredRow, StoredTimer, StoreRequest, StoreResult, StoreWrite, TimerEntry } from './store.ts'
+import type { StoredRow, StoredTimer, StoreRequest, StoreResult, StoreWrite, TimerEntry, TimerSwap } from './store.ts'
 
 export interface SqliteSettings {
   readonly file: string
@@ -106,15 +106,15 @@ export class SqliteDatabase {
   }
 
   load(wanted: readonly StoreRequest[]): StoreResult[] {
-    const ofRow = 'select rev, version, iif(rev = ?, null, state) state from entities where path = ?'
+    const ofRow = 'select rev, version, iif(rev = ? or ?, null, state) state from entities where path = ?'
     const ofReceipt = 'select result from receipts where id = ? and path = ?'
     const ofTimer = 'select * from timers where path = ? and name = ?'
     return this.#within('begin', () => {
       const { purged } = this.#meta()
       const results: StoreResult[] = []
       let bytes = 0
-      for (const { path, id, timer: name, knownRev = 0 } of wanted) {
-        const row = this.#get<StoredRow>(ofRow, knownRev, path)
+      for (const { path, id, timer: name, knownRev = 0, skipsState = false } of wanted) {
+        const row = this.#get<StoredRow>(ofRow, knownRev, Number(skipsState), path)
         const state = row?.state ?? undefined
         const receipt = id === undefined ? undefined : this.#get<{ result: Uint8Array }>(ofReceipt, id, path)?.result
         const timer = name === undefined ? undefined : this.#get<StoredTimer>(ofTimer, path, name)
@@ -151,6 +151,19 @@ export class SqliteDatabase {
   postpone({ path, name, id, due, attempts, error }: TimerEntry): void {
     const sql = 'update timers set due = ?, attempts = ?, error = ? where path = ? and name = ? and id = ?'
     this.#run(sql, due, attempts, error, path, name, id)
+  }
+
+  swapTimers(swaps: readonly TimerSwap[], mustSync: boolean): string[] {
+    // Only in WAL mode does a commit without a sync leave the file intact after a power cut.
+    if (!mustSync && !this.#hasWalBug) this.#db.exec('pragma synchronous = normal')
+    try {
+      return this.#within('begin immediate', () => {
+        this.#meta()
+        return swaps.filter((swap) => this.#swapTimer(swap)).map(({ from }) => from.id)
+      })
+    } finally {
+      this.#db.exec('pragma synchronous = extra')
+    }
   }
 
   list(prefix: string, after: string = ''): StoredRow[] {
@@ -255,6 +268,12 @@ export class SqliteDatabase {
     for (const name of write.deleteTimers) this.#run('delete from timers where path = ? and name = ?', path, name)
     for (const timer of write.setTimers) this.#putTimer(timer, 'replace')
     return true
+  }
+
+  #swapTimer({ from: { path, name, id, due, attempts, error }, to }: TimerSwap): boolean {
+    const sql = `update timers set due = ?, attempts = ?, error = ?
+      where path = ? and name = ? and id = ? and due = ? and attempts = ? and error = ?`
+    return this.#run(sql, to.due, to.attempts, to.error, path, name, id, due, attempts, error) > 0
   }
 
   #putRow({ path, rev, version, state }: StoredRow, onConflict: string): boolean {

@@ -48,6 +48,7 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
     due: (kinds, until, after) => thread.run('due', kinds, until, after),
     failing: (kinds) => thread.run('failing', kinds),
     postpone: (timer) => thread.run('postpone', timer),
+    swapTimers: (swaps, mustSync) => thread.run('swapTimers', swaps, mustSync),
     list: (prefix, after) => thread.run('list', prefix, after),
     purge: (before) => thread.run('purge', before),
     kinds: () => thread.run('kinds'),

@@ -27,6 +27,16 @@ export interface Store extends AsyncDisposable {
   /** Sets a timer's `due`, `attempts` and `error`, unless it is gone or has another `id` by now. */
   postpone(timer: TimerEntry): Promise<void>
   /**
+   * Optional. Like `postpone` for several timers, but changes each only if it still equals `from`, and returns the ids of
+   * those. Without it, members use `load` and `postpone`, which is slower and lets two of them begin the same attempt.
+   *
+   * @param mustSync false if a crash of the store may lose these changes. The timers themselves must be durable.
+   */
+  swapTimers?(
+    swaps: readonly { readonly from: TimerEntry; readonly to: TimerEntry }[],
+    mustSync: boolean,
+  ): Promise<string[]>
+  /**
    * Returns the first rows whose paths begin with `prefix` and come after the path `after`, in order. A page has at
    * most 1,000 rows, and ends with the row that passes 4 MiB. Only an empty page means the end.
    */
@@ -66,9 +76,11 @@ export interface TimerEntry {
   readonly due: number
   /** How often it has failed. */
   readonly attempts: number
-  /** The last failure, or an empty string. */
+  /** The last failure, or an empty string. While an attempt runs, a note of that precedes it. */
   readonly error: string
 }
+
+export type TimerSwap = Parameters<NonNullable<Store['swapTimers']>>[0][number]
 
 /** A call that is due later. */
 export interface StoredTimer extends TimerEntry {
@@ -85,6 +97,8 @@ export interface StoreRequest {
   readonly timer?: string | undefined
   /** If the row has this revision, its state is left out. */
   readonly knownRev?: number | undefined
+  /** Whether the state may be left out in any case. */
+  readonly skipsState?: boolean | undefined
 }
 
 /** The answer to a {@link StoreRequest}. Without a row, `rev` and `version` are 0. */
@@ -119,7 +133,7 @@ export interface StoreWrite {
   readonly deleteTimers: readonly string[]
   /** Timers to insert or replace. A send has the path of its target. */
   readonly setTimers: readonly StoredTimer[]
-  /** The timer or send of this path whose function made these changes, if any. */
+  /** The timer or send of this path whose function made these changes, if any. Of several, it is the first. */
   readonly fired?: Pick<TimerEntry, 'name' | 'id'> | undefined
 }
 

@@ -159,6 +159,21 @@ export function storeContract(name: string, newUrl: () => string | Promise<strin
       ])
     })
 
+    it.each([true, false])('swaps only unchanged timers, and keeps their bodies (synced: %s)', async (mustSync) => {
+      const store = await open()
+      const set = range(6).map((at) => timer('a/1', `timer:${at}`))
+      await store.commit([write('a/1', { setTimers: set })])
+      const wrong = [{}, { id: 'other' }, { due: 2 }, { attempts: 1 }, { error: 'x' }, { name: 'timer:gone' }]
+      const changed = { due: 9, attempts: 1, error: '"nö"\\' }
+      const swaps = set.map((one, at) => ({ from: { ...one, ...wrong[at] }, to: { ...one, ...changed } }))
+      const answers = await Promise.all(range(3).map(async () => await store.swapTimers!(swaps, mustSync)))
+      expect(answers.flat()).toEqual([set[0]!.id])
+      const [loaded] = await store.load([{ path: 'a/1', timer: 'timer:0', skipsState: true }])
+      expect(loaded).toMatchObject({ state: undefined, timer: changed })
+      expect(textOf(loaded!.timer!.body)).toBe('timer:0')
+      expect(await store.kinds()).toMatchObject([{ timers: 6, failing: 1 }])
+    })
+
     it('lists by literal prefix in the order of UTF-8, in bounded pages', async () => {
       const store = await open()
       const sorted = ['', '%', '007', '7', 'B', '_', 'a', 'é', '\uffff', '😀', '\u{10ffff}x'].map((key) => `a/${key}`)

@@ -1,0 +1,53 @@
+// How a timer's row says that it is running or parked. Both use the columns of release 0.3.0, so that its members and
+// users' own stores keep working.
+import { SEND_PREFIX } from './format.ts'
+import type { TimerEntry } from './store.ts'
+
+/** The `due` of a timer that has used up its attempts. No release fires it. */
+export const PARKED_DUE: number = Date.UTC(9999, 0, 1)
+
+/** Says who has begun an attempt. It precedes the last failure in the timer's `error`. */
+export interface TimerClaim {
+  readonly peerId: string
+  /** The member's incarnation. */
+  readonly inc: number
+  /** When the attempt times out, in milliseconds since 1970. */
+  readonly until: number
+}
+
+const CLAIM = /^\[running at (\w+)\/(\d+) until (\d+)\] /
+
+export function isParked({ due }: Pick<TimerEntry, 'due'>): boolean {
+  return due >= PARKED_DUE
+}
+
+export function claimOf({ error }: Pick<TimerEntry, 'error'>): TimerClaim | undefined {
+  const [, peerId, inc, until] = CLAIM.exec(error) ?? []
+  return peerId === undefined ? undefined : { peerId, inc: Number(inc), until: Number(until) }
+}
+
+export function withClaim(timer: TimerEntry, { peerId, inc, until }: TimerClaim): TimerEntry {
+  return { ...timer, error: `[running at ${peerId}/${inc} until ${until}] ${lastErrorOf(timer)}` }
+}
+
+/** The last failure, or an empty string. */
+export function lastErrorOf({ error }: Pick<TimerEntry, 'error'>): string {
+  return error.replace(CLAIM, '')
+}
+
+/** Whether a timer is still as it was read. */
+export function isUnchanged(read: TimerEntry, stored: TimerEntry | undefined): boolean {
+  if (stored?.id !== read.id) return false
+  return stored.due === read.due && stored.attempts === read.attempts && stored.error === read.error
+}
+
+/** The name of the send that a schedule makes for one of its times. */
+export function scheduledName(id: string, time: number): string {
+  return `${SEND_PREFIX}${id}@${time}`
+}
+
+/** The time for which a schedule has made a send. Undefined for other sends, and for timers. */
+export function scheduledTimeOf({ name }: Pick<TimerEntry, 'name'>): number | undefined {
+  const time = name.startsWith(SEND_PREFIX) ? /@(\d+)$/.exec(name)?.[1] : undefined
+  return time === undefined ? undefined : Number(time)
+}
