@@ -29,6 +29,7 @@ const LEFT_TO_NODE = new Set([
   'multicast-dns',
   'ws',
   'js-tokens',
+  'croner',
 ])
 
 /** Gossip, the port mapper, the relay, WebSocket and nanomsg get chunks of their own, so that only their users load them. */
