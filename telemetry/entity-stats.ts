@@ -17,6 +17,26 @@ export interface EntityStats {
   readonly repeated: number
   /** Timers and sends that have taken effect. */
   readonly timersFired: number
+  /** Attempts of timers and sends that have failed. Members of release 0.3.0 leave out all optional counts. */
+  readonly timersFailed?: number | undefined
+  /** Keys whose timer or send is running now. */
+  readonly runningTimers?: number | undefined
+  /** Timers and sends that are due and wait for their turn. It counts only those in the member's memory. */
+  readonly waitingTimers?: number | undefined
+  /** Milliseconds for which the oldest of those has been due, or 0. */
+  readonly timerDelayMs?: number | undefined
+  /** The kind's schedules. `next` is in milliseconds since 1970. */
+  readonly schedules?:
+    | readonly {
+        readonly name: string
+        readonly cron: string
+        readonly timeZone: string
+        readonly key: string
+        readonly next: number
+      }[]
+    | undefined
+  /** Timers and sends of this member's keys that have used up their attempts. */
+  readonly parkedTimers?: number | undefined
   /** Timers and sends of this member's keys that wait for another attempt. At most 1,000 are counted. */
   readonly failingTimers: number
   /** At most 5 of those. `name` is undefined for a send. */

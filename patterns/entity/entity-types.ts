@@ -91,6 +91,18 @@ export interface Entity<State> {
     ...args: NoInfer<Args>
   ): Promise<Awaited<Result>>
   /**
+   * Returns the committed state, without waiting for a running call. Unlike a nested `run`, it is fresh in each attempt of
+   * a timer.
+   *
+   * @throws DeadlineExceeded after `timeoutMs`
+   * @throws GreenroomError `NO_MEMBER`, `STATE_TOO_NEW`, `STORE_FAILED` or `STORE_MISMATCH`
+   * @example
+   * ```ts
+   * const { status } = await orders.get('17').read()
+   * ```
+   */
+  read(): Promise<State>
+  /**
    * Yields the state, and then committed states as it changes. A slow reader skips to the newest. It continues at another
    * member when its own drains or dies.
    */

@@ -21,7 +21,7 @@ import { entityClients, entityHosts } from './feature.ts'
 import type { EntityClient } from './client/client.ts'
 import type { EntityHost } from './host/host.ts'
 import { Kind, KIND, kinds } from './kind.ts'
-import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, WATCH } from './protocol.ts'
+import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, READ, WATCH } from './protocol.ts'
 
 const ENTITY_OPTIONS: OptionTypes<EntityOptions<unknown>> = {
   initial: option.callback,
@@ -136,6 +136,10 @@ class Handle<State> implements Entity<State> {
     return await client.run({ kind: this.kind, key: this.key, path: this.#path }, name, values, this.#options)
   }
 
+  async read(): Promise<State> {
+    return (await (await loadClient()).read(this.kind, this.key, this.#options)) as State
+  }
+
   async *watch(isForwarded = false): AsyncGenerator<State, void> {
     yield* (await loadClient()).watch(this.kind, this.key, this.#options, isForwarded) as AsyncGenerator<State, void>
   }
@@ -166,6 +170,9 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
   ])
   return {
     ...Object.fromEntries(served),
+    async [READ](to: unknown) {
+      return await (Array.isArray(to) ? hostHere().read(kind, to[0]) : handleOf(kind, to).read())
+    },
     async *[WATCH](to: unknown) {
       yield* Array.isArray(to) ? hostHere().watch(kind, to[0]) : handleOf(kind, to).watch(true)
     },

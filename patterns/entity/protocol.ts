@@ -1,7 +1,7 @@
 // What callers and members of a kind send each other. See "Entities" in docs/internals/protocol.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 
-/** The default timeout of a call, and the timeout of a timer or send. @limit Entities */
+/** The default timeout of a call, and of each attempt of a timer or send. @limit Entities */
 export const ENTITY_CALL_MS = 30_000
 /** The time for which an `id` makes a call idempotent, and the longest timeout of a call. @limit Entities */
 export const IDEMPOTENT_MS = 24 * 60 * 60 * 1_000
@@ -9,7 +9,10 @@ export const IDEMPOTENT_MS = 24 * 60 * 60 * 1_000
 export const MAX_ENTITY_ID_BYTES = 256
 /** Nested calls in one chain. @limit Entities */
 export const MAX_NESTED_CALLS = 32
+/** How often the store is polled for timers, and for changes of watched keys. @limit Entities */
+export const ENTITY_POLL_MS = 1_000
 
+export const READ = '$read'
 export const WATCH = '$watch'
 export const LIST = '$list'
 

@@ -1,13 +1,14 @@
 import { pack } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
 import { Condition } from '../../../node/async/condition.ts'
+import { NotExposed } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { type Layered, NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
 import { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { CALL_BY_ID } from '../../../rpc/caller/portal.ts'
-import { wasRefused } from '../../../rpc/caller/refusals.ts'
+import { refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
 import { atCallSite } from '../../../rpc/codec/call-site.ts'
 import type { Member } from '../../service/member.ts'
 import { Routers } from '../../service/routers.ts'
@@ -18,6 +19,7 @@ import {
   IDEMPOTENT_MS,
   isAnswer,
   LIST,
+  READ,
   type Refusal,
   type Reply,
   WATCH,
@@ -114,6 +116,20 @@ export class EntityClient {
     }
   }
 
+  async read(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
+    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `reading an entity '${kind}'`)
+    try {
+      return await this.#read(kind, key, scope)
+    } catch (error) {
+      // Members of release 0.3.0 cannot read, but the first state of a watch is the same.
+      const isUnknown = refusesFunction(error) && (error as Error).cause instanceof NotExposed
+      if (isUnknown) for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) return state
+      throw atCallSite(error)
+    } finally {
+      scope.close()
+    }
+  }
+
   /** @param endsAtDrain set for another actor's watch, which would hold up this actor's drain */
   async *watch(kind: string, key: string, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
     const scope = new CallScope(currentScope(), NEVER, options, `watching an entity '${kind}'`)
@@ -172,6 +188,24 @@ export class EntityClient {
       }
     } finally {
       scope.close()
+    }
+  }
+
+  async #read(kind: string, key: string, scope: CallScope): Promise<unknown> {
+    const functionId = `${kind}#${READ}`
+    const members = this.membersOf(kind)
+    const attempts = new Attempts(members, functionId, key, scope)
+    try {
+      for (;;) {
+        const member = await attempts.next()
+        const sent = this.#send(members, member, functionId, [[key]], scope)
+        const reply = await sent.catch((error: unknown) => attempts.failed(member, error))
+        if (reply === undefined) continue
+        if (isAnswer(reply)) return reply[0]
+        attempts.refused(member, reply)
+      }
+    } catch (error) {
+      throw attempts.explain(error)
     }
   }
 

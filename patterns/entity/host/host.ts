@@ -1,5 +1,5 @@
 import { MAX_GROUPS } from '../../../discovery/records/metadata.ts'
-import { escapeText, pathOf, splitPath, storedText, TIMER_PREFIX, unescapeText } from '../store/format.ts'
+import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
 import type { Store, StoredRow, TimerEntry } from '../store/store.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
@@ -13,21 +13,22 @@ import { groupOf, type Kind, kinds } from '../kind.ts'
 import { checkEnvelope, IDEMPOTENT_MS, isAnswer, MAX_ENTITY_ID_BYTES, type Refusal, type Reply } from '../protocol.ts'
 import { hasStore, storeGroupOf, storeIdOf } from '../store-group.ts'
 import { storeRefusal } from './batches.ts'
+import { rowOf } from './cache.ts'
 import { Calls } from './calls.ts'
 import { findCycle } from './cycles.ts'
-import { KindCounts, MAX_SHOWN_KEYS } from './kind-counts.ts'
+import { FailingTimers, failureStats } from './failing-timers.ts'
+import { KindCounts } from './kind-counts.ts'
 import { listPage } from './list-page.ts'
 import { hasMark } from './marks.ts'
 import { MemberStore } from './member-store.ts'
-import { ENTITY_POLL_MS, Timers } from './timers.ts'
+import { Timers } from './timers.ts'
+import { refuseNewer, stateOf } from './transaction.ts'
 import { Watches } from './watches.ts'
 
 /** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
 /** A stopping member's wait for its last commit. */
 const LAST_COMMIT_MS = 500
-/** The wait of the vitals for the failing timers. After it they show the last ones known. */
-const FAILING_WAIT_MS = 250
 
 interface Served {
   readonly counts: KindCounts
@@ -47,7 +48,7 @@ export class EntityHost {
   readonly #calls: Calls
   readonly #timers: Timers
   readonly #watches: Watches
-  #failing: { at: number; timers: TimerEntry[]; reading?: Promise<void> } = { at: -Infinity, timers: [] }
+  readonly #failing: FailingTimers
 
   /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store */
   static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<EntityHost> {
@@ -73,6 +74,7 @@ export class EntityHost {
       checkTarget: (kind) => this.#requireSameStore(kind),
       findCycle: async (call) => await findCycle(client, call),
     })
+    this.#failing = new FailingTimers(store, [...this.#served.keys()])
     this.#watches = new Watches(this.#calls.loads)
     this.#timers = new Timers({
       runtime,
@@ -86,6 +88,10 @@ export class EntityHost {
       await waitAtMost(LAST_COMMIT_MS, this.#calls.commits.idle())
       await store[Symbol.asyncDispose]()
     })
+  }
+
+  get store(): Store {
+    return this.#store
   }
 
   /** Lets callers find this member. @throws GreenroomError `STORE_MISMATCH`, or LimitExceeded */
@@ -154,6 +160,16 @@ export class EntityHost {
     }
   }
 
+  /** Returns the committed state. It does not wait for the key's running call. */
+  async read(kind: Kind, key: unknown): Promise<Reply> {
+    const refusal = this.#refuse(kind)
+    if (refusal !== undefined) return refusal
+    const path = pathOf(kind.name, key)
+    const row = await untilCancelled(currentScope(), this.#calls.loads.load({ path }).then(rowOf, storeRefusal))
+    if ('code' in row) return row
+    return refuseNewer(kind, path, row.version) ?? [stateOf(kind, row)]
+  }
+
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
     const refusal = this.#refuse(kind)
     if (refusal !== undefined) yield refusal
@@ -183,7 +199,7 @@ export class EntityHost {
   }
 
   async vitals(): Promise<{ entities: EntityStats[] }> {
-    const failing = (await this.#readFailing()).filter((timer) => this.#timers.isOwn(timer))
+    const failing = (await this.#failing.read()).filter((timer) => this.#timers.isOwn(timer))
     const storeWarnings = this.#memberStore.warnings()
     const entities = [...this.#served].map(([kind, { counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
@@ -200,33 +216,11 @@ export class EntityHost {
         failed,
         repeated,
         timersFired,
-        failingTimers: timers.length,
-        failures: timers.slice(0, MAX_SHOWN_KEYS).map(({ path, name, attempts, error }) => ({
-          key: splitPath(path).key,
-          name: name.startsWith(TIMER_PREFIX) ? unescapeText(name.slice(TIMER_PREFIX.length)) : undefined,
-          attempts,
-          error,
-        })),
+        ...failureStats(timers),
         hotKeys: counts.hotKeys(),
       }
     })
     return { entities }
-  }
-
-  async #readFailing(): Promise<TimerEntry[]> {
-    const failing = this.#failing
-    if (performance.now() - failing.at > ENTITY_POLL_MS)
-      failing.reading ??= this.#store.failing([...this.#served.keys()]).then(
-        (timers) => {
-          this.#failing = { at: performance.now(), timers }
-        },
-        () => {
-          // StoreHealth reports it.
-          this.#failing = { at: performance.now(), timers: failing.timers }
-        },
-      )
-    if (failing.reading !== undefined) await waitAtMost(FAILING_WAIT_MS, failing.reading)
-    return this.#failing.timers
   }
 
   async #fire(timer: TimerEntry): Promise<Reply> {

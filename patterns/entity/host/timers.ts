@@ -11,10 +11,8 @@ import { MAX_TIMEOUT_MS } from '../../../node/scopes/timeouts.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { CallScope } from '../../../rpc/caller/call-scope.ts'
 import type { EntityClient } from '../client/client.ts'
-import { ENTITY_CALL_MS, isAnswer, type Reply } from '../protocol.ts'
+import { ENTITY_CALL_MS, ENTITY_POLL_MS, isAnswer, type Reply } from '../protocol.ts'
 
-/** How often a member looks for timers that others have set, and for changes of watched keys. @limit Entities */
-export const ENTITY_POLL_MS = 1_000
 /** The first and the longest delay after a timer or send has failed. @limit Entities, with MAX_TIMER_RETRY_MS */
 const TIMER_RETRY_MS = 1_000
 const MAX_TIMER_RETRY_MS = 3_600_000

@@ -1,10 +1,9 @@
 import { Condition } from '../../../node/async/condition.ts'
 import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import type { Kind } from '../kind.ts'
-import type { Refusal, Reply } from '../protocol.ts'
+import { ENTITY_POLL_MS, type Refusal, type Reply } from '../protocol.ts'
 import { type Loads, storeRefusal } from './batches.ts'
 import { type Row, rowOf } from './cache.ts'
-import { ENTITY_POLL_MS } from './timers.ts'
 import { refuseNewer, stateOf } from './transaction.ts'
 
 /** One key and its watchers. */
