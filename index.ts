@@ -91,6 +91,8 @@ export type {
   EntityKind,
   EntityListOptions,
   EntityOptions,
+  EntityRetryOptions,
+  EntityScheduleOptions,
   Self,
 } from './patterns/entity/entity-types.ts'
 export {

@@ -3,7 +3,7 @@ import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
-import { ENTITY_CALL_MS } from '../patterns/entity/protocol.ts'
+import { ENTITY_CALL_MS, READ } from '../patterns/entity/protocol.ts'
 import { isMemberLost, PAGE_MEMBER_WAIT_MS, pagePauseMs } from '../patterns/entity/retry-policy.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
@@ -47,11 +47,12 @@ export class PageEntity<State> implements WebEntity<State> {
     if (!functionId.startsWith(`${this.kind}#`))
       throw new InvalidArgument(`${functionId} is not a function of this entity: write named('${this.kind}#name')`)
     // With one id for all attempts, the call commits once.
-    const { id = randomId(), timeoutMs = ENTITY_CALL_MS, signals } = this.#options
-    const sent = copyValue(args, 'args')
-    const scope = new CallScope(this.#session.scope, new CancelScope(), { signals, timeoutMs }, `calling ${functionId}`)
-    const call = (member: WebPortal): Promise<unknown> => member.call(functionId, { key: this.key, id }, ...sent)
-    return (await scope.translate(this.#repeat(functionId, scope, call))) as Awaited<Result>
+    const { id = randomId() } = this.#options
+    return (await this.#call(functionId, [{ key: this.key, id }, ...copyValue(args, 'args')])) as Awaited<Result>
+  }
+
+  async read(): Promise<State> {
+    return (await this.#call(`${this.kind}#${READ}`, [this.key])) as State
   }
 
   watch(): Subscription<State> {
@@ -80,6 +81,12 @@ export class PageEntity<State> implements WebEntity<State> {
   with(options: WebEntityOptions): WebEntity<State> {
     const layered = layerOptions(this.#options, readOptions('entity.with', options, OPTIONS))
     return new PageEntity(this.#session, this.#directory, this.kind, this.key, layered)
+  }
+
+  async #call(functionId: string, args: readonly unknown[]): Promise<unknown> {
+    const { timeoutMs = ENTITY_CALL_MS, signals } = this.#options
+    const scope = new CallScope(this.#session.scope, new CancelScope(), { signals, timeoutMs }, `calling ${functionId}`)
+    return await scope.translate(this.#repeat(functionId, scope, (member) => member.call(functionId, ...args)))
   }
 
   /** Tries members until one answers. Ends with the scope, or with an error that another attempt would meet too. */

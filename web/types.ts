@@ -135,6 +135,8 @@ export interface WebEntity<State> {
     fn: Named<(self: never, ...args: Args) => Result>,
     ...args: NoInfer<Args>
   ): Promise<Awaited<Result>>
+  /** Returns the committed state, without waiting for a running call. It needs `call KIND#$read`, and throws as {@link run} does. */
+  read(): Promise<State>
   /**
    * Yields the state, and then committed states as it changes. A slow reader skips to the newest. After a reconnect or a
    * change of member, it continues with the current state. Reads reject with the errors of {@link run}.

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { eventText } from '../actor/actor-events.ts'
 import { areaLog } from '../actor/log.ts'
 import { ActorDied, type ActorRef, Cancelled, describeError, RemoteActorError } from '../errors/errors.ts'
+import { placeIn } from '../errors/stack-place.ts'
 import type { CancelScope } from '../scopes/cancel-scope.ts'
 import { PerActor } from '../scopes/per-actor.ts'
 import { notedCause } from './causes.ts'
@@ -154,11 +155,4 @@ function causeInside(error: object): string | object | undefined {
     inner = inner instanceof AggregateError ? inner.errors[0] : (inner as Error).cause
   }
   return undefined
-}
-
-/** The file name and line of the first frame in the program's own code, or else of the first frame. */
-function placeIn(stack: string | undefined): string | undefined {
-  const frames = stack?.split('\n').filter((line) => line.startsWith('    at ') && /:\d+\)?$/.test(line))
-  const frame = frames?.find((line) => !/[\\/]node_modules[\\/]|[( ]node:/.test(line)) ?? frames?.[0]
-  return /([^\\/( ]+:\d+):\d+\)?$/.exec(frame?.slice(-200) ?? '')?.[1]
 }

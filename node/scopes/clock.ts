@@ -19,6 +19,7 @@ export interface Clock {
 export type StartTimer = (ms: number, due: () => void) => NodeJS.Timeout | ClockTimer
 
 let clock: Clock | undefined
+const changeListeners = new Set<() => void>()
 
 let skippedMs = 0
 let skippedUntil = 0
@@ -88,8 +89,17 @@ export function stopTimer(timer: NodeJS.Timeout | ClockTimer | undefined): void 
 /** Installs a fake clock. Returns a function that removes it, or undefined if one is already installed. */
 export function useClock(other: Clock): (() => void) | undefined {
   if (clock !== undefined) return undefined
+  setClock(other)
+  return () => setClock(undefined)
+}
+
+/** Calls back after a fake clock is installed or removed. Returns a function that unsubscribes. */
+export function onClockChange(listener: () => void): () => void {
+  changeListeners.add(listener)
+  return () => void changeListeners.delete(listener)
+}
+
+function setClock(other: Clock | undefined): void {
   clock = other
-  return () => {
-    clock = undefined
-  }
+  for (const listener of changeListeners) listener()
 }

@@ -33,3 +33,31 @@ export const ENTITY_MARK = defineBuiltin({
   args: [['id', option.string(64)]],
   result: returns<boolean | null>(),
 })
+
+/** Names a timer or send in the store. */
+export interface TimerNotice {
+  readonly path: string
+  readonly name: string
+  readonly id: string
+  readonly due: number
+  /** The peer ids of members whose code cannot run it. */
+  readonly passed?: readonly string[]
+}
+
+/** What one member tells another about the timers of a kind. */
+export interface TimerNews {
+  readonly kind: string
+  readonly timers: readonly TimerNotice[]
+  /** Whether the sender has just polled the store for all members. */
+  readonly hasPolled: boolean
+  /** Whether earlier notices were dropped or lost. */
+  readonly hasMissed: boolean
+}
+
+/** Has this member read and run the timers in `{ kind, timers, hasPolled, hasMissed }`. Returns false if it has no store. */
+export const ENTITY_TIMERS = defineBuiltin({
+  name: 'entityTimers',
+  needs: 'membership',
+  args: [['news', unchecked<TimerNews>()]],
+  result: returns<boolean>(),
+})

@@ -14,25 +14,43 @@ export interface Self<State> {
   state: State
   /** The same in each run of one call or timer, and the caller's `id` if it gave one. Use it as an idempotency key. */
   readonly callId: string
+  /** The number of this attempt of a timer or send, from 1. It is always 1 in a call. */
+  readonly attempt: number
+  /** Why the last attempt failed, in a retry and in `otherwise`. Up to 500 characters; undefined before any failure. */
+  readonly lastError: string | undefined
+  /** The current time in milliseconds since 1970. Unlike `Date.now()`, it follows a test's fake clock. */
+  readonly now: number
+  /** In a run of a schedule, the time that it is for. After downtime that is the first time that was missed. */
+  readonly scheduledAt: Date | undefined
   /**
    * Has a function of another entity, or of this one, called after this call has committed. It takes effect exactly once,
-   * usually within a second. Sends have no order, and their results are dropped.
+   * usually within milliseconds. Sends have no order, and their results are dropped.
    *
    * @throws GreenroomError `STORE_MISMATCH` if the target's kind is served from another store
    */
   send<Other, Args extends unknown[]>(to: Entity<Other>, fn: EntityFunction<Other, Args>, ...args: NoInfer<Args>): void
   /**
-   * Has a function of this entity called later, exactly once. If it throws, it is tried again after 1 s to 1 h.
+   * Has a function of this entity called later, and committed once. If it fails, it is tried again after 1 s to 1 h, as
+   * often as `retries` allows.
    *
    * @param name up to 256 bytes; it replaces this entity's timer of that name
-   * @param ms milliseconds from now, up to 100 years. A negative number means at once.
+   * @param when a `Date`, or a delay in milliseconds, up to 100 years from now. A time in the past means at once. A delay
+   * that looks like a timestamp is logged as a warning.
+   * @throws InvalidArgument if `when` is neither
    */
   setTimer<Args extends unknown[]>(
     name: string,
-    ms: number,
+    when: number | Date,
     fn: EntityFunction<State, Args>,
     ...args: NoInfer<Args>
   ): void
+  /**
+   * Returns when a timer of this entity is due, or when its next attempt is. Returns undefined if it is not set, is parked,
+   * or is the one that is running.
+   *
+   * @throws StoreFailed if the store cannot be read
+   */
+  timerDue(name: string): Promise<Date | undefined>
   /** Removes a timer, if it is set. */
   clearTimer(name: string): void
   /** Removes the entity's timers and resets `state` to the initial one, which takes no room. Sends to it remain. */
@@ -49,6 +67,36 @@ export interface EntityOptions<State> {
    */
   // oxlint-disable-next-line typescript/no-explicit-any
   readonly migrations?: readonly ((old: any) => unknown)[]
+  /** By function name, how its timers and sends are retried. Default: for ever, with 30 s for each attempt. */
+  readonly retries?: Readonly<Record<string, EntityRetryOptions<State> | undefined>>
+  /** By function name, the times at which it runs, once in the whole mesh and without arguments. Default: none. */
+  readonly schedules?: Readonly<Record<string, EntityScheduleOptions | undefined>>
+}
+
+/** An entry of an entity's `retries`. It applies to timers, sends and schedules, and not to calls. */
+export interface EntityRetryOptions<State> {
+  /** The number of attempts, the first included. An error, a timeout and a crash each use one. Default: no limit. */
+  readonly attempts?: number
+  /** Milliseconds for each attempt, up to 24 hours. Default: 30,000. */
+  readonly timeoutMs?: number
+  /**
+   * A function of this kind that runs after the last attempt, with the same arguments and `callId`, and commits once.
+   * Default: the work is parked.
+   */
+  readonly otherwise?: EntityFunction<State>
+}
+
+/** An entry of an entity's `schedules`. */
+export interface EntityScheduleOptions {
+  /**
+   * Minute, hour, day, month and weekday, such as `0 3 * * *`, with an optional field for seconds in front. A member with
+   * an invalid pattern fails to start. Required.
+   */
+  readonly cron: string
+  /** An IANA name, such as `Europe/Berlin`. Default: `UTC`. */
+  readonly timeZone?: string
+  /** The key of the entity that runs the function. Default: the function's name. */
+  readonly key?: string
 }
 
 /** Options for an entity's `with`. */

@@ -22,11 +22,8 @@ import type { EntityClient } from './client/client.ts'
 import type { EntityHost } from './host/host.ts'
 import { Kind, KIND, kinds } from './kind.ts'
 import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, READ, WATCH } from './protocol.ts'
+import { retriesOf, schedulesOf } from './timer-options.ts'
 
-const ENTITY_OPTIONS: OptionTypes<EntityOptions<unknown>> = {
-  initial: option.callback,
-  migrations: option.list(option.callback<(old: unknown) => unknown>),
-}
 const timeoutMs = option.milliseconds(0, IDEMPOTENT_MS)
 const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
   timeoutMs,
@@ -66,7 +63,7 @@ export function entity<State>(
   functions: Readonly<Record<string, EntityFunction<State>>>,
   options: EntityOptions<NoInfer<State>>,
 ): EntityKind<State> {
-  const declared = declare(meta, kind, functions, options)
+  const declared = declare(meta, kind, functions, options as EntityOptions<unknown>)
   const module = expose(meta, servedFunctions(declared), kind)
   kinds.set(kind, declared)
   // The methods are not enumerable, because a module is copied to the actors that serve it.
@@ -93,10 +90,16 @@ function declare(meta: Kind['meta'], name: string, functions: object, given: Ent
     if (types.isGeneratorFunction(fn))
       throw new InvalidArgument(`${what} cannot stream: return a value, or use watch()`)
   }
-  const options = readOptions('entity', given ?? {}, ENTITY_OPTIONS)
+  const byName: Kind['functions'] = new Map(Object.entries(functions))
+  const options = readOptions<EntityOptions<unknown>>('entity', given ?? {}, {
+    initial: option.callback,
+    migrations: option.list(option.callback<(old: unknown) => unknown>),
+    retries: retriesOf(byName),
+    schedules: schedulesOf(name, byName),
+  })
   if (options.initial === undefined)
     throw new InvalidArgument(`entity needs the option 'initial', as in { initial: () => ({ cents: 0 }) }`)
-  return new Kind(meta, name, new Map(Object.entries(functions)), options)
+  return new Kind(meta, name, byName, options)
 }
 
 class Handle<State> implements Entity<State> {

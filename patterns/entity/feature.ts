@@ -3,7 +3,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { LazyState, RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
-import { ENTITY_MARK, ENTITY_PROBE, ENTITY_WAITS } from './builtins.ts'
+import { ENTITY_MARK, ENTITY_PROBE, ENTITY_TIMERS, ENTITY_WAITS } from './builtins.ts'
 import type { EntityClient } from './client/client.ts'
 import type { EntityHost } from './host/host.ts'
 import { kinds } from './kind.ts'
@@ -21,6 +21,7 @@ export const entities: Feature = {
     serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => entityHosts.of(runtime)?.waitsOf(path) ?? []),
     serve(ENTITY_PROBE, serveProbe),
     serve(ENTITY_MARK, (runtime: ActorRuntime, peer, id) => entityHosts.of(runtime)?.hasMark(peer, id) ?? null),
+    serve(ENTITY_TIMERS, (runtime: ActorRuntime, peer, news) => entityHosts.of(runtime)?.takeNews(peer, news) ?? false),
   ],
   start: () => ({ afterSync: serveKinds }),
   afterSetup: (runtime) => entityHosts.of(runtime)?.join(),

@@ -26,6 +26,7 @@ import {
 } from '../protocol.ts'
 import { newId, Turn } from '../turn.ts'
 import { Attempts } from './attempts.ts'
+import { CallWindow } from './call-window.ts'
 import { KindMembers } from './kind-members.ts'
 
 type Options = Layered<EntityCallOptions>
@@ -44,6 +45,8 @@ export class EntityClient {
   readonly #runtime: ActorRuntime
   readonly #routers: Routers
   readonly #members = new Map<string, KindMembers>()
+  /** By peer id, for the members that have calls now. */
+  readonly #windows = new Map<string, CallWindow>()
   /** By kind, the time up to which its store is known to have purged. It is in the future only after a wrong clock. */
   readonly #purged = new Map<string, number>()
 
@@ -85,13 +88,21 @@ export class EntityClient {
         const idExpires = options.id === undefined ? (parent?.of.lastRun ?? 0) : expires - timeoutMs + IDEMPOTENT_MS
         const withId = id === undefined ? null : ([id, Math.max(expires, Math.ceil(idExpires))] as const)
         const envelope: Envelope = [key, callId, round, expires, isRepeat, withId, chain]
+        const window = this.#windowOf(member)
+        const held = window.acquire(path, functionId, parent !== undefined, scope)
+        if (held !== undefined) await held
         let reply: Reply
         try {
+          // The member may have drained or fallen silent meanwhile.
+          if (held !== undefined && attempts.nextNow() !== member) continue
           reply = await this.#send(members, member, functionId, [envelope, ...args], scope)
         } catch (error) {
           attempts.failed(member, error)
           isRepeat ||= !wasRefused(error)
           continue
+        } finally {
+          window.release(path)
+          if (window.isIdle) this.#windows.delete(member.record.peerId)
         }
         if (isAnswer(reply)) return reply[0]
         if (reply?.code === 'SPENT') {
@@ -189,6 +200,11 @@ export class EntityClient {
     } finally {
       scope.close()
     }
+  }
+
+  #windowOf({ record: { peerId } }: Member): CallWindow {
+    if (!this.#windows.has(peerId)) this.#windows.set(peerId, new CallWindow())
+    return this.#windows.get(peerId)!
   }
 
   async #read(kind: string, key: string, scope: CallScope): Promise<unknown> {

@@ -51,7 +51,7 @@ class Pending {
   readonly sends: StoredTimer[] = []
   /** By name; undefined deletes it. */
   readonly timers = new Map<string, StoredTimer | undefined>()
-  /** A timer's function waits for the commits before it, so there is at most one. */
+  /** The first of the sends that share this commit. The row's revision fences the others. */
   fired: StoreWrite['fired']
   clearsTimers = false
   isChanged = false
@@ -73,11 +73,15 @@ class Pending {
     for (const [name, timer] of this.timers)
       if (timer === undefined) deleteTimers.push(name)
       else setTimers.push(timer)
-    // A random revision never returns, as a counter would after a delete or a restore.
-    const rev = !isChanged ? base : state === undefined ? 0 : 1 + Math.floor(Math.random() * 2 ** 52)
+    const rev = !isChanged ? base : state === undefined ? 0 : newRevision()
     const bytes = isChanged && state !== undefined ? toBytes(state) : undefined
     return { path, base, rev, version, state: bytes, receipts, clearsTimers, deleteTimers, setTimers, fired }
   }
+}
+
+/** A random revision never returns, as a counter would after a delete or a restore. */
+export function newRevision(): number {
+  return 1 + Math.floor(Math.random() * 2 ** 52)
 }
 
 interface CommitListener {
@@ -181,21 +185,22 @@ export class Commits {
   }
 }
 
-/** One request at a time loads all keys that have waited. */
-export class Loads {
-  readonly #store: Store
-  readonly #waiting: [StoreRequest, PromiseWithResolvers<StoreResult>][] = []
+/** One request at a time takes all questions that have waited. */
+export class Batcher<Question, Answer> {
+  readonly #request: (questions: Question[]) => Promise<Answer[]>
+  readonly #waiting: [Question, PromiseWithResolvers<Answer>][] = []
   #isRunning = false
 
-  constructor(store: Store) {
-    this.#store = store
+  /** @param request answers at least the first question */
+  constructor(request: (questions: Question[]) => Promise<Answer[]>) {
+    this.#request = request
   }
 
-  load(request: StoreRequest): Promise<StoreResult> {
-    const loaded = Promise.withResolvers<StoreResult>()
-    this.#waiting.push([request, loaded])
+  ask(question: Question): Promise<Answer> {
+    const answer = Promise.withResolvers<Answer>()
+    this.#waiting.push([question, answer])
     if (!this.#isRunning) void this.#run()
-    return loaded.promise
+    return answer.promise
   }
 
   async #run(): Promise<void> {
@@ -203,18 +208,37 @@ export class Loads {
     for (await nextTurn(); this.#waiting.length > 0;) {
       const batch = this.#waiting.splice(0, MAX_BATCH_KEYS)
       try {
-        const results = await this.#store.load(batch.map(([request]) => request))
-        if (results.length === 0)
-          throw new StoreFailed(`the store ${this.#store.location} loads nothing: correct its load()`)
-        // A store may answer only the first ones. The others keep their order.
-        this.#waiting.unshift(...batch.splice(results.length))
-        for (const [index, [, loaded]] of batch.entries()) loaded.resolve(results[index]!)
+        const answers = await this.#request(batch.map(([question]) => question))
+        // The unanswered ones keep their order.
+        this.#waiting.unshift(...batch.splice(answers.length))
+        for (const [index, [, answer]] of batch.entries()) answer.resolve(answers[index]!)
       } catch (error) {
         // The others would only wait for the same failure.
-        for (const [, loaded] of [...batch, ...this.#waiting.splice(0)]) loaded.reject(error)
+        for (const [, answer] of [...batch, ...this.#waiting.splice(0)]) answer.reject(error)
       }
     }
     this.#isRunning = false
+  }
+}
+
+/** Loads all keys that have waited with one request. */
+export class Loads {
+  readonly #batcher: Batcher<StoreRequest, StoreResult>
+
+  constructor(store: Store) {
+    this.#batcher = new Batcher(async (requests) => {
+      const results = await store.load(requests)
+      if (results.length === 0) throw new StoreFailed(`the store ${store.location} loads nothing: correct its load()`)
+      return results
+    })
+  }
+
+  load(request: StoreRequest): Promise<StoreResult> {
+    return this.#batcher.ask(request)
+  }
+
+  async loadTimer({ path, name }: Pick<StoredTimer, 'path' | 'name'>): Promise<StoredTimer | undefined> {
+    return (await this.load({ path, timer: name, skipsState: true })).timer
   }
 }
 

@@ -16,6 +16,6 @@ export interface Call extends TurnCall {
   readonly idReceipt?: Receipt | undefined
   /** Whether an earlier attempt of its round may have committed, or still may. */
   readonly isRepeat?: boolean
-  /** Set for a timer or send, whose function and arguments come from the store. */
-  readonly timer?: TimerEntry
+  /** Set for a timer or send. */
+  readonly timer?: TimerEntry | undefined
 }

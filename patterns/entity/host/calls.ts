@@ -1,20 +1,17 @@
 // Runs the calls of one member. docs/internals/commit-once.md explains why each commits at most once.
 import { pause } from '../../../node/async/wait-at-most.ts'
-import { NotExposed } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
-import { wallTime } from '../../../node/scopes/clock.ts'
 import type { Kind } from '../kind.ts'
 import type { Refusal, Reply } from '../protocol.ts'
-import { fromBytes, pack, unpack } from '../store/format.ts'
-import type { Store, StoredTimer, StoreResult, StoreWrite, TimerEntry } from '../store/store.ts'
+import type { Store, StoreResult, StoreWrite } from '../store/store.ts'
 import { Activation, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, rowOf } from './cache.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
-import { receiptsToWrite, replyFromReceipts, SPENT } from './receipts.ts'
-import { refuseNewer, stateOf } from './transaction.ts'
+import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
+import { refuseNewer, type TransactionHost } from './transaction.ts'
 
-interface Outcome {
+export interface Outcome {
   readonly reply?: Reply | undefined
   readonly failure?: { readonly error: unknown } | undefined
   /** The store's answer, which the caller must wait for. A refusal replaces the reply or the failure. */
@@ -40,14 +37,16 @@ export class Calls {
   readonly loads: Loads
   readonly commits: Commits
   readonly #options: CallsOptions
+  readonly #host: TransactionHost
 
   constructor(options: CallsOptions) {
     this.#options = options
     this.loads = new Loads(options.store)
+    this.#host = { checkTarget: options.checkTarget, loadTimer: (timer) => this.loads.loadTimer(timer) }
     this.commits = new Commits(options.store, { committed: options.committed, release: (one) => this.#release(one) })
   }
 
-  /** Resolves when the outcome is durable. A timer that is no longer due gets `SPENT`. @throws what the function threw */
+  /** Resolves when the outcome is durable. @throws what the function threw */
   async serve(call: Call): Promise<Reply> {
     const scope = currentScope()
     const activation = this.#activate(call.path)
@@ -66,6 +65,17 @@ export class Calls {
       }
       if (outcome.failure !== undefined) throw outcome.failure.error
       return outcome.reply!
+    } finally {
+      this.#release(activation)
+    }
+  }
+
+  /** Holds a key's lock while timers use it. */
+  async hold(path: string, use: (activation: Activation) => Promise<void>): Promise<void> {
+    const activation = this.#activate(path)
+    try {
+      await activation.lock.acquire(currentScope())
+      await use(activation).finally(() => activation.lock.release())
     } finally {
       this.#release(activation)
     }
@@ -92,22 +102,26 @@ export class Calls {
       })
   }
 
-  /** Runs a call that holds its key's lock, and queues its commit. A synchronous function on a known row awaits nothing. */
-  async #takeTurn(activation: Activation, asked: Call, scope: CancelScope): Promise<Outcome> {
-    if (activation.settled !== undefined && needsDurableState(asked)) await untilCancelled(scope, activation.settled)
+  /** Runs a call that holds its key's lock, and queues its commit. */
+  async #takeTurn(activation: Activation, call: Call, scope: CancelScope): Promise<Outcome> {
+    if (activation.settled !== undefined && needsDurableState(call)) await untilCancelled(scope, activation.settled)
 
-    const needsLoad = activation.row === undefined || needsLookUp(asked)
-    const call = needsLoad ? await this.#load(activation, asked, scope) : asked
-    if (isReply(call)) return { reply: call }
+    const needsLoad = activation.row === undefined || needsLookUp(call)
+    const reply = needsLoad ? await this.#load(activation, call, scope) : undefined
+    if (reply !== undefined) return { reply }
     scope.throwIfCancelled()
 
-    const refusal = refuseNewerRow(activation, call)
+    const refusal = refuseNewerRow(activation, call.kind)
     if (refusal !== undefined) return { reply: refusal }
+    return await this.runFunction(activation, call, scope)
+  }
 
+  /** Runs a function on the loaded row of a key that is held, and queues its commit. @throws Cancelled */
+  async runFunction(activation: Activation, call: Call, scope: CancelScope): Promise<Outcome> {
     const run = new FunctionRun(activation, call, scope)
     try {
-      const returned = run.start(this.#options.checkTarget)
-      const value = isThenable(returned) ? await returned : returned
+      const returned = run.start(this.#host)
+      const value = isThenable(returned) ? await run.untilReturned(returned) : returned
       // A function that blocks past its deadline gives the timer no chance.
       if (run.isPastDeadline) await pause(1, { scopes: [scope] })
       run.succeed(value)
@@ -126,8 +140,8 @@ export class Calls {
     return { reply, failure, settled }
   }
 
-  /** Brings the activation's row up to date. Returns the call to run, or its reply if it must not run. */
-  async #load(activation: Activation, call: Call, scope: CancelScope): Promise<Call | Reply> {
+  /** Brings the activation's row up to date. Returns the call's reply if it must not run. */
+  async #load(activation: Activation, call: Call, scope: CancelScope): Promise<Reply | undefined> {
     const known = activation.row
     const knownRev = known?.state === undefined ? undefined : known.rev
     let found: Found
@@ -139,36 +153,17 @@ export class Calls {
     }
     const [ofRound, loaded] = found
     activation.row = loaded.rev === knownRev ? known! : rowOf(loaded)
-
-    const reply = replyFromReceipts(call, loaded, ofRound)
-    if (reply !== undefined) return reply
-    if (call.timer === undefined) return call
-
-    if (!isStillDue(call.timer, loaded.timer)) return SPENT
-    const timerCall = withStoredFunction(call, loaded.timer!)
-    if (activation.row.state !== undefined) return timerCall
-
-    // An absent row has no revision, and so could not keep a second member from firing the same send.
-    const refusal = await untilCancelled(scope, this.#createRow(activation, call.kind))
-    if (refusal !== undefined) return refusal
-    return await this.#load(activation, call, scope)
+    return replyFromReceipts(call, loaded, ofRound)
   }
 
-  /** Asks the store for a call's row, and for the receipts or the timer that decide whether it runs. */
-  #read({ path, receipt, idReceipt, isRepeat, timer }: Call, knownRev: number | undefined): Promise<Found> {
+  /** Asks the store for a call's row, and for the receipts that decide whether it runs. */
+  #read({ path, receipt, idReceipt, isRepeat }: Call, knownRev: number | undefined): Promise<Found> {
     const roundId = isRepeat === true ? receipt!.id : undefined
     const needsTwoReceipts = idReceipt !== undefined && roundId !== undefined
     const ofRound = needsTwoReceipts ? this.loads.load({ path, id: roundId, knownRev }) : undefined
     // The row comes from the later load, so that it is not older than a receipt that was not found.
-    const loaded = this.loads.load({ path, id: idReceipt?.id ?? roundId, timer: timer?.name, knownRev })
+    const loaded = this.loads.load({ path, id: idReceipt?.id ?? roundId, knownRev })
     return Promise.all([ofRound, loaded])
-  }
-
-  /** Commits the initial state. */
-  #createRow(activation: Activation, kind: Kind): Promise<Refusal | undefined> {
-    const state = pack(stateOf(kind, activation.row!), 'state')
-    const changes = { state, version: kind.migrations.length, clearsTimers: false, timers: [], sends: [] }
-    return this.commits.add(activation, changes, [])
   }
 
   #activate(path: string): Activation {
@@ -189,9 +184,9 @@ export class Calls {
   }
 }
 
-/** Whether the store may hold a receipt for the call, or holds its timer. */
-function needsLookUp({ isRepeat, idReceipt, timer }: Call): boolean {
-  return isRepeat === true || idReceipt !== undefined || timer !== undefined
+/** Whether the store may hold a receipt for the call. */
+function needsLookUp({ isRepeat, idReceipt }: Call): boolean {
+  return isRepeat === true || idReceipt !== undefined
 }
 
 /** A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes. */
@@ -200,27 +195,11 @@ function needsDurableState(call: Call): boolean {
 }
 
 /** Refuses a row that newer code has migrated. */
-function refuseNewerRow(activation: Activation, { kind, path }: Call): Refusal | undefined {
-  const refusal = refuseNewer(kind, path, activation.row!.version)
+export function refuseNewerRow(activation: Activation, kind: Kind): Refusal | undefined {
+  const refusal = refuseNewer(kind, activation.path, activation.row!.version)
   // The row may be deleted or restored meanwhile, so the next call loads it again. A running commit still needs it.
   if (refusal !== undefined && activation.settled === undefined) activation.row = undefined
   return refusal
-}
-
-/** False if the timer has fired since the poll, or was cleared, set again or postponed. */
-function isStillDue(polled: TimerEntry, stored: StoredTimer | undefined): boolean {
-  return stored?.id === polled.id && stored.due <= wallTime()
-}
-
-/** Gives a timer's call its function and arguments. @throws NotExposed */
-function withStoredFunction(call: Call, { body }: StoredTimer): Call {
-  const [name, args] = unpack(fromBytes(body)) as [string, unknown[]]
-  if (call.kind.functions.has(name)) return { ...call, name, args }
-  throw new NotExposed(name, `'${call.kind.name}' has no function '${name}': give it one, or clear the timer`)
-}
-
-function isReply(value: Call | Reply): value is Reply {
-  return !('path' in value)
 }
 
 function isAsync(fn: object): boolean {

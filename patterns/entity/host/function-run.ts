@@ -1,7 +1,8 @@
+import { areaLog } from '../../../node/actor/log.ts'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../../../node/scopes/cancellation-errors.ts'
-import { now } from '../../../node/scopes/clock.ts'
+import { now, startTimer, stopTimer } from '../../../node/scopes/clock.ts'
 import type { Refusal, Reply } from '../protocol.ts'
 import { pack, toBytes } from '../store/format.ts'
 import { Turn } from '../turn.ts'
@@ -9,7 +10,11 @@ import type { Activation } from './batches.ts'
 import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
 import { storesResult } from './receipts.ts'
-import { type Changes, checkSize, Transaction } from './transaction.ts'
+import { type Changes, checkSize, Transaction, type TransactionHost } from './transaction.ts'
+
+/** How long the function of a cancelled timer, and of a cancelled call, keeps its key. It is then abandoned. @limit Entities, with ABANDON_CALL_MS */
+const ABANDON_TIMER_MS = 1_000
+const ABANDON_CALL_MS = 30_000
 
 /** Runs a call's function on the loaded row, and records what it returned and changed. It writes nothing. */
 export class FunctionRun {
@@ -44,11 +49,33 @@ export class FunctionRun {
     return now() >= this.#turn.deadline
   }
 
-  /** Calls the function. Returns its value, which may be a promise. @param checkTarget throws if sends cannot reach a kind */
-  start(checkTarget: (kind: string) => void): unknown {
-    const { kind, key, name, args } = this.call
-    this.#self = new Transaction(kind, key, this.row, this.#turn, checkTarget)
+  /** Calls the function. Returns its value, which may be a promise. */
+  start(host: TransactionHost): unknown {
+    const { kind, name, args } = this.call
+    this.#self = new Transaction(this.call, this.row, this.#turn, host)
     return this.#turn.run(kind.functions.get(name)!, this.#self, ...args)
+  }
+
+  /** Waits for an async function. One that ignores a cancel cannot commit, and must not hold its key for ever. */
+  async untilReturned(returned: PromiseLike<unknown>): Promise<unknown> {
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>()
+    const scope = this.#scope
+    let timer: ReturnType<typeof startTimer> | undefined
+    const unlink = scope.onCancel((reason) => {
+      timer = startTimer(this.call.timer === undefined ? ABANDON_CALL_MS : ABANDON_TIMER_MS, () => {
+        scope.run(warnOfAbandoning, this.call)
+        reject(reason)
+      })
+      // It must not keep a stopped actor's process alive.
+      if ('unref' in timer) timer.unref()
+    })
+    returned.then(resolve, reject)
+    try {
+      return await promise
+    } finally {
+      unlink()
+      stopTimer(timer)
+    }
   }
 
   /** Records the value and the changes. Records nothing if it throws: after a cancel, or if they cannot be stored. */
@@ -79,6 +106,12 @@ export class FunctionRun {
     turn.close()
     this.#activation.turn = undefined
   }
+}
+
+function warnOfAbandoning({ name, kind, key }: Call): void {
+  areaLog('store').warn(
+    `${name} of ${kind.name} ${JSON.stringify(key)} has ignored its cancel, and may still be running, but cannot commit: pass currentSignal() to what it waits for`,
+  )
 }
 
 function encodeResult({ name }: Call, value: unknown): Uint8Array {

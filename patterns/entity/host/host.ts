@@ -1,6 +1,6 @@
 import { MAX_GROUPS } from '../../../discovery/records/metadata.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
-import type { Store, StoredRow, TimerEntry } from '../store/store.ts'
+import type { Store, StoredRow } from '../store/store.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../../node/errors/errors.ts'
@@ -9,7 +9,7 @@ import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { EntityStats } from '../../../telemetry/entity-stats.ts'
 import type { EntityClient } from '../client/client.ts'
 import type { EntityListOptions } from '../entity-types.ts'
-import { groupOf, type Kind, kinds } from '../kind.ts'
+import { groupOf, type Kind } from '../kind.ts'
 import { checkEnvelope, IDEMPOTENT_MS, isAnswer, MAX_ENTITY_ID_BYTES, type Refusal, type Reply } from '../protocol.ts'
 import { hasStore, storeGroupOf, storeIdOf } from '../store-group.ts'
 import { storeRefusal } from './batches.ts'
@@ -21,13 +21,15 @@ import { KindCounts } from './kind-counts.ts'
 import { listPage } from './list-page.ts'
 import { hasMark } from './marks.ts'
 import { MemberStore } from './member-store.ts'
-import { Timers } from './timers.ts'
+import { readNews } from './timers/notices.ts'
+import type { Scheduler } from './timers/scheduler.ts'
+import { Timers } from './timers/timers.ts'
 import { refuseNewer, stateOf } from './transaction.ts'
 import { Watches } from './watches.ts'
 
 /** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
-/** A stopping member's wait for its last commit. */
+/** A stopping member's wait for its last commit, and for the records of its last attempts. */
 const LAST_COMMIT_MS = 500
 
 interface Served {
@@ -47,29 +49,38 @@ export class EntityHost {
   readonly #served: ReadonlyMap<string, Served>
   readonly #calls: Calls
   readonly #timers: Timers
+  readonly #schedulers: readonly Scheduler[]
   readonly #watches: Watches
   readonly #failing: FailingTimers
 
-  /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store */
+  /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store or a schedule is invalid */
   static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<EntityHost> {
     const urls = served.map(({ meta }) => meta.url)
-    return new EntityHost(runtime, served, client, await MemberStore.open(runtime, urls))
+    const schedulers = await schedulersOf(served)
+    return new EntityHost(runtime, served, client, schedulers, await MemberStore.open(runtime, urls))
   }
 
-  private constructor(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient, memberStore: MemberStore) {
+  private constructor(
+    runtime: ActorRuntime,
+    served: readonly Kind[],
+    client: EntityClient,
+    schedulers: readonly Scheduler[],
+    memberStore: MemberStore,
+  ) {
     const { store } = memberStore
     this.#runtime = runtime
     this.#client = client
     this.#memberStore = memberStore
     this.#store = store
+    this.#schedulers = schedulers
     this.#served = new Map(
       served.map(({ name }) => [name, { counts: new KindCounts(), members: '', mismatch: undefined }]),
     )
     this.#calls = new Calls({
       store,
-      committed: ({ path, base, rev, setTimers }) => {
-        if (rev !== base) this.#watches.refresh(path)
-        if (setTimers.length > 0) this.#timers.offer(setTimers)
+      committed: (write) => {
+        if (write.rev !== write.base) this.#watches.refresh(write.path)
+        this.#timers.followCommit(write)
       },
       checkTarget: (kind) => this.#requireSameStore(kind),
       findCycle: async (call) => await findCycle(client, call),
@@ -80,12 +91,13 @@ export class EntityHost {
       runtime,
       client,
       store,
-      kinds: () =>
-        runtime.drain.hasBegun ? [] : [...this.#served].flatMap(([name, one]) => (one.mismatch ? [] : name)),
-      fire: async (timer) => await this.#fire(timer),
+      calls: this.#calls,
+      kinds: () => [...this.#served.keys()].filter((name) => this.#served.get(name)!.mismatch === undefined),
+      countsOf: (kind) => this.#served.get(kind)!.counts,
+      receiptTime: () => memberStore.purger.now(),
     })
     runtime.atEnd(async () => {
-      await waitAtMost(LAST_COMMIT_MS, this.#calls.commits.idle())
+      await waitAtMost(LAST_COMMIT_MS, Promise.all([this.#calls.commits.idle(), this.#timers.idle()]))
       await store[Symbol.asyncDispose]()
     })
   }
@@ -96,7 +108,7 @@ export class EntityHost {
 
   /** Lets callers find this member. @throws GreenroomError `STORE_MISMATCH`, or LimitExceeded */
   join(): void {
-    const { discovery, drain, actor } = this.#runtime
+    const { discovery, drain, actor, scope } = this.#runtime
     const names = [...this.#served.keys()]
     for (const name of names) this.#requireSameStore(name)
     const groups = names.map(groupOf)
@@ -116,6 +128,7 @@ export class EntityHost {
       },
     })
     this.#timers.start()
+    for (const scheduler of this.#schedulers) scheduler.start({ scope, store: this.#store, timers: this.#timers })
   }
 
   /** Serves a call that its caller has routed here. */
@@ -194,17 +207,23 @@ export class EntityHost {
     )
   }
 
+  /** Serves `entityTimers`. @throws StoreFailed, or InvalidArgument if the news are malformed */
+  async takeNews(peer: string, news: unknown): Promise<true> {
+    await untilCancelled(currentScope(), this.#timers.receive(peer, readNews(news)))
+    return true
+  }
+
   waitsOf(path: string): string[] {
     return [...new Set(this.#calls.active.get(path)?.turn?.waits)]
   }
 
   async vitals(): Promise<{ entities: EntityStats[] }> {
-    const failing = (await this.#failing.read()).filter((timer) => this.#timers.isOwn(timer))
+    const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
     const storeWarnings = this.#memberStore.warnings()
     const entities = [...this.#served].map(([kind, { counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
       const timers = failing.filter(({ path }) => isOfKind(path))
-      const { succeeded, failed, repeated, timersFired } = counts
+      const { succeeded, failed, repeated, timersFired, timersFailed } = counts
       const storeProblem = this.#memberStore.problem ?? mismatch?.message
       return {
         kind,
@@ -216,23 +235,16 @@ export class EntityHost {
         failed,
         repeated,
         timersFired,
+        timersFailed,
+        ...this.#timers.stats(kind),
+        schedules: this.#schedulers
+          .filter((one) => one.kind === kind)
+          .map(({ schedule, next }) => ({ ...schedule, next })),
         ...failureStats(timers),
         hotKeys: counts.hotKeys(),
       }
     })
     return { entities }
-  }
-
-  async #fire(timer: TimerEntry): Promise<Reply> {
-    const { path, id } = timer
-    const { kind, key } = splitPath(path)
-    const { counts } = this.#served.get(kind)!
-    const lastRun = this.#memberStore.purger.now() + IDEMPOTENT_MS
-    counts.called(key)
-    const call = { kind: kinds.get(kind)!, key, path, name: '', args: [], callId: id, lastRun, chain: [], timer }
-    const reply = await this.#calls.serve(call)
-    if (isAnswer(reply)) counts.timersFired += 1
-    return reply
   }
 
   #followMembers(): void {
@@ -288,4 +300,11 @@ export class EntityHost {
       "give all members the same 'store' or GREENROOM_STORE, which across hosts is a PostgreSQL. 'greenroom entities export' and 'import' move the data"
     )
   }
+}
+
+/** Only a member with schedules loads the cron library. */
+async function schedulersOf(served: readonly Kind[]): Promise<Scheduler[]> {
+  if (served.every(({ schedules }) => schedules.length === 0)) return []
+  const { Scheduler } = await import('./timers/scheduler.ts')
+  return served.flatMap(({ name, schedules }) => schedules.map((schedule) => new Scheduler(name, schedule)))
 }

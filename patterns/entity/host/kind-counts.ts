@@ -11,6 +11,7 @@ export class KindCounts {
   failed = 0
   repeated = 0
   timersFired = 0
+  timersFailed = 0
   #keys = new Map<string, number>()
   #since = performance.now()
   #before = { keys: new Map<string, number>(), since: this.#since }

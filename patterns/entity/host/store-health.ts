@@ -19,6 +19,7 @@ const PURPOSES = {
   due: 'look for due timers',
   failing: 'list failing timers',
   postpone: "record a timer's failure",
+  swapTimers: "record a timer's attempt",
   list: 'list entities',
   purge: 'purge old receipts',
 } as const
@@ -62,6 +63,8 @@ export class StoreHealth {
       purge: (before) => this.#watch('purge', () => store.purge(before)),
       [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
     }
+    if (store.swapTimers !== undefined)
+      this.store.swapTimers = (swaps, mustSync) => this.#watch('swapTimers', () => store.swapTimers!(swaps, mustSync))
   }
 
   warnings(): string[] {

@@ -8,24 +8,31 @@ import {
   toBytes,
   unpack,
 } from '../store/format.ts'
-import type { StoredTimer, StoreWrite } from '../store/store.ts'
+import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
+import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
 import { InvalidArgument, LimitExceeded } from '../../../node/errors/errors.ts'
-import * as option from '../../../node/input/option-types.ts'
 import { showGiven } from '../../../node/input/read-options.ts'
+import { untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../../node/scopes/clock.ts'
 import type { Entity, Self } from '../entity-types.ts'
 import { type Kind, KIND } from '../kind.ts'
 import { MAX_ENTITY_ID_BYTES, type Refusal } from '../protocol.ts'
 import { newId, type Turn } from '../turn.ts'
 import type { Row } from './cache.ts'
+import type { Call } from './call.ts'
+import { dueTime } from './due-time.ts'
 
 /** Timers and sends that one call sets. @limit Entities */
 const MAX_CALL_TIMERS = 10_000
 /** The encoded arguments of all of them. @limit Entities */
 const MAX_CALL_TIMER_BYTES = 16 * 1024 * 1024
-const CENTURY_MS = 36_525 * 24 * 60 * 60 * 1_000
 
-const delayType = option.number('milliseconds, up to 100 years', (ms) => ms <= CENTURY_MS)
+/** What a transaction needs of its member. */
+export interface TransactionHost {
+  /** Throws if sends cannot reach a kind. */
+  checkTarget(kind: string): void
+  loadTimer(timer: Pick<TimerEntry, 'path' | 'name'>): Promise<TimerEntry | undefined>
+}
 
 /** What one call has changed. */
 export interface Changes {
@@ -45,10 +52,13 @@ export interface Changes {
 export class Transaction implements Self<unknown> {
   readonly key: string
   readonly callId: string
+  readonly attempt: number
+  readonly lastError: string | undefined
   state: unknown
+  readonly #fired: TimerEntry | undefined
   readonly #kind: Kind
   readonly #turn: Turn
-  readonly #checkTarget: (kind: string) => void
+  readonly #host: TransactionHost
   /** The state that needs no write, and whether there is a row for it. */
   #before: string
   #hasRow: boolean
@@ -58,13 +68,15 @@ export class Transaction implements Self<unknown> {
   #count = 0
   #bytes = 0
 
-  /** @param checkTarget throws if sends cannot reach a kind */
-  constructor(kind: Kind, key: string, row: Row, turn: Turn, checkTarget: (kind: string) => void) {
+  constructor({ kind, key, timer }: Call, row: Row, turn: Turn, host: TransactionHost) {
     this.key = key
     this.callId = turn.of.callId
+    this.attempt = (timer?.attempts ?? 0) + 1
+    this.lastError = (timer && lastErrorOf(timer)) || undefined
+    this.#fired = timer
     this.#kind = kind
     this.#turn = turn
-    this.#checkTarget = checkTarget
+    this.#host = host
     this.#hasRow = row.state !== undefined
     // A call that only reads does not store a migration, so that older code can still open the row.
     this.#before =
@@ -72,20 +84,35 @@ export class Transaction implements Self<unknown> {
     this.state = unpack(this.#before)
   }
 
+  get now(): number {
+    return Math.floor(wallTime())
+  }
+
+  get scheduledAt(): Date | undefined {
+    const time = this.#fired && scheduledTimeOf(this.#fired)
+    return time === undefined ? undefined : new Date(time)
+  }
+
   send(to: Entity<never>, fn: unknown, ...args: unknown[]): void {
     const kind = (to as { [KIND]?: Kind } | undefined)?.[KIND]
     if (kind === undefined) throw new InvalidArgument(`send takes the result of get(key) first, got ${showGiven(to)}`)
-    this.#checkTarget(kind.name)
-    const timer = this.#schedule(pathOf(kind.name, to.key), undefined, 0, [kind.nameOf(fn), args])
+    this.#host.checkTarget(kind.name)
+    const timer = this.#schedule(pathOf(kind.name, to.key), undefined, this.now, [kind.nameOf(fn), args])
     this.#sends ??= []
     this.#sends.push(timer)
   }
 
-  setTimer(name: string, ms: number, fn: unknown, ...args: unknown[]): void {
-    const delay = Math.max(0, delayType(ms, "a timer's delay"))
-    const timer = this.#schedule(this.#turn.of.path, timerName(name), delay, [this.#kind.nameOf(fn), args])
+  setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
+    const due = dueTime(when, this.#kind, this.#turn.of.name)
+    const timer = this.#schedule(this.#turn.of.path, timerName(name), due, [this.#kind.nameOf(fn), args])
     this.#timers ??= new Map()
     this.#timers.set(timer.name, timer)
+  }
+
+  async timerDue(name: string): Promise<Date | undefined> {
+    this.#checkOpen()
+    const timer = await this.#findTimer(timerName(name))
+    return timer === undefined || isParked(timer) ? undefined : new Date(timer.due)
   }
 
   clearTimer(name: string): void {
@@ -130,7 +157,15 @@ export class Transaction implements Self<unknown> {
     }
   }
 
-  #schedule(path: string, name: string | undefined, ms: number, call: [string, unknown[]]): StoredTimer {
+  async #findTimer(name: string): Promise<TimerEntry | undefined> {
+    if (this.#timers?.has(name) === true) return this.#timers.get(name)
+    if (!this.#hasRow || name === this.#fired?.name) return undefined
+    const turn = this.#turn
+    if (turn.isDurable !== undefined) await untilCancelled(turn, turn.isDurable)
+    return await untilCancelled(turn, this.#host.loadTimer({ path: turn.of.path, name }))
+  }
+
+  #schedule(path: string, name: string | undefined, due: number, call: [string, unknown[]]): StoredTimer {
     this.#checkOpen()
     const body = checkSize(pack(call, 'args'), `the arguments for ${call[0]}`, 'pass a key to them instead')
     this.#count += 1
@@ -140,7 +175,6 @@ export class Transaction implements Self<unknown> {
     if (this.#bytes > MAX_CALL_TIMER_BYTES)
       throw new LimitExceeded('MAX_CALL_TIMER_BYTES', `a call's timers and sends have ${this.#bytes} bytes: split it`)
     const id = newId()
-    const due = Math.floor(wallTime()) + Math.ceil(ms)
     return { path, name: name ?? SEND_PREFIX + id, id, due, attempts: 0, error: '', body: toBytes(body) }
   }
 

@@ -1,0 +1,20 @@
+const FOREIGN = /[\\/]node_modules[\\/]|[( ]node:/
+
+/** The file name and line of the first frame in the program's own code. */
+export function placeInProgram(stack: string | undefined): string | undefined {
+  return placeOf(framesOf(stack).find((frame) => !FOREIGN.test(frame)))
+}
+
+/** The same, or else those of the first frame. */
+export function placeIn(stack: string | undefined): string | undefined {
+  return placeInProgram(stack) ?? placeOf(framesOf(stack)[0])
+}
+
+function framesOf(stack: string | undefined): string[] {
+  if (typeof stack !== 'string') return []
+  return stack.split('\n').filter((line) => line.startsWith('    at ') && /:\d+\)?$/.test(line))
+}
+
+function placeOf(frame: string | undefined): string | undefined {
+  return /([^\\/( ]+:\d+):\d+\)?$/.exec(frame?.slice(-200) ?? '')?.[1]
+}
