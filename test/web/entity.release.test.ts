@@ -122,12 +122,13 @@ describe.skipIf(!hasChromium)('entities in a page (needs chromium)', () => {
         const counts = [await cart.run(add, 'tea'), await once.run(add, 'pot'), await once.run(add, 'pot')]
         const thrown = await cart.run(add, 'coffee').catch(({ name, cause }: Error) => [name, String(cause)])
         const many = await Promise.all(Array.from({ length: 200 }, () => mesh.entity('cart', 'many').run(add, 'cup')))
-        return { counts, thrown, many: new Set(many).size }
+        return { counts, thrown, many: new Set(many).size, read: (await cart.read()).items }
       })
       expect(outcome).toEqual({
         counts: [1, 2, 2],
         thrown: ['RemoteActorError', 'RangeError: we have no coffee'],
         many: 200,
+        read: ['tea', 'pot'],
       })
       const listed = await page.evaluate(async () => {
         const [member] = await mesh.actors()

@@ -7,7 +7,7 @@ import type { Call, Receipt } from './call.ts'
 /** The result in an empty receipt, which only closes its round. */
 const NO_BYTES = new Uint8Array()
 
-export const SPENT: Refusal = { code: 'SPENT', message: 'an earlier attempt has ended without a change' }
+const SPENT: Refusal = { code: 'SPENT', message: 'an earlier attempt has ended without a change' }
 
 /** Whether a call that has succeeded must store its result. One that changes nothing can run again, unless it has an id. */
 export function storesResult({ receipt, idReceipt }: Call, hasChanges: boolean): boolean {

@@ -1,11 +1,15 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { groupMembers, invite, issueGrant, readVitals, waitForActor } from '../../../index.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { entityHosts } from '../../../patterns/entity/feature.ts'
+import { pack, toBytes } from '../../../patterns/entity/store/format.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { refusalOf } from '../../features/grants/support/members.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { jamLater, tills } from '../../telemetry/fixtures/tills.ts'
 import { gate, holding, RING, sides } from './fixtures/ring.ts'
+import { add, boxes, countOf, inBox } from './support.ts'
 
 expectNothingLeft()
 
@@ -144,4 +148,36 @@ test("a guest needs the right logs for a timer's error, although its gateway has
     await mesh.startActor('guest', { join: await mesh.act(() => invite('bank', { can })) })
   expect(await tillsSeenBy(await startGuest(['see']))).toMatchObject(failingWith("needs the right 'logs'"))
   expect(await tillsSeenBy(await startGuest(['see', 'logs']))).toMatchObject(failingWith('card 4111'))
+})
+
+// Security: Make up a timer
+test('a notice needs no grant, and can neither make up a timer nor bring one forward', async () => {
+  await using mesh = await openBank()
+  const member = await mesh.startActor('member', { modules: [boxes], grants: 'required' })
+  const visitor = await mesh.startActor('visitor')
+  const tell = async (timer: object): Promise<unknown> => {
+    const news = { kind: 'box', timers: [timer], hasPolled: true, hasMissed: false }
+    return await visitor.act(async () => await (await waitForActor('member')).call('greenroom#entityTimers', news))
+  }
+  await member.act(() => inBox('ada', (self) => self.setTimer('later', 3_600_000, add, 1_000)))
+  const [stored] = await member.act(() => entityHosts.of(currentRuntime())!.store.due(['box'], Infinity))
+  const body = toBytes(pack(['add', [100]], 'args'))
+  for (const forged of [{}, { due: 0 }, { due: 0, name: 'send:1' }])
+    expect(await tell({ ...stored, body, passed: [], ...forged })).toBe(true)
+  await expect(tell({ ...stored, path: 'box/\0', passed: [] })).rejects.toThrow('malformed')
+  await member.act(async () => {
+    await inBox('ada', (self) => self.setTimer('now', 0, add, 1))
+    expect(await eventually('a later timer has fired', () => countOf('ada'))).toBe(1)
+  })
+})
+
+test('read() needs its own right', async () => {
+  await using mesh = await openBank()
+  const member = await mesh.startActor('member', { modules: [boxes], grants: 'required' })
+  const visitor = await mesh.startActor('visitor')
+  const read = async (): Promise<unknown> => await visitor.act(() => boxes.get('ada').read())
+  await grant(member, visitor, ['call box#add'])
+  expect(await refusalOf(read())).toMatchObject({ right: 'call box#$read' })
+  await grant(member, visitor, ['call box#$read'])
+  expect(await read()).toEqual({ count: 0 })
 })
