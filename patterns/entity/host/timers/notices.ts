@@ -12,8 +12,10 @@ import type { KindMembers } from '../../client/kind-members.ts'
 import { ENTITY_POLL_MS } from '../../protocol.ts'
 import { STORE_PAGE } from '../../store/format.ts'
 
-/** Notices that wait for one member of a kind. Beyond that, it is told to look in the store. @limit Internal */
+/** Notices in each of the two queues for one member of a kind. Beyond that, it is told to look in the store. @limit Internal */
 const MAX_WAITING_NOTICES = 10_000
+/** A timer that has been due for longer is part of a backlog. */
+const BACKLOG_MS = 2 * ENTITY_POLL_MS
 
 /** One text that a store refuses would fail the load of many timers. */
 const TEXT = v.matching<string>(
@@ -44,7 +46,9 @@ export class Outbox {
   readonly #kind: string
   readonly #members: KindMembers
   readonly #member: Member
-  readonly #waiting: TimerNotice[] = []
+  /** By path, the first notice of each key that is on time. These leave first, so that a backlog delays no other key. */
+  readonly #prompt = new Map<string, TimerNotice>()
+  readonly #bulk: TimerNotice[] = []
   #hasPolled = false
   #hasMissed = false
   #sendingSince: number | undefined
@@ -57,7 +61,10 @@ export class Outbox {
   }
 
   tell({ path, name, id, due }: TimerNotice, passed: readonly string[]): void {
-    if (this.#waiting.length < MAX_WAITING_NOTICES) this.#waiting.push({ path, name, id, due, passed })
+    const notice = { path, name, id, due, passed }
+    const isPrompt = wallTime() - due < BACKLOG_MS && !this.#prompt.has(path)
+    if (isPrompt && this.#prompt.size < MAX_WAITING_NOTICES) this.#prompt.set(path, notice)
+    else if (this.#bulk.length < MAX_WAITING_NOTICES) this.#bulk.push(notice)
     else this.#hasMissed = true
     this.#flush()
   }
@@ -84,7 +91,7 @@ export class Outbox {
     // The other timers of this commit or page join the request.
     await Promise.resolve()
     try {
-      while ((this.#waiting.length > 0 || this.#hasPolled) && !this.#runtime.scope.cancelled)
+      while ((this.#prompt.size + this.#bulk.length > 0 || this.#hasPolled) && !this.#runtime.scope.cancelled)
         await this.#send(this.#take())
     } catch (error) {
       this.#noteFailure(error)
@@ -94,7 +101,9 @@ export class Outbox {
   }
 
   #take(): TimerNews {
-    const timers = this.#waiting.splice(0, STORE_PAGE)
+    const timers = this.#prompt.values().take(STORE_PAGE).toArray()
+    for (const { path } of timers) this.#prompt.delete(path)
+    timers.push(...this.#bulk.splice(0, STORE_PAGE - timers.length))
     const news = { kind: this.#kind, timers, hasPolled: this.#hasPolled, hasMissed: this.#hasMissed }
     this.#hasPolled = false
     this.#hasMissed = false
@@ -109,7 +118,8 @@ export class Outbox {
   }
 
   #noteFailure(error: unknown): void {
-    this.#waiting.length = 0
+    this.#prompt.clear()
+    this.#bulk.length = 0
     this.#hasMissed = true
     if (refusesFunction(error)) this.refusedAt = wallTime()
     else if (!this.#runtime.scope.cancelled) this.#members.probe(this.#member)
