@@ -21,6 +21,16 @@ const CANCEL_AGAIN_MS = 500
 /** The wait for the server to close a session. The socket is then destroyed. @limit Internal */
 const GOODBYE_MS = 1_000
 
+/**
+ * Returns a row only if the session's process is the one that the login has named ($1). A pooler that shares sessions
+ * names a process of its own invention, because cancel requests must come to it. Its sessions are left as they are.
+ *
+ * The settings keep one plan for each statement, which uses the indexes even if it was made for empty tables. A scan
+ * that has no alternative then looks so costly that it would be compiled.
+ */
+const KEEP_PLANS = `select set_config('plan_cache_mode', 'force_generic_plan', false), set_config('enable_seqscan', 'off', false),
+  set_config('jit', 'off', false) where pg_backend_pid() = $1::bigint`
+
 export const FIND_THE_WAIT = `${CHECK_SERVER}, and look in pg_stat_activity for a lock or a synchronous standby that is away`
 
 const log = areaLog('store')
@@ -40,6 +50,8 @@ export class Connection {
   #key: readonly number[] | undefined
   #whyEnding: Fault | undefined
   #unconfirmed: Fault | undefined
+  /** Whether no other client shares the session. The first statement with a name finds that out. */
+  #ownsSession: boolean | undefined
 
   /** @param client has not yet logged in */
   constructor(client: Pg.Client, socket: Socket, endpoint: Endpoint, settings: Settings) {
@@ -59,12 +71,17 @@ export class Connection {
     return this.#whyEnding !== undefined
   }
 
-  /** Returns the rows of the text's last statement. */
-  async query<Row>(text: string, values: readonly unknown[] = []): Promise<Row[]> {
+  /**
+   * Returns the rows of the text's last statement.
+   *
+   * @param name under which the statement stays prepared, unless a pooler shares the session
+   */
+  async query<Row>(text: string, values: readonly unknown[] = [], name?: string): Promise<Row[]> {
+    if (name !== undefined) this.#ownsSession ??= (await this.query(KEEP_PLANS, [this.#key?.[0]])).length > 0
     if (this.#whyEnding !== undefined) throw this.#whyEnding
     const timer = new LoopTimer(this.#settings.queryMs, () => this.#onTimeout())
     try {
-      const results = await this.#run(text, values)
+      const results = await this.#run(text, values, this.#ownsSession === true ? name : undefined)
       if (this.#unconfirmed !== undefined) throw this.#unconfirmed
       return [results].flat().at(-1)!.rows as Row[]
     } finally {
@@ -87,7 +104,7 @@ export class Connection {
     this.socket.destroy()
   }
 
-  #run(text: string, values: readonly unknown[]): Promise<Pg.QueryResult | Pg.QueryResult[]> {
+  #run(text: string, values: readonly unknown[], name?: string): Promise<Pg.QueryResult | Pg.QueryResult[]> {
     const { promise, resolve, reject } = Promise.withResolvers<Pg.QueryResult>()
     const onError = (error: unknown): void => {
       // After any other error, the statement may still run.
@@ -95,7 +112,7 @@ export class Connection {
       else this.end(faultOf(error))
     }
     const answered: Promise<unknown> = this.#client
-      .query(text, [...values])
+      .query({ text, values: [...values], name })
       .then(resolve, onError)
       .finally(() => this.#running.delete(answered))
     this.#running.set(answered, reject)

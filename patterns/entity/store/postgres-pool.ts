@@ -1,4 +1,5 @@
 // The connections of one actor to PostgreSQL. `pg.Pool` would replace a connection whose statement still runs.
+import { createHash } from 'node:crypto'
 import { TLSSocket } from 'node:tls'
 import { areaLog } from '../../../node/actor/log.ts'
 import { Condition } from '../../../node/async/condition.ts'
@@ -26,6 +27,8 @@ const SECOND_CHOICE_MS = 2_000
 const DISPOSAL_MS = 2_000
 
 const LOOPBACK = /^(?:(?:::ffff:)?127\.|::1$|0\.0\.0\.0$)/i
+/** The SQLSTATEs of a prepared statement that is missing, or exists already. The statement has not run. */
+const WRONG_SESSION = /^(26000|42P05)$/
 
 type Query = <Row>(text: string, values?: readonly unknown[]) => Promise<Row[]>
 
@@ -37,6 +40,8 @@ export interface Pool extends AsyncDisposable {
    * @throws StoreFailed whose `cause.code` is the SQLSTATE
    */
   readonly query: Query
+  /** Like `query`, but plans the statement once for each connection that no pooler shares. Only for a fixed set of texts. */
+  readonly prepared: Query
   /** Takes a connection for a transaction. Disposal closes it, which rolls back. */
   reserve(): Promise<{ query: Query } & Disposable>
   /** What is wrong with the newest connection, although it works. */
@@ -70,6 +75,9 @@ class ConnectionPool implements Pool {
   readonly #idle = new Set<Connection>()
   readonly #waiting = new Fifo<(connection: Connection | Promise<Connection>) => void>()
   readonly #slotFreed = new Condition()
+  /** The names of prepared statements, by their texts. */
+  readonly #names = new Map<string, string>()
+  #mayPrepare = true
   #opening = 0
   #warning: string | undefined
   #hasWarned = false
@@ -80,16 +88,19 @@ class ConnectionPool implements Pool {
     this.#connector = newConnector(this.#disposed.signal)
   }
 
-  readonly query: Query = async <Row>(text: string, values?: readonly unknown[]) => {
-    const connection = await this.#take()
+  readonly query: Query = (text, values) => this.#runOnAny(text, values)
+
+  readonly prepared: Query = async <Row>(text: string, values?: readonly unknown[]) => {
+    if (!this.#mayPrepare) return await this.query<Row>(text, values)
     try {
-      const rows = await this.#run<Row>(connection, text, values)
-      this.#putBack(connection)
-      return rows
+      return await this.#runOnAny<Row>(text, values, this.#nameOf(text))
     } catch (error) {
-      // The session may be in a failed transaction, or a cancel request may be on its way.
-      connection.end()
-      throw error
+      const { cause } = error as { cause?: { code: string } }
+      if (!WRONG_SESSION.test(cause?.code ?? '')) throw error
+      // A proxy has passed for the server, and then changed or reset the session.
+      areaLog('store').info(`the store ${showStore(this.#url)} loses prepared statements, so they are no longer used`)
+      this.#mayPrepare = false
+      return await this.query<Row>(text, values)
     }
   }
 
@@ -119,9 +130,28 @@ class ConnectionPool implements Pool {
     return this.#open.size + this.#opening
   }
 
-  async #run<Row>(connection: Connection, text: string, values?: readonly unknown[]): Promise<Row[]> {
+  /** A name means the same text in every process and release, so that no session can run the wrong statement. */
+  #nameOf(text: string): string {
+    if (!this.#names.has(text)) this.#names.set(text, `greenroom_${createHash('sha256').update(text).digest('base64url')}`)
+    return this.#names.get(text)!
+  }
+
+  async #runOnAny<Row>(text: string, values?: readonly unknown[], name?: string): Promise<Row[]> {
+    const connection = await this.#take()
     try {
-      return await connection.query<Row>(text, values)
+      const rows = await this.#run<Row>(connection, text, values, name)
+      this.#putBack(connection)
+      return rows
+    } catch (error) {
+      // The session may be in a failed transaction, or a cancel request may be on its way.
+      connection.end()
+      throw error
+    }
+  }
+
+  async #run<Row>(connection: Connection, text: string, values?: readonly unknown[], name?: string): Promise<Row[]> {
+    try {
+      return await connection.query<Row>(text, values, name)
     } catch (error) {
       // The other connections lead to the same server. New ones find the one that has taken over.
       if (faultOf(error).isReadOnly || !isFromServer(error)) this.#stopReusing()

@@ -1,5 +1,7 @@
 // The statements of the PostgreSQL store. In each, $1 is the store's id. They work with and without migration 2.
 // PostgreSQL 13 needs `as` before a column's name that is a keyword.
+// A plan is kept, and may have been made for empty tables. So rows are looked up by their keys alone, and never joined.
+// Results name their columns, because a prepared statement fails if a migration adds one to its result.
 import { PURGE_SLICE, PURGE_STEP_MS, STORE_FORMAT, STORE_PAGE, STORE_PAGE_BYTES } from './format.ts'
 
 /**
@@ -63,7 +65,7 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
       select split_part(path, '/', 1) kind, sum(entity) entities, sum(1 - entity) timers, count(*) filter (where attempts > 0) failing
       from (select path, 1 entity, 0 attempts from ${schema}.entities union all select path, 0, attempts from ${schema}.timers) counted
       where ${isStore} group by 1 order by 1`,
-    timersOf: `select * from ${schema}.timers where ${isStore} and path = $2 order by due, id limit ${STORE_PAGE}`,
+    timersOf: `select ${TIMER}, body from ${schema}.timers where ${isStore} and path = $2 order by due, id limit ${STORE_PAGE}`,
     verify: `select ${isStore}, ${DURABLE}`,
   }
 }
@@ -104,7 +106,7 @@ function loadedRows(schema: string): string {
 /** The bases of the writes. One whose fired timer ($15, $16) is not in the store gets a base that no row has. */
 function fencedBases(schema: string): string {
   return `array(
-    select case when w.name is null or exists (select from ${schema}.timers where path = w.path and name = w.name and id = w.id)
+    select case when w.name is null or w.id = (select id from ${schema}.timers where path = w.path and name = w.name)
       then base else -1 end
     from unnest($2::text[], $3::bigint[], $15::text[], $16::text[]) with ordinality w(path, base, name, id, n) order by n)`
 }

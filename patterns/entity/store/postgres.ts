@@ -44,7 +44,7 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
   const sql = statementsFor(schema.name, isReader)
   const tables = tablesIn(schema.name)
   const ask = async <Row>(text: string, ...values: unknown[]): Promise<Row[]> =>
-    await pool.query<Row>(text, [id, ...values])
+    await pool.prepared<Row>(text, [id, ...values])
   await ask(sql.verify)
   return {
     id,
