@@ -1,6 +1,6 @@
 import type { Migration } from './migrations.ts'
 
-/** Only ever append to this list. @param schema the quoted name of the store's schema */
+/** Only ever append to this list, and never change the SQL that its functions return. @param schema the quoted name of the store's schema */
 export function postgresMigrations(schema: string): readonly Migration[] {
   return [
     { number: 1, isBreaking: true, summary: 'creates the tables and functions', sql: creation(schema) },
@@ -16,6 +16,7 @@ alter table ${schema}.meta
   add column created_at_migration integer not null default 1,
   add column meshes jsonb not null default '{}';`,
     },
+    { number: 3, isBreaking: false, summary: 'makes the commit of one key faster', sql: fasterApply(schema) },
   ]
 }
 
@@ -52,7 +53,12 @@ end $$;
 -- all that the last holder of the lock wrote. A plain statement would check against its snapshot from before the wait.
 -- The arrays are the columns of the writes and of their receipts. Starting a statement costs more than writing a row, so
 -- each handles all rows. None joins a table, because a plan that was made for an empty one would scan it.
-create function ${schema}.apply(paths text[], bases bigint[], revs bigint[], versions integer[], ats integer[], sizes integer[],
+create ${applyFunction(schema, writeAll(schema))}`
+}
+
+/** @param write checks and stores the rows and receipts, and sets `refused` */
+function applyFunction(schema: string, write: string): string {
+  return `function ${schema}.apply(paths text[], bases bigint[], revs bigint[], versions integer[], ats integer[], sizes integer[],
   receipt_paths text[], ids text[], expiries bigint[], receipt_ats integer[], receipt_sizes integer[], timed jsonb, bytes bytea)
 returns text[] language plpgsql
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan set lock_timeout = 5000 as $$
@@ -61,7 +67,25 @@ begin
   if current_setting('transaction_isolation') <> 'read committed' then
     raise 'its isolation level is %', current_setting('transaction_isolation') using errcode = 'GR003';
   end if;
-  -- One order for all locks prevents deadlocks.
+${write}
+  if timed = '[]' then return refused; end if;
+  for w in select * from jsonb_to_recordset(timed) x(path text, clears boolean, deletes text[], timers jsonb) where path <> all(refused)
+  loop
+    if w.clears then delete from ${schema}.timers where path = w.path and starts_with(name, 'timer:'); end if;
+    if w.deletes <> '{}' then delete from ${schema}.timers where path = w.path and name = any(w.deletes); end if;
+    if w.timers <> '[]' then
+      insert into ${schema}.timers select path, name, id, due, attempts, error, substr(bytes, at, size)
+        from jsonb_to_recordset(w.timers) x(path text, name text, id text, due bigint, attempts integer, error text, at integer, size integer)
+        on conflict (path, name) do update set id = excluded.id, due = excluded.due, attempts = excluded.attempts,
+          error = excluded.error, body = excluded.body;
+    end if;
+  end loop;
+  return refused;
+end $$;`
+}
+
+function writeAll(schema: string): string {
+  return `  -- One order for all locks prevents deadlocks.
   perform pg_advisory_xact_lock(hash) from (select hashtextextended(path, 0) hash from unnest(paths) x(path) order by 1) hashes;
   -- One snapshot for the receipts and the meta row, so a purge cannot come between them.
   refused = array(
@@ -82,19 +106,42 @@ begin
       select path from unnest(paths, bases, revs) x(path, base, rev) where rev = 0 and base <> 0 and path <> all(refused)));
   end if;
   insert into ${schema}.receipts select id, path, expires, substr(bytes, at, size)
-    from unnest(receipt_paths, ids, expiries, receipt_ats, receipt_sizes) x(path, id, expires, at, size) where path <> all(refused);
-  if timed = '[]' then return refused; end if;
-  for w in select * from jsonb_to_recordset(timed) x(path text, clears boolean, deletes text[], timers jsonb) where path <> all(refused)
-  loop
-    if w.clears then delete from ${schema}.timers where path = w.path and starts_with(name, 'timer:'); end if;
-    if w.deletes <> '{}' then delete from ${schema}.timers where path = w.path and name = any(w.deletes); end if;
-    if w.timers <> '[]' then
-      insert into ${schema}.timers select path, name, id, due, attempts, error, substr(bytes, at, size)
-        from jsonb_to_recordset(w.timers) x(path text, name text, id text, due bigint, attempts integer, error text, at integer, size integer)
-        on conflict (path, name) do update set id = excluded.id, due = excluded.due, attempts = excluded.attempts,
-          error = excluded.error, body = excluded.body;
-    end if;
-  end loop;
-  return refused;
-end $$;`
+    from unnest(receipt_paths, ids, expiries, receipt_ats, receipt_sizes) x(path, id, expires, at, size) where path <> all(refused);`
+}
+
+/** Does for one write with at most one receipt what `writeAll` does, with the same lock and far simpler plans. */
+function writeOne(schema: string): string {
+  const state = 'substr(bytes, ats[1], sizes[1])'
+  const receiptIsNew = `not exists (select from ${schema}.meta where expiries[1] <= purged)
+      and not exists (select from ${schema}.receipts where id = ids[1] and path = paths[1])`
+  return `  -- Unlike perform, a condition starts no statement. It is never true.
+  if pg_advisory_xact_lock(hashtextextended(paths[1], 0)) is null then return paths; end if;
+  if bases[1] <> 0 and revs[1] not in (0, bases[1]) then
+    update ${schema}.entities set rev = revs[1], version = versions[1], state = ${state}
+      where path = paths[1] and rev = bases[1] and ${receiptIsNew};
+    if not found then return paths; end if;
+  else
+    perform where bases[1] = coalesce((select rev from ${schema}.entities where path = paths[1]), 0) and ${receiptIsNew};
+    if not found then return paths; end if;
+    if bases[1] = 0 and revs[1] <> 0 then insert into ${schema}.entities values (paths[1], revs[1], versions[1], ${state}); end if;
+    if bases[1] <> 0 and revs[1] = 0 then delete from ${schema}.entities where path = paths[1]; end if;
+  end if;
+  refused = '{}';
+  if cardinality(ids) = 1 then
+    insert into ${schema}.receipts values (ids[1], paths[1], expiries[1], substr(bytes, receipt_ats[1], receipt_sizes[1]));
+  end if;`
+}
+
+/** The function keeps its arguments and its rights, so members of any release call it without knowing which one it is. */
+function fasterApply(schema: string): string {
+  const write = `  if cardinality(paths) = 1 and cardinality(ids) <= 1 then
+${indent(writeOne(schema))}
+  else
+${indent(writeAll(schema))}
+  end if;`
+  return `create or replace ${applyFunction(schema, write)}`
+}
+
+function indent(lines: string): string {
+  return lines.replaceAll(/^/gm, '  ')
 }

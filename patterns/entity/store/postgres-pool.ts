@@ -132,7 +132,8 @@ class ConnectionPool implements Pool {
 
   /** A name means the same text in every process and release, so that no session can run the wrong statement. */
   #nameOf(text: string): string {
-    if (!this.#names.has(text)) this.#names.set(text, `greenroom_${createHash('sha256').update(text).digest('base64url')}`)
+    if (!this.#names.has(text))
+      this.#names.set(text, `greenroom_${createHash('sha256').update(text).digest('base64url')}`)
     return this.#names.get(text)!
   }
 

@@ -1,4 +1,4 @@
-// The statements of the PostgreSQL store. In each, $1 is the store's id. They work with and without migration 2.
+// The statements of the PostgreSQL store. In each, $1 is the store's id. They work with and without migrations 2 and 3.
 // PostgreSQL 13 needs `as` before a column's name that is a keyword.
 // A plan is kept, and may have been made for empty tables. So rows are looked up by their keys alone, and never joined.
 // Results name their columns, because a prepared statement fails if a migration adds one to its result.
@@ -21,6 +21,8 @@ export type Statements = Readonly<
     | 'load'
     | 'commit'
     | 'commitFired'
+    | 'commitCall'
+    | 'commitTimer'
     | 'due'
     | 'failing'
     | 'postpone'
@@ -51,6 +53,16 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
       where ${isStore} and ${confirmedIf('exists (select from loaded where is_news)')} order by n`,
     commit: commit('$3'),
     commitFired: commit(fencedBases(schema)),
+    commitCall: commitOne(
+      schema,
+      `array[$2], array[$9], array[$10::bigint], array[$11::integer], array[$12::integer]`,
+      'true',
+    ),
+    commitTimer: commitOne(
+      schema,
+      `'{}', '{}', '{}', '{}', '{}'`,
+      `$10 = (select id from ${schema}.timers where path = $2 and name = $9)`,
+    ),
     due: `select ${TIMER} from ${schema}.timers where ${isStore} and ${OF_KINDS} and due <= $3 and (due, id) > ($4, $5)
       order by due, id limit ${STORE_PAGE}`,
     failing: `select ${TIMER} from ${schema}.timers where ${isStore} and ${OF_KINDS} and attempts > 0
@@ -85,6 +97,17 @@ function isStoreIn(schema: string): string {
 function awaitStandby(schema: string, when: string): string {
   return `(select count(*) >= 0 from (
     select ${DURABLE} from ${schema}.meta where current_setting('synchronous_standby_names') <> '' and ${when} for key share) locked)`
+}
+
+/**
+ * Tries one write that changes its row. If that is applied it is logged, and so waits for the standby by itself.
+ * Any other outcome has changed nothing and proves nothing: `commit` must then give the answer or the error.
+ */
+function commitOne(schema: string, receipts: string, condition: string): string {
+  const row = `array[$2::text], array[$3::bigint], array[$4::bigint], array[$5::integer], '{1}', array[$6::integer]`
+  return `
+    select cardinality(${schema}.apply(${row}, ${receipts}, $7, $8)) refusals from ${schema}.meta
+    where id = $1 and format <= ${STORE_FORMAT} and ${DURABLE} is not null and ${condition}`
 }
 
 /** The answers to the first requests, up to the one that passes the size of a page. Sizes are known without reading. */

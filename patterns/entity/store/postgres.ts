@@ -45,6 +45,14 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
   const tables = tablesIn(schema.name)
   const ask = async <Row>(text: string, ...values: unknown[]): Promise<Row[]> =>
     await pool.prepared<Row>(text, [id, ...values])
+  /** A shortcut for the write of a single call or timer. False means that nothing was written. */
+  async function tryAlone(write: StoreWrite): Promise<boolean> {
+    const { base, rev, receipts, fired } = write
+    if (rev === base || receipts.length !== (fired === undefined ? 1 : 0)) return false
+    const text = fired === undefined ? sql.commitCall : sql.commitTimer
+    const [row] = await ask<{ refusals: number }>(text, ...valuesOfOne(write))
+    return row?.refusals === 0
+  }
   await ask(sql.verify)
   return {
     id,
@@ -68,6 +76,7 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
       }))
     },
     async commit(writes) {
+      if (writes.length === 1 && (await tryAlone(writes[0]!))) return [writes[0]!.path]
       const applied: string[] = []
       for (let next = 0; next < writes.length;) {
         const slice = new Slice()
@@ -173,7 +182,7 @@ class Slice {
   }
 
   add(write: StoreWrite): void {
-    const { path, base, rev, version, clearsTimers: clears, deleteTimers: deletes, setTimers } = write
+    const { path, base, rev, version } = write
     const state = this.#bytes.add(write.state)
     this.paths.push(path)
     this.#fired.push(write.fired)
@@ -182,9 +191,7 @@ class Slice {
       const { at, size } = this.#bytes.add(result)
       this.#receipts.push([path, id, expires, at, size])
     }
-    if (!clears && deletes.length === 0 && setTimers.length === 0) return
-    const timers = setTimers.map(({ body, ...timer }) => ({ ...timer, ...this.#bytes.add(body) }))
-    this.#timed.push({ path, clears, deletes, timers })
+    this.#timed.push(...timerChanges(write, this.#bytes))
   }
 
   /** The arguments of the function `apply`, and then the names and ids of the fired timers, if there are any. */
@@ -200,6 +207,28 @@ class Slice {
     if (!this.hasFired) return ofApply
     return [...ofApply, this.#fired.map((timer) => timer?.name), this.#fired.map((timer) => timer?.id)]
   }
+}
+
+/** The arguments of `commitCall` or `commitTimer`. */
+function valuesOfOne(write: StoreWrite): unknown[] {
+  const { path, base, rev, version, receipts, fired } = write
+  const bytes = new Bytes()
+  const state = bytes.add(write.state)
+  const result = bytes.add(receipts[0]?.result)
+  const timed = JSON.stringify(timerChanges(write, bytes))
+  const cause =
+    fired === undefined ? [receipts[0]!.id, receipts[0]!.expires, result.at, result.size] : [fired.name, fired.id]
+  return [path, base, rev, version, state.size, timed, bytes.join(), ...cause]
+}
+
+/** A write's entry in the argument `timed` of the function `apply`, if it needs one. */
+function timerChanges(
+  { path, clearsTimers: clears, deleteTimers: deletes, setTimers }: StoreWrite,
+  bytes: Bytes,
+): object[] {
+  if (!clears && deletes.length === 0 && setTimers.length === 0) return []
+  const timers = setTimers.map(({ body, ...timer }) => ({ ...timer, ...bytes.add(body) }))
+  return [{ path, clears, deletes, timers }]
 }
 
 /** Numbers become an array's text here, because pg would escape each one. */

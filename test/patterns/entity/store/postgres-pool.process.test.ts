@@ -9,6 +9,7 @@ import { type Postgres, startPostgres, whyNoPgBouncer, whyNoPostgres } from '../
 
 const PASSWORD = 'open-sesame'
 const IS_ENCRYPTED = 'select ssl::text from pg_stat_ssl where pid = pg_backend_pid()'
+const SESSION = "select count(*), current_setting('enable_seqscan') scans from pg_prepared_statements"
 
 function poolOf(url: string): Pool {
   const pool = openPool(url, [])
@@ -105,6 +106,24 @@ describe.skipIf(whyNoPostgres())('a pool of PostgreSQL connections', () => {
     for (const error of await Promise.all(Array.from({ length: 8 }, sleep)))
       expect(error).toMatchObject({ isTransient: true })
     await eventually('no statement runs', async () => (await active()).length === 0)
+  })
+
+  it.for(['directly', 'behind PgBouncer'])(
+    'keeps plans and settings only in a session of its own, %s',
+    async (way, { skip }) => {
+      skip(way !== 'directly' && whyNoPgBouncer() !== undefined)
+      const pool = poolOf(way === 'directly' ? server.url : (await server.startPgBouncer())(server.url))
+      const expected = way === 'directly' ? { count: 1, scans: 'off' } : { count: 0, scans: 'on' }
+      for (const rows of await Promise.all(Array.from({ length: 12 }, async () => await pool.prepared(SESSION))))
+        expect(rows).toEqual([expected])
+    },
+  )
+
+  it('stops preparing statements when a session has lost one, and fails none', async () => {
+    const pool = poolOf(server.url)
+    await pool.prepared(SESSION)
+    await pool.query('discard all')
+    expect([await pool.prepared(SESSION), await pool.prepared(SESSION)]).toMatchObject([[{ count: 0 }], [{ count: 0 }]])
   })
 
   it('ends its statements at disposal, also reserved ones', async () => {
