@@ -37,6 +37,7 @@ export type Command =
   | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query' }
   | { readonly type: 'entity'; readonly what: 'many' | 'one' | 'sqlite' | 'postgres'; readonly windowMs: number }
   | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
+  | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
   | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'programs'; readonly what: 'start' | 'idle' | 'apart'; readonly windowMs: number }
@@ -105,6 +106,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
     case 'history':
       throw new Error('this pair keeps no history')
     case 'entity':
+    case 'sends':
       throw new Error('this pair has no entities')
     case 'ship':
       throw new Error('this pair ships no code')

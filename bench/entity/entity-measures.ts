@@ -1,12 +1,13 @@
 import { ENTITY_CACHE_BYTES } from '../../patterns/entity/host/cache.ts'
 import { whyNoPostgres } from '../../test/support/postgres.ts'
 import type { Measure, RowPlan, Target } from '../runner/measure.ts'
+import type { PairName } from '../runner/pair.ts'
 
 type Line = [metric: string, name: string, unit: string, ...Target[]]
 
 export const ENTITY_MEASURES: readonly Measure[] = [
   measure('many', compared('1,000 keys', [atLeast(8)], [atLeast(1.3)])),
-  measure('one', compared('one key in turn', [atLeast(1)], [])),
+  measure('one', compared('one key in turn', [atLeast(1)], [atLeast(0.5)])),
   measure('sqlite', [
     ...grown('SQLite'),
     ['heap', '  heap that a million keys add', 'MiB', { of: 'value', atMost: ENTITY_CACHE_BYTES / 2 ** 20 }],
@@ -14,6 +15,16 @@ export const ENTITY_MEASURES: readonly Measure[] = [
     ['large', '  resident memory with a million', 'MiB'],
   ]),
   measure('postgres', grown('PostgreSQL')),
+  measureSends('chain', [
+    ['three', 'a chain of ten sends, three members', 'ms'],
+    ['one', '  one member', 'ms'],
+    ['times', '    three over that', '×', { of: 'value', atMost: 1.5 }],
+  ]),
+  measureSends('cpu', [
+    ['one', 'CPU time of a send, all to one key', 'µs'],
+    ['many', '  each to a key of its own', 'µs'],
+    ['times', '    one key over that', '×', { of: 'value', atMost: 2 }],
+  ]),
 ]
 
 function compared(load: string, overWorkerd: Target[], overUpserts: Target[]): Line[] {
@@ -49,14 +60,29 @@ function measure(what: 'many' | 'one' | 'sqlite' | 'postgres', lines: Line[]): M
     pairs: ['entity'],
     whyNot: whyNoPostgres,
     command: (windowMs) => ({ type: 'entity', what, windowMs: 2 * windowMs }),
-    rows: lines.map(([metric, name, unit, ...targets]): RowPlan => ({
-      id: `${id}-${metric}`,
-      name,
-      unit,
-      metric,
-      targets,
-      ours: 'entity',
-      base: 'none',
-    })),
+    rows: rowsOf(id, 'entity', lines),
   }
+}
+
+function measureSends(what: 'chain' | 'cpu', lines: Line[]): Measure {
+  const id = `sends-${what}`
+  return {
+    id,
+    pairs: ['sends'],
+    whyNot: () => (what === 'cpu' && process.platform !== 'linux' ? 'needs Linux' : whyNoPostgres()),
+    command: (windowMs) => ({ type: 'sends', what, windowMs: 5 * windowMs }),
+    rows: rowsOf(id, 'sends', lines),
+  }
+}
+
+function rowsOf(id: string, ours: PairName, lines: Line[]): RowPlan[] {
+  return lines.map(([metric, name, unit, ...targets]) => ({
+    id: `${id}-${metric}`,
+    name,
+    unit,
+    metric,
+    targets,
+    ours,
+    base: 'none',
+  }))
 }

@@ -1,6 +1,6 @@
 // Measures durable increments: entities in a child process, beside workerd and the bare stores.
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
@@ -13,17 +13,16 @@ import {
 } from '../../patterns/entity/store/format.ts'
 import { openStore } from '../../patterns/entity/store/open-store.ts'
 import { type Nursery, openNursery, type Portal, run } from '../../index.ts'
-import { startPostgres } from '../../test/support/postgres.ts'
 import { type Reading, serve } from '../driver.ts'
 import { ratePerSecond } from '../timing/load.ts'
 import { counters, gauges, increment, memory, read, STEPS, type StoreName } from './counters.ts'
+import { startDatabase } from './database.ts'
 import { type Counters, openBareSqlite, openUpserts, startWorkerd } from './rivals.ts'
 
 const IN_FLIGHT = 64
 const KEYS = STEPS.map((keys) => (process.env['GREENROOM_BENCH_BRIEF'] === undefined ? keys : keys / 100))
 /** Keys that are read back after a turn. */
 const CHECKED_KEYS = 1_000
-const TMPFS = 0x01_02_19_94
 
 /** Counters, and the increments that each has acknowledged. */
 class Subject {
@@ -148,9 +147,7 @@ async function main(nursery: Nursery): Promise<void> {
   }, died.promise)
 }
 
-if (process.env['GREENROOM_BENCH_BRIEF'] === undefined && statfsSync(tmpdir()).type === TMPFS)
-  throw new Error(`${tmpdir()} is in memory, where a sync costs nothing: set TMPDIR to a folder on a disk`)
-const postgres = await startPostgres()
+const postgres = await startDatabase()
 const folder = mkdtempSync(join(tmpdir(), 'greenroom-bench-'))
 try {
   await run(() => openNursery((nursery) => main(nursery).then(() => nursery.cancel())))

@@ -23,6 +23,7 @@ export const PAIRS = {
   ship: { file: '../ship/ship.ts', env: {} },
   start: { file: '../start/start.ts', env: {} },
   entity: { file: '../entity/entity.ts', env: {} },
+  sends: { file: '../entity/sends.ts', env: {} },
   'roots-tcp': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'tcp' } },
   'bare-tcp': { file: '../floors/tcp.ts', env: {} },
   'roots-ws': {
