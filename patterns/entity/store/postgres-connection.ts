@@ -25,11 +25,11 @@ const GOODBYE_MS = 1_000
  * Returns a row only if the session's process is the one that the login has named ($1). A pooler that shares sessions
  * names a process of its own invention, because cancel requests must come to it. Its sessions are left as they are.
  *
- * The settings keep one plan for each statement, which uses the indexes even if it was made for empty tables. A scan
- * that has no alternative then looks so costly that it would be compiled.
+ * The settings keep one plan for each statement, which reads an index in order even if it was made for empty tables.
+ * A scan that has no alternative then looks so costly that it would be compiled.
  */
 const KEEP_PLANS = `select set_config('plan_cache_mode', 'force_generic_plan', false), set_config('enable_seqscan', 'off', false),
-  set_config('jit', 'off', false) where pg_backend_pid() = $1::bigint`
+  set_config('enable_bitmapscan', 'off', false), set_config('jit', 'off', false) where pg_backend_pid() = $1::bigint`
 
 export const FIND_THE_WAIT = `${CHECK_SERVER}, and look in pg_stat_activity for a lock or a synchronous standby that is away`
 
