@@ -11,7 +11,10 @@ import { cpu, gauges, type Line, type Station, stations, visit } from './station
 const HOPS = 10
 /** Chains take their keys from this many sets, so that no single placement on the members decides the result. */
 const ROUTES = 8
-const SENDS = process.env['GREENROOM_BENCH_BRIEF'] === undefined ? 2_000 : 100
+const IS_BRIEF = process.env['GREENROOM_BENCH_BRIEF'] !== undefined
+const SENDS = IS_BRIEF ? 100 : 2_000
+/** Passes over all routes for each member, so that V8 has optimised three members as far as one. */
+const WARM_PASSES = IS_BRIEF ? 1 : 25
 const IN_FLIGHT = 64
 const POLL_MS = 50
 /** The run fails if sends are still stored after this time. */
@@ -39,10 +42,10 @@ class Site implements AsyncDisposable {
     this.#database = database
   }
 
-  /** Creates the rows of all chains, and checks that each member takes part. */
+  /** Runs all chains, and checks that each member takes part. */
   async warm(): Promise<void> {
     const routes = Array.from({ length: ROUTES }, (_, index) => routeOf(index))
-    await this.#travel(routes)
+    for (let pass = 0; pass < WARM_PASSES * this.#members.length; pass++) await this.#travel(routes)
     const states = await this.#check(routes.flat())
     assert.equal(new Set(states.map(({ pid }) => pid)).size, this.#members.length, 'a member has run no send')
   }
