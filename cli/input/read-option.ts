@@ -24,6 +24,12 @@ export function readSeed(text: string): number {
   throw new InvalidArgumentError(`give a whole number from 0 to ${Number.MAX_SAFE_INTEGER}`)
 }
 
+export function readStateVersion(text: string): number {
+  const version = wholeNumber(text)
+  if (version < 2 ** 31) return version
+  throw new InvalidArgumentError("give the number of the kind's migrations, or 0 if it has none")
+}
+
 /** A number of past lines or events. */
 export function readRecent(text: string): number {
   const count = wholeNumber(text)

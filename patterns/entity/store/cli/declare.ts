@@ -6,12 +6,17 @@ import {
   withJson,
   withMeshOptions,
 } from '../../../../cli/declare/declaration.ts'
-import { readCount } from '../../../../cli/input/read-option.ts'
+import { readCount, readStateVersion } from '../../../../cli/input/read-option.ts'
 
-/** The subcommands that read and fill the store of entities. */
+/** The subcommands that read and change the store of entities. */
 export const storeCommands = commandGroup('Manage stored entities:', declare, {
   list: async () => (await import('./inspect.ts')).list,
   show: async () => (await import('./inspect.ts')).show,
+  failing: async () => (await import('./failing.ts')).listFailing,
+  retry: async () => (await import('./repair.ts')).retry,
+  drop: async () => (await import('./repair.ts')).drop,
+  set: async () => (await import('./edit.ts')).setState,
+  delete: async () => (await import('./edit.ts')).deleteEntity,
   export: async () => (await import('./transfer.ts')).exportEntities,
   import: async () => (await import('./transfer.ts')).importEntities,
   migrate: async () => (await import('./migrate.ts')).migrateStore,
@@ -22,7 +27,7 @@ export type StoreOptions = OptionsOf<typeof declare>
 function declare(declaration: Declaration) {
   const entities = declaration.plain(
     'entities',
-    'lists, shows, exports and imports entities, and migrates their store; the mesh need not run',
+    'lists, shows, repairs, exports and imports entities, and migrates their store; the mesh need not run',
     ['greenroom entities --mesh shop', 'greenroom entities show cart ada', 'greenroom entities export shop.jsonl'],
   )
   const sub = (name: string, description: string, ...examples: string[]) =>
@@ -30,6 +35,18 @@ function declare(declaration: Declaration) {
       '--store <url>',
       "sqlite:PATH, or postgres://… without a password; default GREENROOM_STORE, else the mesh's file",
     )
+  const repair = (name: string, description: string) =>
+    sub(
+      name,
+      description,
+      `greenroom entities ${name} order 17 timer:charge`,
+      `greenroom entities ${name} order 17`,
+      `greenroom entities ${name} order --all`,
+    )
+      .argument('<kind>', 'the name given to entity()')
+      .argument('[key]', 'the text as typed, or a JSON string in double quotes')
+      .argument('[work]', "timer:NAME or send:ID, as 'entities failing' prints it; default all of the key")
+      .option('--all', 'the failing and parked work of every key of the kind')
   return {
     list: sub(
       'list',
@@ -40,13 +57,45 @@ function declare(declaration: Declaration) {
       .argument('[kind]', 'the name given to entity()')
       .option('--prefix <text>', 'only keys that begin with this')
       .option('--after <key>', 'only keys that come after this one')
-      .option('-n, --limit <number>', 'maximum number of entities', readCount, 100),
+      .option('-n, --limit <number>', 'maximum number of rows', readCount, 100),
     show: sub(
       'show',
       "prints an entity's state, version, timers and the sends to it",
       'greenroom entities show cart 007',
       `greenroom entities show cart '"two\\nlines"'`,
       'greenroom entities show cart -- -x',
+    )
+      .argument('<kind>', 'the name given to entity()')
+      .argument('<key>', 'the text as typed, or a JSON string in double quotes'),
+    failing: sub(
+      'failing',
+      'lists parked and failing timers and sends, with their last errors',
+      'greenroom entities failing',
+      'greenroom entities failing order --limit 5000 --json',
+    )
+      .argument('[kind]', 'the name given to entity(); default all kinds')
+      .option('-n, --limit <number>', 'maximum number of rows', readCount, 100),
+    retry: repair('retry', 'makes failing or parked work due now, with the same callId'),
+    drop: repair('drop', "deletes failing or parked work; its 'otherwise' does not run"),
+    set: sub(
+      'set',
+      "replaces an entity's state, and keeps its timers",
+      `greenroom entities set cart ada '{"items":[]}'`,
+      'greenroom entities set cart ada - --state-version 2 < state.json',
+    )
+      .argument('<kind>', 'the name given to entity()')
+      .argument('<key>', 'the text as typed, or a JSON string in double quotes')
+      .argument('<state>', 'the whole state as JSON; - reads standard input')
+      .option(
+        '--state-version <number>',
+        "how many of the kind's migrations this state has had; default as stored",
+        readStateVersion,
+      )
+      .option('--force', 'also replaces a state with values that JSON lacks, such as a Date'),
+    delete: sub(
+      'delete',
+      "deletes an entity's state and timers, as self.delete() does",
+      'greenroom entities delete cart ada',
     )
       .argument('<kind>', 'the name given to entity()')
       .argument('<key>', 'the text as typed, or a JSON string in double quotes'),

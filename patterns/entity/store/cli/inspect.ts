@@ -1,15 +1,15 @@
 import { badOption, CommandError, EXIT } from '../../../../cli/command-error.ts'
-import { showValue } from '../../../../cli/commands/call.ts'
 import { readKey } from '../../../../cli/input/read-key.ts'
 import type { Output } from '../../../../cli/output/output.ts'
 import { fit, showCount, showTime, visible, widthOf } from '../../../../cli/output/text.ts'
-import { toJson } from '../../../../cli/output/value.ts'
 import { currentScope } from '../../../../node/scopes/cancel-scope.ts'
-import { decode } from '../../../../rpc/codec/codec.ts'
-import { type BulkStore, pathOf, SEND_PREFIX, splitPath, STORE_PAGE, unescapeText } from '../format.ts'
+import { workOf } from '../../admin/read-work.ts'
+import { pathOf, SEND_PREFIX, splitPath, STORE_PAGE, unescapeText } from '../format.ts'
 import type { StoredRow, StoredTimer } from '../store.ts'
 import type { StoreOptions } from './declare.ts'
-import { KIND, safeJson, valueField } from './export-format.ts'
+import { safeJson } from './export-format.ts'
+import { checkKind, isKind, listKinds } from './kinds.ts'
+import { jsonFields, showKey, showStored } from './show-stored.ts'
 import { withStore } from './with-store.ts'
 
 /** Keys are padded to this many columns at most. */
@@ -46,21 +46,6 @@ export async function list(kind: string | undefined, options: StoreOptions['list
   })
 }
 
-async function listKinds(store: BulkStore, output: Output): Promise<void> {
-  const kinds = await store.kinds()
-  if (output.json) return await output.document(kinds)
-  if (kinds.length === 0) return output.note('it has no entities')
-  await output.table(
-    [
-      { title: 'KIND', cell: ({ kind }) => visible(kind) },
-      { title: 'ENTITIES', cell: ({ entities }) => String(entities), right: true },
-      { title: 'TIMERS', cell: ({ timers }) => String(timers), right: true },
-      { title: 'FAILING', cell: ({ failing }) => String(failing), right: true },
-    ],
-    kinds,
-  )
-}
-
 async function printRows(rows: readonly StoredRow[], output: Output): Promise<void> {
   if (output.json) {
     for (const { path, version, state } of rows)
@@ -84,7 +69,7 @@ export async function show(kind: string, given: string, options: StoreOptions['s
   return await withStore(options, async (store, output) => {
     const [[row], pending] = await Promise.all([store.load([{ path }]), store.timersOf(path)])
     const { state, version } = row!
-    if (!KIND.test(kind) || (state === undefined && pending.length === 0)) {
+    if (!isKind(kind) || (state === undefined && pending.length === 0)) {
       await checkKind(store, kind)
       const why = `${store.location} has no ${kind} ${showKey(key)}, so it has its initial state: 'greenroom entities list ${kind}' lists the stored keys`
       throw new CommandError('NO_SUCH_ENTITY', EXIT.noActor, why)
@@ -106,20 +91,9 @@ export async function show(kind: string, given: string, options: StoreOptions['s
       for (const send of sends) await output.line(`send ${showTimer(send)}`)
     }
     if (pending.length === STORE_PAGE)
-      output.note(`these are the first ${STORE_PAGE} timers and sends: 'greenroom entities export' has all`)
-  })
-}
-
-/** @throws CommandError `NO_SUCH_ENTITY` if nothing of this kind is stored */
-async function checkKind(store: BulkStore, kind: string): Promise<void> {
-  // Counting the kinds reads the whole store.
-  if (KIND.test(kind) && (await store.list(`${kind}/`)).length > 0) return
-  const kinds = (await store.kinds()).map((one) => one.kind)
-  if (kinds.includes(kind)) return
-  const others =
-    kinds.length === 0 ? 'it is empty; choose another with --mesh or --store' : `it has ${kinds.join(', ')}`
-  throw new CommandError('NO_SUCH_ENTITY', EXIT.noActor, `${store.location} has no kind '${kind}': ${others}`, {
-    kinds,
+      output.note(
+        `these are the first ${STORE_PAGE} timers and sends: 'greenroom entities export' has all, and 'failing' lists the parked ones`,
+      )
   })
 }
 
@@ -128,40 +102,15 @@ function nameOf({ name }: StoredTimer): string {
 }
 
 function timerJson(timer: StoredTimer): object {
-  const { due, attempts, error, body } = timer
-  return { name: nameOf(timer), due, attempts, error: error || null, ...jsonFields('call', body) }
+  const { work, id, status, attempts, error } = workOf(timer)
+  return { name: nameOf(timer), work, id, status, due: timer.due, attempts, error, ...jsonFields('call', timer.body) }
 }
 
-function showTimer({ due, attempts, error, body }: StoredTimer): string {
-  const failures = attempts === 0 ? '' : `\n  ${showCount(attempts, 'failed attempt')}, the last: ${visible(error)}`
-  return `due ${showTime(due)}: ${showStored(body, true)}${failures}`
-}
-
-/** A key as the command reads it. It is a JSON string if the bare text would be unsafe or ambiguous. */
-function showKey(key: string): string {
-  return /^$|^["{]|[\p{C}\p{Z}]/u.test(key) ? safeJson(key) : key
-}
-
-function showStored(bytes: Uint8Array, onOneLine: boolean): string {
-  let value: unknown
-  try {
-    value = decode(bytes)
-  } catch {
-    return `(${bytes.length} damaged bytes)`
-  }
-  if (typeof value === 'string') return safeJson(value)
-  // `inspect` escapes neither direction marks nor the message of an error.
-  const text = showValue(value, onOneLine, false)
-  return onOneLine ? visible(text) : text.split('\n').map(visible).join('\n')
-}
-
-/** The value as `--json` prints any result, and its encoding too if that is not exact. */
-function jsonFields(name: string, bytes: Uint8Array): object {
-  const fields = { [name]: null, [`${name}Bytes`]: null, ...valueField(name, bytes) }
-  try {
-    return fields[`${name}Bytes`] === null ? fields : { ...fields, [name]: toJson(decode(bytes)) }
-  } catch {
-    // It is cyclic or damaged.
-    return fields
-  }
+function showTimer(timer: StoredTimer): string {
+  const { status, attempts, error } = workOf(timer)
+  const when = status === 'parked' || status === 'running' ? status : `due ${showTime(timer.due)}`
+  const call = `${when}: ${showStored(timer.body, true)}`
+  if (attempts > 0) return `${call}\n  ${showCount(attempts, 'failed attempt')}, the last: ${visible(error ?? '')}`
+  // A retry and `otherwise` start the count again.
+  return error === null ? call : `${call}\n  after the failure: ${visible(error)}`
 }
