@@ -35,15 +35,18 @@ export interface EntityStats {
         readonly next: number
       }[]
     | undefined
-  /** Timers and sends of this member's keys that have used up their attempts. */
+  /** Timers and sends of this member's keys that have used up their attempts. At most 1,000 are counted. */
   readonly parkedTimers?: number | undefined
   /** Timers and sends of this member's keys that wait for another attempt. At most 1,000 are counted. */
   readonly failingTimers: number
-  /** At most 5 of those. `name` is undefined for a send. */
+  /** At most 5 parked or failing ones, the parked first. `name` is undefined for a send. */
   readonly failures: readonly {
     readonly key: string
     readonly name: string | undefined
+    /** The name of the function that it calls, if the member has read it. */
+    readonly function?: string | undefined
     readonly attempts: number
+    readonly isParked?: boolean | undefined
     /** Only a note, for a peer that lacks the right `logs`. */
     readonly error: string
   }[]

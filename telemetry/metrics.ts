@@ -217,6 +217,42 @@ export const METRICS: readonly Metric[] = [
     'Timers and sends that wait for another attempt',
     byKind(({ failingTimers }) => [[failingTimers]]),
   ),
+  counter(
+    'greenroom.entity.timers.failed',
+    '{attempt}',
+    'Attempts of timers and sends that have failed',
+    byKind(({ timersFailed }) => (timersFailed === undefined ? [] : [[timersFailed]])),
+  ),
+  gauge(
+    'greenroom.entity.timers.parked',
+    '{timer}',
+    'Timers and sends that have used up their attempts',
+    byKind(({ parkedTimers }) => (parkedTimers === undefined ? [] : [[parkedTimers]])),
+  ),
+  gauge(
+    'greenroom.entity.timers.running',
+    '{key}',
+    'Keys whose timer or send is running',
+    byKind(({ runningTimers }) => (runningTimers === undefined ? [] : [[runningTimers]])),
+  ),
+  gauge(
+    'greenroom.entity.timers.waiting',
+    '{timer}',
+    'Timers and sends that are due and wait for their turn',
+    byKind(({ waitingTimers }) => (waitingTimers === undefined ? [] : [[waitingTimers]])),
+  ),
+  gauge(
+    'greenroom.entity.timers.delay',
+    's',
+    'How long the oldest waiting timer or send has been due',
+    byKind(({ timerDelayMs }) => (timerDelayMs === undefined ? [] : [[timerDelayMs / 1_000]])),
+  ),
+  gauge(
+    'greenroom.entity.schedule.next',
+    's',
+    'The next time of a schedule, since 1970',
+    byKind(({ schedules = [] }) => schedules.map(({ name, next }) => [next / 1_000, { schedule: name }])),
+  ),
   gauge(
     'greenroom.entity.store.problems',
     '{problem}',

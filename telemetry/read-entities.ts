@@ -4,10 +4,19 @@ import type { EntityStats } from './entity-stats.ts'
 
 /** The longest key fits. Longer errors are cut. */
 const MAX_TEXT = 1_024
-/** Above what this build sends of kinds, hot keys, failures or warnings. */
+/** Above what this build sends of kinds, hot keys, schedules, failures or warnings. */
 const MAX_ENTRIES = 64
 
 const text = v.map(v.string, (given) => truncate(given, MAX_TEXT))
+
+const FAILURE = v.object({
+  key: text,
+  name: v.nullish(text),
+  function: v.lenient(text),
+  attempts: v.count,
+  isParked: v.lenient(v.boolean),
+  error: text,
+})
 
 const ENTITIES = readable(
   v.object({
@@ -20,13 +29,14 @@ const ENTITIES = readable(
     failed: v.count,
     repeated: v.count,
     timersFired: v.count,
+    timersFailed: v.lenient(v.count),
+    runningTimers: v.lenient(v.count),
+    waitingTimers: v.lenient(v.count),
+    timerDelayMs: v.lenient(v.between(0, Number.MAX_SAFE_INTEGER)),
+    schedules: v.optional(readable(v.object({ name: text, cron: text, timeZone: text, key: text, next: v.count }))),
+    parkedTimers: v.lenient(v.count),
     failingTimers: v.count,
-    failures: readable(
-      v.map(v.object({ key: text, name: v.nullish(text), attempts: v.count, error: text }), (one) => ({
-        ...one,
-        name: one.name ?? undefined,
-      })),
-    ),
+    failures: readable(v.map(FAILURE, (one) => ({ ...one, name: one.name ?? undefined }))),
     hotKeys: readable(v.object({ key: text, callsPerSecond: v.between(0, Number.MAX_SAFE_INTEGER) })),
   }),
 )

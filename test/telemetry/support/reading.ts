@@ -82,6 +82,12 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
         repeated: 5,
         timersFired: 6,
         failingTimers: 1,
+        timersFailed: 7,
+        parkedTimers: 2,
+        runningTimers: 3,
+        waitingTimers: 8,
+        timerDelayMs: 1_500,
+        schedules: [{ name: 'report', cron: '0 3 * * *', timeZone: 'UTC', key: 'all', next: 97_200_000 }],
         failures: [{ key: 'ada', name: 'expire', attempts: 2, error: 'no till' }],
         hotKeys: [
           { key: 'ada', callsPerSecond: 12.5 },
