@@ -15,6 +15,7 @@ import { staleCode, type StaleCodeFeatureOptions } from '../features/hosting/sta
 import { entityStore, type StoreFeatureOptions } from '../patterns/entity/store/feature.ts'
 import { core } from '../nursery/inspect/core-builtins.ts'
 import type { Feature } from '../nursery/runtime/feature.ts'
+import { entityAdmin } from '../patterns/entity/admin/feature.ts'
 import { entities } from '../patterns/entity/feature.ts'
 import { batchBuiltins } from '../patterns/pool/serve-batches.ts'
 import { queueBuiltins } from '../patterns/pool/serve-queue.ts'
@@ -59,6 +60,7 @@ export const FEATURES: readonly Feature[] = [
   chaos,
   entityStore,
   entities,
+  entityAdmin,
   { builtins: topicBuiltins },
   { builtins: [...batchBuiltins, ...queueBuiltins] },
 ]

@@ -87,7 +87,9 @@ function chooseCallee(meshView: MeshView, actor: string, functionId: string): Me
   const named = filterByName(meshView.members(), unquote(actor), (one) => one.name).filter((one) => serves(one, kind))
   const member = named.find(({ status }) => status === 'up') ?? named[0] ?? meshView.member(actor)
   if (serves(member, kind) && name === '')
-    throw badOption(`${kind}# names no function: put '${kind}#$watch' in single quotes, or the shell removes $watch`)
+    throw badOption(
+      `${kind}# names no function: put '${kind}#$read' or '${kind}#$watch' in single quotes, or the shell removes the name`,
+    )
   return member
 }
 
@@ -100,7 +102,7 @@ function takesKey(member: MemberSnapshot, known: readonly FunctionDescription[],
   const [kind = '', name] = functionId.split('#')
   if (name === '$list') return false
   // A member is not in its group while it starts or drains.
-  return serves(member, kind) || known.some(({ id }) => id === `${kind}#$watch`)
+  return serves(member, kind) || known.some(({ id }) => id === `${kind}#$read` || id === `${kind}#$watch`)
 }
 
 /** Reads a first argument that is no key. It may have been meant as one, if the function's name is misspelt. */
@@ -110,7 +112,7 @@ function readFirst(text: string, known: readonly FunctionDescription[], function
   } catch (error) {
     const isMisspelt = filterByName(known, functionId, ({ id }) => id).length === 0
     // The actor's refusal lists its functions.
-    if (isMisspelt && known.some(({ id }) => id.endsWith('#$watch'))) return text
+    if (isMisspelt && known.some(({ id }) => id.endsWith('#$read') || id.endsWith('#$watch'))) return text
     throw error
   }
 }

@@ -8,6 +8,7 @@ import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
 import type { Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, showBytes, showMs, showRef, showTime, showUs, visible } from '../output/text.ts'
+import { FEATURE_VIEWS } from '../views/features.ts'
 
 /** Default timeout in milliseconds. */
 const DESCRIBE_MS = 2_000
@@ -52,9 +53,17 @@ async function drawActor(actor: ActorDescription, output: Output): Promise<void>
   if (actor.functions.length === 0) await output.line('it serves no functions')
   else await output.table(COLUMNS, countedFunctions(actor.functions, stats))
   if (actor.errors !== null) await drawErrors(actor.errors, output)
+  await drawFeatures(vitals, output)
   if (vitals.streams.length === 0) return
   await output.line('')
   await output.table(streamColumns(vitals.at), vitals.streams)
+}
+
+async function drawFeatures(vitals: Vitals, output: Output): Promise<void> {
+  for (const view of FEATURE_VIEWS) {
+    const lines = view.describe?.(vitals) ?? []
+    if (lines.length > 0) await output.line(['', ...lines].join('\n'))
+  }
 }
 
 async function drawErrors({ recent, missing }: ErrorsView, output: Output): Promise<void> {

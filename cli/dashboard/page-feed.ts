@@ -27,7 +27,8 @@ export interface Viewer {
 export class PageFeed {
   status: MeshStatus = { state: 'connecting' }
   model: MeshModel = new MeshModel()
-  observer: MeshObserver | undefined
+  /** Set while the mesh is reached. */
+  meshView: MeshView | undefined
   readonly details: Map<string, ActorDetail> = new Map()
   readonly #functions = new Map<string, readonly FunctionDescription[]>()
   readonly #viewers: ReadonlyMap<string, Viewer>
@@ -41,6 +42,10 @@ export class PageFeed {
     this.#intervalMs = intervalMs
     // The loop ends only by its cancel.
     this.#stopped = this.#scope.run(async () => await this.#run(connect)).catch(() => {})
+  }
+
+  get observer(): MeshObserver | undefined {
+    return this.meshView?.observer
   }
 
   /** The recent events, oldest first. */
@@ -73,7 +78,7 @@ export class PageFeed {
         const { reader } = this.#feed
         this.model = reader.model
         this.model.takeMembers(meshView.members(), meshView.arbiter(), Date.now())
-        this.#setStatus({ state: 'live' }, meshView.observer)
+        this.#setStatus({ state: 'live' }, meshView)
         await this.#feed.run(async (round) => await this.#read(meshView, reader, round))
       } catch (error) {
         currentScope().throwIfCancelled()
@@ -111,9 +116,9 @@ export class PageFeed {
     this.details.set(id, actorDetail(actor, actor.vitals, this.#functions.get(id) ?? []))
   }
 
-  #setStatus(status: MeshStatus, observer: MeshObserver | undefined): void {
+  #setStatus(status: MeshStatus, meshView: MeshView | undefined): void {
     this.status = status
-    this.observer = observer
+    this.meshView = meshView
     this.#notify()
   }
 

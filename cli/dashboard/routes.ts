@@ -11,6 +11,7 @@ import { ACT, FOCUS, readBody, TIMELINE, WHY } from './read-request.ts'
 import { readTimeline } from './read-timeline.ts'
 import { DRAIN_WAIT_MS, END_MS } from '../mesh/act-timeouts.ts'
 import { visible } from '../output/text.ts'
+import { FEATURE_ROUTES } from '../views/features.ts'
 
 /** Pages visible at once. @limit Dashboard */
 export const MAX_DASHBOARD_PAGES = 32
@@ -21,7 +22,7 @@ const DASHBOARD_QUERY_MS = 60_000
 
 export interface DashboardOptions {
   readonly mesh: string
-  /** Whether pages may stop actors and set log levels. */
+  /** Whether pages may change anything, such as stop actors. */
   readonly act: boolean
   /** Milliseconds between two polls. */
   readonly intervalMs: number
@@ -42,7 +43,7 @@ export class Routes {
 
   /** Returns the JSON to send, unless it has streamed the response. @throws HttpError */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
-    const { mesh, act, connect } = this.#options
+    const { mesh, connect } = this.#options
     const stored = connect === undefined ? mesh : undefined
     switch (`${request.method} ${request.url}`) {
       case 'GET /live':
@@ -59,12 +60,30 @@ export class Routes {
         const { actor } = await readBody<{ actor: string }>(request, WHY, 'actor')
         return await this.#query(response, async () => await explainEnd(stored, this.#feed?.events() ?? [], actor))
       }
-      case 'POST /act':
-        if (!act) throw new HttpError(403, 'this dashboard is read-only: start it with --act')
-        return await this.#act(await readBody<ActRequest>(request, ACT, 'act', 'actor'))
+      case 'POST /act': {
+        this.#checkMayAct()
+        const act = await readBody<ActRequest>(request, ACT, 'act', 'actor')
+        return await this.#act(async (meshView) => ({ message: await performAct(meshView, act) }))
+      }
       default:
-        throw new HttpError(404, 'there is no such route')
+        return await this.#answerForFeature(request, response)
     }
+  }
+
+  async #answerForFeature(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
+    const route = FEATURE_ROUTES.find(({ path }) => request.method === 'POST' && request.url === path)
+    if (route === undefined) throw new HttpError(404, 'there is no such route')
+    if (route.isAct) {
+      this.#checkMayAct()
+      return await this.#act(async (meshView) => await route.answer(meshView, request))
+    }
+    const meshView = this.#feed?.meshView
+    if (meshView === undefined) throw new HttpError(503, 'the dashboard is not connected to the mesh: try again later')
+    return await this.#query(response, async () => await route.answer(meshView, request))
+  }
+
+  #checkMayAct(): void {
+    if (!this.#options.act) throw new HttpError(403, 'this dashboard is read-only: start it with --act')
   }
 
   /** The first page starts the feed, and the last one stops it. */
@@ -88,10 +107,10 @@ export class Routes {
   }
 
   /** An act has its own connection, so that it goes on when its page is hidden. */
-  async #act(request: ActRequest): Promise<unknown> {
+  async #act(perform: (meshView: MeshView) => Promise<unknown>): Promise<unknown> {
     return await this.#task(async () => {
       await using meshView = await this.#connect()
-      return { message: await performAct(meshView, request) }
+      return await perform(meshView)
     })
   }
 

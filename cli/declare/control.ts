@@ -46,6 +46,7 @@ function declare(declaration: Declaration) {
   return {
     call: calling('call', "calls an actor's function and prints the result", [
       'greenroom call gretchen film#hi',
+      "greenroom call bank 'account#$read' ada",
       `greenroom call adder sums#add 1 2 --json`,
       `greenroom call printer paper#print '"hello"' '{"copies": 2}'`,
       'greenroom call bank account#deposit ada 5',

@@ -92,7 +92,7 @@ function declare(declaration: Declaration) {
       ])
       .option('-i, --interval <time>', 'refresh interval, at least 250ms; default 1s', readTimeout)
       .option('--web [address]', 'serves it to a browser, on a loopback port such as :7070; default any free port')
-      .option('--act', 'with --web: lets the page cancel, drain and kill actors and set log levels')
+      .option('--act', 'with --web: lets the page stop actors, set log levels, and retry or drop timers')
       .option('--demo', 'shows a demo mesh that runs in this process'),
     arbiter: look('arbiter', 'shows the arbiter of a mesh and its electors', [
       'greenroom arbiter',

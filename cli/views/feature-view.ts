@@ -1,5 +1,7 @@
+import type { IncomingMessage } from 'node:http'
 import type { ActorVitals, MemberSnapshot, PatternStats } from '../../index.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
+import type { ActorDescription } from '../mesh/read-actor.ts'
 import type { ActorView, MeshModel } from '../model/mesh-model.ts'
 import type { MeshPoll } from '../model/mesh-poll.ts'
 import type { Finding } from './finding.ts'
@@ -7,7 +9,7 @@ import type { GridColumn, GridRow } from './grid.ts'
 import type { Line } from './line.ts'
 
 /**
- * The rows and checks that a feature adds to `watch`, the dashboard and `doctor`. `features.ts` lists them.
+ * The rows and checks that a feature adds to `watch`, the dashboard, `describe` and `doctor`. `features.ts` lists them.
  * Its functions must escape text from the mesh with `visible`.
  */
 export interface FeatureView {
@@ -18,6 +20,9 @@ export interface FeatureView {
   readonly ownsPattern?: (pattern: PatternStats) => boolean
   readonly watch?: WatchParts
   readonly dashboard?: DashboardFields
+  readonly routes?: readonly DashboardRoute[]
+  /** Lines that `describe` prints below an actor's functions. */
+  readonly describe?: (vitals: NonNullable<ActorDescription['vitals']>) => string[]
   readonly doctor?: DoctorChecks
 }
 
@@ -64,6 +69,15 @@ export interface DashboardFields {
   readonly actorRow?: (actor: ActorView) => object
   /** For `Reading`, which the page keeps for its plots. */
   readonly reading?: (actor: ActorView) => object
+}
+
+/** A POST request that the feature's page sends to the dashboard. */
+export interface DashboardRoute {
+  readonly path: string
+  /** Whether it changes anything. A read-only dashboard then refuses it. */
+  readonly isAct: boolean
+  /** Returns the JSON to send. */
+  readonly answer: (meshView: MeshView, request: IncomingMessage) => Promise<unknown>
 }
 
 interface DoctorChecks {

@@ -20,19 +20,25 @@ export async function post<T>(path: string, body: object, signal: AbortSignal | 
   return (await response.json()) as T
 }
 
-/** Runs a query, and again after new events. The last answer stays until the next arrives. */
-export function useQuery<T>(path: string, body: object): { readonly value?: T; readonly error?: string } {
+/** Runs a query, and again after new events or with a new `revision`. The last answer stays until the next arrives. */
+export function useQuery<T>(
+  path: string,
+  body: object,
+  revision: string = '',
+): { readonly value?: T; readonly error?: string } {
   const [result, setResult] = useState<{ value?: T; error?: string }>({})
   const isFirst = useRef(true)
+  const latest = useRef(revision)
+  latest.current = revision
   const isOpen = connection.value === 'open'
   useEffect(() => {
     if (!isOpen) return undefined
     const stop = new AbortController()
-    let last = { at: -Infinity, events: events.peek() }
+    let last = { at: -Infinity, events: events.peek(), revision }
     const run = async (): Promise<void> => {
       const started = performance.now()
-      if (events.peek() !== last.events || started - last.at > IDLE_REFRESH_MS) {
-        last = { at: started, events: events.peek() }
+      if (events.peek() !== last.events || latest.current !== last.revision || started - last.at > IDLE_REFRESH_MS) {
+        last = { at: started, events: events.peek(), revision: latest.current }
         const next = await post<T>(path, body, stop.signal).then(
           (value) => ({ value }),
           (error: Error) => ({ error: error.message }),

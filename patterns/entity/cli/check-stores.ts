@@ -2,7 +2,10 @@ import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 import { showCount, showName, showRef, visible } from '../../../cli/output/text.ts'
 import { type Finding, note, ok, problem, warning } from '../../../cli/views/finding.ts'
 import { askAll, type Unanswered } from '../../../features/observer/ask-all.ts'
-import { type MemberSnapshot, readVitals } from '../../../index.ts'
+import { type ActorVitals, type MemberSnapshot, readVitals } from '../../../index.ts'
+import type { EntityStats } from '../../../telemetry/entity-stats.ts'
+import { readEntities } from '../../../telemetry/read-entities.ts'
+import { judgeTimers } from './judge-timers.ts'
 import { type EntityMember, entityMembers } from './store-faults.ts'
 import { type StoreReport, storeReport } from './store-report.ts'
 
@@ -13,10 +16,11 @@ interface Examined extends EntityMember {
   /** Escaped. It names the root too, because the actors of a deployment share one name. */
   readonly shown: string
   readonly report: StoreReport | undefined
+  readonly entities: readonly EntityStats[]
   readonly unanswered: Unanswered<EntityMember> | undefined
 }
 
-/** Judges the store of every actor that serves entities. Members that say the same share one finding. */
+/** Judges the store and timers of every actor that serves entities. Members that say the same share one finding. */
 export async function checkStores(meshView: MeshView, timeoutMs: number): Promise<Finding[]> {
   const members = await examine(meshView, timeoutMs)
   const mismatched = members.filter(({ fault }) => fault === 'mismatch')
@@ -30,18 +34,20 @@ export async function checkStores(meshView: MeshView, timeoutMs: number): Promis
     ...judgeWarnings(members),
     ...judgeUnanswered(working),
     ...judgeWorking(working),
+    ...judgeTimers(members.flatMap(({ shown, entities }) => entities.map((stats) => ({ ...stats, member: shown })))),
   ]
 }
 
 async function examine(meshView: MeshView, timeoutMs: number): Promise<Examined[]> {
   const actors = meshView.members()
-  const readReport = async (member: EntityMember): Promise<StoreReport> =>
-    storeReport(await readVitals(meshView.portal(member), { brief: true }))
-  const answers = await askAll(entityMembers(actors), readReport, timeoutMs)
+  const read = async (member: EntityMember): Promise<ActorVitals> =>
+    await readVitals(meshView.portal(member), { brief: true })
+  const answers = await askAll(entityMembers(actors), read, timeoutMs)
   return answers.map((answer) => ({
     ...answer.actor,
     shown: showWithRoot(answer.actor, actors),
-    report: answer.value,
+    report: answer.value && storeReport(answer.value),
+    entities: readEntities(answer.value ?? {}),
     unanswered: answer.silent === undefined ? undefined : answer,
   }))
 }

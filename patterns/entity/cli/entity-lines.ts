@@ -1,11 +1,9 @@
 import type { ActorView } from '../../../cli/model/mesh-model.ts'
-import { fit, showCount, showRate, visible } from '../../../cli/output/text.ts'
+import { showCount, showRate, visible } from '../../../cli/output/text.ts'
 import { type Line, span } from '../../../cli/views/line.ts'
 import { entityRows } from './entity-rows.ts'
 import { storeReport } from './store-report.ts'
-
-/** A longer key or timer name is cut, so that the error beside it stays on the screen. */
-const KEY_COLUMNS = 32
+import { failureLines, quoted, scheduleLines, showTimerCounts } from './timer-texts.ts'
 
 /** What is wrong with an actor's store, and its part of each kind of entity that it serves. */
 export function entityLines(actor: ActorView): Line[] {
@@ -21,8 +19,8 @@ function storeLines({ vitals }: ActorView): Line[] {
 }
 
 function kindLines(actor: ActorView): Line[] {
-  const show = (text: string): string => `'${fit(visible(text), KEY_COLUMNS)}'`
-  return entityRows(actor).flatMap(({ kind, store, active, failingTimers, failures, hotKeys, rates }): Line[] => {
+  return entityRows(actor).flatMap((row): Line[] => {
+    const { kind, store, active, failingTimers, parkedTimers, hotKeys, rates } = row
     const { calls, failed, repeated, timersFired } = rates ?? {}
     return [
       [span(`  ${visible(kind)}`, 'strong'), span(` in ${visible(store)}`, 'dim')],
@@ -31,13 +29,12 @@ function kindLines(actor: ActorView): Line[] {
         span(`${showRate(timersFired)} timers/s, ${showCount(active, 'active key')}, `),
         span(showCount(failingTimers, 'failing timer'), failingTimers > 0 ? 'bad' : 'plain'),
       ],
+      [span(`    ${showTimerCounts(row)}`, parkedTimers ? 'bad' : 'plain')],
+      ...failureLines(row).map((line) => [span(`    ${line}`, 'bad')]),
+      ...scheduleLines(row).map((line) => [span(`    ${line}`)]),
       ...hotKeys.map(({ key, callsPerSecond }) => [
-        span(`    hot key ${show(key)}: ${showRate(callsPerSecond)} calls/s`),
+        span(`    hot key ${quoted(key)}: ${showRate(callsPerSecond)} calls/s`),
       ]),
-      ...failures.map(({ key, name, attempts, error }) => {
-        const what = `${name === undefined ? 'a send' : `timer ${show(name)}`} of ${show(key)}`
-        return [span(`    ${what}, ${showCount(attempts, 'attempt')}: ${visible(error)}`, 'bad')]
-      }),
     ]
   })
 }

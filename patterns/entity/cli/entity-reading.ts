@@ -29,10 +29,19 @@ function escaped(row: EntityRow): EntityRow {
     storeProblem: row.storeProblem && visible(row.storeProblem),
     storeWarnings: row.storeWarnings?.map(visible),
     hotKeys: row.hotKeys.map((one) => ({ ...one, key: visible(one.key) })),
-    failures: row.failures.map(({ key, name, attempts, error }) => ({
+    schedules: row.schedules?.map(({ name, cron, timeZone, key, next }) => ({
+      name: visible(name),
+      cron: visible(cron),
+      timeZone: visible(timeZone),
+      key: visible(key),
+      next,
+    })),
+    failures: row.failures.map(({ key, name, function: called, attempts, isParked, error }) => ({
       key: visible(key),
       name: name && visible(name),
+      function: called && visible(called),
       attempts,
+      isParked,
       error: error.split('\n').map(visible).join('\n'),
     })),
   }

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { serveDashboard } from '../../../cli/dashboard/server.ts'
 import { joinMesh, openNursery } from '../../../index.ts'
+import { parked, seed } from '../../patterns/entity/admin/support.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
 import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -41,8 +42,14 @@ describe.skipIf(!hasChromium)('entities in the dashboard', { timeout: deadline(1
       await shows(card, /^members2$/)
       await shows(card, /^failing timers2$/)
       await shows(card, store)
-      await shows(card.getByRole('listitem').filter({ hasText: `timer ${SHOWN}` }), `no paper in ${SHOWN}`)
+      await shows(
+        region(page, 'Failures of till')
+          .getByRole('listitem')
+          .filter({ hasText: `timer:${SHOWN}` }),
+        `no paper in ${SHOWN}`,
+      )
       for (const key of [SHOWN, LONGEST, 'שלום 1', 'the empty key']) await shows(card.getByRole('cell'), key)
+      expect(await page.getByRole('button', { name: 'Drop' }).count()).toBe(0)
       expect(await page.locator('#markup').count()).toBe(0)
       expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
 
@@ -59,5 +66,40 @@ describe.skipIf(!hasChromium)('entities in the dashboard', { timeout: deadline(1
       nursery.cancel()
     })
     await shows(region(page, 'entity till'), 'no members')
+  })
+
+  test('pages through parked work, retries and drops it, and looks up a key, also on a phone', async () => {
+    await using browser = await launchBrowser()
+    const store = `sqlite:${join(directory.path, 'tills.db')}`
+    await seed(store, [parked(MARKUP), parked(LONGEST), ...Array.from({ length: 10 }, (_, i) => parked(`bob ${i}`))])
+    await using _shop = await joinMesh({ mesh: 'market', name: 'shop', store, modules: [tills], logLevel: 'error' })
+    await using dashboard = await serveDashboard(':0', { mesh: 'market', act: true, intervalMs: 250 })
+    const page = await openPage(browser, dashboard.url)
+    await page.setViewportSize({ width: 375, height: 800 })
+    await page.getByRole('link', { name: 'Entities' }).click()
+    const [failures, lookUp] = [region(page, 'Failures of till'), region(page, 'Look up a key')]
+    const repair = async (key: string, name: string): Promise<void> => {
+      await failures.getByRole('listitem').filter({ hasText: key }).getByRole('button', { name }).click()
+      await page.getByRole('dialog').getByRole('button', { name }).click()
+    }
+    await shows(failures, '1–10 of 12')
+    await failures.getByRole('link', { name: SHOWN }).click()
+    await shows(lookUp, '{ cents: 0 }')
+    await shows(lookUp, 'timer:pay')
+    await repair(SHOWN, 'Retry')
+    await shows(lookUp, '{ cents: 5 }')
+
+    await failures.getByRole('link', { name: 'Next' }).click()
+    await shows(failures, LONGEST)
+    expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
+    await repair(LONGEST, 'Drop')
+    await shows(failures, '10 parked')
+    await shows(failures, 'bob 0')
+
+    await tills.get('007').run(pay, 7)
+    await lookUp.getByRole('textbox').fill('007')
+    await page.keyboard.press('Enter')
+    await shows(lookUp, '{ cents: 7 }')
+    await shows(lookUp, 'No timers or sends')
   })
 })

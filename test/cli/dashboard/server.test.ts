@@ -29,6 +29,7 @@ describe('the guard', () => {
     'GET /live',
     'POST /act',
     'POST /why',
+    'POST /entities/state',
     'POST /history',
     'POST /focus',
     'DELETE /',

@@ -15,8 +15,13 @@ type Stop = keyof typeof STOPS
 
 /** Shows the outcome, and returns whether the act succeeded. */
 export async function act(request: ActRequest): Promise<boolean> {
+  return await postAct('/act', request)
+}
+
+/** The same as {@link act}, for a feature's route. */
+export async function postAct(path: string, request: object): Promise<boolean> {
   try {
-    notify((await post<{ message: string }>('/act', request)).message, 'good')
+    notify((await post<{ message: string }>(path, request)).message, 'good')
     return true
   } catch (error) {
     notify((error as Error).message, 'bad')

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { isStoreGroup, servedKinds } from '../../../../cli/output/entity-groups.ts'
 import type { ActorRow } from '../../../../cli/dashboard/messages.ts'
 import type { FeaturePage } from '../../../../cli/dashboard/page/feature-page.ts'
-import { count, rate } from '../../../../cli/dashboard/page/format.ts'
+import { clock, count, duration, rate } from '../../../../cli/dashboard/page/format.ts'
 import { byName } from '../../../../cli/dashboard/page/hosts.ts'
 import { Badge, Empty, Figure, Filter } from '../../../../cli/dashboard/page/parts/basics.tsx'
 import { Icon } from '../../../../cli/dashboard/page/parts/icon.tsx'
@@ -13,7 +13,11 @@ import { href, route } from '../../../../cli/dashboard/page/route.ts'
 import { textMatcher } from '../../../../cli/dashboard/page/search.ts'
 import { actors, readings } from '../../../../cli/dashboard/page/state.ts'
 import { Located } from '../../../../cli/dashboard/page/views/patterns.tsx'
+import { OVERDUE_MS } from '../../admin/work.ts'
 import type { EntityReading, EntityRow } from '../messages.ts'
+import { Failures, hasFailures } from './failures.tsx'
+import { Key } from './key.tsx'
+import { LookUp } from './look-up.tsx'
 
 const CARDS_A_PAGE = 12
 const ROWS_A_CARD = 5
@@ -77,7 +81,9 @@ function ServedKinds({ actor }: { actor: ActorRow }): VNode | null {
 
 function Entities(): VNode {
   const { q } = route.value.choices
-  const [shown, pager] = paged(matchingKinds(textMatcher(q)), CARDS_A_PAGE, 'page')
+  const rank = ({ members }: Kind): number => (figuresOf(members).some(hasFailures) ? 0 : 1)
+  const failingFirst = matchingKinds(textMatcher(q)).toSorted((a, b) => rank(a) - rank(b))
+  const [shown, pager] = paged(failingFirst, CARDS_A_PAGE, 'page')
   return (
     <>
       <div class="toolbar">
@@ -91,6 +97,10 @@ function Entities(): VNode {
           </p>
         </Empty>
       )}
+      {shown.map(({ name, members }) => (
+        <Failures key={name} kind={name} shares={figuresOf(members)} />
+      ))}
+      {shown.length > 0 && <LookUp revision={timerActivity()} kinds={entityKinds.value.map(({ name }) => name)} />}
       <div class="cards patterns">
         {shown.map((kind) => (
           <KindCard key={kind.name} {...kind} />
@@ -101,14 +111,27 @@ function Entities(): VNode {
   )
 }
 
+/** Changes when any timer has ended an attempt. */
+function timerActivity(): string {
+  const all = entityKinds.value.flatMap(({ members }) => figuresOf(members))
+  return all.map(({ timersFired, timersFailed = 0 }) => timersFired + timersFailed).join()
+}
+
+function figuresOf(members: readonly Member[]): EntityRow[] {
+  return members.flatMap(({ figures }) => figures ?? [])
+}
+
 function KindCard({ name, members }: Kind): VNode {
-  const all = members.flatMap(({ figures }) => figures ?? [])
+  const all = figuresOf(members)
   const sum = (read: (one: EntityRow) => number | undefined): number | undefined => {
     const known = all.flatMap((one) => read(one) ?? [])
     return known.length === 0 ? undefined : known.reduce((a, b) => a + b)
   }
   const failed = sum(({ rates }) => rates?.failed)
   const failing = sum(({ failingTimers }) => failingTimers)
+  const parked = sum(({ parkedTimers }) => parkedTimers)
+  const delays = all.flatMap(({ timerDelayMs }) => timerDelayMs ?? [])
+  const delayMs = delays.length === 0 ? undefined : Math.max(...delays)
   // One store can have several addresses, so only the ids in the groups tell whether members disagree.
   const storeIds = new Set(members.flatMap(({ actor }) => actor.groups.filter(isStoreGroup)))
   const withoutStore = members.filter(
@@ -156,9 +179,17 @@ function KindCard({ name, members }: Kind): VNode {
         <Figure label="failing timers" bad={Boolean(failing)}>
           {count(failing)}
         </Figure>
+        <Figure label="parked" bad={Boolean(parked)}>
+          {count(parked)}
+        </Figure>
+        <Figure label="running">{count(sum(({ runningTimers }) => runningTimers))}</Figure>
+        <Figure label="due">{count(sum(({ waitingTimers }) => waitingTimers))}</Figure>
+        <Figure label="late by" bad={(delayMs ?? 0) > OVERDUE_MS}>
+          {duration(delayMs)}
+        </Figure>
       </dl>
       <StoreTexts members={members} />
-      <Failures name={name} failures={all.flatMap(({ failures }) => failures)} total={failing ?? 0} />
+      <Schedules all={all} />
       <Table
         name={`${name}-members`}
         columns={memberColumns}
@@ -214,34 +245,25 @@ function hottest(all: readonly EntityRow[]): HotKey[] {
     .slice(0, ROWS_A_CARD)
 }
 
-function Failures(props: { name: string; failures: EntityRow['failures']; total: number }): VNode | null {
-  const { name, failures, total } = props
-  if (failures.length === 0) return null
-  const [shown, pager] = paged(failures, ROWS_A_CARD, `${name}-failures-page`)
+/** During a deploy, members may differ. Each version of a schedule is then listed. */
+function Schedules({ all }: { all: readonly EntityRow[] }): VNode | null {
+  const reported = all.flatMap(({ schedules = [] }) => schedules)
+  const distinct = new Map(reported.map((one) => [JSON.stringify([one.name, one.cron, one.timeZone, one.key]), one]))
+  if (distinct.size === 0) return null
   return (
-    <>
-      <ul aria-label="Failing timers">
-        {shown.map(({ key, name: timer, attempts, error }) => (
-          <li>
+    <ul class="work" aria-label="Schedules">
+      {Array.from(distinct.values(), ({ name, cron, timeZone, key, next }) => (
+        <li>
+          <div>
+            <small>Schedule</small>
+            <strong class="clip">{name}</strong>
             <Key text={key} />
-            <bdi class="clip muted">{timer === undefined ? 'a send' : `timer ${timer}`}</bdi>
-            <small>attempts: {count(attempts)}</small>
-            <p class="bad toned">{error}</p>
-          </li>
-        ))}
-      </ul>
-      {pager}
-      {total > failures.length && <p class="nothing">{count(total - failures.length)} more are not listed.</p>}
-    </>
-  )
-}
-
-/** A long key is cut on the screen, but can be copied whole. `bdi` keeps its direction from the text around it. */
-function Key({ text }: { text: string }): VNode {
-  if (text === '') return <small>the empty key</small>
-  return (
-    <bdi class="key clip" title={text}>
-      {text}
-    </bdi>
+            <code>{cron}</code>
+            <span class="muted">{timeZone}</span>
+            <small>next {clock(next)} local time</small>
+          </div>
+        </li>
+      ))}
+    </ul>
   )
 }

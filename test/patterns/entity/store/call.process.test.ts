@@ -33,13 +33,14 @@ test('call takes a key as the text typed or as a JSON string, at any member of t
   expect(rows).toEqual(keys.slice(0, 4).map((key) => ({ key, state: { cents: key === '1e3' ? 10 : 5 } })))
 })
 
-test('a call with an id commits once, a misspelt id not at all, and $watch shows it', async () => {
+test('a call with an id commits once, a misspelt id not at all, and $watch and $read show it', async () => {
   await using watching = startInProcess('stream', 'bank', 'account#$watch', 'ada', '--mesh', 'shop')
   await watching.waitForLine('{ cents: 0 }')
   expect(await deposit('{"key":"ada","Id":"a"}')).toMatchObject({ code: 5, stderr: expect.stringContaining("'Id'") })
   expect((await deposit('{"key":"ada","id":"a"}')).stdout).toBe('5')
   expect((await deposit('{"key":"ada","id":"a"}')).stdout).toBe('5')
   await watching.waitForLine('{ cents: 5 }')
+  expect(await greenroom('call', 'bank', 'account#$read', 'ada')).toMatchObject({ code: 0, stdout: '{ cents: 5 }' })
 })
 
 test('the first argument of any other function must be JSON, unless there is no such function', async () => {

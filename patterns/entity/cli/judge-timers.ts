@@ -1,0 +1,61 @@
+import { showCount, showMs, visible } from '../../../cli/output/text.ts'
+import { type Finding, ok, problem, warning } from '../../../cli/views/finding.ts'
+import type { EntityStats } from '../../../telemetry/entity-stats.ts'
+import { OVERDUE_MS } from '../admin/work.ts'
+import { STORE_PAGE } from '../store/format.ts'
+import { showFailure } from './timer-texts.ts'
+
+const CHECK = 'timers'
+
+/** One member's part of a kind. */
+interface Share extends EntityStats {
+  /** Escaped. */
+  readonly member: string
+}
+
+/** Judges the timers and sends of each kind, across the members that have answered. */
+export function judgeTimers(all: readonly Share[]): Finding[] {
+  return [...Map.groupBy(all, ({ kind }) => visible(kind))].flatMap(([kind, shares]) => {
+    const findings = [...judgeParked(kind, shares), ...judgeFailing(kind, shares), ...judgeOverdue(kind, shares)]
+    if (findings.length > 0) return findings
+    const names = new Set(shares.flatMap(({ schedules = [] }) => schedules.map(({ name }) => name)))
+    const schedules = names.size === 0 ? '' : `; it has ${showCount(names.size, 'schedule')}`
+    return [ok(CHECK, `no member reports failing, parked or overdue work of '${kind}'${schedules}`)]
+  })
+}
+
+/** Unlike the others, this does not pass by itself. */
+function judgeParked(kind: string, shares: readonly Share[]): Finding[] {
+  const count = shares.reduce((sum, { parkedTimers = 0 }) => sum + parkedTimers, 0)
+  if (count === 0) return []
+  const remedy = `'greenroom entities failing ${kind}' lists the errors; remove their cause and run 'greenroom entities retry ${kind} --all', or give up with 'greenroom entities drop ${kind} KEY'`
+  return [problem(CHECK, `'${kind}' has ${showWork(count, 'parked')}${exampleOf(shares, true)}`, remedy)]
+}
+
+function judgeFailing(kind: string, shares: readonly Share[]): Finding[] {
+  const count = shares.reduce((sum, { failingTimers }) => sum + failingTimers, 0)
+  if (count === 0) return []
+  const remedy = `'greenroom entities failing ${kind}' lists the errors; once their cause is gone, wait for the next attempt or run 'greenroom entities retry ${kind} KEY'`
+  return [warning(CHECK, `'${kind}' has ${showWork(count, 'failing')}${exampleOf(shares, false)}`, remedy)]
+}
+
+function judgeOverdue(kind: string, shares: readonly Share[]): Finding[] {
+  const remedy =
+    "a slow function or a backlog holds it up: lower that function's timeoutMs in 'retries', spread the work over more keys, or add members"
+  return shares
+    .filter(({ timerDelayMs = 0 }) => timerDelayMs > OVERDUE_MS)
+    .map(({ member, timerDelayMs, waitingTimers = 1 }) => {
+      const what = `'${kind}' has ${showWork(waitingTimers, 'waiting')} at ${member}`
+      return warning(CHECK, `${what}, overdue by up to ${showMs(timerDelayMs)}`, remedy)
+    })
+}
+
+/** Members count one page of the store. */
+function showWork(count: number, state: string): string {
+  return `${count >= STORE_PAGE ? 'at least ' : ''}${count} ${state} ${count === 1 ? 'timer or send' : 'timers and sends'}`
+}
+
+function exampleOf(shares: readonly Share[], wantsParked: boolean): string {
+  const failure = shares.flatMap(({ failures }) => failures).find(({ isParked = false }) => isParked === wantsParked)
+  return failure === undefined ? '' : ` (${showFailure(failure)})`
+}
