@@ -163,6 +163,8 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
       expect(await eventually('the failure shows', failures)).toEqual({
         key: 'ada',
         name: 'mail',
+        function: 'act',
+        isParked: false,
         attempts: 1,
         error: 'Error: no mail server',
       })
