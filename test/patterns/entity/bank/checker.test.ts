@@ -2,9 +2,11 @@
 import { describe, expect, test } from 'vitest'
 import { pick, seeded, wholeBetween } from '../../../simulator/rng.ts'
 import type { Account } from './fixtures/accounts.ts'
+import type { Bill, Run, Tick } from './fixtures/bills.ts'
 import type { Call, FunctionName } from './fixtures/teller.ts'
 import { audit } from './support/audit.ts'
 import { type Operation, whyNotLinearizable } from './support/linearizable.ts'
+import { auditTimers, type TimerHistory } from './support/timer-audit.ts'
 
 describe('the search for a linearization', () => {
   /** `0-3 a>b` is a write, `0-3 a` a read, and `0- a>b` has no answer. The register begins as `_`. */
@@ -95,6 +97,66 @@ describe('the audit', () => {
       ['took effect without cause'],
     ],
   ])('judges %s', (_, calls, accounts, laws) => {
-    expect(Object.keys(audit(calls, { accounts, archives: {} }))).toEqual(laws)
+    expect(Object.keys(audit(calls, { accounts, archives: {}, ledgers: {} }))).toEqual(laws)
+  })
+})
+
+describe('the audit of timers', () => {
+  const bill: Bill = { id: 'a', fn: 'collect', failures: 1 }
+  const run = (fn: Run['fn'], attempt: number, rest?: Partial<Run>): Run => ({
+    id: 'a',
+    fn,
+    attempt,
+    callId: 'x',
+    ...rest,
+  })
+  const ticksAt = (...seconds: number[]): Tick[] => seconds.map((at) => ({ scheduledAt: at * 1_000, ranAt: 9_000 }))
+  const writeOffAfter = (attempt: number): Run => run('writeOff', 1, { lastError: `declined in attempt ${attempt}` })
+  const paid = run('collect', 2)
+  /** Version 1 runs at even seconds. */
+  const good: TimerHistory = {
+    issued: [bill],
+    runs: [],
+    ends: [paid],
+    parked: [],
+    ticks: ticksAt(1, 2, 6),
+    deployed: { version: 1, at: 2_500 },
+    calmAt: 5_000,
+  }
+  const reminder = { issued: [{ ...bill, fn: 'remind' as const }], ends: [], parked: [run('remind', 2)] }
+
+  test.each<[string, Partial<TimerHistory>, string[]]>([
+    ['a success whose first commit was refused', { runs: [run('collect', 1), paid, paid] }, []],
+    ['an otherwise that is retried', { runs: [writeOffAfter(2)], ends: [run('writeOff', 3)] }, []],
+    ['parked work', reminder, []],
+    ['dropped work', { runs: [paid], ends: [] }, ['never ended']],
+    ['two successes', { ends: [paid, paid] }, ['ended twice']],
+    ['a success and an otherwise', { ends: [paid, writeOffAfter(2)] }, ['ended twice']],
+    ['a doubled otherwise', { ends: [writeOffAfter(2), writeOffAfter(2)] }, ['ended twice']],
+    ['a success that stays parked', { ...reminder, ends: [run('remind', 2)] }, ['ended twice']],
+    ['a run of a send that never committed', { issued: [], runs: [paid], ends: [] }, ['ran without cause']],
+    ['a failure that committed', { ends: [run('collect', 1)] }, ['wrong ending']],
+    ['parking instead of otherwise', { ends: [], parked: [paid] }, ['wrong ending']],
+    ['otherwise instead of parking', { ...reminder, ends: [writeOffAfter(2)], parked: [] }, ['wrong ending']],
+    ['an early otherwise', { ends: [writeOffAfter(1)] }, ['given up early']],
+    ['early parking', { ...reminder, parked: [run('remind', 1)] }, ['given up early']],
+    ['an attempt after the last', { runs: [run('collect', 3)] }, ['too many attempts']],
+    ['a retry with a new callId', { runs: [run('collect', 1, { callId: 'y' })] }, ['callId changed']],
+    [
+      'an otherwise with a new callId',
+      { runs: [paid], ends: [run('writeOff', 1, { callId: 'y' })] },
+      ['callId changed'],
+    ],
+    [
+      'two sends with one callId',
+      { issued: [bill, { ...bill, id: 'b' }], ends: [paid, { ...paid, id: 'b' }] },
+      ['callId shared'],
+    ],
+    ['two runs for one time', { ticks: ticksAt(2, 6, 2) }, ['schedule doubled']],
+    ['a run before its time', { ticks: ticksAt(10) }, ['schedule ran early']],
+    ['a run by the old schedule', { ticks: ticksAt(3, 6) }, ['schedule ignored a deploy']],
+    ['a schedule that a fault has stopped', { ticks: ticksAt(1, 2) }, ['schedule stopped']],
+  ])('judges %s', (_, changes, laws) => {
+    expect(Object.keys(auditTimers({ ...good, ...changes }))).toEqual(laws)
   })
 })

@@ -7,6 +7,7 @@ import { whyNoPostgres } from '../../../support/postgres.ts'
 import { audit, givenUpEarly, tally } from './support/audit.ts'
 import { seeds } from './support/in-mesh.ts'
 import { Bank, type Fault, newBankProject } from './support/on-hosts.ts'
+import { auditTimers, tallyTimers } from './support/timer-audit.ts'
 
 const reason = whyNoNetwork() ?? whyNoPostgres()
 const UNFENCED = new URL('fixtures/unfenced-store.ts', import.meta.url).href
@@ -35,26 +36,29 @@ describe.skipIf(reason !== undefined)(
     test.each(seeds(1))('loses and doubles nothing, and is linearizable, under every fault (seed %i)', async (seed) => {
       const bank = await Bank.open({ workspace, bare, seed, route: 'a URL with two hosts' })
       await bank.round()
-      const { calls, books } = await bank.close()
-      const counts = tally(calls, books)
+      const { calls, books, timers } = await bank.close()
+      const counts = { ...tally(calls, books), ...tallyTimers(timers) }
       console.log(`seed ${seed}: ${bank.happened.join(', ')}\n${JSON.stringify(counts)}`)
 
       expect(audit(calls, books)).toEqual({})
+      expect(auditTimers(timers)).toEqual({})
       expect(givenUpEarly(calls)).toEqual([])
       expect(new Set(bank.happened)).toEqual(new Set(Object.keys(bank.faults)))
       expect(counts['returned']).toBeGreaterThan(calls.length / 2)
       expect(Object.keys(counts)).toEqual(
         expect.arrayContaining(['threw', 'sent', 'timer', 'nested', 'deletes', 'unanswered changes']),
       )
+      expect(Object.keys(counts)).toEqual(expect.arrayContaining(['collected', 'retried', 'otherwise', 'parked']))
     })
 
     test.each(seeds(1))('loses and doubles nothing in failovers behind one address (seed %i)', async (seed) => {
       const bank = await Bank.open({ workspace, bare, seed, route: 'a floating address' })
       await bank.round(FAILOVERS)
-      const { calls, books } = await bank.close()
+      const { calls, books, timers } = await bank.close()
       console.log(`seed ${seed}: ${bank.happened.join(', ')}\n${JSON.stringify(tally(calls, books))}`)
 
       expect(audit(calls, books)).toEqual({})
+      expect(auditTimers(timers)).toEqual({})
       expect(givenUpEarly(calls)).toEqual([])
     })
 

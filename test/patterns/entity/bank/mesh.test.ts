@@ -9,4 +9,5 @@ test.each(seeds(1))('the bank is right although members die and commits go astra
   expect(findings).toEqual({})
   expect(storeFaults).not.toEqual([])
   expect(counts['changes']).toBeGreaterThan(10)
+  expect(counts['otherwise']).toBeGreaterThan(0)
 })

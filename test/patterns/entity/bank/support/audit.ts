@@ -24,7 +24,7 @@ const NEW: Seen = { last: '', cents: 0 }
 const CLOCK_SLACK_MS = 5
 /** Node counts a timeout from the start of the event loop's turn, which is earlier on a busy machine. */
 const DEADLINE_SLACK_MS = 1_000
-const CASES_SHOWN = 5
+export const CASES_SHOWN = 5
 
 /** What a function does to a state: it adds cents, throws, or changes nothing. */
 function effectOf(fn: FunctionName, cents: number, seen: Seen): number | 'throws' | 'nothing' {
@@ -38,6 +38,7 @@ function effectOf(fn: FunctionName, cents: number, seen: Seen): number | 'throws
     refer: 0,
     schedule: 0,
     unschedule: 0,
+    bill: 0,
     close: 0,
     fail: 'throws',
   } as const
@@ -56,16 +57,24 @@ export function audit(calls: readonly Call[], books: Books): Findings {
   return new Audit(calls, books).findings
 }
 
+/** The entries of all journals. */
+export function entriesOf(books: Books): Set<string> {
+  const journals = [...Object.values(books.accounts), ...Object.values(books.archives).flatMap(({ copies }) => copies)]
+  return new Set(journals.flatMap(({ journal }) => journal))
+}
+
 /** Counts outcomes and effects, to show what a run has covered. */
 export function tally(calls: readonly Call[], books: Books): Record<string, number> {
-  const journals = [...Object.values(books.accounts), ...Object.values(books.archives).flatMap(({ copies }) => copies)]
-  const entries = new Set(journals.flatMap(({ journal }) => journal))
+  const entries = entriesOf(books)
   const answered = new Set(calls.filter(({ end }) => end?.outcome === 'returned').map(({ order }) => order.id))
-  const words = [
+  return countWords([
     ...calls.flatMap(({ end }) => ['calls', end?.outcome === 'unanswered' ? end.code : (end?.outcome ?? 'killed')]),
     ...[...entries].map((id) => id.split('/')[1] ?? (answered.has(id) ? 'changes' : 'unanswered changes')),
     ...Object.keys(books.archives).map(() => 'deletes'),
-  ]
+  ])
+}
+
+export function countWords(words: readonly string[]): Record<string, number> {
   return Object.fromEntries([...Map.groupBy(words, (word) => word)].map(([word, all]) => [word, all.length]))
 }
 

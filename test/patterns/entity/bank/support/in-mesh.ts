@@ -2,15 +2,26 @@
 import { randomUUID } from 'node:crypto'
 import { openStore } from '../../../../../patterns/entity/store/open-store.ts'
 import type { Store } from '../../../../../patterns/entity/store/store.ts'
+import { PARKED_DUE } from '../../../../../patterns/entity/store/timer-status.ts'
 import { cutOff, openTestMesh, type TestActor } from '../../../../../testing/index.ts'
 import { seeded, shuffled, wholeBetween } from '../../../../simulator/rng.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { deadline } from '../../../../support/headroom.ts'
-import { accounts, archives } from '../fixtures/accounts.ts'
+import { accounts, archives, ledgers } from '../fixtures/accounts.ts'
+import { declareLedgers, type Run, runs } from '../fixtures/bills.ts'
 import { type Call, readBooks, work } from '../fixtures/teller.ts'
 import { UnreliableStore } from '../fixtures/unreliable-store.ts'
 import { audit, type Findings, tally } from './audit.ts'
+import {
+  auditTimers,
+  bookedTimers,
+  hasRunSince,
+  lastAttemptOf,
+  tallyTimers,
+  type TimerFindings,
+} from './timer-audit.ts'
 
+const KINDS = ['account', 'archive', 'ledger']
 const MEMBERS = 3
 const TELLERS = 12
 /** Calls that end during a fault, and that return between two. */
@@ -20,7 +31,7 @@ const STEP_MS = 20_000
 const CALL_MS = 125
 
 export interface MeshRun {
-  readonly findings: Findings
+  readonly findings: Findings & TimerFindings
   readonly counts: Record<string, number>
   readonly storeFaults: readonly string[]
 }
@@ -36,9 +47,16 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
   const random = seeded(seed)
   await using memory = await openStore(`memory:${randomUUID()}`)
   const store = new UnreliableStore(wrap(memory), seeded(random() * 2 ** 32))
-  await using mesh = await openTestMesh({ logLevel: 'error' })
+  await using mesh = await openTestMesh({ logLevel: 'silent' })
+  const deployed = { version: 0, at: 0 }
+  declareLedgers(ledgers.url, deployed.version)
+  runs.length = 0
   const start = async (): Promise<TestActor> =>
-    await mesh.startActor('bank', { modules: [accounts, archives], store: UnreliableStore.url, drainMs: 1_000 })
+    await mesh.startActor('bank', {
+      modules: [accounts, archives, ledgers],
+      store: UnreliableStore.url,
+      drainMs: 1_000,
+    })
   const members: TestActor[] = []
   while (members.length < MEMBERS) members.push(await start())
   const branch = await mesh.startActor('branch')
@@ -65,12 +83,19 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
     const goal = counts[how] + STEP_CALLS
     await eventually(`more calls have ${how}`, () => counts[how] >= goal, STEP_MS)
   }
-  const replace = async (at: number, how: 'die' | 'leave'): Promise<void> => {
-    await members[at]![how]()
-    members[at] = await start()
-  }
   const faults: ((at: number) => Promise<void>)[] = [
-    (at) => replace(at, 'leave'),
+    // A rolling deploy, which changes the schedule.
+    async () => {
+      deployed.version++
+      declareLedgers(ledgers.url, deployed.version)
+      const leaving: Promise<void>[] = []
+      for (const [at, old] of members.entries()) {
+        members[at] = await start()
+        leaving.push(old.leave())
+      }
+      await Promise.all(leaving)
+      deployed.at = Date.now()
+    },
     async (at) => {
       using _ = cutOff(members[at]!, branch)
       await someCalls()
@@ -79,7 +104,8 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
     async (at) => {
       using _ = await store.holdCommit()
       await someCalls()
-      await replace(at, 'die')
+      await members[at]!.die()
+      members[at] = await start()
       await someCalls()
     },
   ]
@@ -95,9 +121,23 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
     await Promise.all(tellers)
     await store.calm()
   }
-  const pending = async (): Promise<unknown[]> => await memory.due(['account', 'archive'], Number.MAX_SAFE_INTEGER)
-  await eventually('all sends and timers have fired', async () => (await pending()).length === 0, STEP_MS)
+  const calmAt = Date.now()
+  const pending = async (): Promise<unknown[]> => await memory.due(KINDS, PARKED_DUE - 1)
+  await eventually('all sends and timers have ended', async () => (await pending()).length === 0, STEP_MS)
+  const hasTicked = async (): Promise<boolean> => hasRunSince((await ledgers.get('tick').read()).ticks, calmAt)
+  await eventually('the schedule still runs', () => mesh.act(hasTicked), STEP_MS)
   const books = await mesh.act(readBooks)
   const all = [...calls.values()]
-  return { findings: audit(all, books), counts: tally(all, books), storeFaults: [...store.happened].toSorted() }
+  const timers = { ...bookedTimers(all, books), runs, parked: await parkedIn(memory), deployed, calmAt }
+  return {
+    findings: { ...audit(all, books), ...auditTimers(timers) },
+    counts: { ...tally(all, books), ...tallyTimers(timers), 'shared commits': store.sharedCommits },
+    storeFaults: [...store.happened].toSorted(),
+  }
+}
+
+async function parkedIn(store: Store): Promise<Run[]> {
+  const entries = await store.due(KINDS, PARKED_DUE, { due: PARKED_DUE, id: '' })
+  const loaded = await Promise.all(entries.map(({ path, name }) => store.load([{ path, timer: name }])))
+  return loaded.flat().map(({ timer }) => lastAttemptOf(timer!))
 }

@@ -1,9 +1,11 @@
 // The bank on three hosts, deployed with the installed package. Two more have PostgreSQL and its standby.
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { mkdtemp, realpath, rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import type { StoredTimer } from '../../../../../patterns/entity/store/store.ts'
+import { PARKED_DUE } from '../../../../../patterns/entity/store/timer-status.ts'
 import { block, type Verdict } from '../../../../hosts/support/firewall.ts'
 import { freeze } from '../../../../hosts/support/routes.ts'
 import { CodeHosts, STEP_MS } from '../../../../package/support/code-hosts.ts'
@@ -12,13 +14,16 @@ import { eventually } from '../../../../support/eventually.ts'
 import { newProject } from '../../../../support/installed.ts'
 import { isAlive } from '../../../../support/process-watcher.ts'
 import { type Program, startProgram } from '../../../../support/program.ts'
+import type { Run } from '../fixtures/bills.ts'
 import type { Books, Call } from '../fixtures/teller.ts'
 import { Database, type Route, TABLES } from './database.ts'
+import { bookedTimers, hasRunSince, lastAttemptOf, type TimerHistory } from './timer-audit.ts'
 
 const HOSTS = ['alpha', 'beta', 'gamma']
 const SERVERS = ['database1', 'database2'] as const
 const FILES = [
   '../fixtures/accounts.ts',
+  '../fixtures/bills.ts',
   '../fixtures/teller.ts',
   '../fixtures/teller-program.ts',
   '../../../../simulator/rng.ts',
@@ -84,12 +89,8 @@ export class Bank {
     },
     'freeze an actor': async ({ name, ms }: Strike): Promise<void> => await freezeFor(await this.#actorOn(name), ms),
     'freeze a root': async ({ name, ms }: Strike): Promise<void> => await freezeFor(this.#roots.get(name)!.pid, ms),
-    deploy: async (): Promise<void> => {
-      const before = await Promise.all(HOSTS.map((name) => this.#actorOn(name)))
-      appendFileSync(join(this.#app, 'accounts.ts'), '// Another version.\n')
-      await this.#deploy()
-      await eventually('the old actors have ended', () => !before.some(isAlive), STEP_MS)
-    },
+    deploy: async (): Promise<void> => await this.#redeploy(this.#deployed.version),
+    'deploy another schedule': async (): Promise<void> => await this.#redeploy(this.#deployed.version + 1),
     'restart the primary': async ({ ms }: Strike): Promise<void> => await this.#database.restartPrimary(ms / 2),
     'restart the standby': async ({ ms }: Strike): Promise<void> => await this.#database.restartStandby(ms),
     'fail over': async ({ ms }: Strike): Promise<void> => await this.#database.failOver(ms / 2),
@@ -109,17 +110,20 @@ export class Bank {
   readonly #random: Rng
   readonly #app: string
   readonly #journal: string
+  readonly #runs: string
   readonly #roots = new Map<string, Program>()
   readonly #tellers = new Map<string, Program>()
   #database!: Database
   #store = ''
   #shifts = 0
+  #deployed = { version: 0, at: 0 }
 
   private constructor(setup: Setup) {
     this.#hosts = new CodeHosts([...HOSTS, ...SERVERS], setup)
     this.#random = seeded(setup.seed)
     this.#app = join(setup.workspace, 'app')
     this.#journal = join(this.#hosts.machines.directory, 'calls')
+    this.#runs = join(this.#hosts.machines.directory, 'runs')
     writeFileSync(this.#journal, '')
   }
 
@@ -130,7 +134,7 @@ export class Bank {
     const url = bank.#database.urlFor(setup.route)
     bank.#store = setup.store?.(url) ?? url
     for (const name of HOSTS) await bank.#up(name)
-    await bank.#deploy()
+    await bank.#deploy(0)
     for (const name of HOSTS) await bank.#startTellers(name)
     return bank
   }
@@ -149,7 +153,7 @@ export class Bank {
   }
 
   /** Stops the tellers, and waits for the last commit, send and timer. */
-  async close(): Promise<{ calls: Call[]; books: Books }> {
+  async close(): Promise<{ calls: Call[]; books: Books; timers: TimerHistory }> {
     for (const teller of this.#tellers.values()) teller.endInput()
     for (const teller of this.#tellers.values())
       if ((await teller.waitForExit(STEP_MS)).code !== 0)
@@ -157,15 +161,21 @@ export class Bank {
     // A commit that a partition has held up could still arrive while the books are read.
     const { primary } = this.#database
     await primary.sql("select pg_terminate_backend(pid, 5000) from pg_stat_activity where usename = 'greenroom'")
-    const pending = async (): Promise<unknown[]> => await primary.sql('select name from greenroom.timers')
-    await eventually('all sends and timers have fired', async () => (await pending()).length === 0, STEP_MS)
+    const calmAt = Date.now()
+    const timersWhere = async (condition: string): Promise<unknown[]> =>
+      await primary.sql(`select * from greenroom.timers where ${condition}`)
+    const isSettled = async (): Promise<boolean> => (await timersWhere(`due < ${PARKED_DUE}`)).length === 0
+    await eventually('all sends and timers have ended', isSettled, STEP_MS)
+    const books = (await eventually('the schedule still runs', () => this.#booksWithTickSince(calmAt), STEP_MS))!
+    const calls = [...new Map(readRecords<Call>(this.#journal, /(\d|})}$/).map((call) => [call.serial, call])).values()]
+    const parked = ((await timersWhere(`due = ${PARKED_DUE}`)) as StoredTimer[]).map(lastAttemptOf)
+    const runs = readRecords<Run>(this.#runs, /"}$/)
+    return { calls, books, timers: { ...bookedTimers(calls, books), runs, parked, deployed: this.#deployed, calmAt } }
+  }
+
+  async #booksWithTickSince(time: number): Promise<Books | undefined> {
     const books = JSON.parse(await this.#hosts.greenroom('run', 'teller-program.ts')) as Books
-    // A kill may cut a line short.
-    const lines = readFileSync(this.#journal, 'utf8')
-      .split('\n')
-      .filter((line) => /(\d|})}$/.test(line))
-    const calls = new Map(lines.map((line) => JSON.parse(line) as Call).map((call) => [call.serial, call]))
-    return { calls: [...calls.values()], books }
+    return hasRunSince(books.ledgers['tick']?.ticks ?? [], time) ? books : undefined
   }
 
   async #inject(fault: Fault): Promise<void> {
@@ -204,10 +214,21 @@ export class Bank {
   }
 
   async #up(name: string): Promise<void> {
-    this.#roots.set(name, await this.#hosts.up(name, { env: { GREENROOM_STORE: this.#store } }))
+    this.#roots.set(name, await this.#hosts.up(name, { env: { GREENROOM_STORE: this.#store, BANK_RUNS: this.#runs } }))
   }
 
-  async #deploy(): Promise<void> {
+  async #redeploy(version: number): Promise<void> {
+    const before = await Promise.all(HOSTS.map((name) => this.#actorOn(name)))
+    await this.#deploy(version)
+    await eventually('the old actors have ended', () => !before.some(isAlive), STEP_MS)
+    if (version !== this.#deployed.version) this.#deployed = { version, at: Date.now() }
+  }
+
+  /** @param version chooses the schedule. The code changes in any case. */
+  async #deploy(version: number): Promise<void> {
+    const file = join(this.#app, 'bills.ts')
+    const source = readFileSync(file, 'utf8').replace(/VERSION = \d+/, `VERSION = ${version}`)
+    writeFileSync(file, `${source}// Another deploy.\n`)
     await eventually(
       'the laptop sees all hosts',
       async () => {
@@ -243,6 +264,12 @@ export class Bank {
       STEP_MS,
     ))![0]!
   }
+}
+
+/** @param ending of a whole line, because a kill may cut one short */
+function readRecords<T>(file: string, ending: RegExp): T[] {
+  const lines = readFileSync(file, 'utf8').split('\n')
+  return lines.filter((line) => ending.test(line)).map((line) => JSON.parse(line) as T)
 }
 
 async function freezeFor(pid: number, ms: number): Promise<void> {
