@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { openStore } from '../../../../../patterns/entity/store/open-store.ts'
 import type { Store } from '../../../../../patterns/entity/store/store.ts'
 import { PARKED_DUE } from '../../../../../patterns/entity/store/timer-status.ts'
-import { cutOff, openTestMesh, type TestActor } from '../../../../../testing/index.ts'
+import { cutOff, fakeClock, openTestMesh, type TestActor } from '../../../../../testing/index.ts'
 import { seeded, shuffled, wholeBetween } from '../../../../simulator/rng.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { deadline } from '../../../../support/headroom.ts'
@@ -122,10 +122,18 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
     await store.calm()
   }
   const calmAt = Date.now()
-  const pending = async (): Promise<unknown[]> => await memory.due(KINDS, PARKED_DUE - 1)
-  await eventually('all sends and timers have ended', async () => (await pending()).length === 0, STEP_MS)
+  // A short run skips the delays of the last retries.
+  using clock = rounds === 1 ? fakeClock() : undefined
+  const until = async (what: string, holds: () => Promise<boolean>): Promise<void> => {
+    const step = async (): Promise<boolean> => {
+      await clock?.advance(100)
+      return await holds()
+    }
+    await eventually(what, step, STEP_MS)
+  }
+  await until('all sends and timers have ended', async () => (await memory.due(KINDS, PARKED_DUE - 1)).length === 0)
   const hasTicked = async (): Promise<boolean> => hasRunSince((await ledgers.get('tick').read()).ticks, calmAt)
-  await eventually('the schedule still runs', () => mesh.act(hasTicked), STEP_MS)
+  await until('the schedule still runs', () => mesh.act(hasTicked))
   const books = await mesh.act(readBooks)
   const all = [...calls.values()]
   const timers = { ...bookedTimers(all, books), runs, parked: await parkedIn(memory), deployed, calmAt }
