@@ -36,7 +36,14 @@ async function inMesh(body: (start: Start) => Promise<void>): Promise<void> {
     await eventually(`${age} serves`, () => groupMembers('entity:job').some(({ name }) => name === age), STEP_MS)
     return member
   }
-  await run(() => body(start).finally(() => Promise.all(members.map(stop))), { ...MESH, logLevel: 'error' })
+  const main = async (): Promise<void> => {
+    try {
+      await body(start)
+    } finally {
+      await Promise.all(members.map(stop))
+    }
+  }
+  await run(main, { ...MESH, logLevel: 'error' })
 }
 
 async function writeOldFixture(): Promise<string> {
