@@ -13,11 +13,14 @@ const FUNCTION_SHARE = 3
 /** The calls to one key. */
 interface KeyCalls {
   readonly path: string
-  /** The function of the first call, against which the key counts. */
-  readonly first: FunctionKeys
+  /** The function of the oldest call, against which the key counts. */
+  first: FunctionKeys
+  /** The function of each call in flight, oldest first. */
+  readonly sent: FunctionKeys[]
   inFlight: number
-  /** Each function sends one call. */
-  held?: Fifo<() => void>
+  /** Whether it has had a nested call. It then never waits for other keys. */
+  hasNested: boolean
+  held?: Fifo<{ readonly fn: FunctionKeys; readonly send: () => void }>
 }
 
 /** The keys that one function is called on. */
@@ -48,11 +51,14 @@ export class CallWindow {
    * @throws Cancelled, or LimitExceeded
    */
   acquire(path: string, functionId: string, isNested: boolean, scope: CancelScope): Promise<void> | undefined {
-    const key = this.#keys.get(path) ?? this.#addKey(path, functionId)
+    const fn = this.#functions.get(functionId) ?? { inFlight: 0, held: new Fifo() }
+    this.#functions.set(functionId, fn)
+    const key = this.#keys.get(path) ?? this.#addKey(path, fn)
+    key.hasNested ||= isNested
     if (isNested && key.inFlight === 0 && hasHeld(key)) this.#sendHeld(key)
     const hasRoom = key.inFlight === 0 ? isNested || this.#functionHasRoom(key.first) : this.#keyHasRoom(key)
-    if (!hasRoom || hasHeld(key)) return this.#hold(key, scope)
-    this.#enter(key)
+    if (!hasRoom || hasHeld(key)) return this.#hold(key, fn, scope)
+    this.#enter(key, fn)
     return undefined
   }
 
@@ -60,18 +66,21 @@ export class CallWindow {
     const key = this.#keys.get(path)!
     this.#inFlight -= 1
     key.inFlight -= 1
-    if (key.inFlight === 0) key.first.inFlight -= 1
-    this.#sendHeld(key)
+    key.sent.shift()
+    key.first.inFlight -= 1
+    key.first = key.sent[0] ?? oldestHeld(key) ?? key.first
+    if (key.inFlight > 0) key.first.inFlight += 1
+    // A key that always has a next call must not keep its place from those that wait.
+    if (key.inFlight > 0 || key.hasNested) this.#sendHeld(key)
+    else if (hasHeld(key)) key.first.held.push(key)
     this.#forgetIfUnused(key)
     if (this.#held === 0) return
     for (const keys of this.#functions.values())
       while (keys.held.size > 0 && this.#functionHasRoom(keys)) this.#sendHeld(keys.held.shift()!)
   }
 
-  #addKey(path: string, functionId: string): KeyCalls {
-    const first = this.#functions.get(functionId) ?? { inFlight: 0, held: new Fifo() }
-    const key = { path, first, inFlight: 0 }
-    this.#functions.set(functionId, first)
+  #addKey(path: string, first: FunctionKeys): KeyCalls {
+    const key = { path, first, sent: [], inFlight: 0, hasNested: false }
     this.#keys.set(path, key)
     return key
   }
@@ -84,25 +93,26 @@ export class CallWindow {
     return inFlight < FUNCTION_SHARE * (MAX_CALLS_IN_FLIGHT - this.#inFlight)
   }
 
-  #enter(key: KeyCalls): void {
+  #enter(key: KeyCalls, fn: FunctionKeys): void {
     if (key.inFlight === 0) {
       key.first.inFlight += 1
       key.first.held.remove(key)
     }
+    key.sent.push(fn)
     key.inFlight += 1
     this.#inFlight += 1
   }
 
   #sendHeld(key: KeyCalls): void {
     while (hasHeld(key) && this.#keyHasRoom(key)) {
-      const send = key.held!.shift()!
+      const { fn, send } = key.held!.shift()!
       this.#held -= 1
-      this.#enter(key)
+      this.#enter(key, fn)
       send()
     }
   }
 
-  #hold(key: KeyCalls, scope: CancelScope): Promise<void> {
+  #hold(key: KeyCalls, fn: FunctionKeys, scope: CancelScope): Promise<void> {
     if (this.#held >= MAX_HELD_CALLS) {
       this.#forgetIfUnused(key)
       throw new LimitExceeded(
@@ -115,12 +125,13 @@ export class CallWindow {
       unlink()
       resolve()
     }
+    const call = { fn, send }
     key.held ??= new Fifo()
-    key.held.push(send)
+    key.held.push(call)
     this.#held += 1
     if (key.inFlight === 0) key.first.held.push(key)
     const unlink = scope.onCancel((reason) => {
-      key.held!.remove(send)
+      key.held!.remove(call)
       this.#held -= 1
       this.#forgetIfUnused(key)
       reject(reason)
@@ -133,6 +144,11 @@ export class CallWindow {
     this.#keys.delete(key.path)
     key.first.held.remove(key)
   }
+}
+
+function oldestHeld({ held }: KeyCalls): FunctionKeys | undefined {
+  const [call] = held?.members() ?? []
+  return call?.fn
 }
 
 function hasHeld({ held }: KeyCalls): boolean {

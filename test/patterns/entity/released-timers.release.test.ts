@@ -104,6 +104,16 @@ describe('beside a member of release 0.3.0', { timeout: INSTALL_MS }, () => {
     },
   )
 
+  test('the attempts of a timer end, although the old member overwrites their record', async () => {
+    await inMesh(async (start) => {
+      await start('old')
+      const member = await start('new')
+      await jobs.get(await keyAt('old')).run(plan, 'addedFailing')
+      await member.waitForLine('is parked')
+      expect(member.stdout).toEqual(['attempt 1', 'attempt 2'])
+    })
+  })
+
   test('parked work stays parked, while the old member fires other work of its key', async () => {
     await inMesh(async (start) => {
       const member = await start('new')

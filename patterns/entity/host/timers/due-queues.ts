@@ -11,8 +11,8 @@ const MIN_DUE_OF_KEY = 16
 /** The due timers and sends of one key, oldest first. */
 export interface KeyQueue {
   readonly path: string
-  /** `kind#function` of the timer that has opened it. */
-  readonly functionId: string
+  /** `kind#function` of the timer whose turn it is. */
+  functionId: string
   readonly works: Work[]
 }
 
@@ -78,6 +78,22 @@ export class DueQueues {
     else works.splice(works.indexOf(work), 1)
     this.#ids.delete(id)
     this.#checkRoom(path)
+  }
+
+  /** Counts a key against the function of its first timer. Returns false if that is full, and leaves the timer to a backlog. */
+  admitFirst(queue: KeyQueue): boolean {
+    const work = queue.works[0]!
+    const [before, functionId] = [queue.functionId, `${work.kind}#${work.functionName}`]
+    if (functionId === before) return true
+    if (this.#sizeOf(functionId) >= MAX_DUE_KEYS) {
+      this.#beginBacklog(functionId, work)
+      return false
+    }
+    queue.functionId = functionId
+    this.#keysByFunction.set(functionId, this.#sizeOf(functionId) + 1)
+    this.#keysByFunction.set(before, this.#sizeOf(before) - 1)
+    this.#checkRoom(before)
+    return true
   }
 
   /** Forgets a queue, with the timers that are left in it. */

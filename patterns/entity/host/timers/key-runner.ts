@@ -15,7 +15,7 @@ import type { KindCounts } from '../kind-counts.ts'
 import type { DueQueues, KeyQueue } from './due-queues.ts'
 import { logFailure } from './failure-log.ts'
 import type { Owners } from './owners.ts'
-import { afterFailure, describeMissingFunction, type Failure, failuresOf } from './retries.ts'
+import { afterFailure, describeMissingFunction, type Failure, failuresOf, lackedCode } from './retries.ts'
 import type { Swaps } from './swaps.ts'
 import type { Attempt, TimerTurns } from './timer-turns.ts'
 import type { FoundTimer, Work } from './work.ts'
@@ -78,7 +78,7 @@ export class KeyRunner {
     const { owners, queues } = this.#context
     const { timer, kind, functionName } = work
     const hasMoved = typeof owners.route(timer, work.passed) === 'string'
-    if (hasMoved) return queues.remove(work)
+    if (hasMoved || !queues.admitFirst(this.#queue)) return queues.remove(work)
 
     const claim = claimOf(timer)
     if (claim !== undefined && owners.isRunningElsewhere(kind, claim)) return await this.#waitForAttempt(work)
@@ -91,8 +91,9 @@ export class KeyRunner {
 
   async #waitForAttempt(work: Work): Promise<void> {
     const stored = await this.#context.loads.loadTimer(work.timer)
-    if (isUnchanged(work.timer, stored)) await this.#pause(CLAIM_CHECK_MS)
-    else this.#requeue(work, stored)
+    if (!isUnchanged(work.timer, stored)) return this.#requeue(work, stored)
+    this.#context.owners.remindClaimant(work.kind, work.timer, claimOf(work.timer)!)
+    await this.#pause(CLAIM_CHECK_MS)
   }
 
   /** Passes a timer that this member's code cannot run to the next. The last one records that. */
@@ -117,7 +118,12 @@ export class KeyRunner {
     const { runtime, turns, permitsOf } = this.#context
     const permits = permitsOf(first)
     await permits.acquire(runtime.scope)
-    const attempts = await turns.run(this.#nextBatch(first)).finally(() => permits.release())
+    // A key that waits for a slow call must not keep a permit from idle keys.
+    const isBusy = turns.isBusy(first)
+    if (isBusy) permits.release()
+    const attempts = await turns.run(this.#nextBatch(first)).finally(() => {
+      if (!isBusy) permits.release()
+    })
     await this.#settleAll(attempts)
   }
 
@@ -147,19 +153,32 @@ export class KeyRunner {
 
     const begun = Math.max(1, endings.filter(({ type }) => type !== 'skipped').length)
     this.#batchSize = begun < attempts.length ? begun : Math.min(MAX_SEND_BATCH, BATCH_GROWTH * begun)
-    await this.#pace(endings.find((ending) => ending.type === 'refused')?.refusal)
+    const mayHaveActed = attempts.some(({ work, claimed }) => claimed && !this.#context.turns.isPlain(work))
+    await this.#pace(endings.find((ending) => ending.type === 'refused')?.refusal, mayHaveActed)
   }
 
   async #settle({ work, claimed, ending: pending }: Attempt): Promise<void> {
     const ending = await pending
     if (ending.type === 'committed') return this.#recordSuccess(work)
-    if (ending.type === 'gone') return this.#context.queues.remove(work)
+    if (ending.type === 'gone') return await this.#forgetUnlessOverwritten(work)
     if (ending.type === 'replaced') return this.#requeue(work, ending.timer)
     if (ending.type === 'failed') return await this.#recordFailure(work, claimed ?? work.timer, ending.failure)
     if (ending.type === 'refused' && ending.refusal.code === 'STATE_TOO_NEW')
       return await this.#handOver(work, ending.refusal.message)
     // The function is not at fault, so the attempt is taken back. The timer stays in the queue.
     if (claimed !== undefined) await this.#swap(work, claimed, work.timer)
+  }
+
+  async #forgetUnlessOverwritten(work: Work): Promise<void> {
+    const isRestored = failuresOf(work.timer) > 0 && (await this.#swapOverwritten(work, work.timer))
+    if (!isRestored) this.#context.queues.remove(work)
+  }
+
+  /** An owner of release 0.3.0 that lacks a timer's code writes that over its claim and its count of attempts. */
+  async #swapOverwritten({ timer, passed }: Work, to: TimerEntry): Promise<boolean> {
+    if (passed.length === 0) return false
+    const stored = await this.#context.loads.loadTimer(timer)
+    return stored?.id === timer.id && lackedCode(stored) && (await this.#context.swaps.swap(stored, to))
   }
 
   #recordSuccess(work: Work): void {
@@ -177,33 +196,34 @@ export class KeyRunner {
     counts.called(work.key)
     counts.timersFailed += 1
     logFailure(work, failed, failed.due - now, failure.place)
-    this.#requeue(work, failed)
+    // A reminded claimant gives the timer back to its owner.
+    this.#requeue(work, failed, failure === INTERRUPTED ? [] : work.passed)
   }
 
-  #requeue(work: Work, stored: FoundTimer | undefined): void {
+  #requeue(work: Work, stored: FoundTimer | undefined, passed = work.passed): void {
     this.#context.queues.remove(work)
-    if (stored !== undefined) this.#context.offer({ ...stored, passed: work.passed })
+    if (stored !== undefined) this.#context.offer({ ...stored, passed })
   }
 
   /** Tries until the store answers, because a claim that stays would pass for a crash. */
-  async #swap({ kind }: Work, from: TimerEntry, to: TimerEntry): Promise<boolean> {
+  async #swap(work: Work, from: TimerEntry, to: TimerEntry): Promise<boolean> {
     const { swaps, owners } = this.#context
     for (;;) {
       try {
-        return await swaps.swap(from, to)
+        return (await swaps.swap(from, to)) || (await this.#swapOverwritten(work, to))
       } catch (error) {
-        if (!owners.isActive(kind)) throw error
+        if (!owners.isActive(work.kind)) throw error
         await this.#pauseAfter(error)
       }
     }
   }
 
-  async #pace(refusal: Refusal | undefined): Promise<void> {
+  async #pace(refusal: Refusal | undefined, mayHaveActed: boolean): Promise<void> {
     if (refusal === undefined || refusal.code === 'STATE_TOO_NEW') {
       this.#refusals = 0
       return
     }
-    const ms = refusal.code === 'STALE' ? actorPauseMs(this.#refusals) : ENTITY_POLL_MS
+    const ms = refusal.code === 'STALE' && !mayHaveActed ? actorPauseMs(this.#refusals) : ENTITY_POLL_MS
     this.#refusals += 1
     if (ms > 0) await this.#pause(ms)
   }

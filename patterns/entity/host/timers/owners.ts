@@ -74,6 +74,13 @@ export class Owners {
     return this.#isSelf(choose(this.#candidates(kind), key))
   }
 
+  /** Whether a timer's owner takes no notices, as a member of release 0.3.0. */
+  hasOldOwner({ path }: FoundTimer): boolean {
+    const { kind, key } = splitPath(path)
+    const owner = choose(this.#candidates(kind), key)
+    return owner !== undefined && this.#outboxes.get(owner)?.refusedAt !== undefined
+  }
+
   /** Tells a timer's owner of it, unless that is this member. @param passed the peer ids of members that cannot run it */
   route(timer: FoundTimer, passed: readonly string[]): Destination {
     const { kind, key } = splitPath(timer.path)
@@ -104,6 +111,13 @@ export class Owners {
     if (member === undefined) return discovery.state.registry.get(peerId)?.inc === inc
     members.probe(member)
     return this.#candidates(kind).includes(member)
+  }
+
+  /** Offers a timer to the member that has claimed it. That one ignores it while it runs, and otherwise ends the claim. */
+  remindClaimant(kind: string, timer: FoundTimer, { peerId }: TimerClaim): void {
+    const peers = this.#candidates(kind).map(({ record }) => record.peerId)
+    const others = peers.filter((peer) => peer !== peerId)
+    this.route(timer, others)
   }
 
   #isPolledElsewhere(kind: string): boolean {

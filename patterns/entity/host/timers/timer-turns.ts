@@ -65,6 +65,11 @@ export class TimerTurns {
     return fn !== undefined && this.#isPlain.get(fn) === true
   }
 
+  /** Whether a call's function holds the key now. */
+  isBusy({ timer }: Work): boolean {
+    return this.#options.calls.active.get(timer.path)?.turn !== undefined
+  }
+
   /** Claims and runs timers of one key, whose changes share a commit. */
   async run(works: readonly Work[]): Promise<Attempt[]> {
     return await this.#inTurn(works, async (activation, attempts) => {
@@ -187,7 +192,7 @@ export class TimerTurns {
       const running = calls.runFunction(activation, call, scope)
       const hasReturned = activation.turn === undefined
       this.#isPlain.set(fn, hasReturned && this.#isPlain.get(fn) !== false)
-      attempt.ending = endingOf(await running)
+      attempt.ending = endingOf(await running, hasReturned)
     } catch (error) {
       const text = runtime.scope.cancelled
         ? `${runtime.self.name} stopped during the attempt (${runtime.scope.reason!.why})`
@@ -200,10 +205,10 @@ export class TimerTurns {
   }
 }
 
-async function endingOf({ reply, failure, settled }: Outcome): Promise<Ending> {
+async function endingOf({ reply, failure, settled }: Outcome, isPlain: boolean): Promise<Ending> {
   const refusal = settled === undefined ? (reply as Refusal) : await settled
-  // Only a stale row excuses an error.
-  if (failure !== undefined && refusal?.code !== 'STALE') return thrown(failure.error)
+  // Only a stale row excuses an error. An async function began on a fresh one, and may have acted on the world.
+  if (failure !== undefined && (refusal?.code !== 'STALE' || !isPlain)) return thrown(failure.error)
   // The function's own changes may be what the store cannot take.
   if (refusal?.code === 'STORE_FAILED') return { type: 'failed', failure: { text: refusal.message } }
   return refusal === undefined ? { type: 'committed' } : { type: 'refused', refusal }

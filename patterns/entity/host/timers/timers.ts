@@ -19,6 +19,7 @@ import { DueQueues } from './due-queues.ts'
 import { KeyRunner, type RunnerContext } from './key-runner.ts'
 import { localMembers } from './notices.ts'
 import { Owners } from './owners.ts'
+import { lackedCode } from './retries.ts'
 import { horizon, Scanner } from './scanner.ts'
 import { Swaps } from './swaps.ts'
 import { TimerTurns } from './timer-turns.ts'
@@ -160,7 +161,9 @@ export class Timers {
   }
 
   #hold(work: Work): void {
-    if (work.timer.due > wallTime()) this.#upcoming.add(work)
+    // An owner of release 0.3.0 would postpone it again at its due time, and may always be first.
+    const runsEarly = lackedCode(work.timer) && this.owners.hasOldOwner(work.timer)
+    if (work.timer.due > (runsEarly ? wallTime() + 1.5 * ENTITY_POLL_MS : wallTime())) this.#upcoming.add(work)
     else this.#enqueue(work)
   }
 

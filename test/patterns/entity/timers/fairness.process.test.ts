@@ -1,10 +1,13 @@
 // Each queue with one user that is stuck, at a size beyond the queue's bound.
 import { expect, onTestFinished, test } from 'vitest'
 import { currentActor } from '../../../../index.ts'
+import { currentRuntime } from '../../../../nursery/runtime/actor-runtime.ts'
+import { entityHosts } from '../../../../patterns/entity/feature.ts'
+import { pack, toBytes } from '../../../../patterns/entity/store/format.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { failureOf } from '../../../support/failure-of.ts'
 import { links, refuse, SWITCHED } from '../fixtures/switched-store.ts'
-import { newFile } from '../store/support.ts'
+import { newFile, timer, write } from '../store/support.ts'
 import { declareJobs, note, type Notes, range, serve, statsOf } from './support.ts'
 
 const PATIENT = { retries: { hang: { timeoutMs: 600_000 } } }
@@ -105,4 +108,42 @@ test('one member polls for all, and the others take over when its polls fail', a
   // These are too far ahead to be held from their commit.
   for (const n of range(20)) await inJob(`${n}`, (self) => self.setTimer('t', 2_700, note, n))
   for (const n of range(20)) expect(await untilNotes(`${n}`, 1, 10_000)).toEqual([n])
+})
+
+test('sends that wait for 1,024 busy keys delay no send of that function to an idle key', async () => {
+  const { jobs, hang, open } = gated()
+  const { mesh, members, inJob, untilNotes } = await serve(jobs)
+  const hanging = mesh.act(() => Promise.all(range(1_024).map((n) => jobs.get(`${n}`).run(hang))))
+  await eventually('they hang', async () => (await statsOf(members[0]!)).active === 1_024)
+  await inJob('from', (self) => [...range(1_024), 'idle'].forEach((key) => self.send(jobs.get(`${key}`), count)))
+  expect(await untilNotes('idle', 1)).toEqual([1])
+  open()
+  await hanging
+})
+
+test('10,000 keys that go on to a hanging function do not delay the function before it', async () => {
+  const { hang, open } = gated()
+  const place = (self: Notes) => self.setTimer('t', 0, hang)
+  const jobs = declareJobs({ hang, place }, PATIENT)
+  const { members, inJob } = await serve(jobs)
+  const fired = async () => (await statsOf(members[0]!)).timersFired
+  await inJob('from', (self) => range(10_000).forEach((n) => self.send(jobs.get(`${n}`), place)))
+  await eventually('all are placed', async () => (await fired()) === 10_000, 20_000)
+  await inJob('from', (self) => self.send(jobs.get('idle'), place))
+  await eventually('the next is placed', async () => (await fired()) > 10_000)
+  expect(await fired()).toBe(10_001)
+  open()
+})
+
+test('a claim that a living member has abandoned does not stop its key', async () => {
+  const { members, untilNotes } = await serve(declareJobs({}), 2)
+  await members[1]!.act(async () => {
+    const runtime = currentRuntime()
+    const { peerId, inc } = runtime.discovery.state.registry.get(runtime.self.id)!
+    const error = `[running at ${peerId}/${inc} until ${Date.now() + 600_000}] `
+    const left = { error, due: Date.now(), body: toBytes(pack(['note', ['run']], 'args')) }
+    const setTimers = range(20).map((n) => timer(`job/${n}`, 'send:1', left))
+    await entityHosts.of(runtime)!.store.commit([write('other/1', { setTimers })])
+  })
+  for (const n of range(20)) expect(await untilNotes(`${n}`, 1)).toEqual(['run'])
 })

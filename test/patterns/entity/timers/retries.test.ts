@@ -1,10 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { currentActor, sleep, StoreFailed } from '../../../../index.ts'
+import { currentRuntime } from '../../../../nursery/runtime/actor-runtime.ts'
+import { entityHosts } from '../../../../patterns/entity/feature.ts'
 import { fakeClock } from '../../../../testing/index.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { failureOf } from '../../../support/failure-of.ts'
 import { faults } from '../faulty-store.ts'
 import { SWITCHED } from '../fixtures/switched-store.ts'
+import { write } from '../store/support.ts'
 import { declareJobs, note, type Notes, range, serve, statsOf } from './support.ts'
 
 const DAY = 86_400_000
@@ -215,4 +218,20 @@ test.each([
   [{ note: { attempts: 1, otherwise: decline }, decline: { attempts: 1, otherwise: note } }, 'in a circle'],
 ])('entity() refuses the retries %j', (retries, cure) => {
   expect(() => declareJobs({ decline }, { retries: retries as never })).toThrow(cure)
+})
+
+test('the error of an async function counts, although its row has changed elsewhere meanwhile', async () => {
+  const attempts: number[] = []
+  const charge = async (self: Notes) => {
+    attempts.push(self.attempt)
+    const { store } = entityHosts.of(currentRuntime())!
+    const [row] = await store.load([{ path: 'job/17' }])
+    await store.commit([write('job/17', { base: row!.rev, state: row!.state })])
+    decline()
+  }
+  const { inJob } = await serve(declareJobs({ charge }, { retries: { charge: { attempts: 2 } } }))
+  using clock = fakeClock()
+  await inJob('17', (self) => self.setTimer('t', 0, charge))
+  await clock.advance(DAY)
+  expect(attempts).toEqual([1, 2])
 })

@@ -56,7 +56,7 @@ export async function serve(jobs: EntityKind<unknown[]>, count = 1, store = 'mem
     /** Runs code as a function of this key. */
     inJob: async (key: string, body: (self: Notes) => unknown) =>
       await mesh.act(() => jobs.get(key).run(perform, bodies.push(body) - 1)),
-    async untilNotes(key: string, length: number, ms?: number) {
+    untilNotes: async (key: string, length: number, ms?: number) => {
       await eventually(`${key} has ${length} notes`, async () => (await notesOf(key)).length >= length, ms)
       return await notesOf(key)
     },
