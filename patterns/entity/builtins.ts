@@ -42,6 +42,8 @@ export interface TimerNotice {
   readonly due: number
   /** The peer ids of members whose code cannot run it. */
   readonly passed?: readonly string[]
+  /** The packed body of a small timer that has just been committed. */
+  readonly call?: string | undefined
 }
 
 /** What one member tells another about the timers of a kind. */

@@ -3,6 +3,7 @@ import { pause, waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { describeError } from '../../../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { startRealTimer } from '../../../node/scopes/clock.ts'
+import type { BulkStore } from '../store/format.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { writeMark } from './marks.ts'
 
@@ -20,9 +21,13 @@ const PURPOSES = {
   failing: 'list failing timers',
   postpone: "record a timer's failure",
   swapTimers: "record a timer's attempt",
+  timersOf: "list a key's timers",
   list: 'list entities',
   purge: 'purge old receipts',
 } as const
+
+/** A built-in store can also list the timers of one key, which the dashboard asks for. */
+type ListingStore = Store & Partial<Pick<BulkStore, 'timersOf'>>
 
 type Method = keyof typeof PURPOSES
 
@@ -38,7 +43,7 @@ interface Failure {
  */
 export class StoreHealth {
   /** The store, with its requests watched. */
-  readonly store: Store
+  readonly store: ListingStore
   /** Why the store cannot be used now. */
   problem: string | undefined
   readonly #unwatched: Store
@@ -48,7 +53,7 @@ export class StoreHealth {
   #hasFailed = false
 
   /** @param owner this member's peer id */
-  constructor(store: Store, owner: string) {
+  constructor(store: ListingStore, owner: string) {
     this.#unwatched = store
     this.#owner = owner
     this.store = {
@@ -63,6 +68,8 @@ export class StoreHealth {
       purge: (before) => this.#watch('purge', () => store.purge(before)),
       [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
     }
+    if (store.timersOf !== undefined)
+      this.store.timersOf = (path) => this.#watch('timersOf', () => store.timersOf!(path))
     if (store.swapTimers !== undefined)
       this.store.swapTimers = (swaps, mustSync) => this.#watch('swapTimers', () => store.swapTimers!(swaps, mustSync))
   }

@@ -10,7 +10,7 @@ import {
   TIMER_PREFIX,
 } from './format.ts'
 import { type StoredReceipt, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from './store.ts'
-import { isUnchanged } from './timer-status.ts'
+import { maySwap } from './timer-status.ts'
 
 class Data {
   readonly id = randomUUID()
@@ -111,9 +111,10 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
     },
     async swapTimers(swaps) {
       const swapped: string[] = []
-      for (const { from, to } of swaps) {
+      for (const swap of swaps) {
+        const { from, to } = swap
         const stored = data().timers.get(from.path)?.get(from.name)
-        if (!isUnchanged(from, stored)) continue
+        if (!maySwap(swap, stored)) continue
         data().put({ ...to, type: 'timer', body: stored!.body })
         swapped.push(from.id)
       }

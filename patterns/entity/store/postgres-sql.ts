@@ -13,7 +13,10 @@ export const DURABLE = `concat(
   case when current_setting('client_min_messages') = 'error' then set_config('client_min_messages', 'warning', true) end)`
 
 const TIMER = 'path, name, id, due, attempts, error'
-const OF_KINDS = `split_part(path, '/', 1) = any($2)`
+// Behind a pooler the planner has no settings of ours. If it expects few rows, it sorts a whole backlog for each page. It
+// takes this form of the filter to keep all rows, and an unknown limit to need only the first, and so reads the index.
+const OF_KINDS = `array_position($2::text[], split_part(path, '/', 1)) is not null`
+const FIRST_PAGE = `limit (select ${STORE_PAGE})`
 const SERVER_TIME = '(extract(epoch from now()) * 1000)::bigint'
 
 export type Statements = Readonly<
@@ -64,9 +67,9 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
       `$10 = (select id from ${schema}.timers where path = $2 and name = $9)`,
     ),
     due: `select ${TIMER} from ${schema}.timers where ${isStore} and ${OF_KINDS} and due <= $3 and (due, id) > ($4, $5)
-      order by due, id limit ${STORE_PAGE}`,
+      order by due, id ${FIRST_PAGE}`,
     failing: `select ${TIMER} from ${schema}.timers where ${isStore} and ${OF_KINDS} and attempts > 0
-      order by due limit ${STORE_PAGE}`,
+      order by due ${FIRST_PAGE}`,
     postpone: `update ${schema}.timers set due = $5, attempts = $6, error = $7
       where ${isStore} and path = $2 and name = $3 and id = $4`,
     swapTimers: swapTimers(schema),
@@ -146,9 +149,10 @@ function swapTimers(schema: string): string {
     insert into ${schema}.timers
     select w.path, w.name, w.id, new_due, new_attempts, new_error, ''
     from json_to_recordset($2) w(path text, name text, id text, due bigint, attempts integer, error text,
-        new_due bigint, new_attempts integer, new_error text),
-      lateral (select id, due, attempts, error from ${schema}.timers where path = w.path and name = w.name limit 1 for update skip locked) t
-    where (t.id, t.due, t.attempts, t.error) = (w.id, w.due, w.attempts, w.error) and ${isStoreIn(schema)} and (select ${sync}) is not null
+        new_due bigint, new_attempts integer, new_error text, body text),
+      lateral (select id, due, attempts, error, body from ${schema}.timers where path = w.path and name = w.name limit 1 for update skip locked) t
+    where (t.id, t.due, t.attempts, t.error) = (w.id, w.due, w.attempts, w.error) and (w.body is null or t.body = decode(w.body, 'base64'))
+      and ${isStoreIn(schema)} and (select ${sync}) is not null
     on conflict (path, name) do update set due = excluded.due, attempts = excluded.attempts, error = excluded.error
     returning id`
 }

@@ -93,7 +93,7 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
     postpone: async (timer) =>
       void (await ask(sql.postpone, timer.path, timer.name, timer.id, timer.due, timer.attempts, timer.error)),
     async swapTimers(swaps, mustSync) {
-      const rows = swaps.map(({ from: { path, name, id: timerId, due, attempts, error }, to }) => ({
+      const rows = swaps.map(({ from: { path, name, id: timerId, due, attempts, error }, to, body }) => ({
         path,
         name,
         id: timerId,
@@ -103,6 +103,7 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
         new_due: to.due,
         new_attempts: to.attempts,
         new_error: to.error,
+        body: body && Buffer.from(body).toString('base64'),
       }))
       const swapped = await ask<{ id: string }>(sql.swapTimers, JSON.stringify(rows), mustSync)
       return swapped.map((row) => row.id)

@@ -270,10 +270,10 @@ export class SqliteDatabase {
     return true
   }
 
-  #swapTimer({ from: { path, name, id, due, attempts, error }, to }: TimerSwap): boolean {
+  #swapTimer({ from: { path, name, id, due, attempts, error }, to, body }: TimerSwap): boolean {
     const sql = `update timers set due = ?, attempts = ?, error = ?
-      where path = ? and name = ? and id = ? and due = ? and attempts = ? and error = ?`
-    return this.#run(sql, to.due, to.attempts, to.error, path, name, id, due, attempts, error) > 0
+      where path = ? and name = ? and id = ? and due = ? and attempts = ? and error = ? and body = coalesce(?, body)`
+    return this.#run(sql, to.due, to.attempts, to.error, path, name, id, due, attempts, error, body ?? null) > 0
   }
 
   #putRow({ path, rev, version, state }: StoredRow, onConflict: string): boolean {

@@ -30,10 +30,11 @@ export interface Store extends AsyncDisposable {
    * Optional. Like `postpone` for several timers, but changes each only if it still equals `from`, and returns the ids of
    * those. Without it, members use `load` and `postpone`, which is slower and lets two of them begin the same attempt.
    *
+   * @param swaps if one has a `body`, the stored body must equal it too. That keeps a peer from making up a send.
    * @param mustSync false if a crash of the store may lose these changes. The timers themselves must be durable.
    */
   swapTimers?(
-    swaps: readonly { readonly from: TimerEntry; readonly to: TimerEntry }[],
+    swaps: readonly { readonly from: TimerEntry; readonly to: TimerEntry; readonly body?: Uint8Array | undefined }[],
     mustSync: boolean,
   ): Promise<string[]>
   /**

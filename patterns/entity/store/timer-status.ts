@@ -1,7 +1,7 @@
 // How a timer's row says that it is running or parked. Both use the columns of release 0.3.0, so that its members and
 // users' own stores keep working.
 import { SEND_PREFIX } from './format.ts'
-import type { TimerEntry } from './store.ts'
+import type { StoredTimer, TimerEntry, TimerSwap } from './store.ts'
 
 /** The `due` of a timer that has used up its attempts. No release fires it. */
 export const PARKED_DUE: number = Date.UTC(9999, 0, 1)
@@ -39,6 +39,10 @@ export function lastErrorOf({ error }: Pick<TimerEntry, 'error'>): string {
 export function isUnchanged(read: TimerEntry, stored: TimerEntry | undefined): boolean {
   if (stored?.id !== read.id) return false
   return stored.due === read.due && stored.attempts === read.attempts && stored.error === read.error
+}
+
+export function maySwap({ from, body }: TimerSwap, stored: StoredTimer | undefined): boolean {
+  return isUnchanged(from, stored) && (body === undefined || Buffer.compare(body, stored!.body) === 0)
 }
 
 /** The name of the send that a schedule makes for one of its times. */

@@ -9,6 +9,7 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { jamLater, tills } from '../../telemetry/fixtures/tills.ts'
 import { gate, holding, RING, sides } from './fixtures/ring.ts'
+import { write } from './store/support.ts'
 import { add, boxes, countOf, inBox } from './support.ts'
 
 expectNothingLeft()
@@ -159,11 +160,19 @@ test('a notice needs no grant, and can neither make up a timer nor bring one for
     const news = { kind: 'box', timers: [timer], hasPolled: true, hasMissed: false }
     return await visitor.act(async () => await (await waitForActor('member')).call('greenroom#entityTimers', news))
   }
-  await member.act(() => inBox('ada', (self) => self.setTimer('later', 3_600_000, add, 1_000)))
-  const [stored] = await member.act(() => entityHosts.of(currentRuntime())!.store.due(['box'], Infinity))
-  const body = toBytes(pack(['add', [100]], 'args'))
-  for (const forged of [{}, { due: 0 }, { due: 0, name: 'send:1' }])
-    expect(await tell({ ...stored, body, passed: [], ...forged })).toBe(true)
+  const { store } = await member.act(() => entityHosts.of(currentRuntime())!)
+  await member.act(async () => {
+    await inBox('ada', (self) => self.setTimer('later', 3_600_000, add, 1_000))
+    await inBox('bob', (self) => self.setTimer('now', 0, add, 1))
+    await eventually('add is known to be plain', () => countOf('bob'))
+  })
+  const [stored] = await store.due(['box'], Infinity)
+  const call = pack(['add', [100]], 'args')
+  const body = toBytes(call)
+  const due = { ...stored!, name: 'send:2', id: '2', due: 1, body: toBytes(pack(['add', [0]], 'args')) }
+  await store.commit([write('other/1', { setTimers: [due] })])
+  for (const forged of [{}, { due: 0 }, { due: 0, name: 'send:1' }, { ...due, body }])
+    expect(await tell({ ...stored, body, call, passed: [], ...forged })).toBe(true)
   await expect(tell({ ...stored, path: 'box/\0', passed: [] })).rejects.toThrow('malformed')
   await member.act(async () => {
     await inBox('ada', (self) => self.setTimer('now', 0, add, 1))

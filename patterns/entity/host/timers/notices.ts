@@ -10,7 +10,8 @@ import type { Member } from '../../../service/member.ts'
 import { ENTITY_TIMERS, type TimerNews, type TimerNotice } from '../../builtins.ts'
 import type { KindMembers } from '../../client/kind-members.ts'
 import { ENTITY_POLL_MS } from '../../protocol.ts'
-import { STORE_PAGE } from '../../store/format.ts'
+import { fromBytes, STORE_PAGE } from '../../store/format.ts'
+import { type FoundTimer, MAX_KEPT_BODY_BYTES } from './work.ts'
 
 /** Notices in each of the two queues for one member of a kind. Beyond that, it is told to look in the store. @limit Internal */
 const MAX_WAITING_NOTICES = 10_000
@@ -22,7 +23,14 @@ const TEXT = v.matching<string>(
   'text that a store can hold',
   (text) => typeof text === 'string' && text.length <= 2_048 && text.isWellFormed() && !text.includes('\0'),
 )
-const NOTICE = v.object({ path: TEXT, name: TEXT, id: TEXT, due: v.count, passed: v.list(TEXT, STORE_PAGE) })
+const NOTICE = v.object({
+  path: TEXT,
+  name: TEXT,
+  id: TEXT,
+  due: v.count,
+  passed: v.list(TEXT, STORE_PAGE),
+  call: v.optional(v.text(1, 2 * MAX_KEPT_BODY_BYTES)),
+})
 const NEWS: v.Shape<TimerNews> = v.object({
   kind: TEXT,
   timers: v.list(NOTICE, STORE_PAGE),
@@ -60,8 +68,9 @@ export class Outbox {
     this.#member = member
   }
 
-  tell({ path, name, id, due }: TimerNotice, passed: readonly string[]): void {
-    const notice = { path, name, id, due, passed }
+  tell({ path, name, id, due, error, body }: FoundTimer, passed: readonly string[]): void {
+    const hasCall = error === '' && body !== undefined && body.length <= MAX_KEPT_BODY_BYTES
+    const notice = { path, name, id, due, passed, ...(hasCall ? { call: fromBytes(body) } : {}) }
     const isPrompt = wallTime() - due < BACKLOG_MS && !this.#prompt.has(path)
     if (isPrompt && this.#prompt.size < MAX_WAITING_NOTICES) this.#prompt.set(path, notice)
     else if (this.#bulk.length < MAX_WAITING_NOTICES) this.#bulk.push(notice)

@@ -1,5 +1,5 @@
 import type { Store, TimerEntry, TimerSwap } from '../../store/store.ts'
-import { isUnchanged } from '../../store/timer-status.ts'
+import { maySwap } from '../../store/timer-status.ts'
 import { Batcher, Loads } from '../batches.ts'
 
 /** Changes timers that are still as they were read. One request at a time takes all changes that have waited. */
@@ -14,8 +14,8 @@ export class Swaps {
   }
 
   /** Returns false if the timer has changed or is gone. After a rejection, the change may have been made. */
-  swap(from: TimerEntry, to: TimerEntry): Promise<boolean> {
-    return this.#batcher.ask({ from, to })
+  swap(from: TimerEntry, to: TimerEntry, body?: Uint8Array): Promise<boolean> {
+    return this.#batcher.ask({ from, to, body })
   }
 
   async #swapAll(swaps: readonly TimerSwap[]): Promise<boolean[]> {
@@ -28,9 +28,9 @@ export class Swaps {
   }
 
   /** This is not atomic, so two members may begin one attempt. Only one of them can commit. */
-  async #emulate({ from, to }: TimerSwap): Promise<boolean> {
-    if (!isUnchanged(from, await this.#loads.loadTimer(from))) return false
-    await this.#store.postpone(to)
+  async #emulate(swap: TimerSwap): Promise<boolean> {
+    if (!maySwap(swap, await this.#loads.loadTimer(swap.from))) return false
+    await this.#store.postpone(swap.to)
     return true
   }
 }

@@ -164,13 +164,14 @@ export class TimerTurns {
   async #claim(attempt: Attempt): Promise<void> {
     if (attempt.ending !== SKIPPED) return
     const { runtime, swaps } = this.#options
-    const { timer, kind, functionName } = attempt.work
+    const { timer, kind, functionName, body, isUnverified } = attempt.work
+    const expectedBody = isUnverified === true ? toBytes(body!) : undefined
     const peerId = runtime.self.id
     const inc = runtime.discovery.state.registry.get(peerId)?.inc ?? 0
     const until = Math.ceil(wallTime() + kinds.get(kind)!.retryOf(functionName).timeoutMs)
     attempt.claimed = withClaim({ ...timer, attempts: failuresOf(timer) }, { peerId, inc, until })
     try {
-      if (!(await swaps.swap(timer, attempt.claimed))) attempt.ending = GONE
+      if (!(await swaps.swap(timer, attempt.claimed, expectedBody))) attempt.ending = GONE
     } catch (error) {
       attempt.ending = refusedByStore(error)
     }

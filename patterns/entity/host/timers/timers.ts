@@ -10,6 +10,7 @@ import type { EntityStats } from '../../../../telemetry/entity-stats.ts'
 import type { TimerNews } from '../../builtins.ts'
 import type { EntityClient } from '../../client/client.ts'
 import { ENTITY_POLL_MS } from '../../protocol.ts'
+import { toBytes } from '../../store/format.ts'
 import type { Store, StoredTimer, StoreWrite } from '../../store/store.ts'
 import { isParked } from '../../store/timer-status.ts'
 import { Loads } from '../batches.ts'
@@ -103,7 +104,7 @@ export class Timers {
     })
   }
 
-  /** Serves `entityTimers`. The timers are read from the store, so a peer cannot make one up. @throws StoreFailed */
+  /** Serves `entityTimers`. The timers are checked against the store, so a peer cannot make one up. @throws StoreFailed */
   async receive(peer: string, { kind, timers, hasPolled, hasMissed }: TimerNews): Promise<void> {
     if (!this.owners.isActive(kind)) return
     if (hasPolled) this.owners.notePoll(kind, peer)
@@ -143,9 +144,17 @@ export class Timers {
     if (!isNear(timer) || this.#queues.has(timer) || this.#upcoming.has(timer)) return undefined
     const passed = this.owners.route(timer, timer.passed ?? [])
     if (typeof passed === 'string' || this.#leaveInStore(timer)) return undefined
-    if (timer.body === undefined) return this.#read(timer, passed)
-    this.#hold(workOf(timer as StoredTimer, passed))
+    const work = timer.body === undefined ? this.#fromNotice(timer, passed) : workOf(timer as StoredTimer, passed)
+    if (work === undefined) return this.#read(timer, passed)
+    this.#hold(work)
     return undefined
+  }
+
+  /** A due send of a plain function needs no read, because its next step is the claim, which checks all of it. */
+  #fromNotice({ path, name, id, due, call }: FoundTimer, passed: readonly string[]): Work | undefined {
+    if (call === undefined || due > wallTime() || passed.length > 0) return undefined
+    const work = workOf({ path, name, id, due, attempts: 0, error: '', body: toBytes(call) }, passed)
+    return work.body !== undefined && this.#context.turns.isPlain(work) ? { ...work, isUnverified: true } : undefined
   }
 
   /** Returns true if there is no room for a timer. It is then read again later. */

@@ -3,7 +3,7 @@ import { fromBytes, splitPath, unpack } from '../../store/format.ts'
 import type { StoredTimer, TimerEntry } from '../../store/store.ts'
 
 /** A larger body is read again when its timer runs. @limit Internal */
-const MAX_KEPT_BODY_BYTES = 512
+export const MAX_KEPT_BODY_BYTES = 512
 
 /** A timer or send as a notice, a scan or a commit shows it. Only a commit has all fields. */
 export type FoundTimer = TimerNotice & Partial<StoredTimer>
@@ -18,6 +18,8 @@ export interface Work {
   /** Packed; undefined if it is large. */
   readonly body: string | undefined
   readonly bodyBytes: number
+  /** Whether it is known only from a peer's notice. Its claim must then compare the body too. */
+  readonly isUnverified?: boolean
   /** The peer ids of members that cannot run it. */
   readonly passed: readonly string[]
 }

@@ -165,7 +165,12 @@ export function storeContract(name: string, newUrl: () => string | Promise<strin
       await store.commit([write('a/1', { setTimers: set })])
       const wrong = [{}, { id: 'other' }, { due: 2 }, { attempts: 1 }, { error: 'x' }, { name: 'timer:gone' }]
       const changed = { due: 9, attempts: 1, error: '"nö"\\' }
-      const swaps = set.map((one, at) => ({ from: { ...one, ...wrong[at] }, to: { ...one, ...changed } }))
+      const swaps = set.map((one, at) => ({
+        from: { ...one, ...wrong[at] },
+        to: { ...one, ...changed },
+        body: one.body,
+      }))
+      expect(await store.swapTimers!([{ ...swaps[0]!, body: bytes('other') }], mustSync)).toEqual([])
       const answers = await Promise.all(range(3).map(async () => await store.swapTimers!(swaps, mustSync)))
       expect(answers.flat()).toEqual([set[0]!.id])
       const [loaded] = await store.load([{ path: 'a/1', timer: 'timer:0', skipsState: true }])
