@@ -28,6 +28,7 @@ const CHANGED = `select path, rev, version, substr(bytes, at, size)
     where rev not in (base, 0) and path <> all(refused)`
 
 function creation(schema: string): string {
+  const deleteTimers = `if w.deletes <> '{}' then delete from ${schema}.timers where path = w.path and name = any(w.deletes); end if;`
   return `
 do $$ begin if to_regnamespace('${schema}') is null then create schema ${schema}; end if; end $$;
 create table ${schema}.meta (format integer not null, id text not null, purged bigint not null);
@@ -53,11 +54,11 @@ end $$;
 -- all that the last holder of the lock wrote. A plain statement would check against its snapshot from before the wait.
 -- The arrays are the columns of the writes and of their receipts. Starting a statement costs more than writing a row, so
 -- each handles all rows. None joins a table, because a plan that was made for an empty one would scan it.
-create ${applyFunction(schema, writeAll(schema))}`
+create ${applyFunction(schema, writeAll(schema), deleteTimers)}`
 }
 
 /** @param write checks and stores the rows and receipts, and sets `refused` */
-function applyFunction(schema: string, write: string): string {
+function applyFunction(schema: string, write: string, deleteTimers: string): string {
   return `function ${schema}.apply(paths text[], bases bigint[], revs bigint[], versions integer[], ats integer[], sizes integer[],
   receipt_paths text[], ids text[], expiries bigint[], receipt_ats integer[], receipt_sizes integer[], timed jsonb, bytes bytea)
 returns text[] language plpgsql
@@ -72,7 +73,7 @@ ${write}
   for w in select * from jsonb_to_recordset(timed) x(path text, clears boolean, deletes text[], timers jsonb) where path <> all(refused)
   loop
     if w.clears then delete from ${schema}.timers where path = w.path and starts_with(name, 'timer:'); end if;
-    if w.deletes <> '{}' then delete from ${schema}.timers where path = w.path and name = any(w.deletes); end if;
+    ${deleteTimers}
     if w.timers <> '[]' then
       insert into ${schema}.timers select path, name, id, due, attempts, error, substr(bytes, at, size)
         from jsonb_to_recordset(w.timers) x(path text, name text, id text, due bigint, attempts integer, error text, at integer, size integer)
@@ -139,7 +140,11 @@ ${indent(writeOne(schema))}
   else
 ${indent(writeAll(schema))}
   end if;`
-  return `create or replace ${applyFunction(schema, write)}`
+  // For a list of names, the planner may read all timers of the path, which is a whole backlog of sends.
+  const deleteTimers = `for i in 1..cardinality(w.deletes) loop
+      delete from ${schema}.timers where path = w.path and name = w.deletes[i];
+    end loop;`
+  return `create or replace ${applyFunction(schema, write, deleteTimers)}`
 }
 
 function indent(lines: string): string {

@@ -142,6 +142,20 @@ describe.skipIf(reason !== undefined)(`PostgreSQL${reason === undefined ? '' : `
     },
   )
 
+  it("deletes sends without reading their key's backlog, which the statistics do not know", async () => {
+    const url = await server.newDatabase()
+    const store = await opened(url)
+    const fill = (path: string): string =>
+      `insert into greenroom.timers select ${path}, 'send:' || n, n, 1, 0, '', '' from generate_series(1, 5000) n`
+    for (const sql of [fill("'b/' || n"), 'analyze', fill("'a/1'")]) await server.sql(sql, url)
+    const { pool } = schemaOf(store) as PostgresSchema
+    await pool.query('begin')
+    const reads = async (): Promise<number> => (await pool.query<{ reads: number }>(COUNT_READS))[0]!.reads
+    const before = await reads()
+    expect(await store.commit([write('a/1', { deleteTimers: ['send:1', 'send:2'] })])).toEqual(['a/1'])
+    expect((await reads()) - before).toBeLessThan(100)
+  })
+
   it("purges nothing beyond the server's clock", async () => {
     const store = await opened(await server.newDatabase())
     await store.commit([write('a/1', { receipts: [receipt('old', 1), receipt('new', Date.now() + 3_600_000)] })])
