@@ -40,7 +40,7 @@ export interface TimerNotice {
   readonly name: string
   readonly id: string
   readonly due: number
-  /** The peer ids of members whose code cannot run it. */
+  /** The peer ids of members that are silent, or whose code cannot run it. */
   readonly passed?: readonly string[]
   /** The packed body of a small timer that has just been committed. */
   readonly call?: string | undefined

@@ -90,7 +90,7 @@ export class Owners {
     if (this.#isSelf(owner)) return this.isActive(kind) ? passed : 'elsewhere'
     const outbox = this.#outboxOf(kind, owner)
     if (outbox.refusedAt === undefined) {
-      outbox.tell(timer, passed)
+      outbox.tell(timer, this.#withUnfitOwner(kind, key, passed))
       return 'elsewhere'
     }
     // Such a member polls for its own keys, and hands nothing over.
@@ -123,7 +123,16 @@ export class Owners {
   #isPolledElsewhere(kind: string): boolean {
     const heard = this.#heard.get(kind)
     if (heard === undefined || heard.poller !== this.#pollerOf(kind)) return false
-    return performance.now() - heard.at < POLLER_SILENCE_MS
+    const silentMs = performance.now() - heard.at
+    if (silentMs > POLLER_SILENCE_MS / 2) this.#client.membersOf(kind).probe(heard.poller)
+    return silentMs < POLLER_SILENCE_MS
+  }
+
+  /** The next member may not know yet that a key's usual owner is silent, and would pass the timer back to it. */
+  #withUnfitOwner(kind: string, key: string, passed: readonly string[]): readonly string[] {
+    const usual = choose(this.#client.membersOf(kind).router.members.select(), key)
+    if (usual === undefined || this.#candidates(kind).includes(usual)) return passed
+    return [...new Set(passed).add(usual.record.peerId)]
   }
 
   #pollerOf(kind: string): Member | undefined {
