@@ -60,11 +60,14 @@ function WorkItem({ kind, row, showsKey }: { kind: string; row: WorkRow; showsKe
     <li>
       <div>
         <Badge tone={TONES[status]}>{status}</Badge>
-        {showsKey && (
-          <a href={target && hrefWith({ entity: `${kind}/${target.key}`, 'timers-page': undefined })}>
+        {showsKey &&
+          (target === undefined ? (
             <Key text={key} />
-          </a>
-        )}
+          ) : (
+            <a href={hrefWith({ entity: `${kind}/${target.key}`, 'timers-page': undefined })}>
+              <Key text={key} />
+            </a>
+          ))}
         {row.function !== null && <strong class="clip">{row.function}</strong>}
         <bdi class="clip muted" title={work}>
           {work}
