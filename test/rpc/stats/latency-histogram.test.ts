@@ -1,3 +1,4 @@
+// Isolated: it measures the heap, which depends on how V8 has compiled the histogram for earlier files.
 import { describe, expect, test } from 'vitest'
 import { LatencyHistogram, MAX_LATENCY_US } from '../../../rpc/stats/latency-histogram.ts'
 import { eventually } from '../../support/eventually.ts'
