@@ -1,20 +1,15 @@
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { areaLog } from '../../node/actor/log.ts'
 import { Cancelled, describeDeath } from '../../node/errors/errors.ts'
 import { type ChildRecorder, NurseryRecorder } from '../../nursery/events/report.ts'
-import { actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
-import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
 import { type ChildExit, type Supervised, Supervisor } from '../../nursery/supervision/supervisor.ts'
-import type { ExposedModule } from '../../rpc/functions/exposed.ts'
-import { shortVersion } from '../code/format/manifest.ts'
 import type { Shipped } from '../code/shipped.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
 import { treeFolder } from '../code/store/layout.ts'
-import { SET_UP_DEPLOYED } from './builtins.ts'
+import { specOf } from './deployed-spec.ts'
 import type { Release } from './deployment.ts'
 
 /** The first and the longest delay before a deployed actor is restarted. @limit Shipping, with DEPLOYED_BACKOFF_MAX_MS */
@@ -56,7 +51,10 @@ export class DeployedActor implements Supervised {
     this.#checkTree = async () => await store.check(release.version)
     this.#nursery = new NurseryRecorder(runtime.self.name, (fact) => runtime.events.emit(fact))
     this.recorder = this.#nursery.open('actor', name)
-    const spec = { ...specOf(name, release, store.folder), onOutput: output.write }
+    const { version, entry, project, sentWith } = release
+    const shipped: Shipped = { version, store: store.folder, project, sentWith }
+    const own = specOf(name, release, join(treeFolder(store.folder, version), entry), DEPLOYED_START_MS)
+    const spec = { ...own, settings: { ...own.settings, shipped }, onOutput: output.write }
     this.#actor = new SupervisedActor(runtime, spec, 'permanent', this.recorder, () => {})
     this.#supervisor = new Supervisor({
       actor: runtime.self.name,
@@ -136,24 +134,5 @@ export class DeployedActor implements Supervised {
 
   finished(exit: ChildExit): void {
     this.#actor.finished(exit)
-  }
-}
-
-function specOf(name: string, release: Release, store: string): ActorSpec {
-  const { version, entry, project, sentWith, groups, main, drainMs } = release
-  const settings = nurserySettings({ bootTimeoutMs: DEPLOYED_START_MS }, 0, undefined)
-  const url = pathToFileURL(join(treeFolder(store, version), entry)).href
-  return {
-    ...actorSpec(name, { version: shortVersion(version), drainMs, stdio: 'prefix' }, settings, 'process'),
-    // Without a namespace, the child serves all that the module exposes.
-    modules: [{ url } as ExposedModule],
-    setup: {
-      builtin: SET_UP_DEPLOYED.id,
-      functionId: main ?? entry,
-      groups,
-      args: [main],
-      timeoutMs: DEPLOYED_START_MS,
-    },
-    settings: { shipped: { version, store, project, sentWith } satisfies Shipped },
   }
 }
