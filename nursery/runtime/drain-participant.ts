@@ -7,6 +7,11 @@ import type { Task } from '../../rpc/callee/task.ts'
  * Its waits share the actor's drain time. When that is over, their scope is cancelled and the drain goes on without them.
  */
 export interface DrainParticipant {
+  /**
+   * Milliseconds that `onBegin` needs. Like a child's `drainMs`, it makes SIGTERM and `leave()` wait for a drain, and
+   * only an operator's time replaces it.
+   */
+  readonly drainMs?: number
   /** Step 1: ends work that no caller would end, and waits for the rest of it. */
   onBegin?(): Promise<void>
   /** Steps 2 and 4: calls that it serves outside the actor's `rpc`. They count as the actor's own. */

@@ -321,10 +321,14 @@ export class Drain {
     return this.#discovery.state.registry.get(id)?.name ?? `…${id.slice(-8)}`
   }
 
-  /** An actor without a `drainMs` takes the longest of its children, so that they drain when it is stopped. */
+  /**
+   * An actor without a `drainMs` takes the longest of its children, so that they drain when it is stopped. Participants
+   * drain in the actor's own time, so they extend it.
+   */
   #configuredMs(): number | undefined {
-    const ofChildren = this.#children.list().flatMap(({ drainMs }) => drainMs ?? [])
-    return this.#options.drainMs ?? (Math.max(0, ...ofChildren) || undefined)
+    if (this.#options.drainMs === 0) return 0
+    const ownMs = this.#options.drainMs ?? longestDrainMs(this.#children.list())
+    return Math.max(ownMs, longestDrainMs([...this.participants])) || undefined
   }
 
   #ms(): number {
@@ -334,6 +338,10 @@ export class Drain {
   #msOf({ drainMs }: ActorProcess): number {
     return drainMs === 0 ? 0 : (this.#askedMs ?? drainMs ?? this.#ms())
   }
+}
+
+function longestDrainMs(parts: readonly { readonly drainMs?: number | undefined }[]): number {
+  return Math.max(0, ...parts.map(({ drainMs = 0 }) => drainMs))
 }
 
 function showNames([first, ...others]: readonly string[]): string {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { joinMesh } from '../../../index.ts'
+import { joinMesh, sleep } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { DrainParticipant } from '../../../nursery/runtime/drain-participant.ts'
@@ -39,6 +39,18 @@ test('a drain whose time is over names the participants whose calls still run', 
   drain.participants.add(recording('idle', new Set())).add(recording('busy', new Set(), [{} as Task]))
   expect(await drain.run(20)).toBe(false)
   expect(warnings).toEqual([expect.stringContaining('still running: calls of busy')])
+})
+
+test.for([{}, { drainMs: 1 }])('a root with %o leaves only after a participant with a drainMs', async (options) => {
+  const root = await joinMesh(options)
+  let hasFinished = false
+  const onBegin = async (): Promise<void> => {
+    await sleep(50)
+    hasFinished = true
+  }
+  currentRuntime().drain.participants.add({ drainMs: 60_000, onBegin })
+  await root.leave()
+  expect(hasFinished).toBe(true)
 })
 
 test('leaving without a drain only flushes the outboxes', async () => {
