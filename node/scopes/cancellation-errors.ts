@@ -55,7 +55,7 @@ function isAbort(error: unknown): error is Error {
 }
 
 /** The errors inside an AggregateError or a SuppressedError. */
-function partsOf(error: unknown): readonly unknown[] {
+export function partsOf(error: unknown): readonly unknown[] {
   if (isSuppressed(error)) return [error.error, error.suppressed]
   return error instanceof AggregateError && Array.isArray(error.errors) ? error.errors : []
 }

@@ -31,6 +31,11 @@ export async function setUpChild(
   // A cancel of the start stops the process. A restart must not inherit the deadline of the first start.
   const scope = CancelScope.beside(runtime.scope)
   void process.exited.then(() => scope.cancel('it has exited'))
+  // A process that is slow to exit closes its connection first, so the call's own error would hide the crash.
+  let crash: ActorDied | undefined
+  void process.crashed.then((death) => {
+    crash = death
+  })
   try {
     await untilCancelled(scope, scope.run(callSetup, runtime, target, setup))
   } catch (error) {
@@ -42,7 +47,8 @@ export async function setUpChild(
       noteInterrupted(endedFor, `setting up ${name}`)
       throw endedFor
     }
-    const failure = setupFailure(name, setup, scope.cancelled ? await whyExited(process) : error)
+    const callError = hasThrown ? error : (crash ?? error)
+    const failure = setupFailure(name, setup, scope.cancelled ? await whyExited(process) : callError)
     if (process.planned === undefined && !(failure.cause instanceof Cancelled)) process.history?.failed(failure)
     await process.end(because(new Cancelled(runtime.self.name, 'its set-up failed'), asCause(failure)))
     throw failure
