@@ -1,0 +1,10 @@
+// The program that an instance's watcher runs once the root has died. See root-watcher.ts.
+//
+//   node end-orphans.js MARKER PID [STARTED_AT]
+import { ProcessTree } from './process-tree.ts'
+
+const [marker, pid, startedAt] = process.argv.slice(2)
+// To kill(2), the groups 0 and 1 mean the caller's own group and all processes.
+if (marker === undefined || !(Number(pid) > 1)) throw new Error('usage: end-orphans MARKER PID [STARTED_AT]')
+const tree = new ProcessTree(Number(pid), startedAt === undefined ? undefined : Number(startedAt), marker)
+void tree.end()
