@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import * as greenroom from '../../index.ts'
 import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import { seedAddressBook } from '../../discovery/seeds/address-book.ts'
+import { meshDataFolder } from '../../features/code/copies/copy-spec.ts'
 import { defaultStore } from '../../patterns/entity/store/store-url.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
@@ -85,9 +86,12 @@ export async function leaveMesh(options: MembershipOptions['leave']): Promise<nu
   const left = await greenroom.leaveMesh(mesh)
   const file = defaultStore(mesh).slice('sqlite:'.length)
   const entities = existsSync(file) ? file : undefined
-  if (output.json) await output.document({ mesh, left, ...(entities && { entities }) })
+  const data = existsSync(meshDataFolder(mesh)) ? meshDataFolder(mesh) : undefined
+  if (output.json) await output.document({ mesh, left, ...(entities && { entities }), ...(data && { data }) })
   else await output.line(left ? `this machine has left mesh '${mesh}'` : `this machine was not in mesh '${mesh}'`)
   if (!output.json && entities !== undefined)
     await output.line(`its entities remain in ${visible(entities)}: 'greenroom entities --mesh ${mesh}' reads them`)
+  if (!output.json && data !== undefined)
+    await output.line(`the persisted data of its deployments remains in ${visible(data)}`)
   return left ? 0 : 1
 }

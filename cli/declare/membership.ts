@@ -143,7 +143,7 @@ function declare(declaration: Declaration) {
       .argument('<member>', 'member name, peer id or id suffix'),
     leave: declaration.ofMesh(
       'leave',
-      "stops this machine's resident root and deletes its stored membership of the mesh, but no entities",
+      "stops this machine's resident root and deletes its stored membership of the mesh, but no entities or persisted data",
       ['greenroom leave --mesh studio'],
     ),
   }

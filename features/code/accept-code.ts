@@ -6,6 +6,7 @@ import { openPrivateDirectory } from '../../node/files/private-files.ts'
 import type { FeatureHooks, StartingActor } from '../../nursery/runtime/feature.ts'
 import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
 import { CODE_GROUP, codeHosts } from './code-host.ts'
+import { meshDataFolder } from './copies/copy-spec.ts'
 import { shortVersion } from './format/manifest.ts'
 import { CodeStore } from './store/code-store.ts'
 import { CodeReceiver } from './transfer/receiver.ts'
@@ -17,7 +18,8 @@ export async function acceptCode(
   { options, teardown }: StartingActor,
 ): Promise<FeatureHooks> {
   const folder = join(await openPrivateDirectory(meshPaths(options.mesh).kept), 'code')
-  const store = await CodeStore.open({ folder, maxBytes: cacheMb * 2 ** 20, directory })
+  const dataFolder = meshDataFolder(options.mesh)
+  const store = await CodeStore.open({ folder, maxBytes: cacheMb * 2 ** 20, directory, dataFolder })
   teardown.add(async () => await store.close())
   return {
     beforeAnnounce: (_network, metadata) => void metadata.join(CODE_GROUP),

@@ -12,6 +12,8 @@ export interface ShippedOrder {
 export interface Shipped extends ShippedOrder {
   /** The folder of the store. */
   readonly store: string
+  /** The top of the working copy that a deployment runs from. Other actors run from the store's trees. */
+  readonly copy?: string | undefined
 }
 
 const MODULE_NAME = /^code:([0-9a-f]{64})\/(.+)$/s

@@ -120,10 +120,11 @@ export class Shipper {
   }
 }
 
-/** A shipped actor sends the version that it runs. */
-async function passOn({ store, ...shipped }: Shipped, entries: readonly string[]): Promise<Sendable> {
+/** A shipped actor sends the version that it runs, as it was stored. */
+async function passOn({ store, copy, ...shipped }: Shipped, entries: readonly string[]): Promise<Sendable> {
   const version = await readStoredVersion(store, shipped.version)
   const names = entries.map((file) => {
+    if (copy !== undefined && file.startsWith(copy + sep)) return nameInCopy(version, relative(copy, file))
     const [tree, ...path] = relative(treeFolder(store, ''), file).split(sep)
     if (version.manifests.some(({ id }) => id === tree)) return shippedName(tree!, path.join('/'))
     throw new InvalidArgument(
@@ -131,6 +132,13 @@ async function passOn({ store, ...shipped }: Shipped, entries: readonly string[]
     )
   })
   return { ...sendable(version), shipped, names, dataFiles: [] }
+}
+
+function nameInCopy({ manifests }: CodeVersion, file: string): string {
+  const path = file.replaceAll(sep, '/')
+  const tree = manifests.findLast(({ manifest }) => manifest.files.some((one) => one.path === path))
+  if (tree !== undefined) return shippedName(tree.id, path)
+  throw new InvalidArgument(`${path} was made on this host, so it cannot be sent to others: build it before you deploy`)
 }
 
 function sendable(version: CodeVersion): CodeVersion {

@@ -15,6 +15,7 @@ import { decodeLoosely } from '../../../node/input/decode-text.ts'
 import { packageAround } from '../../../rpc/functions/package-path.ts'
 import { prepareChildEntry } from '../../../nursery/process/child-entry.ts'
 import type { CodeOffer } from '../builtins.ts'
+import { WorkingCopies } from '../copies/working-copies.ts'
 import { DiskThread } from './disk-thread.ts'
 import type { Needed, Shortage, StoredTree } from './disk.ts'
 import { missingVersion } from './stored-version.ts'
@@ -33,6 +34,8 @@ export interface CodeStoreSettings {
   readonly maxBytes: number
   /** The host's directory, in which `hostPackages` are installed. */
   readonly directory: string
+  /** Holds the persisted data of each deployment. Default: `data` beside the store. */
+  readonly dataFolder?: string
 }
 
 /** A version whose manifests were accepted. It must be ended. */
@@ -56,6 +59,7 @@ export interface StoreUpload extends Needed {
 export class CodeStore {
   /** A real path, as in the URLs of the modules below it. */
   readonly folder: string
+  readonly copies: WorkingCopies
   readonly #maxBytes: number
   readonly #lock: ProcessLock
   readonly #disk: DiskThread
@@ -66,11 +70,12 @@ export class CodeStore {
   #uploads = 0
   #closing: Promise<void> | undefined
 
-  private constructor({ folder, maxBytes, directory }: CodeStoreSettings, lock: ProcessLock) {
+  private constructor({ folder, maxBytes, directory, dataFolder }: CodeStoreSettings, lock: ProcessLock) {
     this.folder = folder
     this.#maxBytes = maxBytes
     this.#lock = lock
     this.#disk = new DiskThread({ folder, directory: resolve(directory) })
+    this.copies = new WorkingCopies(this, this.#disk, dataFolder ?? join(dirname(folder), 'data'))
   }
 
   /** @throws GreenroomError `CODE_STORE_UNUSABLE` if another root has it, or a newer release wrote it */

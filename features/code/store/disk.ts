@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import type { KnownParts } from '../builtins.ts'
+import { DeploymentCopies } from '../copies/deployment-copies.ts'
 import { findParts, unpackManifest } from '../format/manifest-delta.ts'
 import type { EncodedManifest, FileEntry } from '../format/manifest.ts'
 import { ownPlatform, showPlatform } from '../format/platform.ts'
@@ -241,6 +242,12 @@ export class Disk {
     const manifest = storedManifest(folder, id)?.manifest
     const paths = manifest === undefined ? [] : [...manifest.files.map((file) => file.path), ...foldersOf(manifest)]
     return [...paths.map((path) => join(treeFolder(folder, id), path)), manifestFile(folder, id)]
+  }
+
+  /** Calls a method of one deployment's working copies. */
+  onCopies(dataFolder: string, name: string, method: keyof DeploymentCopies, args: readonly unknown[]): unknown {
+    const copies = new DeploymentCopies(this.#place, dataFolder, name)
+    return Reflect.apply(copies[method], copies, args)
   }
 
   #roomFor({ owed, trees }: Upload): number {

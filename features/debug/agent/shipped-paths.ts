@@ -10,7 +10,7 @@ export class ShippedPaths {
   /** Puts the user's paths into a text. */
   readonly show: (text: string) => string
   readonly #shipped: Shipped
-  /** The folder of the user's own files in the store, as a path and as a URL. */
+  /** The folder of the user's own files on this host, as a path and as a URL. */
   readonly #ownTree: readonly string[]
   /** The loaded files, by the path and the URL that are shown. They may be in either tree, or outside the store. */
   readonly #loaded = new Map<string, string>()
@@ -18,7 +18,7 @@ export class ShippedPaths {
   constructor(shipped: Shipped) {
     this.#shipped = shipped
     this.show = userPaths(shipped)
-    this.#ownTree = pathAndUrl(treeFolder(shipped.store, shipped.version) + sep)
+    this.#ownTree = pathAndUrl((shipped.copy ?? treeFolder(shipped.store, shipped.version)) + sep)
   }
 
   addLoaded(file: string): void {
@@ -35,10 +35,10 @@ export class ShippedPaths {
 
   /** The path and the URL of each stored file, loaded or not. */
   async list(): Promise<string[][]> {
-    const { store, version } = this.#shipped
+    const { store, version, copy } = this.#shipped
     const { manifests } = await readStoredVersion(store, version)
     return manifests.flatMap(({ id, manifest }) =>
-      manifest.files.map(({ path }) => pathAndUrl(join(treeFolder(store, id), path))),
+      manifest.files.map(({ path }) => pathAndUrl(join(copy ?? treeFolder(store, id), path))),
     )
   }
 }

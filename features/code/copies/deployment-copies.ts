@@ -1,0 +1,168 @@
+// The life of a deployment's working copies; see docs/internals/code-format.md. Only the store's thread runs this.
+import fs from 'node:fs'
+import { dirname, extname, join } from 'node:path'
+import type { StorePlace } from '../store/trees.ts'
+import { checkPersisted } from './check-persisted.ts'
+import { copyFolder, type CopySpec, folderName, isWithin, outermost } from './copy-spec.ts'
+import { Copy, type CopyRecord } from './copy.ts'
+import { databaseOf, exists, flush, listFiles, remove } from './files.ts'
+import { copyAddedFiles, fillCopy, refillCopy, restoreLeftovers } from './fill-copy.ts'
+import * as notes from './notes.ts'
+import { PersistedData } from './persisted-data.ts'
+import { haveSameContent, isRemade } from './remade-files.ts'
+
+/** The ending of a folder: a whole copy, the leftovers of a stopped one, or those of a release that never took over. */
+type Kind = '' | '.left' | '.failed'
+
+export class DeploymentCopies {
+  readonly #place: StorePlace
+  readonly #name: string
+  readonly #data: PersistedData
+
+  constructor(place: StorePlace, dataFolder: string, name: string) {
+    this.#place = place
+    this.#name = folderName(name)
+    this.#data = new PersistedData(join(dataFolder, this.#name))
+  }
+
+  /** Readies the copy for a start. Returns false if it must be built. */
+  resume(spec: CopySpec, replaced?: CopySpec): boolean {
+    const copy = this.#find(spec)
+    if (copy === undefined) return false
+    this.#data.link(copy)
+    if (copy.time >= (this.#find(replaced)?.time ?? 0)) return true
+    // A kill has kept it from being retired, and a rollback needs later times.
+    copy.retireTo(`${copy.folder}.left`)
+    return false
+  }
+
+  refill(spec: CopySpec): void {
+    refillCopy(this.#open(spec))
+  }
+
+  /** Turns the files that were added to the store's trees into the version's leftovers, which its copy will get. */
+  rescueAddedFiles(spec: CopySpec, aside: string): void {
+    const left = new Copy(this.#place, `${copyFolder(this.#place.folder, spec)}.left`, this.#newRecord(spec))
+    const hasHadCopy = [...this.#list(''), ...this.#list('.left')].some(({ record }) => record.version === spec.version)
+    if (hasHadCopy || exists(left.folder)) return
+    const superseded = spec.persist.filter((path) => this.#data.has(path)).map((path) => left.fromRoot(path))
+    copyAddedFiles(left, aside, superseded)
+    if (!exists(aside)) return
+    left.save()
+    fs.renameSync(aside, left.folder)
+  }
+
+  /** Builds the copy in `aside`, from intact trees. Returns its record, and the paths to flush before {@link commit}. */
+  build(spec: CopySpec, aside: string, replaced?: CopySpec): { record: CopyRecord; unflushed: string[] } {
+    const copy = new Copy(this.#place, copyFolder(this.#place.folder, spec), this.#newRecord(spec))
+    const running = this.#find(replaced)
+    checkPersisted(copy)
+    const { times, unflushed } = fillCopy(copy, aside, running)
+    this.#data.fill(copy, running, this.#list('.left'))
+    const left = this.#open(spec, '.left')
+    const restored = restoreLeftovers(left, aside)
+    const record = { ...copy.record, times, adopted: left.record.adopted }
+    return { record, unflushed: [...unflushed, ...restored].filter((path) => fs.existsSync(path)) }
+  }
+
+  commit(spec: CopySpec, aside: string, record: CopyRecord): void {
+    const copy = new Copy(this.#place, copyFolder(this.#place.folder, spec), record)
+    copy.save()
+    fs.renameSync(aside, copy.folder)
+    flush(dirname(copy.folder))
+    this.#open(spec, '.left').remove()
+    this.#data.link(copy)
+  }
+
+  discard(aside: string): void {
+    remove(aside)
+  }
+
+  leftBehind(oldSpec: CopySpec, nextSpec: CopySpec): string[] {
+    const [old, next] = [this.#find(oldSpec), this.#open(nextSpec)]
+    if (old === undefined || old.folder === next.folder) return []
+    const data = this.#data.folder
+    const added = nextSpec.persist.filter((path) => !isWithin(path, oldSpec.persist))
+    const ofEarlierVersions = this.#list('.left').flatMap((earlier) => {
+      const paths = this.#written(earlier).filter((path) => isWithin(path, added))
+      return notes.notAdopted(earlier, paths, data)
+    })
+    const { left, missed, cleared } = this.#retire(old, '.left', next)
+    const { inside = [], outside = [] } = Object.groupBy(missed, (path) =>
+      isWithin(databaseOf(path), nextSpec.persist) ? 'inside' : 'outside',
+    )
+    return [
+      ...notes.notPersisted(left, outside),
+      ...notes.notAdopted(left, inside, data),
+      ...ofEarlierVersions,
+      ...notes.noLongerPersisted(old, next, data),
+      ...notes.hiddenEdits(old, next, data),
+      ...notes.cleared(left, cleared),
+    ]
+  }
+
+  keepOnly(kept: readonly CopySpec[]): string[] {
+    const folders = kept.map((spec) => copyFolder(this.#place.folder, spec))
+    const isKept = (copy: Copy): boolean => folders.includes(copy.folder.replace(/\.left$/, ''))
+    const current = this.#list('').find(isKept)
+    const sentences: string[] = []
+    for (const copy of this.#list('').filter((one) => !isKept(one))) {
+      const hasFailed = current !== undefined && copy.time > current.time
+      const { left, missed, cleared } = this.#retire(copy, hasFailed ? `-${copy.time}.failed` : '.left', current)
+      sentences.push(...notes.remaining(left, missed), ...notes.cleared(left, cleared))
+    }
+    const surplus = [this.#list('.left'), this.#list('.failed')].flatMap((all) => all.slice(notes.MAX_LEFTOVERS))
+    for (const left of surplus.filter((one) => !isKept(one))) {
+      sentences.push(...notes.deleted(left, this.#written(left)))
+      left.remove()
+    }
+    if (kept.length === 0 && exists(this.#data.folder)) sentences.push(notes.dataStays(this.#data.folder))
+    return sentences
+  }
+
+  /** Reduces a stopped copy to its written files. They stay together if the user may miss one, and are else cleared. */
+  #retire(copy: Copy, ending: string, next: Copy | undefined): { left: Copy; missed: string[]; cleared: string[] } {
+    this.#data.link(copy)
+    const left = copy.retireTo(copy.folder + ending)
+    const unique = this.#written(left).filter(
+      (path) => next === undefined || !haveSameContent(left.inRoot(path), next.inRoot(path)),
+    )
+    const missed = [...new Set(unique.filter((path) => !isRemade(path, next)).map(databaseOf))]
+    // A rollback needs the links to adopted data.
+    if (missed.length > 0 || left.record.adopted.length > 0) return { left, missed, cleared: [] }
+    left.remove()
+    return { left, missed, cleared: unique }
+  }
+
+  /** The application's files among leftovers, relative to the project's root. */
+  #written(left: Copy): string[] {
+    const paths = listFiles(left.folder).map((path) => left.toRoot(path))
+    return paths.filter((path) => !this.#data.isLink(left.inRoot(path)))
+  }
+
+  #newRecord({ version, root, persist }: CopySpec): CopyRecord {
+    const earlier = [...this.#list(''), ...this.#list('.left'), ...this.#list('.failed')]
+    // HTTP dates count in seconds. A past second differs from the time of any write, also on a coarse file system.
+    const time = Math.max(Math.floor(Date.now() / 1_000) - 1, ...earlier.map((copy) => copy.time + 1))
+    return { version, root, persist: outermost(persist), adopted: [], times: [time] }
+  }
+
+  #open(spec: CopySpec, kind: Kind = ''): Copy {
+    return new Copy(this.#place, copyFolder(this.#place.folder, spec) + kind)
+  }
+
+  #find(spec: CopySpec | undefined): Copy | undefined {
+    const copy = spec && this.#open(spec)
+    return copy !== undefined && exists(copy.folder) ? copy : undefined
+  }
+
+  /** The newest first. */
+  #list(kind: Kind): Copy[] {
+    const folder = join(this.#place.folder, 'copies')
+    const names = exists(folder) ? fs.readdirSync(folder) : []
+    return names
+      .filter((name) => name.startsWith(`${this.#name}-`) && extname(name) === kind)
+      .map((name) => new Copy(this.#place, join(folder, name)))
+      .toSorted((a, b) => b.time - a.time)
+  }
+}
