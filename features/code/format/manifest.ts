@@ -21,10 +21,10 @@ export interface FileEntry {
   readonly executable?: true | undefined
 }
 
-/** A symbolic link to a folder. */
+/** A symbolic link. */
 interface LinkEntry {
   readonly path: string
-  /** The folder's path, which is empty for the project folder. It is never another link. */
+  /** The target's path, which is empty for the project folder. It is never another link. */
   readonly target: string
   /** Whether the target is in the tree of packages that this manifest names, rather than in its own tree. */
   readonly inPackages?: true | undefined
@@ -42,12 +42,19 @@ export interface HostPackage {
 export interface Manifest {
   readonly format: typeof MANIFEST_FORMAT
   readonly files: readonly FileEntry[]
+  /** Links to folders. */
   readonly links: readonly LinkEntry[]
   readonly hostPackages: readonly HostPackage[]
   /** In a manifest of own files: the id of its manifest of packages, if it needs any. */
   readonly packages?: string | undefined
   /** Set if some packages run only there. */
   readonly platform?: Platform | undefined
+  /** Links to files, such as those in `node_modules/.bin`. Hosts of 0.3.0 ignore them. */
+  readonly fileLinks?: readonly LinkEntry[] | undefined
+  /** Folders that exist although they hold no file. */
+  readonly folders?: readonly string[] | undefined
+  /** Set in both manifests of a deployed folder. It may bring its own greenroom, and names with a colon. */
+  readonly isFolder?: true | undefined
 }
 
 /** A manifest with the bytes that are sent and stored. */

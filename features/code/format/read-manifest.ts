@@ -22,10 +22,11 @@ export const platformShape: v.Shape<NonNullable<Manifest['platform']>> = v.objec
   cpu: word,
   libc: v.optional(word),
 })
+const linksShape = v.list(v.object({ path, target: path, inPackages: flag }), MAX_MANIFEST_FILES)
 const manifestShape: v.Shape<Manifest> = v.object({
   format: v.oneOf(MANIFEST_FORMAT),
   files: v.list(v.object({ path, hash, size: v.count, executable: flag }), MAX_MANIFEST_FILES),
-  links: v.list(v.object({ path, target: path, inPackages: flag }), MAX_MANIFEST_FILES),
+  links: linksShape,
   hostPackages: v.list(
     v.object({
       path,
@@ -36,6 +37,9 @@ const manifestShape: v.Shape<Manifest> = v.object({
   ),
   packages: v.optional(hash),
   platform: v.optional(platformShape),
+  fileLinks: v.optional(linksShape),
+  folders: v.optional(v.list(path, MAX_MANIFEST_FILES)),
+  isFolder: flag,
 })
 
 /** The error for an upload that a host does not take. `why` may hold a peer's text. */
@@ -61,6 +65,9 @@ export function readManifest(bytes: Uint8Array, packages?: EncodedManifest): Enc
   for (const link of manifest.links)
     if ((link.inPackages ? packageFolders : folders)?.has(link.target) !== true)
       throw refusal(`the link '${link.path}' leads to '${link.target}', which is not a folder of this version`)
+  checkFileLinks(manifest, packages?.manifest)
+  if (packages !== undefined && packages.manifest.isFolder !== manifest.isFolder)
+    throw refusal("only one of the version's manifests is that of a folder")
   const sizes = new Map<string, number>()
   for (const file of manifest.files) {
     if ((sizes.get(file.hash) ?? file.size) !== file.size)
@@ -82,11 +89,21 @@ export function foldersOf(manifest: Manifest): Set<string> {
       throw refusal(`the manifest has more than ${MAX_MANIFEST_FILES} folders: ship fewer files`)
   }
   for (const entry of entriesOf(manifest)) addParentOf(entry.path)
+  for (const folder of manifest.folders ?? []) addParentOf(`${folder}/`)
   return folders
 }
 
-function entriesOf({ files, links, hostPackages }: Manifest): { readonly path: string }[] {
-  return [...files, ...links, ...hostPackages]
+function entriesOf({ files, links, fileLinks = [], hostPackages }: Manifest): { readonly path: string }[] {
+  return [...files, ...links, ...fileLinks, ...hostPackages]
+}
+
+function checkFileLinks({ files, fileLinks }: Manifest, packages: Manifest | undefined): void {
+  if (fileLinks === undefined) return
+  const own = new Set(files.map((file) => file.path))
+  const installed = new Set(packages?.files.map((file) => file.path))
+  for (const link of fileLinks)
+    if (!(link.inPackages ? installed : own).has(link.target))
+      throw refusal(`the link '${link.path}' leads to '${link.target}', which is not a file of this version`)
 }
 
 function parse(bytes: Uint8Array): unknown {
@@ -100,8 +117,10 @@ function parse(bytes: Uint8Array): unknown {
 /** Returns the folders. */
 function checkPaths(manifest: Manifest): Set<string> {
   const paths = entriesOf(manifest).map((entry) => entry.path)
-  for (const one of paths) {
-    const fault = faultOf(one)
+  // Next.js names chunks after modules such as `node:fs`. On Windows, a colon would name a drive or a stream.
+  const allowsColons = manifest.isFolder === true && process.platform !== 'win32'
+  for (const one of [...paths, ...(manifest.folders ?? [])]) {
+    const fault = faultOf(allowsColons ? one.replaceAll(':', '_') : one)
     if (fault !== undefined) throw refusal(`the path '${one}' ${fault}`)
   }
   const folders = foldersOf(manifest)
@@ -109,7 +128,7 @@ function checkPaths(manifest: Manifest): Set<string> {
   for (const one of [...folders, ...paths]) {
     // macOS and Windows ignore case, and macOS also how an accent is encoded.
     const folded = one.normalize('NFD').toLowerCase().toUpperCase().normalize('NFD')
-    if (/(^|\/)NODE_MODULES\/GREENROOM$/.test(folded))
+    if (manifest.isFolder !== true && /(^|\/)NODE_MODULES\/GREENROOM$/.test(folded))
       throw refusal(`the path '${one}' would hide the host's greenroom, which shipped code must use`)
     const other = seen.get(folded)
     if (other === one) throw refusal(`the path '${one}' ${folders.has(one) ? 'is also a folder' : 'is listed twice'}`)

@@ -10,6 +10,8 @@ export interface Import {
 /** What a source file refers to. */
 export interface References {
   readonly imports: readonly Import[]
+  /** The literal of each `new URL(…, import.meta.url)`, unless it is plainly written to. */
+  readonly urls: readonly string[]
   /** The URL in its `sourceMappingURL` comment. */
   readonly sourceMap?: string | undefined
   /** Whether the search ended early, at a literal or comment of many megabytes. */
@@ -27,6 +29,9 @@ const BARE_IMPORT = /(?<! \??\.) import$/
 const IMPORT_CALL = /(?<! \??\.| typeof) import( \. meta \. resolve)? \($/
 const REQUIRE_CALL =
   /((?<! \??\.| import type \S+ =) require| createRequire \( import \. meta \. url \))( \. resolve)? \($/
+/** These match the recent tokens that end in `url`. */
+const OWN_URL = / new URL \( " , import \. meta \. url$/
+const WRITTEN_URL = /^((write|append)File(Sync)?|createWriteStream) \( new /
 
 /** Whether Node, or a loader, runs this file as JavaScript or TypeScript. */
 export function isCode(file: string): boolean {
@@ -36,6 +41,8 @@ export function isCode(file: string): boolean {
 /** Finds the imports whose specifier is a literal. It leaves out those that Node's type stripping removes. */
 export async function findImports(source: string, file: string): Promise<References> {
   const imports: Import[] = []
+  const urls: string[] = []
+  let lastString = ''
   let sourceMap: string | undefined
   const recent = Array.from({ length: 12 }, () => ';')
   /** The first tokens since the last `import` or `export`. */
@@ -66,7 +73,7 @@ export async function findImports(source: string, file: string): Promise<Referen
     const last = recent.at(-1)
     if (isString && (last === 'from' || last === 'import' || last === '(')) {
       const before = recent.join(' ')
-      const specifier = value.slice(1, -1).replaceAll(/\\(.)/g, '$1')
+      const specifier = contentOf(value)
       if (IMPORT_CALL.test(before)) call = { found: { specifier, kind: 'import' }, after: [] }
       else if (REQUIRE_CALL.test(before)) call = { found: { specifier, kind: 'require' }, after: [] }
       else if (last === 'from' ? isValueClause(clause) : BARE_IMPORT.test(before))
@@ -77,9 +84,19 @@ export async function findImports(source: string, file: string): Promise<Referen
     else if (clause.length > 0 && clause.length < 4) clause.push(token)
     recent.shift()
     recent.push(token)
+    if (isString) lastString = value
+    if (token === 'url' && opensFile(recent.join(' '))) urls.push(contentOf(lastString))
   }
   endCall()
-  return { imports, sourceMap, isPartial }
+  return { imports, urls, sourceMap, isPartial }
+}
+
+function contentOf(literal: string): string {
+  return literal.slice(1, -1).replaceAll(/\\(.)/g, '$1')
+}
+
+function opensFile(recent: string): boolean {
+  return OWN_URL.test(recent) && !WRITTEN_URL.test(recent)
 }
 
 function* tokensOf(source: string, file: string, onOverflow: () => void): Generator<{ type: string; value: string }> {

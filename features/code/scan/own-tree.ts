@@ -1,40 +1,57 @@
 import { lstatSync, realpathSync } from 'node:fs'
-import { basename, dirname, join, relative, sep } from 'node:path'
+import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
-import { GREENROOM_VERSION } from '../../../node/system/version.ts'
 import { MAX_MANIFEST_FILES } from '../format/read-manifest.ts'
-import type { Cache } from './cache.ts'
-import { findImports, isCode, type Import, type References } from './find-imports.ts'
+import { isCode, type Import } from './find-imports.ts'
+import type { LeftOut, Reasons } from './left-out.ts'
+import { reasonToLeave } from './opened-files.ts'
 import { pace } from './pace.ts'
 import {
   UNREADABLE,
   ancestorsOf,
   isAbsoluteSpecifier,
   isFile,
+  isInside,
   isInstalled,
+  packageAt,
   parseObject,
   pathOf,
+  placeOf,
+  statOf,
   type Dependency,
   type Resolver,
 } from './resolver.ts'
 import { hasSecretName } from './secrets.ts'
-import { readSettings } from './settings.ts'
+import { namedPackagesOf, readSettings } from './settings.ts'
 import type { Pinned, Snapshot } from './snapshot.ts'
+import { referencesOf, textOf, type ScanContext } from './sources.ts'
 
-/** The largest source file or source map that is searched for imports. A larger one is sent with a warning. @limit Shipping */
-const MAX_SOURCE_BYTES = 32 * 1_024 ** 2
-
-/** Everything that some entries need outside of installed packages. Paths are absolute. */
+/** Everything that some entries, or a folder, need outside of installed packages. Paths are absolute. */
 export interface OwnTree {
+  readonly isFolder: boolean
   readonly entries: readonly string[]
   readonly files: ReadonlyMap<string, Pinned>
-  /** The real folder of each link. */
+  /** The folders that are sent even if they are empty. */
+  readonly folders: ReadonlySet<string>
+  /** The folders whose package.json applies. */
+  readonly scopes: readonly string[]
+  /** The real target of each link. */
   readonly links: ReadonlyMap<string, string>
   readonly dependencies: readonly Dependency[]
   readonly hostPackages: ReadonlySet<string>
   /** Source files of greenroom that are imported by a relative path. */
   readonly library: ReadonlySet<string>
   readonly unresolved: readonly { readonly file: string; readonly specifier: string }[]
+  readonly leftOut: Reasons
+  /** What a folder sends although git ignores it. */
+  readonly buildOutput: ReadonlySet<string>
+}
+
+interface Collecting {
+  /** Real paths of files that are never sent. */
+  readonly secrets: ReadonlySet<string>
+  /** Decides whether a path that a `new URL` names is considered. */
+  readonly follows: (path: string) => boolean
 }
 
 /** One thing that a file needs. */
@@ -43,6 +60,8 @@ type Need =
   | { readonly kind: 'file' | 'plain'; readonly file: string; readonly real: string }
   | { readonly kind: 'link'; readonly path: string; readonly target: string }
   | { readonly kind: 'package'; readonly dependency: Dependency }
+  | { readonly kind: 'opened'; readonly path: string; readonly from: string }
+  | { readonly kind: 'left out'; readonly path: string; readonly why: LeftOut['why'] }
   | { readonly kind: 'host'; readonly name: string }
   | { readonly kind: 'named' | 'library'; readonly file: string }
   | { readonly kind: 'unresolved'; readonly file: string; readonly specifier: string }
@@ -51,24 +70,24 @@ type Need =
 export class OwnTrees {
   readonly #resolver: Resolver
   readonly #snapshot: Snapshot
-  readonly #cache: Cache
-  readonly #warn: (message: string) => void
+  readonly #context: ScanContext
   readonly #needs = new Map<string, readonly Need[]>()
   readonly #entries = new Map<string, string>()
 
-  constructor(resolver: Resolver, snapshot: Snapshot, cache: Cache, warn: (message: string) => void) {
-    this.#resolver = resolver
-    this.#snapshot = snapshot
-    this.#cache = cache
-    this.#warn = warn
+  constructor(context: ScanContext) {
+    this.#resolver = context.resolver
+    this.#snapshot = context.snapshot
+    this.#context = context
   }
 
   /** Calls must not overlap. @throws InvalidArgument for a secret, and for what no tree can express */
-  async collect(paths: readonly string[]): Promise<OwnTree> {
+  async collect(paths: readonly string[], { secrets, follows }: Collecting): Promise<OwnTree> {
     const entries = paths.map((path) => this.#entry(path))
     const [files, links, reals] = [new Map<string, Pinned>(), new Map<string, string>(), new Map<string, string>()]
     const [hostPackages, library, named] = [new Set<string>(), new Set<string>(), new Set<string>()]
     const [dependencies, unresolved] = [[] as Dependency[], [] as OwnTree['unresolved'][number][]]
+    const scopes = new Set<string>()
+    const leftOut: Reasons = new Map()
     const seen = new Set<string>()
     const queue = entries.flatMap((entry) => this.#reach(entry, 'file', entry))
     const follow = async (key: string, find: () => Promise<Need[]>): Promise<void> => {
@@ -85,6 +104,11 @@ export class OwnTrees {
       else if (need.kind === 'named') named.add(need.file)
       else if (need.kind === 'library') library.add(need.file)
       else if (need.kind === 'unresolved') unresolved.push({ file: need.file, specifier: need.specifier })
+      else if (need.kind === 'left out') leftOut.set(need.path, need.why)
+      else if (need.kind === 'opened') {
+        if (follows(need.path)) await follow(`${need.from}\0${need.path}`, () => this.#ofOpened(need.path, need.from))
+        else leftOut.set(need.path, 'not imported')
+      } else if ('real' in need && secrets.has(need.real)) leftOut.set(need.file, 'secret')
       else if ('real' in need) {
         const { file, real } = need
         const pinned = await this.#snapshot.pin(real)
@@ -93,12 +117,29 @@ export class OwnTrees {
         if (files.size > MAX_MANIFEST_FILES) throw tooManyFiles('narrow greenroom.include')
         if (need.kind === 'plain' || !(isCode(file) || basename(file) === 'package.json')) continue
         const scope = this.#resolver.scopeOf(file)
-        if (scope !== undefined) await follow(scope, () => this.#ofPackage(scope))
+        if (scope !== undefined) {
+          scopes.add(scope)
+          await follow(scope, () => this.#ofPackage(scope))
+        }
         if (isCode(file)) await follow(file, () => this.#ofCode(file, real, pinned))
       }
     }
     for (const [file, real] of reals) this.#refuseSecret(file, real, files.get(file)!, named)
-    return { entries, files, links, dependencies, hostPackages, library, unresolved }
+    forgetSent(leftOut, files)
+    return {
+      isFolder: false,
+      entries,
+      files,
+      folders: new Set(),
+      scopes: [...scopes],
+      links,
+      dependencies,
+      hostPackages,
+      library,
+      unresolved,
+      leftOut,
+      buildOutput: new Set(),
+    }
   }
 
   #entry(path: string): string {
@@ -114,35 +155,26 @@ export class OwnTrees {
     const { links, file } = real === path ? { links: [], file: real } : linksTo(path, real)
     if (isCode(real) && this.#resolver.isLibrary(real)) return [...links, { kind: 'library', file: real }]
     if (!isInstalled(file)) return [...links, { kind, file, real }]
-    const [, above, name] = /^(.*[\\/]node_modules[\\/])((?:@[^\\/]+[\\/])?[^\\/]+)/.exec(file)!
-    const folder = above! + name!
-    return [...links, { kind: 'package', dependency: { name: name!.replace(sep, '/'), path: folder, folder } }]
+    return [...links, { kind: 'package', dependency: packageAt(file) }]
   }
 
   async #ofPackage(folder: string): Promise<Need[]> {
     const file = join(folder, 'package.json')
     const json = this.#resolver.packageIn(folder)!
-    if (json === UNREADABLE) this.#warn(`${file} is not a valid JSON object, so its field greenroom is not read`)
-    const { files, named, packages, hostPackages } = await readSettings(folder, json, this.#warn)
+    const { warn } = this.#context
+    if (json === UNREADABLE) warn(`${file} is not a valid JSON object, so its field greenroom is not read`)
+    const settings = await readSettings(folder, json, warn)
+    const { files, named, hostPackages } = settings
     const needs = this.#reach(file, 'plain')
     for (const path of files) {
       await pace()
       needs.push(...this.#reach(path, 'file'))
     }
-    for (const path of named)
-      needs.push({ kind: 'named', file: join(realpathSync.native(dirname(path)), basename(path)) })
+    for (const path of named) needs.push({ kind: 'named', file: placeOf(path) })
     for (const name of hostPackages) needs.push({ kind: 'host', name })
-    for (const name of [...packages, ...hostPackages]) {
-      if (name === 'greenroom') continue
-      const dependency = this.#resolver.lookUp(name, folder)
-      if (dependency === undefined)
-        throw new InvalidArgument(`${file} names '${name}' in its field greenroom: install it`)
+    for (const dependency of namedPackagesOf(folder, settings, this.#resolver)) {
       if (isInstalled(dependency.folder)) needs.push({ kind: 'package', dependency })
-      else if (hostPackages.includes(name))
-        throw new InvalidArgument(
-          `'${name}' is linked to your own files: remove it from greenroom.hostPackages in ${file}`,
-        )
-      else needs.push(...this.#ofImport({ specifier: name, kind: 'import' }, file))
+      else needs.push(...this.#ofImport({ specifier: dependency.name, kind: 'import' }, file))
     }
     // The PostgreSQL store loads it for the project, which need not import it.
     const pg = 'pg' in Object(json['dependencies']) ? this.#resolver.lookUp('pg', folder) : undefined
@@ -151,7 +183,7 @@ export class OwnTrees {
   }
 
   async #ofCode(file: string, real: string, pinned: Pinned): Promise<Need[]> {
-    const { imports, sourceMap } = await this.#referencesOf(file, pinned)
+    const { imports, urls, sourceMap } = await referencesOf(file, pinned, this.#context)
     const moved = (each: Import): boolean => this.#resolver.fileOf(each, file) !== this.#resolver.fileOf(each, real)
     if (file !== real && imports.some(moved))
       throw new InvalidArgument(
@@ -163,7 +195,18 @@ export class OwnTrees {
       await pace()
       needs.push(...this.#ofImport(each, file))
     }
+    for (const url of urls) {
+      const path = isAbsoluteSpecifier(url) ? undefined : pathOf(url, file)
+      // A missing file is one that the program writes, and a folder such as '.' is only the base of other paths.
+      if (path === undefined || statOf(path) === undefined || isInside(file, path)) continue
+      needs.push({ kind: 'opened', path: resolve(path), from: file })
+    }
     return needs
+  }
+
+  async #ofOpened(path: string, from: string): Promise<Need[]> {
+    const why = await reasonToLeave(path, from, this.#context)
+    return why === undefined ? this.#reach(path, 'file') : [{ kind: 'left out', path, why }]
   }
 
   #ofImport(found: Import, from: string): Need[] {
@@ -194,7 +237,7 @@ export class OwnTrees {
     if (file === undefined || needs.length === 0) return []
     const text =
       inline === undefined
-        ? this.#text(await this.#snapshot.pin(realpathSync.native(file)))
+        ? textOf(await this.#snapshot.pin(realpathSync.native(file)), this.#snapshot)
         : Buffer.from(inline, 'base64').toString()
     const { sources, sourcesContent, sourceRoot } = parseObject(text) ?? {}
     if (!Array.isArray(sources) || Array.isArray(sourcesContent)) return needs
@@ -203,23 +246,6 @@ export class OwnTrees {
       .map((source) => root + String(source))
       .filter((path) => isCode(path) && !isAbsoluteSpecifier(path))
     return [...needs, ...paths.flatMap((path) => own(pathOf(path, file)))]
-  }
-
-  async #referencesOf(file: string, pinned: Pinned): Promise<References> {
-    const input = GREENROOM_VERSION + pinned.hash
-    const cached = this.#cache.get(file, input)
-    if (cached !== undefined) return JSON.parse(cached) as References
-    const found = await findImports(this.#text(pinned), file)
-    const json = JSON.stringify(found)
-    if (found.isPartial || pinned.size > MAX_SOURCE_BYTES)
-      this.#warn(`${file} is too large to search for imports: name the files that it needs in greenroom.include`)
-    else if (json.length < pinned.size / 2) this.#cache.set(file, input, json)
-    // A specifier is a slice, which would keep the file's whole text in memory.
-    return JSON.parse(json) as References
-  }
-
-  #text(pinned: Pinned): string {
-    return pinned.size > MAX_SOURCE_BYTES ? '' : this.#snapshot.text(pinned)
   }
 
   #refuseSecret(file: string, real: string, { holdsKey }: Pinned, named: ReadonlySet<string>): void {
@@ -242,15 +268,23 @@ export function tooManyFiles(cure: string): Error {
   )
 }
 
+/** An import or `greenroom.include` may send what a `new URL` does not. */
+function forgetSent(leftOut: Reasons, files: ReadonlyMap<string, Pinned>): void {
+  for (const path of leftOut.keys()) {
+    const real = statOf(path) === undefined ? path : realpathSync.native(path)
+    if (files.has(path) || files.keys().some((file) => isInside(file, real))) leftOut.delete(path)
+  }
+}
+
 /** The links to folders on a path, and the file's place once they are followed. */
 function linksTo(path: string, real: string): { links: Need[]; file: string } {
   const links = ancestorsOf(dirname(path))
     .filter((folder) => lstatSync(folder).isSymbolicLink())
     .map((folder) => ({
       kind: 'link' as const,
-      path: join(realpathSync.native(dirname(folder)), basename(folder)),
+      path: placeOf(folder),
       target: realpathSync.native(folder),
     }))
-  const file = lstatSync(path).isSymbolicLink() ? join(realpathSync.native(dirname(path)), basename(path)) : real
+  const file = lstatSync(path).isSymbolicLink() ? placeOf(path) : real
   return { links, file }
 }

@@ -1,12 +1,14 @@
 // The files of an installed package. They are not copied, as own files are, so reading them later checks them.
 import { createHash } from 'node:crypto'
 import { readdirSync, realpathSync, statSync, type Stats } from 'node:fs'
-import { sep } from 'node:path'
+import { join, sep } from 'node:path'
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import type { FileEntry } from '../format/manifest.ts'
 import { HASH_LENGTH, type Cache } from './cache.ts'
+import { pathIn } from './encode-trees.ts'
 import { pace, piecesOf } from './pace.ts'
-import { statOf } from './resolver.ts'
+import type { Patterns } from './patterns.ts'
+import { statOf, type Dependency } from './resolver.ts'
 import { isExecutable } from './snapshot.ts'
 
 export interface PackageFile extends FileEntry {
@@ -60,6 +62,26 @@ export async function packageFilesOf(
     return { path, hash: hashes.slice(at * HASH_LENGTH, (at + 1) * HASH_LENGTH), size, executable, changedAt }
   })
   return { files, links }
+}
+
+/** Applies `!` patterns, which name a package as `node_modules/<name>` wherever it is installed. */
+export function withoutExcluded(
+  { files, links }: PackageFiles,
+  { name, folder }: Pick<Dependency, 'name' | 'folder'>,
+  exclusions: Patterns,
+): PackageFiles & { readonly excluded: ReadonlySet<string> } {
+  const prefix = `node_modules/${name}/`
+  const excluded = new Set<string>()
+  const isKept = (path: string): boolean => {
+    const part = exclusions.excludedPart(prefix + pathIn(folder, path))
+    if (part !== undefined) excluded.add(join(folder, part.slice(prefix.length)))
+    return part === undefined
+  }
+  return {
+    files: files.filter(({ path }) => isKept(path)),
+    links: new Map([...links].filter(([path]) => isKept(path))),
+    excluded,
+  }
 }
 
 /** @throws GreenroomError `CODE_UNAVAILABLE` if the file has changed */

@@ -2,9 +2,14 @@ import { join, sep } from 'node:path'
 import { GreenroomError, InvalidArgument } from '../../../node/errors/errors.ts'
 import type { HostPackage, Platform } from '../format/manifest.ts'
 import { ownPlatform, showPlatform } from '../format/platform.ts'
+import type { Reasons } from './left-out.ts'
 import type { OwnTree } from './own-tree.ts'
 import { pace } from './pace.ts'
-import { isInstalled, isRecord, type Dependency, type PackageJson, type Resolver } from './resolver.ts'
+import type { Patterns } from './patterns.ts'
+import { fieldOf, isInstalled, listedIn, type Dependency, type PackageJson, type Resolver } from './resolver.ts'
+import { exclusionsOf } from './settings.ts'
+import type { ScanContext } from './sources.ts'
+import { generatedFoldersOf, hoistedLinksOf } from './undeclared.ts'
 
 /** The installed packages that some own files need on one platform. Paths are absolute. */
 export interface PackageTree {
@@ -15,6 +20,9 @@ export interface PackageTree {
   readonly indirect: Placed
   /** Whether some package runs only on some platforms. */
   readonly isBound: boolean
+  /** What `!` patterns take out of the packages. */
+  readonly exclusions: Patterns
+  readonly leftOut: Reasons
 }
 
 /** What lookups in `node_modules` must find, by path. */
@@ -23,66 +31,181 @@ interface Placed {
   readonly fromHost: Map<string, HostPackage>
 }
 
+type Need = 'required' | 'optional' | 'optional peer'
+
 const PLATFORM_FIELDS = ['os', 'cpu', 'libc'] as const
 
 /** @throws GreenroomError `WRONG_PLATFORM` if a package's build for that platform is not installed here */
-export async function packageTreeOf(
-  own: OwnTree,
-  platform: Platform,
-  resolver: Resolver,
-  warn: (message: string) => void,
-): Promise<PackageTree> {
-  const packages = new Map<string, { name: string; version: string }>()
-  const direct: Placed = { folders: new Map(), fromHost: new Map() }
-  const indirect: Placed = { folders: new Map(), fromHost: new Map() }
-  const missing = new Map<string, string[]>()
-  const jsonOf = (folder: string): PackageJson => resolver.packageIn(folder) ?? {}
-  const add = ({ name, path, folder }: Dependency, placed: Placed): void => {
-    const json = jsonOf(folder)
-    const version = typeof json.version === 'string' ? json.version : ''
-    if (json.name === 'greenroom')
-      throw new InvalidArgument(`${path} cannot be shipped: hosts use their own greenroom, so import it by that name`)
-    if (own.hostPackages.has(name)) return void placed.fromHost.set(path, { path, name, version })
-    if (!runsOn(json, platform)) throw wrongPlatform(`the package '${name}' does not run`, platform, fromHost(name))
-    placed.folders.set(path, folder)
-    packages.set(folder, { name, version })
+export async function packageTreeOf(own: OwnTree, platform: Platform, context: ScanContext): Promise<PackageTree> {
+  return await new PackageScan(own, platform, context).collect()
+}
+
+class PackageScan {
+  readonly #own: OwnTree
+  readonly #platform: Platform
+  readonly #resolver: Resolver
+  readonly #warn: ScanContext['warn']
+  readonly #exclusions: Patterns
+  readonly #listed: ReturnType<Resolver['listedAround']>
+  readonly #packages = new Map<string, { name: string; version: string }>()
+  readonly #direct: Placed = { folders: new Map(), fromHost: new Map() }
+  readonly #indirect: Placed = { folders: new Map(), fromHost: new Map() }
+  /** The builds for the platform that are not installed, by the folder of the package that needs them. */
+  readonly #missingBuilds = new Map<string, string[]>()
+  /** Optional peers that are sent only if something else needs them. */
+  readonly #sparePeers: Dependency[] = []
+  readonly #leftOut: Reasons = new Map()
+
+  constructor(own: OwnTree, platform: Platform, { resolver, warn }: ScanContext) {
+    this.#own = own
+    this.#platform = platform
+    this.#resolver = resolver
+    this.#warn = warn
+    // The project's patterns come last, so that they overrule those of its siblings.
+    this.#exclusions = exclusionsOf(...own.scopes.toReversed().map((scope) => this.#jsonOf(scope)))
+    this.#listed = resolver.listedAround(own.scopes)
   }
-  for (const dependency of own.dependencies) add(dependency, direct)
-  for (const [folder, { name: dependent }] of packages) {
-    await pace()
-    const json = jsonOf(folder)
-    const [absent, foreign] = [[] as string[], [] as string[]]
-    for (const [name, isOptional] of dependenciesOf(json)) {
-      const dependency = resolver.lookUp(name, folder)
-      if (dependency === undefined) absent.push(name)
-      else if (isOptional && !runsOn(jsonOf(dependency.folder), platform)) foreign.push(name)
-      else if (isInstalled(dependency.folder) || own.hostPackages.has(name)) add(dependency, indirect)
-      else {
-        const why = `the installed package '${dependent}' depends on '${name}', which is linked to ${dependency.folder}`
-        const cure = `install a packed copy of '${name}', or ${fromHost(dependent)}`
-        if (!isOptional) throw new InvalidArgument(`${why}. Shipped packages cannot import your own files: ${cure}`)
-        warn(`${why}. On a host it will not find it: ${cure}`)
-      }
+
+  async collect(): Promise<PackageTree> {
+    const packages = this.#packages
+    for (const dependency of this.#own.dependencies) this.#add(dependency, this.#direct)
+    for (const [folder, { name }] of packages) {
+      await pace()
+      this.#addDependenciesOf(folder, name)
     }
-    if (isOwnPlatform(platform) || foreign.length === 0) continue
-    const ranges = fieldOf(json, 'optionalDependencies')
-    const builds = buildsFor(platform, Object.keys(ranges))
-    const needed = builds.filter((name) => absent.includes(name))
-    if (needed.length > 0)
-      missing.set(
-        folder,
-        needed.map((name) => `${name}@${String(ranges[name])}`),
-      )
+    this.#refuseMissingBuilds()
+    await this.#addUndeclared()
+    this.#settleSparePeers()
+    this.#nameUnsent()
+    return {
+      packages,
+      direct: this.#direct,
+      indirect: this.#indirect,
+      isBound: packages.keys().some((folder) => PLATFORM_FIELDS.some((field) => field in this.#jsonOf(folder))),
+      exclusions: this.#exclusions,
+      leftOut: this.#leftOut,
+    }
+  }
+
+  #add({ name, path, folder, isOptional }: Dependency, placed: Placed): void {
+    const json = this.#jsonOf(folder)
+    const version = typeof json.version === 'string' ? json.version : ''
+    if (json.name === 'greenroom' && !this.#own.isFolder)
+      throw new InvalidArgument(`${path} cannot be shipped: hosts use their own greenroom, so import it by that name`)
+    if (this.#own.hostPackages.has(name)) return void placed.fromHost.set(path, { path, name, version })
+    if (this.#isExcluded(name)) return void this.#leftOut.set(path, 'excluded')
+    if (!runsOn(json, this.#platform)) {
+      if (isOptional === true) return
+      throw wrongPlatform(`the package '${name}' does not run`, this.#platform, fromHost(name))
+    }
+    placed.folders.set(path, folder)
+    this.#packages.set(folder, { name, version })
+  }
+
+  #addDependenciesOf(folder: string, dependent: string): void {
+    const absent: string[] = []
+    const foreign: string[] = []
+    for (const [name, need] of dependenciesOf(this.#jsonOf(folder))) {
+      const dependency = this.#resolver.lookUp(name, folder)
+      if (name === 'greenroom' && !(this.#own.isFolder && isInstalled(dependency?.folder ?? ''))) continue
+      if (dependency === undefined) absent.push(name)
+      else if (need !== 'required' && !runsOn(this.#jsonOf(dependency.folder), this.#platform)) foreign.push(name)
+      else if (need === 'optional peer' && this.#isSpare(name, dependent)) this.#sparePeers.push(dependency)
+      else if (isInstalled(dependency.folder) || this.#own.hostPackages.has(name)) this.#add(dependency, this.#indirect)
+      else this.#addSibling(dependency, dependent, need)
+    }
+    if (!isOwnPlatform(this.#platform) && foreign.length > 0) this.#checkBuilds(folder, dependent, absent, foreign)
+  }
+
+  /** Whether an optional peer is installed only for development. */
+  #isSpare(name: string, dependent: string): boolean {
+    const { production, development } = this.#listed
+    if (this.#own.hostPackages.has(name)) return false
+    // A development package that is sent may well use another.
+    if (development.has(name)) return !development.has(dependent)
+    // A folder sends the whole production tree, so it has an unlisted peer anyway if that belongs to it.
+    return this.#own.isFolder && !production.has(name)
+  }
+
+  /** Only a folder always runs with its packages and own files in one tree. */
+  #addSibling({ name, path, folder }: Dependency, dependent: string, need: Need): void {
+    if (this.#own.folders.has(folder)) return void this.#direct.folders.set(path, folder)
+    const why = `the installed package '${dependent}' depends on '${name}', which is linked to ${folder}`
+    const cure = this.#own.isFolder
+      ? `add '${name}' to the project's dependencies`
+      : `install a packed copy of '${name}', or ${fromHost(dependent)}`
+    const fault = this.#own.isFolder ? 'That folder is not sent' : 'Shipped packages cannot import your own files'
+    if (need === 'required') throw new InvalidArgument(`${why}. ${fault}: ${cure}`)
+    this.#warn(`${why}. On a host it will not find it: ${cure}`)
+  }
+
+  /** @param foreign its optional dependencies that are installed, but do not run on the platform */
+  #checkBuilds(folder: string, dependent: string, absent: readonly string[], foreign: readonly string[]): void {
+    const ranges = fieldOf(this.#jsonOf(folder), 'optionalDependencies')
+    const builds = buildsFor(this.#platform, Object.keys(ranges))
+    const needed = builds
+      .filter((name) => absent.includes(name) && !this.#isExcluded(name))
+      .map((name) => `${name}@${String(ranges[name])}`)
+    if (needed.length > 0) this.#missingBuilds.set(folder, needed)
     // An extra for one system, such as fsevents, is not a build.
     if (builds.length === 0 && buildsFor(ownPlatform(), foreign).length > 0)
-      throw wrongPlatform(`the package '${dependent}' has no build that runs`, platform, fromHost(dependent))
+      throw wrongPlatform(`the package '${dependent}' has no build that runs`, this.#platform, fromHost(dependent))
   }
-  if (missing.size > 0) {
-    const names = [...new Set([...missing.keys()].map((folder) => `'${packages.get(folder)!.name}'`))].join(', ')
-    throw wrongPlatform(`the installed builds of ${names} do not run`, platform, installAdvice(missing, platform))
+
+  #refuseMissingBuilds(): void {
+    if (this.#missingBuilds.size === 0) return
+    const names = new Set(this.#missingBuilds.keys().map((folder) => `'${this.#packages.get(folder)!.name}'`))
+    const cure = installAdvice(this.#missingBuilds, this.#platform)
+    throw wrongPlatform(`the installed builds of ${[...names].join(', ')} do not run`, this.#platform, cure)
   }
-  const isBound = [...packages.keys()].some((folder) => PLATFORM_FIELDS.some((field) => field in jsonOf(folder)))
-  return { packages, direct, indirect, isBound }
+
+  async #addUndeclared(): Promise<void> {
+    for (const [path, folder] of hoistedLinksOf(this.#packages)) this.#indirect.folders.set(path, folder)
+    for (const generated of await generatedFoldersOf(this.#packages, this.#own.isFolder ? 'all' : 'used'))
+      this.#add(generated, this.#indirect)
+  }
+
+  #settleSparePeers(): void {
+    for (const peer of this.#sparePeers) {
+      if (this.#packages.has(peer.folder)) this.#add(peer, this.#indirect)
+      // A folder names all of its development packages anyway.
+      else if (!this.#own.isFolder) this.#leave(peer, 'development')
+    }
+  }
+
+  /** Names the listed packages that stay behind. */
+  #nameUnsent(): void {
+    const { scopes, isFolder } = this.#own
+    for (const scope of scopes) {
+      const json = this.#jsonOf(scope)
+      // Those of greenroom's own examples are on the host.
+      if (json.name === 'greenroom') continue
+      const production = listedIn(json, 'dependencies').filter((name) => !name.startsWith('@types/'))
+      const development = isFolder ? listedIn(json, 'devDependencies') : []
+      for (const name of [...production, ...development]) {
+        const listed = this.#resolver.lookUp(name, scope)
+        if (listed === undefined || this.#isOnHost(listed)) continue
+        this.#leave(listed, production.includes(name) ? 'not imported' : 'development')
+      }
+    }
+  }
+
+  #isOnHost({ name, path, folder }: Dependency): boolean {
+    const { hostPackages, links } = this.#own
+    return name === 'greenroom' || hostPackages.has(name) || links.has(path) || this.#packages.has(folder)
+  }
+
+  #leave({ name, path }: Dependency, why: 'development' | 'not imported'): void {
+    this.#leftOut.set(path, this.#isExcluded(name) ? 'excluded' : why)
+  }
+
+  #isExcluded(name: string): boolean {
+    return this.#exclusions.excludes(`node_modules/${name}`)
+  }
+
+  #jsonOf(folder: string): PackageJson {
+    return this.#resolver.packageIn(folder) ?? {}
+  }
 }
 
 /** Whether a file is an addon that was compiled or downloaded for this machine when its package was installed. */
@@ -103,21 +226,15 @@ export function fromHost(name: string): string {
 }
 
 /** Each dependency's name, and whether it is optional. */
-function dependenciesOf(json: PackageJson): Map<string, boolean> {
+function dependenciesOf(json: PackageJson): Map<string, Need> {
   const meta = fieldOf(json, 'peerDependenciesMeta')
   const bundled = [json.bundleDependencies, json.bundledDependencies].flat().filter((name) => typeof name === 'string')
-  const all = new Map<string, boolean>()
+  const all = new Map<string, Need>()
   for (const name of Object.keys({ ...meta, ...fieldOf(json, 'peerDependencies') }))
-    all.set(name, fieldOf(meta, name).optional === true)
-  for (const name of [...bundled, ...Object.keys(fieldOf(json, 'dependencies'))]) all.set(name, false)
-  for (const name of Object.keys(fieldOf(json, 'optionalDependencies'))) all.set(name, true)
-  all.delete('greenroom')
+    all.set(name, fieldOf(meta, name).optional === true ? 'optional peer' : 'required')
+  for (const name of [...bundled, ...Object.keys(fieldOf(json, 'dependencies'))]) all.set(name, 'required')
+  for (const name of Object.keys(fieldOf(json, 'optionalDependencies'))) all.set(name, 'optional')
   return all
-}
-
-function fieldOf(json: PackageJson, name: string): PackageJson {
-  const field = json[name]
-  return isRecord(field) ? field : {}
 }
 
 /** As npm checks it: a list names the allowed values, or the refused ones after `!`. */

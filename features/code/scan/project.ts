@@ -3,25 +3,37 @@ import { meshStateDirectory } from '../../../discovery/admission/mesh-paths.ts'
 import { GreenroomError, InvalidArgument, describeError } from '../../../node/errors/errors.ts'
 import { codeOf, isDiskFull } from '../../../node/files/private-files.ts'
 import { shortageOf } from '../../../node/system/shortage.ts'
-import {
-  MANIFEST_FORMAT,
-  encodeManifest,
-  type CodeVersion,
-  type EncodedManifest,
-  type FileEntry,
-  type HostPackage,
-  type Platform,
-} from '../format/manifest.ts'
+import type { CodeVersion, EncodedManifest, FileEntry, Platform } from '../format/manifest.ts'
 import { showPlatform } from '../format/platform.ts'
 import { MAX_MANIFEST_FILES, readManifest } from '../format/read-manifest.ts'
 import { Cache } from './cache.ts'
+import { commandLinksOf } from './commands.ts'
+import { encodeTrees, pathIn, type Tree } from './encode-trees.ts'
 import { isCode } from './find-imports.ts'
+import type { FolderStart } from './folder/folder-tree.ts'
+import { GitIgnores } from './git-ignores.ts'
+import { listLeftOut, type LeftOut, type Reasons } from './left-out.ts'
 import { OwnTrees, tooManyFiles, type OwnTree } from './own-tree.ts'
 import { pace } from './pace.ts'
-import { packageFilesOf, readPackageFile, type PackageFile, type PackageFiles } from './package-files.ts'
-import { fromHost, isLocalAddon, isOwnPlatform, packageTreeOf, wrongPlatform } from './package-tree.ts'
+import {
+  packageFilesOf,
+  readPackageFile,
+  withoutExcluded,
+  type PackageFile,
+  type PackageFiles,
+} from './package-files.ts'
+import {
+  fromHost,
+  isLocalAddon,
+  isOwnPlatform,
+  packageTreeOf,
+  wrongPlatform,
+  type PackageTree,
+} from './package-tree.ts'
 import { Resolver, ancestorsOf, isInstalled } from './resolver.ts'
+import { realPathsOf } from './secrets.ts'
 import { Snapshot, type Pinned } from './snapshot.ts'
+import type { ScanContext } from './sources.ts'
 
 /** A version that was made from the files on this machine. */
 export interface ProjectVersion extends CodeVersion {
@@ -29,11 +41,15 @@ export interface ProjectVersion extends CodeVersion {
   readonly folder: string
   /** Each entry's path below the version's tree. For an entry in a package, it leads through a link. */
   readonly entries: readonly string[]
-  /** The own files that are not code, a source map or a package.json. */
+  /** The own files that are not code, a source map, a package.json or build output. */
   readonly dataFiles: readonly string[]
   readonly packages: readonly ShippedPackage[]
   /** The imports that lead to no file. */
   readonly unresolved: OwnTree['unresolved']
+  /** What stays on this machine. */
+  readonly leftOut: readonly LeftOut[]
+  /** What a folder sends although git ignores it, because the start needs it. */
+  readonly buildOutput: readonly string[]
 }
 
 interface ShippedPackage {
@@ -50,11 +66,11 @@ export interface ProjectOptions {
   readonly warn: (message: string) => void
 }
 
-/** A manifest's entries, with absolute paths. */
-interface Tree<File = FileEntry> {
-  readonly files: File[]
-  readonly links: Map<string, string>
-  readonly hostPackages: HostPackage[]
+/** The files of a version's packages. */
+interface Installed extends Tree<PackageFile> {
+  /** Paths are absolute. */
+  readonly packages: ShippedPackage[]
+  readonly leftOut: Reasons
 }
 
 /** The code of one actor. It pins each own file at its first use. */
@@ -64,6 +80,7 @@ export class Project {
   readonly #resolver = new Resolver()
   readonly #cache: Cache
   readonly #snapshot: Snapshot
+  readonly #context: ScanContext
   readonly #ownTrees: OwnTrees
   readonly #packages = new Map<string, PackageFiles>()
   readonly #versions = new Map<string, Promise<ProjectVersion>>()
@@ -76,21 +93,44 @@ export class Project {
     const { cacheFolder = join(meshStateDirectory(), 'code-hashes') } = options
     this.#cache = new Cache(cacheFolder)
     this.#snapshot = new Snapshot(cacheFolder, this.#closed.signal)
-    this.#ownTrees = new OwnTrees(this.#resolver, this.#snapshot, this.#cache, this.#warn)
+    const git = new GitIgnores(this.#closed.signal, this.#warn)
+    this.#context = { resolver: this.#resolver, snapshot: this.#snapshot, cache: this.#cache, git, warn: this.#warn }
+    this.#ownTrees = new OwnTrees(this.#context)
   }
 
   /**
    * The version that runs these modules on a platform. The same arguments give the same version.
    *
    * @param entries absolute paths
+   * @param secrets absolute paths of files that are never sent
    * @throws InvalidArgument when no host will do, as for a secret file
    * @throws GreenroomError `WRONG_PLATFORM` when a host of another platform may
    */
-  version(entries: readonly string[], platform: Platform): Promise<ProjectVersion> {
-    const key = JSON.stringify([entries, showPlatform(platform)])
+  version(entries: readonly string[], platform: Platform, secrets: readonly string[] = []): Promise<ProjectVersion> {
+    const key = JSON.stringify([entries, secrets, showPlatform(platform)])
+    return this.#once(key, () => this.#scanFiles(entries, platform, realPathsOf(secrets)))
+  }
+
+  /**
+   * The version that runs a whole project on a platform. Its one entry is the path of the folder's package.json.
+   *
+   * @throws InvalidArgument when no host will do, as for a dependency that is not installed
+   * @throws GreenroomError `WRONG_PLATFORM` when a host of another platform may
+   */
+  folderVersion(folder: string, start: FolderStart, platform: Platform): Promise<ProjectVersion> {
+    return this.#once(JSON.stringify([folder, start, showPlatform(platform)]), async () => {
+      const { folderTreeOf } = await import('./folder/folder-tree.ts')
+      return await this.#versionOf(await folderTreeOf(folder, start, this.#context), platform)
+    })
+  }
+
+  #once(key: string, scan: () => Promise<ProjectVersion>): Promise<ProjectVersion> {
     let version = this.#versions.get(key)
     if (version === undefined) {
-      version = this.#lastScan.then(() => this.#scan(entries, platform)).catch(explain)
+      version = this.#lastScan
+        .then(() => this.#closed.signal.throwIfAborted())
+        .then(scan)
+        .catch(explain)
       this.#versions.set(key, version)
       // A failure is not kept, so that installing a missing build helps a running program too.
       this.#lastScan = version.catch(() => this.#versions.delete(key))
@@ -109,74 +149,143 @@ export class Project {
     this.#warned.add(message)
   }
 
-  async #scan(entries: readonly string[], platform: Platform): Promise<ProjectVersion> {
-    this.#closed.signal.throwIfAborted()
-    const own = await this.#ownTrees.collect(entries)
-    const { packages, direct, indirect, isBound } = await packageTreeOf(own, platform, this.#resolver, this.#warn)
-    const installed = await this.#filesOf(packages.keys())
-    for (const [path, folder] of indirect.folders) if (path !== folder) installed.links.set(path, folder)
-    installed.hostPackages.push(...indirect.fromHost.values())
-
-    const addon = [...own.files.keys(), ...installed.files.map(({ path }) => path)].find(isLocalAddon)
-    if (addon !== undefined && !isOwnPlatform(platform)) {
-      const name = packages.get(ancestorsOf(addon).find((folder) => packages.has(folder)) ?? '')?.name
-      const cure = name === undefined ? 'ship from a machine like the host' : fromHost(name)
-      throw wrongPlatform(`${addon} was built for this machine, and does not run`, platform, cure)
+  /** A file that only a `new URL` names may never be opened on a host, so it must not fail the scan. */
+  async #scanFiles(
+    entries: readonly string[],
+    platform: Platform,
+    secrets: ReadonlySet<string>,
+  ): Promise<ProjectVersion> {
+    const opened = new Set<string>()
+    const scan = async (accepts: (path: string) => boolean): Promise<ProjectVersion> => {
+      const follows = (path: string): boolean => {
+        opened.add(path)
+        return accepts(path)
+      }
+      const own = await this.#ownTrees.collect(entries, { secrets, follows })
+      const version = await this.#versionOf(own, platform)
+      this.#warnOfEdits(own)
+      return version
     }
+    try {
+      return await scan(() => true)
+    } catch (error) {
+      if (opened.size === 0) throw error
+      // Most faults come from what a script imports. The last attempt reports any that is the program's own.
+      const version = await scan((path) => !isCode(path)).catch(() => scan(() => false))
+      this.#warn(`some files that a new URL() names are not sent: ${(error as Error).message}`)
+      return version
+    }
+  }
 
-    const links = new Map([...own.links, ...direct.folders])
-    const folder = commonFolderOf([
-      ...[...own.files.keys(), ...[...own.library].map((file) => this.#packageJsonOf(file))].map(dirname),
-      ...[links, indirect.folders].flatMap((map) => [...map].flatMap(([path, target]) => [dirname(path), target])),
-      ...[direct, indirect].flatMap(({ fromHost: hosts }) => [...hosts.keys()]),
+  async #versionOf(own: OwnTree, platform: Platform): Promise<ProjectVersion> {
+    const tree = await packageTreeOf(own, platform, this.#context)
+    const installed = await this.#filesOf(tree)
+    const hasAddon = checkAddons([...own.files.keys(), ...installed.files.map(({ path }) => path)], tree, platform)
+    const folder = this.#projectFolderOf(own, tree)
+    const mine = await this.#ownFilesOf(own, tree, folder)
+    const commands = this.#linkCommands(tree, mine, installed)
+    const manifests = await encodeTrees(mine, tree.packages.size === 0 ? undefined : installed, {
+      folder,
+      isFolder: own.isFolder,
+      platform: tree.isBound || hasAddon ? platform : undefined,
+      commands,
+      onDangling: (path, target) => {
+        // In node_modules, that is the wanted effect of a `!` pattern.
+        if (!isInstalled(path)) this.#warn(`${path} is not sent: it links to ${target}, which stays behind`)
+      },
+    })
+    await this.#check(manifests, folder)
+
+    const show = (path: string): string => pathIn(folder, path)
+    const isBuilt = (file: string): boolean => ancestorsOf(file).some((path) => own.buildOutput.has(path))
+    return {
+      id: manifests.at(-1)!.id,
+      manifests,
+      read: (wanted) => this.#read(wanted, installed.files),
+      folder,
+      entries: own.entries.map(show),
+      dataFiles: [...own.files.keys()]
+        .filter((file) => isData(file) && !isBuilt(file))
+        .map(show)
+        .toSorted(),
+      packages: installed.packages.map((each) => ({ ...each, path: show(each.path) })),
+      unresolved: own.unresolved.map(({ file, specifier }) => ({ file: show(file), specifier })),
+      leftOut: listLeftOut(new Map([...own.leftOut, ...tree.leftOut, ...installed.leftOut]), folder),
+      buildOutput: [...own.buildOutput].map(show).toSorted(),
+    }
+  }
+
+  async #filesOf({ packages, indirect, exclusions }: PackageTree): Promise<Installed> {
+    const installed: Installed = {
+      files: [],
+      links: new Map([...indirect.folders].filter(([path, folder]) => path !== folder)),
+      hostPackages: [...indirect.fromHost.values()],
+      folders: [],
+      packages: [],
+      leftOut: new Map(),
+    }
+    for (const [folder, { name, version }] of packages) {
+      this.#closed.signal.throwIfAborted()
+      const listed = this.#packages.get(folder) ?? (await packageFilesOf(folder, this.#cache, this.#warn))
+      this.#packages.set(folder, listed)
+      const { files, links, excluded } = withoutExcluded(listed, { name, folder }, exclusions)
+      for (const file of files) installed.files.push(file)
+      for (const [path, target] of links) installed.links.set(path, target)
+      for (const path of excluded) installed.leftOut.set(path, 'excluded')
+      const bytes = files.reduce((sum, { size }) => sum + size, 0)
+      installed.packages.push({ name, version, path: folder, files: files.length, bytes })
+      if (installed.files.length > MAX_MANIFEST_FILES)
+        throw tooManyFiles('add large packages to greenroom.hostPackages')
+    }
+    return installed
+  }
+
+  #projectFolderOf(own: OwnTree, { direct, indirect }: PackageTree): string {
+    const standIns = [...own.library].map((file) => this.#packageJsonOf(file))
+    return commonFolderOf([
+      ...own.folders,
+      ...[...own.files.keys(), ...own.links.keys(), ...standIns].map((path) => dirname(path)),
+      // A folder's link may lead to a place that is not sent.
+      ...(own.isFolder ? [] : own.links.values()),
+      ...[...direct.folders, ...indirect.folders].flatMap(([path, target]) => [dirname(path), target]),
+      ...direct.fromHost.keys(),
+      ...indirect.fromHost.keys(),
     ])
+  }
+
+  async #ownFilesOf(own: OwnTree, { direct }: PackageTree, folder: string): Promise<Tree> {
     const files = new Map([...own.files, ...(await this.#standInsOf(own, folder))])
-    const mine: Tree = {
+    // A package that lies in another is reached through that one's link.
+    const isNested = (path: string): boolean => ancestorsOf(dirname(path)).some((above) => direct.folders.has(above))
+    return {
       files: [...files].map(([path, pinned]) => ({ path, ...pinned })),
-      // A package that lies in another is reached through that one's link.
-      links: new Map(
-        [...links].filter(([path]) => !ancestorsOf(dirname(path)).some((above) => direct.folders.has(above))),
-      ),
+      links: new Map([...own.links, ...direct.folders].filter(([path]) => !isNested(path))),
       hostPackages: [...direct.fromHost.values()],
+      folders: [...own.folders],
     }
-    const only = isBound || addon !== undefined ? platform : undefined
-    const ofPackages = packages.size === 0 ? undefined : await encode(installed, folder, only, undefined)
-    const ofOwn = await encode(mine, folder, only, ofPackages)
+  }
+
+  /** Adds each link of a `.bin` folder to the tree in which its package is found. Returns the commands' files. */
+  #linkCommands({ indirect }: PackageTree, mine: Tree, installed: Tree): Set<string> {
+    // A node_modules in build output stays as the build has made it.
+    const built = new Set(mine.folders)
+    const placed = [...mine.links, ...indirect.folders].filter(([path]) => !built.has(dirname(path)))
+    const links = commandLinksOf(new Map(placed), this.#resolver)
+    for (const { path, target, packagePath } of links) {
+      const tree = mine.links.has(packagePath) ? mine : installed
+      tree.links.set(path, target)
+    }
+    return new Set(links.map(({ target }) => target))
+  }
+
+  async #check(manifests: readonly EncodedManifest[], folder: string): Promise<void> {
+    const ofPackages = manifests.at(-2)
     if (ofPackages !== undefined && this.#cache.get(ofPackages.id, '') === undefined) {
       await check(ofPackages, folder)
       this.#cache.set(ofPackages.id, '', 'checked')
     }
-    await check(ofOwn, folder, ofPackages)
+    await check(manifests.at(-1)!, folder, ofPackages)
     await this.#cache.trim()
-    this.#warnOfEdits(own)
-
-    const show = (path: string): string => pathIn(folder, path)
-    return {
-      id: ofOwn.id,
-      manifests: ofPackages === undefined ? [ofOwn] : [ofPackages, ofOwn],
-      read: (wanted) => this.#read(wanted, installed.files),
-      folder,
-      entries: own.entries.map(show),
-      dataFiles: ofOwn.manifest.files.map(({ path }) => path).filter(isData),
-      packages: [...packages].map(([path, about]) => {
-        const sizes = this.#packages.get(path)!.files.map(({ size }) => size)
-        return { ...about, path: show(path), files: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0) }
-      }),
-      unresolved: own.unresolved.map(({ file, specifier }) => ({ file: show(file), specifier })),
-    }
-  }
-
-  async #filesOf(folders: Iterable<string>): Promise<Tree<PackageFile>> {
-    const tree: Tree<PackageFile> = { files: [], links: new Map(), hostPackages: [] }
-    for (const folder of folders) {
-      this.#closed.signal.throwIfAborted()
-      const listed = this.#packages.get(folder) ?? (await packageFilesOf(folder, this.#cache, this.#warn))
-      this.#packages.set(folder, listed)
-      for (const file of listed.files) tree.files.push(file)
-      for (const [path, target] of listed.links) tree.links.set(path, target)
-      if (tree.files.length > MAX_MANIFEST_FILES) throw tooManyFiles('add large packages to greenroom.hostPackages')
-    }
-    return tree
   }
 
   /**
@@ -220,31 +329,14 @@ export class Project {
   }
 }
 
-/** Sorts the entries, so that the order of the scan does not matter. */
-async function encode(
-  tree: Tree,
-  folder: string,
-  only: Platform | undefined,
-  packages: EncodedManifest | undefined,
-): Promise<EncodedManifest> {
-  const sorted = <T extends { readonly path: string }>(entries: readonly T[]): T[] =>
-    entries
-      .map((entry) => ({ ...entry, path: pathIn(folder, entry.path) }))
-      .toSorted((a, b) => (a.path < b.path ? -1 : 1))
-  const links = [...tree.links].map(([path, target]) => ({
-    path,
-    target: pathIn(folder, target),
-    inPackages: (packages !== undefined && isInstalled(target)) || undefined,
-  }))
-  await pace()
-  return encodeManifest({
-    format: MANIFEST_FORMAT,
-    files: sorted(tree.files.map(({ path, hash, size, executable }) => ({ path, hash, size, executable }))),
-    links: sorted(links),
-    hostPackages: sorted(tree.hostPackages),
-    packages: packages?.id,
-    platform: only && { os: only.os, cpu: only.cpu, libc: only.libc },
-  })
+/** Whether some file was compiled for this machine. @throws GreenroomError `WRONG_PLATFORM` if the host is unlike it */
+function checkAddons(files: readonly string[], { packages }: PackageTree, platform: Platform): boolean {
+  const addon = files.find(isLocalAddon)
+  if (addon === undefined) return false
+  if (isOwnPlatform(platform)) return true
+  const name = packages.get(ancestorsOf(addon).find((folder) => packages.has(folder)) ?? '')?.name
+  const cure = name === undefined ? 'ship from a machine like the host' : fromHost(name)
+  throw wrongPlatform(`${addon} was built for this machine, and does not run`, platform, cure)
 }
 
 /** Checks a manifest as a host will. */
@@ -256,7 +348,7 @@ async function check({ bytes }: EncodedManifest, folder: string, packages?: Enco
     const why = (cause as Error).message
     const cure = why.includes('node_modules/')
       ? '. A package can be left to the hosts, with greenroom.hostPackages'
-      : ''
+      : ". A '!' pattern in greenroom.include leaves out a file that is not imported"
     throw new InvalidArgument(`${folder} cannot be shipped: ${why}${cure}`, { cause })
   }
 }
@@ -269,11 +361,6 @@ function commonFolderOf(all: readonly string[]): string {
   )
   if (common === undefined) throw new InvalidArgument('the files to ship are on several drives: move them to one')
   return common
-}
-
-/** A manifest's form of a path in a folder. */
-function pathIn(folder: string, path: string): string {
-  return path.slice(folder.length + (folder.endsWith(sep) ? 0 : 1)).replaceAll(sep, '/')
 }
 
 function isData(path: string): boolean {

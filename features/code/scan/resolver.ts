@@ -17,6 +17,8 @@ export interface Dependency {
   readonly path: string
   /** Its real folder. */
   readonly folder: string
+  /** Whether a host of a platform on which it does not run can do without it. */
+  readonly isOptional?: boolean
 }
 
 /** Where an import leads. Both fields are absent for a built-in and for greenroom. */
@@ -45,6 +47,27 @@ export class Resolver {
   /** The folder of a file's nearest package.json. */
   scopeOf(file: string): string | undefined {
     return ancestorsOf(dirname(file)).find((folder) => this.packageIn(folder) !== undefined)
+  }
+
+  /** The folders with a package.json, among a folder and its ancestors, from the nearest. */
+  scopesOf(folder: string): string[] {
+    return ancestorsOf(folder).filter((each) => this.packageIn(each) !== undefined)
+  }
+
+  /** The packages that are listed in and above these folders. `development` has those that are listed only for it. */
+  listedAround(folders: readonly string[]): Record<'production' | 'development', Set<string>> {
+    const all = folders.flatMap((folder) => this.scopesOf(folder)).map((scope) => this.packageIn(scope)!)
+    const production = new Set(
+      all.flatMap((json) => listedIn(json, 'dependencies', 'optionalDependencies', 'peerDependencies')),
+    )
+    const development = all.flatMap((json) => listedIn(json, 'devDependencies'))
+    return { production, development: new Set(development.filter((name) => !production.has(name))) }
+  }
+
+  /** The file that Node, or a loader such as tsx, runs for a path that may lack its extension. */
+  scriptAt(path: string): string | undefined {
+    const sources = [path.replace(/\.([cm]?)js$/, '.$1ts'), `${path}.ts`, `${path}.tsx`, join(path, 'index.ts')]
+    return this.#required(path) ?? sources.find(isFile)
   }
 
   /** Whether a file belongs to a copy of greenroom. */
@@ -128,6 +151,49 @@ export class Resolver {
 /** Whether a real path lies in a `node_modules` folder. */
 export function isInstalled(path: string): boolean {
   return path.includes(`${sep}node_modules${sep}`)
+}
+
+/** The installed package that a real path lies in. */
+export function packageAt(path: string): Dependency {
+  const [, above, name] = /^(.*[\\/]node_modules[\\/])((?:@[^\\/]+[\\/])?[^\\/]+)/.exec(path)!
+  const folder = above! + name!
+  return { name: name!.replace(sep, '/'), path: folder, folder }
+}
+
+/** The `node_modules` folder that a package's path is directly in, if any. */
+export function modulesFolderOf(path: string): string | undefined {
+  return /^(.*[\\/]node_modules)[\\/](@[^\\/]+[\\/])?[^\\/]+$/.exec(path)?.[1]
+}
+
+/** Such as `dotenv` for `dotenv/config`. */
+export function packageNameOf(specifier: string): string {
+  return specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
+}
+
+/** The names in some fields of a package.json, such as `dependencies`. */
+export function listedIn(json: PackageJson, ...fields: string[]): string[] {
+  return fields.flatMap((field) => Object.keys(fieldOf(json, field)))
+}
+
+export function fieldOf(json: PackageJson, name: string): PackageJson {
+  const field = json[name]
+  return isRecord(field) ? field : {}
+}
+
+/** The strings at any depth of a JSON value. */
+export function stringsIn(value: unknown): string[] {
+  if (typeof value === 'string') return [value]
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(stringsIn) : []
+}
+
+/** Whether a path is a folder, or lies below it. */
+export function isInside(path: string, folder: string): boolean {
+  return path === folder || path.startsWith(folder.endsWith(sep) ? folder : folder + sep)
+}
+
+/** Follows the links on the way to a path, but not the path itself. */
+export function placeOf(path: string): string {
+  return join(realpathSync.native(dirname(path)), basename(path))
 }
 
 /** A folder and its ancestors, from the nearest. */

@@ -1,5 +1,7 @@
+import { realpathSync } from 'node:fs'
 import { dirname, sep } from 'node:path'
 import { meshStateDirectory } from '../../../discovery/admission/mesh-paths.ts'
+import { isFile, placeOf } from './resolver.ts'
 
 const SECRET_NAMES = [
   /\/\.env[^/]*$/,
@@ -19,6 +21,11 @@ const OVERLAP = 512
 export function hasSecretName(file: string): boolean {
   const path = file.replaceAll(sep, '/').toLowerCase()
   return dirname(file) === meshStateDirectory() || SECRET_NAMES.some((name) => name.test(path))
+}
+
+/** The paths under which a scan meets these files. One that is no file, such as a pipe, cannot be sent anyway. */
+export function realPathsOf(secrets: readonly string[]): Set<string> {
+  return new Set(secrets.filter(isFile).flatMap((file) => [placeOf(file), realpathSync.native(file)]))
 }
 
 /** Looks for a private key in the pieces of one file. */

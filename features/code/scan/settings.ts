@@ -4,7 +4,17 @@ import { glob } from 'node:fs/promises'
 import { basename, isAbsolute, join, sep } from 'node:path'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { pace } from './pace.ts'
-import { isRecord, statOf, type PackageJson } from './resolver.ts'
+import { Patterns } from './patterns.ts'
+import {
+  fieldOf,
+  isInstalled,
+  isRecord,
+  statOf,
+  stringsIn,
+  type Dependency,
+  type PackageJson,
+  type Resolver,
+} from './resolver.ts'
 
 /** What a package.json adds to the files that imports reach. */
 export interface Settings {
@@ -15,6 +25,7 @@ export interface Settings {
   /** The packages that it names as `node_modules/<name>`. */
   readonly packages: readonly string[]
   readonly hostPackages: readonly string[]
+  readonly exclusions: Patterns
 }
 
 const PACKAGE_NAME = /^(@[\w~][\w.~-]*\/)?[\w~][\w.~-]*$/
@@ -47,13 +58,40 @@ export async function readSettings(folder: string, json: PackageJson, warn: (tex
       packages.push(name)
       continue
     }
+    if (isRemoval && files.size === 0) continue
     const matches = await filesOf(folder, pattern)
     for (const file of matches) files[isRemoval ? 'delete' : 'add'](file)
     if (isRemoval) continue
     if (matches[0] === join(folder, pattern)) named.push(matches[0])
     if (matches.length === 0) warn(bad(`.include has '${written}', which matches no file`).message)
   }
-  return { files: [...files].toSorted(), named, packages, hostPackages }
+  return { files: [...files].toSorted(), named, packages, hostPackages, exclusions: exclusionsOf(json) }
+}
+
+/** What the `!` patterns of some package.json files take out. A package's file is `node_modules/<name>/<path>`. */
+export function exclusionsOf(...all: PackageJson[]): Patterns {
+  const written = all.flatMap((json) => stringsIn(fieldOf(json, 'greenroom').include))
+  return new Patterns(written.map((pattern) => pattern.trim().replaceAll('\\', '/')))
+}
+
+/** The packages that the settings name. @throws InvalidArgument if one is not installed */
+export function namedPackagesOf(
+  folder: string,
+  { packages, hostPackages }: Settings,
+  resolver: Resolver,
+): Dependency[] {
+  const file = join(folder, 'package.json')
+  const names = [...packages, ...hostPackages].filter((name) => name !== 'greenroom')
+  return names.map((name) => {
+    const dependency = resolver.lookUp(name, folder)
+    if (dependency === undefined)
+      throw new InvalidArgument(`${file} names '${name}' in its field greenroom: install it`)
+    if (!isInstalled(dependency.folder) && hostPackages.includes(name))
+      throw new InvalidArgument(
+        `'${name}' is linked to your own files: remove it from greenroom.hostPackages in ${file}`,
+      )
+    return dependency
+  })
 }
 
 /** The files that a pattern matches. A folder stands for its content. Wildcards skip hidden names and `node_modules`. */

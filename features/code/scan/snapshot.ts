@@ -44,7 +44,7 @@ export class Snapshot {
     if (this.#length + size > MAX_OWN_BYTES)
       throw new InvalidArgument(
         `with ${file}, the files to ship exceed ${showBytes(MAX_OWN_BYTES)} (limit MAX_OWN_BYTES): ` +
-          'narrow greenroom.include, and put large data on the hosts',
+          "leave large data out with '!' in greenroom.include, and put it on the hosts",
       )
     const pinned = { ...(await this.append(piecesOf(file))), executable: isExecutable(mode), mtimeMs }
     this.#files.set(file, pinned)

@@ -15,7 +15,8 @@ export interface StorePlace {
 
 /** What a tree takes on disk beside its files. The manifest counts twice, for the names in the folders. */
 export function treeBytes({ bytes, manifest }: EncodedManifest): number {
-  return onDisk(2 * bytes.length) + (foldersOf(manifest).size + manifest.links.length) * BLOCK_BYTES
+  const links = manifest.links.length + (manifest.fileLinks?.length ?? 0)
+  return onDisk(2 * bytes.length) + (foldersOf(manifest).size + links) * BLOCK_BYTES
 }
 
 /** Builds a tree from stored files, and then moves it into place, over a damaged one. */
@@ -53,8 +54,11 @@ export function damageOf(place: StorePlace, files: StoredFiles, tree: EncodedMan
   if (statOf(root) === undefined) return 'its folder is missing'
   const changed = tree.manifest.files.find((file) => !files.isIntact(file, root + sep + file.path))
   if (changed !== undefined) return `'${changed.path}' was changed or removed`
+  const fileLinks = new Set(tree.manifest.fileLinks?.map(({ path }) => path))
   for (const [path, target] of linksOf(place, tree)) {
     const link = join(root, path)
+    // Release 0.3.0 builds a tree without these, and its deployments must start after an upgrade.
+    if (fileLinks.has(path) && statOf(link) === undefined) continue
     if (statOf(link)?.isSymbolicLink() !== true || resolve(dirname(link), fs.readlinkSync(link)) !== target)
       return `the link '${path}' was changed or removed`
   }
@@ -63,8 +67,10 @@ export function damageOf(place: StorePlace, files: StoredFiles, tree: EncodedMan
 
 /** Each link's path and absolute target. @throws GreenroomError `CODE_REFUSED` if the host lacks one of `hostPackages` */
 export function linksOf({ folder, directory }: StorePlace, { id, manifest }: EncodedManifest): [string, string][] {
+  // Windows needs a privilege to link to a file.
+  const fileLinks = process.platform === 'win32' ? [] : (manifest.fileLinks ?? [])
   return [
-    ...manifest.links.map(({ path, target, inPackages }): [string, string] => [
+    ...[...manifest.links, ...fileLinks].map(({ path, target, inPackages }): [string, string] => [
       path,
       join(treeFolder(folder, inPackages ? manifest.packages! : id), target),
     ]),

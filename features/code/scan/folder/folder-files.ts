@@ -1,0 +1,212 @@
+import { lstatSync, readdirSync, readlinkSync, realpathSync } from 'node:fs'
+import { basename, dirname, isAbsolute, join } from 'node:path'
+import { meshStateDirectory } from '../../../../discovery/admission/mesh-paths.ts'
+import { MAX_MANIFEST_FILES } from '../../format/read-manifest.ts'
+import { isRepository } from '../git-ignores.ts'
+import type { LeftOut, Reasons } from '../left-out.ts'
+import { tooManyFiles } from '../own-tree.ts'
+import { pace } from '../pace.ts'
+import { relativePath, type Patterns } from '../patterns.ts'
+import { ancestorsOf, isInside, isInstalled, placeOf, statOf } from '../resolver.ts'
+import { hasSecretName } from '../secrets.ts'
+import type { Settings } from '../settings.ts'
+import type { Pinned } from '../snapshot.ts'
+import type { ScanContext } from '../sources.ts'
+import { hasBuildName, isNextBuild, isStandalone, isUnusedByNext } from './build-output.ts'
+
+const VERSION_CONTROL = new Set(['.git', '.hg', '.svn', '.jj'])
+
+/** Git has been asked about a `ruled` folder, and has no rules for an `unruled` one. It has no say in `output`. */
+type Walk = 'ruled' | 'unruled' | 'output'
+
+/** Collects the own files of a folder's version. Paths are absolute, and lead through no link. */
+export class FolderFiles {
+  readonly files = new Map<string, Pinned>()
+  readonly folders = new Set<string>()
+  /** The real target of each symbolic link. */
+  readonly links = new Map<string, string>()
+  /** What is sent although git ignores it, because the start needs it. */
+  readonly buildOutput = new Set<string>()
+  readonly #context: ScanContext
+  readonly #secrets: ReadonlySet<string>
+  readonly #persist: readonly string[]
+  readonly #roots = new Set<string>()
+  readonly #outputs = new Set<string>()
+  readonly #ignored = new Set<string>()
+  readonly #named = new Set<string>()
+  /** By the folder of their package.json. */
+  readonly #exclusions = new Map<string, Patterns>()
+  readonly #reasons: Reasons = new Map()
+
+  constructor(context: ScanContext, secrets: ReadonlySet<string>, persist: readonly string[]) {
+    this.#context = context
+    this.#secrets = secrets
+    this.#persist = persist
+  }
+
+  /** Adds all of a package that git does not ignore, and what its settings include. */
+  async addPackage(folder: string, { files, named, exclusions }: Settings): Promise<void> {
+    this.#exclusions.set(folder, exclusions)
+    for (const path of named) this.#named.add(placeOf(path))
+    await this.#addRoot(folder)
+    for (const path of files) await this.include(path)
+  }
+
+  /** Adds a file and the links on the way to it, unless it is a secret. */
+  async include(path: string): Promise<void> {
+    const real = realpathSync.native(path)
+    const place = placeOf(path)
+    if (this.#named.has(place) && (hasSecretName(place) || !hasSecretName(real))) this.#named.add(real)
+    if (this.#isSecret(place)) return void this.#reasons.set(place, 'secret')
+    const links = real === path ? [] : ancestorsOf(path).filter((each) => lstatSync(each).isSymbolicLink())
+    for (const link of links) this.links.set(placeOf(link), realpathSync.native(link))
+    if (!isInstalled(real)) await this.#addFile(real)
+  }
+
+  /** Adds a real path that the start needs, with the whole build output that it lies in. */
+  async addNeeded(path: string): Promise<void> {
+    if (isInstalled(path) || this.#isExcluded(path) || this.#isPersisted(path)) return
+    const chain = this.#chainOf(path)
+    if (chain === undefined) return await this.#visit(path, 'unruled')
+    const ignored = chain.findLast((each) => this.#ignored.has(each))
+    const built = chain.findLast((each) => hasBuildName(each) || isNextBuild(each))
+    const output = chain.find(isStandalone) ?? ignored ?? built
+    if (output === undefined || this.#outputs.has(output)) return
+    this.#outputs.add(output)
+    await this.#visit(output, 'output')
+    if (ignored !== undefined && this.has(output)) this.buildOutput.add(output)
+  }
+
+  /** Adds what a link leads to, if that is outside of the folders so far and belongs to the project. */
+  async addTargetOf(link: string): Promise<void> {
+    const target = this.links.get(link)!
+    if (this.#chainOf(target) !== undefined || this.#isPersisted(link) || this.#ignored.has(link)) return
+    // An absolute link names a place on this machine, such as a disk with data.
+    if (isAbsolute(readlinkSync(link)) || isInside(link, target)) return
+    if (await this.#context.git.isIgnored(target)) this.#reasons.set(target, 'ignored')
+    else if (statOf(target)?.isDirectory() === true) await this.#addRoot(target)
+    else await this.#visit(target, 'unruled')
+  }
+
+  has(path: string): boolean {
+    return this.files.has(path) || this.folders.has(path) || this.links.has(path)
+  }
+
+  isOutput(path: string): boolean {
+    return ancestorsOf(path).some((each) => this.#outputs.has(each))
+  }
+
+  async isIgnored(path: string): Promise<boolean> {
+    return this.#chainOf(path)?.some((each) => this.#ignored.has(each)) ?? (await this.#context.git.isIgnored(path))
+  }
+
+  /** What stays behind. Of a folder that is sent in part, it has the other parts. */
+  leftOut(): Reasons {
+    const parents = new Set([...this.files.keys(), ...this.links.keys()].map((path) => dirname(path)))
+    const sentFolders = new Set([...parents, ...this.folders].flatMap(ancestorsOf))
+    const reasons = new Map(this.#reasons)
+    for (const [path, why] of reasons) {
+      if (this.has(path) || sentFolders.has(path)) reasons.delete(path)
+      if (this.has(path) || !sentFolders.has(path)) continue
+      const children = readdirSync(path).map((name) => join(path, name))
+      for (const child of children) if (!reasons.has(child)) reasons.set(child, why)
+    }
+    return reasons
+  }
+
+  async #addRoot(folder: string): Promise<void> {
+    this.#roots.add(folder)
+    if (!this.folders.has(folder)) await this.#addFolder(folder, await this.#askGit(folder))
+  }
+
+  async #askGit(folder: string): Promise<Walk> {
+    const ignored = await this.#context.git.below(folder)
+    for (const path of ignored ?? []) {
+      // On macOS, git composes the accents that a folder's listing may have apart.
+      this.#ignored.add(path)
+      this.#ignored.add(join(folder, relativePath(folder, path).normalize('NFD')))
+    }
+    return ignored === undefined ? 'unruled' : 'ruled'
+  }
+
+  async #addFolder(folder: string, walk: Walk): Promise<void> {
+    this.folders.add(folder)
+    for (const name of readdirSync(folder).toSorted()) {
+      const path = join(folder, name)
+      if (VERSION_CONTROL.has(name)) continue
+      // Packages are found through package.json, except those that a build has put into its output.
+      if (name === 'node_modules' && walk !== 'output') continue
+      // Git names only the top of ignored build output, so all that is below it passes here.
+      const isIgnored = this.#ignored.has(path) || (this.#isPersisted(path) && (await this.isIgnored(path)))
+      if ((isIgnored && !isEmptyFolder(path)) || isUnusedByNext(path)) this.#leave(path, 'ignored')
+      else await this.#visit(path, walk)
+    }
+  }
+
+  async #visit(path: string, walk: Walk): Promise<void> {
+    await pace()
+    if (this.#isExcluded(path) || path === meshStateDirectory()) return this.#leave(path, 'excluded')
+    // Sockets, pipes and files that have just vanished have no content to send.
+    const stat = lstatSync(path, { throwIfNoEntry: false })
+    if (stat?.isFile() === true) await this.#addFile(path)
+    else if (stat?.isSymbolicLink() === true) this.#addLink(path)
+    else if (stat?.isDirectory() === true) {
+      const hasNewRules = isRepository(path) || (walk === 'unruled' && statOf(join(path, '.gitignore')) !== undefined)
+      await this.#addFolder(path, hasNewRules && walk !== 'output' ? await this.#askGit(path) : walk)
+    }
+  }
+
+  async #addFile(file: string): Promise<void> {
+    if (this.#isSecret(file)) return void this.#reasons.set(file, 'secret')
+    const pinned = await this.#context.snapshot.pin(file)
+    if (pinned.holdsKey && !this.#isAllowed(file)) return void this.#reasons.set(file, 'secret')
+    this.files.set(file, pinned)
+    if (this.files.size > MAX_MANIFEST_FILES) throw tooManyFiles("leave folders out with '!' in greenroom.include")
+  }
+
+  #addLink(path: string): void {
+    if (this.#isSecret(path)) this.#reasons.set(path, 'secret')
+    else if (statOf(path) !== undefined) this.links.set(path, realpathSync.native(path))
+    // A build that copies a part of node_modules leaves many such links.
+    else if (!isInstalled(path)) this.#context.warn(`${path} is not sent: it is a link that leads nowhere`)
+  }
+
+  /** The user's own `!` is the first reason, so that it silences the notes on the others. */
+  #leave(path: string, why: LeftOut['why']): void {
+    if (this.#isExcluded(path)) this.#reasons.set(path, 'excluded')
+    else this.#reasons.set(path, this.#isSecret(path) ? 'secret' : why)
+  }
+
+  #isSecret(path: string): boolean {
+    return this.#secrets.has(path) || (hasSecretName(path) && !this.#isAllowed(path))
+  }
+
+  #isAllowed(path: string): boolean {
+    return this.#named.has(path) || isInstalled(path)
+  }
+
+  #isExcluded(path: string): boolean {
+    if (basename(path) === 'package.json' && this.#roots.has(dirname(path))) return false
+    return this.#exclusions.entries().some(([folder, patterns]) => patterns.excludes(relativePath(folder, path)))
+  }
+
+  #isPersisted(path: string): boolean {
+    return this.#persist.some((folder) => isInside(path, folder))
+  }
+
+  /** A path and the folders above it, up to its root but without it. Undefined if it lies in no root. */
+  #chainOf(path: string): string[] | undefined {
+    const chain = ancestorsOf(path)
+    const root = chain.findIndex((each) => this.#roots.has(each))
+    return root < 0 ? undefined : chain.slice(0, root)
+  }
+}
+
+function isEmptyFolder(path: string): boolean {
+  try {
+    return lstatSync(path).isDirectory() && readdirSync(path).length === 0
+  } catch {
+    // An ignored folder need not be readable, as when a database in a container owns it.
+    return false
+  }
+}

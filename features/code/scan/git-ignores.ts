@@ -1,0 +1,92 @@
+// Asks git what it ignores. Only git knows all of its rules: nested and global ones, and files that were added by force.
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, dirname, join, resolve } from 'node:path'
+import { InvalidArgument } from '../../../node/errors/errors.ts'
+import { ancestorsOf, isFile } from './resolver.ts'
+
+/** How long git may take to say what it ignores. Then the deploy fails. @limit Shipping */
+const GIT_TIMEOUT_MS = 120_000
+/** The size of git's answer. @limit Internal */
+const MAX_GIT_OUTPUT_BYTES = 256 * 1_024 ** 2
+
+/** A git hook sets these, for a repository that may be another one. */
+const REPOSITORY_VARIABLES = new Set(['GIT_DIR', 'GIT_WORK_TREE', 'GIT_INDEX_FILE', 'GIT_COMMON_DIR'])
+const STATUS = ['status', '--porcelain', '-z', '--ignored=matching', '--untracked-files=all', '--ignore-submodules=all']
+const IGNORED_MARK = '!! '
+
+/** Paths are real and absolute. Without the git program, nothing is ignored. */
+export class GitIgnores {
+  readonly #signal: AbortSignal
+  readonly #warn: (message: string) => void
+
+  constructor(signal: AbortSignal, warn: (message: string) => void) {
+    this.#signal = signal
+    this.#warn = warn
+  }
+
+  /** The topmost ignored paths in a folder, but not those in its submodules. Undefined if no rules apply to it. */
+  async below(folder: string): Promise<string[] | undefined> {
+    // If a repository ignores the project as a whole, only the project's own rules count.
+    const top = (await this.isIgnored(join(folder, 'package.json'))) ? folder : workTreeOf(folder)
+    if (top === undefined) return undefined
+    const status = await this.#ask(top, folder, [...STATUS, '--no-renames', '--', '.'])
+    return status
+      .split('\0')
+      .filter((line) => line.startsWith(IGNORED_MARK))
+      .map((line) => resolve(top, line.slice(IGNORED_MARK.length)))
+  }
+
+  async isIgnored(path: string): Promise<boolean> {
+    const top = workTreeOf(dirname(path))
+    if (top === undefined) return false
+    return (await this.#ask(top, dirname(path), ['check-ignore', `./${basename(path)}`])) !== ''
+  }
+
+  async #ask(top: string, cwd: string, args: readonly string[]): Promise<string> {
+    if (isRepository(top)) return await this.#run(top, cwd, args)
+    // Generators leave a .gitignore without a repository. Git reads it on behalf of an empty one.
+    const empty = await mkdtemp(join(tmpdir(), 'greenroom-git-'))
+    try {
+      await this.#run(top, empty, ['init', '--quiet', '--bare', '--template='])
+      return await this.#run(top, cwd, [`--git-dir=${empty}`, `--work-tree=${top}`, ...args])
+    } finally {
+      await rm(empty, { recursive: true, force: true })
+    }
+  }
+
+  #run(top: string, cwd: string, args: readonly string[]): Promise<string> {
+    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !REPOSITORY_VARIABLES.has(name)))
+    const options = { cwd, env, signal: this.#signal, timeout: GIT_TIMEOUT_MS, maxBuffer: MAX_GIT_OUTPUT_BYTES }
+    const answer = Promise.withResolvers<string>()
+    execFile('git', ['--no-optional-locks', '-c', 'core.fsmonitor=', ...args], options, (error, stdout, stderr) => {
+      const isNotIgnored = error?.code === 1 && args.includes('check-ignore')
+      if (error === null || isNotIgnored) answer.resolve(stdout)
+      else if (this.#signal.aborted) answer.reject(this.#signal.reason)
+      else if (error.code === 'ENOENT') {
+        this.#warn(`git is not installed, so no file in ${top} counts as ignored: install git to keep such files here`)
+        answer.resolve('')
+      } else {
+        const why = error.killed === true ? `no answer in ${GIT_TIMEOUT_MS} ms` : stderr.trim() || error.message
+        const message = `git cannot say what it ignores in ${top} (${why}): make 'git status' work there`
+        answer.reject(new InvalidArgument(message, { cause: error }))
+      }
+    })
+    return answer.promise
+  }
+}
+
+/** In a submodule or a worktree, `.git` is a file. */
+export function isRepository(folder: string): boolean {
+  return existsSync(join(folder, '.git', 'HEAD')) || isFile(join(folder, '.git'))
+}
+
+/** The top of a folder's repository. Without one, the outermost package that has a .gitignore, as a workspace does. */
+function workTreeOf(folder: string): string | undefined {
+  const folders = ancestorsOf(folder)
+  const hasRules = (each: string): boolean =>
+    isFile(join(each, '.gitignore')) && (each === folder || isFile(join(each, 'package.json')))
+  return folders.find(isRepository) ?? folders.findLast(hasRules)
+}
