@@ -1,7 +1,8 @@
-import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
-import type { DeploymentStatus, DeployOrder, UndeployOrder } from './deployment.ts'
+import * as option from '../../node/input/option-types.ts'
+import { defineBuiltin, orElse, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
+import type { DeploymentStatus, DeployOrder, DeployOutcome, UndeployOrder, Variables } from './deployment.ts'
 
-/** A root's deployment records, each with the state of its actor. Empty without `allowCode`. */
+/** A root's deployment records, each with the state of its instances. Empty without `allowCode`. */
 export const DEPLOYMENTS = defineBuiltin({
   name: 'deployments',
   needs: 'see',
@@ -10,10 +11,36 @@ export const DEPLOYMENTS = defineBuiltin({
 })
 
 /**
- * Starts a stored version, records it, and drains the one that it replaces. Returns false if the same release runs
- * already. A cancel before the new actor is ready leaves the old one. Fails with `DEPLOY_CONFLICT` unless the order's
- * serial is above the record's, and with `DEPLOY_FAILED` if the actor does not start.
+ * Starts a stored version, records it, and drains the one that it replaces, unless the same release runs already. A
+ * cancel before the new instances are ready leaves the old ones. Fails with `DEPLOY_CONFLICT` unless the order's serial
+ * is above the record's, and with `DEPLOY_FAILED` if an instance does not start. A new start script or new variables
+ * also need `code`.
  */
+export const DEPLOY_RELEASE = defineBuiltin({
+  name: 'deployRelease',
+  needs: 'deploy',
+  args: [
+    ['order', unchecked<DeployOrder>()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<DeployOutcome>(),
+})
+
+/**
+ * The values of a recorded release's variables, which shipped code could read from the disk anyway. Without arguments it
+ * only shows that the root has `deployRelease`.
+ */
+export const DEPLOYMENT_VARIABLES = defineBuiltin({
+  name: 'deploymentVariables',
+  needs: 'code',
+  args: [
+    ['name?', orElse(option.string(512), '')],
+    ['id?', orElse(option.string(512))],
+  ],
+  result: returns<Variables>(),
+})
+
+/** `deployRelease` as 0.3.0 has it. Settings that such an order cannot name stay. Returns whether anything was started. */
 export const DEPLOY = defineBuiltin({
   name: 'deploy',
   needs: 'deploy',
@@ -24,7 +51,7 @@ export const DEPLOY = defineBuiltin({
   result: returns<boolean>(),
 })
 
-/** Removes a deployment and drains its actor, or only updates the record's list of hosts. */
+/** Removes a deployment and drains it, or only updates the record's list of hosts. Returns notes for the user. */
 export const UNDEPLOY = defineBuiltin({
   name: 'undeploy',
   needs: 'deploy',
@@ -32,6 +59,7 @@ export const UNDEPLOY = defineBuiltin({
     ['order', unchecked<UndeployOrder>()],
     ['as?', unchecked<string>()],
   ],
+  result: returns<readonly string[]>(),
 })
 
 /** The `setUp` of a deployed actor. Begins `main`, and joins the groups once the actor has lived for a second. */

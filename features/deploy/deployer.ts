@@ -2,25 +2,27 @@ import type { Operator } from '../../node/actor/actor-events.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
-import { type ActorRef, BootFailed, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
 import { codeStoreOf } from '../code/code-host.ts'
-import { shortVersion } from '../code/format/manifest.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
-import { DeployedActor } from './deployed-actor.ts'
+import { grantsOfActor } from '../grants/lazy-grants.ts'
 import {
   type Change,
-  type DeploymentRecord,
   type DeploymentStatus,
-  previousAfter,
+  type DeployOutcome,
   type Release,
   runsAlike,
+  type StoredRecord,
+  type Variables,
 } from './deployment.ts'
 import { DeploymentRecords } from './deployment-records.ts'
-import { explainBootFailure, MAX_PROBLEM_TEXT } from './explain-boot-failure.ts'
+import { MAX_PROBLEM_TEXT } from './explain-boot-failure.ts'
+import { HostedDeployment } from './hosted-deployment.ts'
+import { bringsCode, type DeployedRecord, nextRecord, variablesIn } from './next-record.ts'
+import type { RunningRelease } from './running-release.ts'
 import { MAX_DEPLOYMENTS, readDeployOrder, readUndeployOrder } from './shapes.ts'
 
 /** Recorded deployments that a root starts at a time. @limit Internal */
@@ -34,9 +36,8 @@ export class Deployer {
   readonly #runtime: ActorRuntime
   readonly #store: CodeStore
   readonly #records: DeploymentRecords
-  // All of these are by name.
-  readonly #actors = new Map<string, DeployedActor>()
-  readonly #outputs = new Map<string, KeptOutput>()
+  // Both are by name.
+  readonly #hosted = new Map<string, HostedDeployment>()
   /** The end of the latest change. Each belongs to a call, so the limit on calls bounds them. */
   readonly #changes = new Map<string, Promise<unknown>>()
 
@@ -44,7 +45,10 @@ export class Deployer {
     this.#runtime = runtime
     this.#store = codeStoreOf(runtime)!
     this.#records = new DeploymentRecords(this.#store)
-    runtime.atEnd(async () => await Promise.all(this.#changes.values()))
+    runtime.atEnd(async () => {
+      await Promise.all(this.#changes.values())
+      for (const hosted of this.#hosted.values()) hosted.close()
+    })
   }
 
   async load(): Promise<void> {
@@ -55,65 +59,68 @@ export class Deployer {
   startAll(): void {
     const start = async (name: string): Promise<void> =>
       await this.#inTurn(name, async () => {
-        if (!this.#actors.has(name)) await this.#restore(name)
+        if (!this.#hosted.has(name)) await this.#restore(name)
       })
     void mapConcurrently(this.#records.names(), MAX_DEPLOYED_BOOTS, start)
   }
 
   list(): DeploymentStatus[] {
     const readable = this.#records.names().map((name): DeploymentStatus => {
-      const record = this.#records.get(name)!
+      const { secrets: _secrets, ...record } = this.#records.get(name)!
       if (record.current === undefined) return { ...record, state: 'undeployed', restarts: 0 }
-      const { state = 'starting', id, problem, recorder } = this.#actors.get(name) ?? {}
-      const actor = state === 'running' ? id : undefined
-      const restarts = recorder?.restartCount ?? 0
-      return { ...record, state, actor, restarts, problem: problem && truncate(problem, MAX_PROBLEM_TEXT) }
+      const status = this.#hosted.get(name)?.running?.status() ?? { state: 'starting', restarts: 0 }
+      return { ...record, ...status, problem: status.problem && truncate(status.problem, MAX_PROBLEM_TEXT) }
     })
     const unknown = { serial: 0, hosts: [], state: 'unreadable', restarts: 0 } as const
     return [...readable, ...[...this.#records.unreadable].map(([name, problem]) => ({ ...unknown, name, problem }))]
   }
 
-  async deploy(peer: string, given: unknown, as: unknown): Promise<boolean> {
-    const { release: ordered, ...change } = readDeployOrder(given)
-    const { name } = change
-    const by = requesterOf(this.#runtime.discovery, peer, as)
-    return await this.#change(change, async (before, caller) => {
-      const release: Release = { ...ordered, by: by.name, at: Date.now() }
-      const isSame = before?.current !== undefined && runsAlike(before.current, release)
-      const record = { ...change, current: release, previous: previousAfter(before, release) }
-      if (isSame && this.#actors.get(name)?.state === 'running') {
-        await this.#records.write({ ...record, current: { ...release, by: before.current.by, at: before.current.at } })
-        return false
-      }
-      await this.#replace(record, by, caller)
-      return true
-    })
+  variables(name: string, id: string | undefined): Variables {
+    return variablesIn(this.#records.get(name), id)
   }
 
-  async undeploy(peer: string, given: unknown, as: unknown): Promise<void> {
+  async deploy(peer: string, given: unknown, as: unknown): Promise<DeployOutcome> {
+    const order = readDeployOrder(given)
+    const by = requesterOf(this.#runtime.discovery, peer, as)
+    let hasStarted = false
+    const notes = await this.#change(order, async (hosted, before, caller) => {
+      const record = nextRecord(before, order, { by: by.name, at: Date.now() })
+      if (bringsCode(before, record.current)) this.#requireCodeRight(peer)
+      const old = before?.current
+      if (old !== undefined && runsAlike(old, record.current) && hosted.running?.state === 'running')
+        return await this.#records.write({ ...record, current: { ...record.current, by: old.by, at: old.at } })
+      await this.#replace(hosted, record, by, caller)
+      hasStarted = true
+    })
+    return { hasStarted, notes }
+  }
+
+  async undeploy(peer: string, given: unknown, as: unknown): Promise<string[]> {
     const { action, ...change } = readUndeployOrder(given)
     const { name } = change
     const by = requesterOf(this.#runtime.discovery, peer, as)
-    await this.#change(change, async (before) => {
+    return await this.#change(change, async (hosted, before) => {
       if (action === 'update') {
         if (before !== undefined) await this.#records.write({ ...before, ...change })
         return
       }
       if (action === 'remember') await this.#records.write(change)
       else await this.#records.remove(name)
-      const actor = this.#actors.get(name)
-      this.#actors.delete(name)
       if (before?.current !== undefined)
-        this.#note('undeployed', actor ?? { name, id: '' }, by, { version: before.current.version })
-      await actor?.retire(`it was undeployed by ${showRequester(by)}`)
+        this.#note('undeployed', subjectOf(name, hosted.running), by, { version: before.current.version })
+      await hosted.undeploy(`it was undeployed by ${showRequester(by)}`)
     })
   }
 
-  /** Checks an order and applies it. A change that has begun goes on to a consistent state without its caller. */
-  async #change<T>(
+  /**
+   * Checks an order and applies it. A change that has begun goes on to a consistent state without its caller.
+   *
+   * @returns notes for the user
+   */
+  async #change(
     { name, serial }: Change,
-    apply: (before: DeploymentRecord | undefined, caller: CancelScope) => Promise<T>,
-  ): Promise<T> {
+    apply: (hosted: HostedDeployment, before: StoredRecord | undefined, caller: CancelScope) => Promise<void>,
+  ): Promise<string[]> {
     const caller = currentScope()
     const changing = this.#inTurn(name, async () => {
       caller.throwIfCancelled()
@@ -124,11 +131,15 @@ export class Deployer {
         await this.#restore(name)
       }
       this.#checkChange(name, serial)
+      const hosted = this.#open(name)
+      const notes = new Set<string>()
+      hosted.notes = notes
       try {
-        return await apply(this.#records.get(name), caller)
+        await apply(hosted, this.#records.get(name), caller)
       } finally {
-        this.#closeUnusedOutput(name)
+        await this.#cleanUp(name, hosted)
       }
+      return [...notes]
     })
     return await untilCancelled(caller, changing)
   }
@@ -158,77 +169,44 @@ export class Deployer {
     return changing
   }
 
-  /** Replaces a deployment's actor. Writing the record commits the change: after an earlier failure, the old release runs. */
-  async #replace(
-    record: DeploymentRecord & { readonly current: Release },
-    by: Operator,
-    caller: CancelScope,
-  ): Promise<void> {
+  /** Writing the record commits the change. Until then, a hold keeps the new version in the store. */
+  async #replace(hosted: HostedDeployment, record: DeployedRecord, by: Operator, caller: CancelScope): Promise<void> {
     const { name, current: release } = record
     const oldRelease = this.#records.get(name)?.current
-    const old = this.#actors.get(name)
-    const why = `it is replaced by version ${shortVersion(release.version)}`
-
-    const unhold = await this.#prepareCode(release)
-    const next = this.#newActor(name, release)
-    try {
-      if (release.stopFirst) await old?.retire(why)
-      await this.#startOnce(next, caller)
+    const variables = variablesIn(record, release.settings?.variables?.id)
+    const commit = async (next: RunningRelease): Promise<void> => {
+      this.#refuseWhileLeaving()
       await this.#records.write(record)
-    } catch (error) {
-      await this.#revert(next, release)
-      throw error instanceof BootFailed ? explainBootFailure(error, release, old?.state === 'running') : error
-    } finally {
-      unhold()
+      this.#noteDeployed(subjectOf(name, next), by, release, oldRelease)
     }
-
-    this.#actors.set(name, next)
-    this.#noteDeployed(next, by, release, oldRelease)
-    await old?.retire(why)
-  }
-
-  /** Makes sure that a release's code is intact and on the disk. It stays in the store until the result is called. */
-  async #prepareCode({ version }: Release): Promise<() => void> {
-    await this.#store.check(version)
-    await this.#store.flush(version)
-    return this.#store.hold(version)
-  }
-
-  /** Starts an actor without retries. The caller can cancel it until it is ready. Throws unless it runs afterwards. */
-  async #startOnce(actor: DeployedActor, caller: CancelScope): Promise<void> {
-    caller.throwIfCancelled()
-    const starting = actor.run(false)
-    const unlink = caller.onCancel((reason) => actor.cancel(reason))
-    await starting.finally(unlink)
-    this.#refuseWhileLeaving()
-    if (actor.state !== 'running') throw new BootFailed(actor.name, actor.problem ?? 'it has ended')
-  }
-
-  /** Stops the actor of a failed release, and starts the recorded one again if it was stopped first. */
-  async #revert(failed: DeployedActor, { stopFirst }: Release): Promise<void> {
-    await failed.retire('its deployment has failed')
-    if (stopFirst) await this.#restore(failed.name)
+    const unhold = this.#store.hold(release.version)
+    await hosted.replace({ release, variables, caller, commit }).finally(unhold)
   }
 
   /** Starts the recorded release, and keeps trying. Resolves after the first attempt. */
   async #restore(name: string): Promise<void> {
     const release = this.#records.get(name)?.current
-    if (release === undefined || this.#runtime.scope.cancelled) return
-    const actor = this.#newActor(name, release)
-    this.#actors.set(name, actor)
-    await actor.run(true)
+    if (release === undefined) return
+    await this.#open(name).restore(release, this.variables(name, release.settings?.variables?.id))
   }
 
-  #newActor(name: string, release: Release): DeployedActor {
-    const output = this.#outputs.get(name) ?? new KeptOutput(this.#runtime, name, this.#runtime.self.id, 'always')
-    this.#outputs.set(name, output)
-    return new DeployedActor(this.#runtime, this.#store, name, release, output)
+  #open(name: string): HostedDeployment {
+    const hosted = this.#hosted.get(name) ?? new HostedDeployment(this.#runtime, this.#store, name)
+    this.#hosted.set(name, hosted)
+    return hosted
   }
 
-  #closeUnusedOutput(name: string): void {
-    if (this.#actors.has(name)) return
-    this.#outputs.get(name)?.close()
-    this.#outputs.delete(name)
+  async #cleanUp(name: string, hosted: HostedDeployment): Promise<void> {
+    await hosted.cleanUp(this.#records.get(name))
+    hosted.notes = undefined
+    if (hosted.running !== undefined) return
+    hosted.close()
+    this.#hosted.delete(name)
+  }
+
+  #requireCodeRight(peer: string): void {
+    const denial = grantsOfActor(this.#runtime).check(peer, 'code')
+    if (denial !== undefined) throw denial
   }
 
   #noteDeployed(actor: ActorRef, by: Operator, release: Release, oldRelease: Release | undefined): void {
@@ -246,4 +224,9 @@ export class Deployer {
     const { scope, drain } = this.#runtime
     if (scope.cancelled || drain.hasBegun) throw new GreenroomError('DEPLOY_FAILED', 'it is leaving the mesh')
   }
+}
+
+/** A deployment in the history. A folder has no peer id. */
+function subjectOf(name: string, running: RunningRelease | undefined): ActorRef {
+  return { name, id: running?.status().actor ?? '' }
 }

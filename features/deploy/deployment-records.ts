@@ -2,11 +2,11 @@ import { dirname } from 'node:path'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
-import type { DeploymentRecord, Release } from './deployment.ts'
+import { type Release, releasesOf, type StoredRecord } from './deployment.ts'
 import { RecordFiles } from './record-files.ts'
 
 interface Entry {
-  readonly record: DeploymentRecord
+  readonly record: StoredRecord
   /** Each keeps one of the record's versions in the store. */
   readonly holds: readonly (() => void)[]
 }
@@ -30,7 +30,7 @@ export class DeploymentRecords {
     return this.#unreadable
   }
 
-  get(name: string): DeploymentRecord | undefined {
+  get(name: string): StoredRecord | undefined {
     return this.#entries.get(name)?.record
   }
 
@@ -59,7 +59,7 @@ export class DeploymentRecords {
     }
   }
 
-  async write(record: DeploymentRecord): Promise<void> {
+  async write(record: StoredRecord): Promise<void> {
     await this.#files.write(record)
     this.#keep(record.name, record)
   }
@@ -69,16 +69,15 @@ export class DeploymentRecords {
     this.#keep(name, undefined)
   }
 
-  #keep(name: string, record: DeploymentRecord | undefined): void {
+  #keep(name: string, record: StoredRecord | undefined): void {
     // The new holds come first, so that a version in both records is never free.
-    const holds = [record?.current, record?.previous].flatMap((release) => this.#hold(release) ?? [])
+    const holds = releasesOf(record).flatMap((release) => this.#hold(release) ?? [])
     for (const unhold of this.#entries.get(name)?.holds ?? []) unhold()
     if (record === undefined) this.#entries.delete(name)
     else this.#entries.set(name, { record, holds })
   }
 
-  #hold(release: Release | undefined): (() => void) | undefined {
-    if (release === undefined) return undefined
+  #hold(release: Release): (() => void) | undefined {
     try {
       return this.#store.hold(release.version)
     } catch {

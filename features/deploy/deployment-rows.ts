@@ -15,7 +15,7 @@ export interface DeploymentRow {
   readonly state: Exclude<DeploymentStatus['state'], 'undeployed'> | 'away' | 'missing'
   /** Whether the host has missed the latest deploy, rollback or undeploy. False while it is away. */
   readonly behind: boolean
-  /** The full id. This and the next five are null or empty if the host has not told them. */
+  /** The full id. This and the fields down to `variables` are null or empty if the host has not told them. */
   readonly version: string | null
   readonly previous: string | null
   readonly groups: readonly string[]
@@ -23,7 +23,13 @@ export interface DeploymentRow {
   readonly by: string | null
   /** Milliseconds since the epoch. */
   readonly at: number | null
-  /** The actor's peer id, while it runs. */
+  readonly port: number | null
+  /** The names of its variables. */
+  readonly variables: readonly string[]
+  /** How many processes it should have on the host, and how many of them serve. */
+  readonly instances: number
+  readonly ready: number
+  /** The peer id of a deployed file's first running actor. */
   readonly actor: string | null
   readonly restarts: number
   /** The last error, also if it runs again. It may have several lines. */
@@ -53,9 +59,9 @@ export function deploymentRows(answers: readonly HostDeployments[]): DeploymentR
 
 const STORE_FAULT_WORDS = { unusable: 'no store', mismatch: 'split store' } as const
 
-/** A row's state in a few words, such as `running` or `running, behind`. */
-export function showState({ state, behind, storeFault }: DeploymentRow): string {
-  const words: string[] = [state]
+/** A row's state in a few words, such as `running`, `restarting 1/2` or `running, behind`. */
+export function showState({ state, behind, storeFault, instances, ready }: DeploymentRow): string {
+  const words: string[] = [instances > 1 ? `${state} ${ready}/${instances}` : state]
   if (storeFault !== null) words.push(STORE_FAULT_WORDS[storeFault])
   if (behind) words.push('behind')
   return words.join(', ')
@@ -131,9 +137,10 @@ function rowsOf({ name, hosts, latest, records }: Deployment, answers: readonly 
   const present = records.flatMap(({ host, status }): DeploymentRow[] => {
     const { state, actor = null, restarts, problem = null, current } = status
     if (state === 'undeployed') return []
+    const { ready = state === 'running' ? 1 : 0 } = status
     const isWanted = hosts.some(({ id }) => id === host.id)
     const behind = current !== undefined && !(isWanted && isSameRelease(current, latest))
-    return [{ name, host, state, behind, ...releaseFields(status), actor, restarts, problem, storeFault: null }]
+    return [{ name, host, state, behind, ...releaseFields(status), ready, actor, restarts, problem, storeFault: null }]
   })
   const absent = hosts
     .filter(({ id }) => !present.some(({ host }) => host.id === id))
@@ -146,6 +153,7 @@ function rowsOf({ name, hosts, latest, records }: Deployment, answers: readonly 
         state,
         behind,
         ...releaseFields({}),
+        ready: 0,
         actor: null,
         restarts: 0,
         problem: null,
@@ -158,7 +166,12 @@ function rowsOf({ name, hosts, latest, records }: Deployment, answers: readonly 
 function releaseFields({
   current,
   previous,
-}: Partial<DeploymentRecord>): Pick<DeploymentRow, 'version' | 'previous' | 'groups' | 'main' | 'by' | 'at'> {
+}: Partial<DeploymentRecord>): Pick<
+  DeploymentRow,
+  'version' | 'previous' | 'groups' | 'main' | 'by' | 'at' | 'port' | 'variables' | 'instances'
+> {
   const { version = null, groups = [], main = null, by = null, at = null } = current ?? {}
-  return { version, previous: previous?.version ?? null, groups, main, by, at }
+  const { port = null, variables, instances = 1 } = current?.settings ?? {}
+  const names = variables?.names ?? []
+  return { version, previous: previous?.version ?? null, groups, main, by, at, port, variables: names, instances }
 }

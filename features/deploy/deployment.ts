@@ -1,9 +1,47 @@
 // What a host stores about a deployment, and what it tells others.
 
+/** Default `--start-timeout`. @limit Option */
+export const DEPLOYED_START_MS = 60_000
+/** A deployed instance that cannot say when it is ready must live this long before it takes over. @limit Shipping */
+// A port in use or a missing variable shows within this time, but not during the import.
+export const SETTLE_MS = 1_000
+
 /** A root with `allowCode`. */
 export interface HostRef {
   readonly name: string
   readonly id: string
+}
+
+/** Environment variables. Their values are secret, so they are kept apart from a release. */
+export type Variables = readonly (readonly [name: string, value: string])[]
+
+/** The flags of `deploy` that release 0.3.0 lacks. */
+export interface Settings {
+  readonly command?: string | undefined
+  readonly port?: number | undefined
+  readonly health?: string | undefined
+  readonly instances?: number | undefined
+  readonly memoryMb?: number | undefined
+  readonly startMs?: number | undefined
+  /** Paths below the project's root. */
+  readonly persist?: readonly string[] | undefined
+  /** Relative to the project's root. Later deploys do not send these files either. */
+  readonly envFiles?: readonly string[] | undefined
+  /** The id is random, and changes with any value. */
+  readonly variables?: { readonly id: string; readonly names: readonly string[] } | undefined
+}
+
+/** A folder's start script, in parts for the shell. */
+export interface Start {
+  /** As the user wrote it. */
+  readonly script: string
+  /** Runs once on a host, before the instances. */
+  readonly before?: string | undefined
+  /** Sets each instance's variables and working directory. */
+  readonly setup?: string | undefined
+  readonly run: string
+  /** Whether `run` is one command, which can replace the shell and so share its port. */
+  readonly isSimple: boolean
 }
 
 /** A version of the code, with the settings that it runs with. */
@@ -16,8 +54,14 @@ export interface Release {
   readonly origin?: number | undefined
   /** The id of the version in the host's store. */
   readonly version: string
-  /** The module's path below the version's tree. */
+  /** The path of the module, or of a folder's package.json, below the version's tree. */
   readonly entry: string
+  /** The project's root below that tree, unless it is the tree itself. */
+  readonly root?: string | undefined
+  /** Set for a folder. */
+  readonly start?: Start | undefined
+  /** What a folder has not sent, to explain errors. */
+  readonly leftOut?: readonly { readonly path: string; readonly why: string }[] | undefined
   /** The module's package name and its path in that package, which all checkouts share. */
   readonly source?: string | undefined
   /** The project folder that it came from, as a file URL that ends in a slash. */
@@ -29,6 +73,7 @@ export interface Release {
   readonly main?: string | undefined
   readonly drainMs: number
   readonly stopFirst: boolean
+  readonly settings?: Settings | undefined
   /** Who deployed it. */
   readonly by: string
   /** Milliseconds since the epoch, on the host's clock. Only for display. */
@@ -46,6 +91,15 @@ export interface Change {
 
 export interface DeployOrder extends Change {
   readonly release: Omit<Release, 'by' | 'at'>
+  /** The values for the release, unless the host has recorded them. */
+  readonly variables?: Variables | undefined
+}
+
+export interface DeployOutcome {
+  /** False if the host ran that release already. */
+  readonly hasStarted: boolean
+  /** What the user should know, such as files that stay behind. */
+  readonly notes: readonly string[]
 }
 
 export interface UndeployOrder extends Change {
@@ -60,13 +114,21 @@ export interface DeploymentRecord extends Change {
   readonly previous?: Release | undefined
 }
 
+/** A record as it is on the disk. */
+export interface StoredRecord extends DeploymentRecord {
+  /** The values of its releases' variables. No list includes them. */
+  readonly secrets?: readonly { readonly id: string; readonly variables: Variables }[] | undefined
+}
+
 /** `unreadable`: the record is corrupt or from a newer release, so only the name is known. */
 export const HOST_STATES = ['running', 'starting', 'restarting', 'undeployed', 'unreadable'] as const
 
 /** A deployment as its host reports it. */
 export interface DeploymentStatus extends DeploymentRecord {
   readonly state: (typeof HOST_STATES)[number]
-  /** The actor's peer id, while it runs. */
+  /** The instances that serve. Release 0.3.0 leaves it out. */
+  readonly ready?: number | undefined
+  /** The peer id of a deployed file's first running actor. */
   readonly actor?: string | undefined
   /** Since this release was last started by a deploy or by the root. */
   readonly restarts: number
@@ -82,7 +144,35 @@ export function previousAfter(before: DeploymentRecord | undefined, next: Releas
 
 /** Whether two releases run the same code in the same way. */
 export function runsAlike(a: Release, b: Release): boolean {
-  const key = ({ version, entry, groups, main, drainMs }: Release): string =>
-    JSON.stringify([version, entry, groups.toSorted(), main, drainMs])
+  const key = ({ version, entry, start, groups, main, drainMs, settings = {} }: Release): string => {
+    const { port, health, instances, memoryMb, startMs, persist, variables } = settings
+    const code = [version, entry, main, start?.before, start?.setup, start?.run]
+    return JSON.stringify([
+      code,
+      groups.toSorted(),
+      drainMs,
+      port,
+      health,
+      instances,
+      memoryMb,
+      startMs,
+      persist,
+      variables?.id,
+    ])
+  }
   return key(a) === key(b)
+}
+
+export function hasSettings(settings: Settings = {}): boolean {
+  return Object.values(settings).some((value) => value !== undefined)
+}
+
+/** Whether release 0.3.0 of greenroom can run it. */
+export function isPlain({ start, settings }: Pick<Release, 'start' | 'settings'>): boolean {
+  return start === undefined && !hasSettings(settings)
+}
+
+/** The releases that a record has. */
+export function releasesOf(record: DeploymentRecord | undefined): Release[] {
+  return [record?.current, record?.previous].filter((release) => release !== undefined)
 }

@@ -13,10 +13,11 @@ import {
 } from '../../node/files/private-files.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import * as shape from '../../node/input/shapes.ts'
-import type { DeploymentRecord } from './deployment.ts'
-import { RECORD } from './shapes.ts'
+import { isPlain, releasesOf, type StoredRecord } from './deployment.ts'
+import { STORED_RECORD } from './shapes.ts'
 
-const RECORD_FORMAT = 1
+/** A record has format 1 if release 0.3.0 can run it. That release would ignore settings, so it must refuse the others. */
+const RECORD_FORMAT = 2
 /** One record. A larger one counts as damaged. @limit Internal */
 const MAX_RECORD_BYTES = 4 * 2 ** 20
 const FORMAT = shape.object({ format: shape.count })
@@ -41,7 +42,7 @@ export class RecordFiles {
   }
 
   /** Returns undefined if there is no such file. @throws GreenroomError with the path and the cure */
-  async read(name: string): Promise<DeploymentRecord | undefined> {
+  async read(name: string): Promise<StoredRecord | undefined> {
     const path = this.#pathOf(name)
     const refuse = (why: string): Error => new GreenroomError('DEPLOYMENT_UNREADABLE', `${path} ${why}`)
     const damaged = (why: string): Error => refuse(`is damaged (${why}): restore it, or move it aside and deploy again`)
@@ -54,16 +55,23 @@ export class RecordFiles {
       throw damaged('it is not JSON')
     }
     const { format } = shape.read(FORMAT, stored, damaged)
-    if (format !== RECORD_FORMAT)
-      throw refuse(`has format ${format}, and this release reads ${RECORD_FORMAT}: upgrade greenroom, or move it aside`)
-    const record = shape.read(RECORD, stored, damaged)
+    if (format < 1 || format > RECORD_FORMAT)
+      throw refuse(
+        `has format ${format}, and this release reads 1 to ${RECORD_FORMAT}: upgrade greenroom, or move it aside`,
+      )
+    const record = shape.read(STORED_RECORD, stored, damaged)
     if (record.name !== name) throw damaged('it names another deployment')
+    const stores = (id: string | undefined): boolean =>
+      id === undefined || record.secrets?.some((one) => one.id === id) === true
+    if (!releasesOf(record).every(({ settings }) => stores(settings?.variables?.id)))
+      throw damaged('it lacks variables')
     return record
   }
 
-  async write(record: DeploymentRecord): Promise<void> {
+  async write(record: StoredRecord): Promise<void> {
     await openPrivateDirectory(this.#folder)
-    const text = JSON.stringify({ format: RECORD_FORMAT, ...record }, null, 2)
+    const format = releasesOf(record).every(isPlain) ? 1 : RECORD_FORMAT
+    const text = JSON.stringify({ format, ...record }, null, 2)
     await replacePrivateFile(this.#pathOf(record.name), `${text}\n`)
   }
 

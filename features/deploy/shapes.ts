@@ -5,7 +5,14 @@ import { showGiven } from '../../node/input/read-options.ts'
 import * as shape from '../../node/input/shapes.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { projectShape, versionShape } from '../code/shipped-shapes.ts'
-import { type DeploymentStatus, type DeployOrder, HOST_STATES, type UndeployOrder } from './deployment.ts'
+import {
+  type DeploymentStatus,
+  type DeployOrder,
+  type DeployOutcome,
+  HOST_STATES,
+  type UndeployOrder,
+  type Variables,
+} from './deployment.ts'
 
 /** Deployments on one host, and hosts of one deployment. More are refused. @limit Shipping, with MAX_DEPLOYMENT_HOSTS */
 export const MAX_DEPLOYMENTS = 256
@@ -15,7 +22,44 @@ const MAX_DEPLOYMENT_HOSTS = 1_024
 // Its file name can be three times as long.
 const MAX_DEPLOYMENT_NAME_BYTES = 64
 
+/** Highest `--instances`. @limit Shipping */
+export const MAX_INSTANCES = 256
+/** Paths of one deployment's `--persist`. More are refused. @limit Shipping */
+export const MAX_PERSISTED = 64
+/** The paths that stayed behind which a release lists. Errors about others are not explained. @limit Internal */
+export const MAX_LEFT_OUT = 200
+/** One variable of a deployment, and all of them as JSON. More is refused. @limit Shipping, with MAX_VARIABLES_BYTES */
+// Linux starts no process with a longer one.
+const MAX_VARIABLE_BYTES = 127 * 1_024
+const MAX_VARIABLES_BYTES = 256 * 1_024
+
+export const VARIABLE_NAME = /^[A-Za-z_][\w.-]{0,255}$/
+
 const word = shape.text(1, 512)
+const anyPath = shape.text(0, 8_192)
+const innerPath = shape.matching<string>('a path inside the version', isInnerPath)
+const script = shape.text(1, 65_536)
+/** It is checked as a whole, so that no error quotes a value. */
+const variables = shape.matching<Variables>('a list of variables', isVariables)
+const notes = shape.list(shape.string)
+const settings = shape.object({
+  command: shape.optional(script),
+  port: shape.optional(shape.integer(1, 65_535)),
+  health: shape.optional(shape.pattern("a URL's path", /^\/[!-~]{0,8192}$/)),
+  instances: shape.optional(shape.integer(1, MAX_INSTANCES)),
+  memoryMb: shape.optional(shape.integer(1)),
+  startMs: shape.optional(shape.between(1, MAX_TIMEOUT_MS)),
+  persist: shape.optional(shape.list(innerPath, MAX_PERSISTED)),
+  envFiles: shape.optional(shape.list(anyPath, MAX_PERSISTED)),
+  variables: shape.optional(shape.object({ id: word, names: shape.list(word, MAX_VARIABLES_BYTES) })),
+})
+const start = shape.object({
+  script,
+  before: shape.optional(script),
+  setup: shape.optional(script),
+  run: script,
+  isSimple: shape.boolean,
+})
 const change = {
   name: shape.matching<string>('a name', isDeploymentName),
   serial: shape.count,
@@ -26,7 +70,10 @@ const ordered = shape.object({
   serial: shape.count,
   origin: shape.optional(shape.count),
   version: versionShape,
-  entry: shape.matching<string>('a path inside the version', isInnerPath),
+  entry: innerPath,
+  root: shape.optional(innerPath),
+  start: shape.optional(start),
+  leftOut: shape.optional(shape.list(shape.object({ path: anyPath, why: word }), MAX_LEFT_OUT)),
   source: shape.optional(shape.text(1, 8_192)),
   project: projectShape,
   sentWith: shape.optional(word),
@@ -34,11 +81,17 @@ const ordered = shape.object({
   main: shape.optional(word),
   drainMs: shape.integer(0, MAX_TIMEOUT_MS),
   stopFirst: shape.boolean,
+  settings: shape.optional(settings),
 })
 const release = shape.object({ ...ordered.fields, by: shape.text(0, 512), at: shape.count })
 
-export const RECORD = shape.object({ ...change, current: shape.optional(release), previous: shape.optional(release) })
-const DEPLOY_ORDER = shape.object({ ...change, release: ordered })
+const RECORD = shape.object({ ...change, current: shape.optional(release), previous: shape.optional(release) })
+export const STORED_RECORD = shape.object({
+  ...RECORD.fields,
+  secrets: shape.optional(shape.list(shape.object({ id: word, variables }))),
+})
+const DEPLOY_ORDER = shape.object({ ...change, release: ordered, variables: shape.optional(variables) })
+const OUTCOME = shape.object({ hasStarted: shape.boolean, notes })
 const UNDEPLOY_ORDER = shape.object({ ...change, action: shape.oneOf('remove', 'remember', 'update') })
 const STATUSES = shape.list(
   shape.object({
@@ -46,6 +99,7 @@ const STATUSES = shape.list(
     // An unreadable record has its file's name.
     name: word,
     state: shape.oneOf(...HOST_STATES),
+    ready: shape.optional(shape.count),
     actor: shape.optional(word),
     restarts: shape.count,
     problem: shape.optional(shape.string),
@@ -55,6 +109,32 @@ const STATUSES = shape.list(
 /** Checks a host's answer to `deployments`. @throws ProtocolError */
 export function readDeployments(answer: unknown): DeploymentStatus[] {
   return shape.read(STATUSES, answer, (why) => new ProtocolError(`its list of deployments is malformed: ${why}`))
+}
+
+/** @throws ProtocolError */
+export function readOutcome(answer: unknown): DeployOutcome {
+  return shape.read(OUTCOME, answer, malformedAnswer)
+}
+
+/** Checks a host's answer to `undeploy`. Release 0.3.0 gives none. @throws ProtocolError */
+export function readNotes(answer: unknown): string[] {
+  return shape.read(notes, answer ?? [], malformedAnswer)
+}
+
+/** @throws ProtocolError */
+export function readVariables(answer: unknown): Variables {
+  return shape.read(variables, answer, malformedAnswer)
+}
+
+/** Why no process can be started with these variables, if so. */
+export function whyNotVariables(all: Variables): string | undefined {
+  const cure = 'put such data into a file'
+  for (const [name, value] of all) {
+    if (value.includes('\0')) return `${name} has a zero byte: ${cure}`
+    if (Buffer.byteLength(value) > MAX_VARIABLE_BYTES) return `${name} has over ${MAX_VARIABLE_BYTES} bytes: ${cure}`
+  }
+  if (Buffer.byteLength(JSON.stringify(all)) <= MAX_VARIABLES_BYTES) return undefined
+  return `the variables have over ${MAX_VARIABLES_BYTES} bytes together: ${cure}`
 }
 
 /** @throws InvalidArgument */
@@ -76,6 +156,15 @@ export function readDeploymentName(given: string): string {
   )
 }
 
+function isVariables(value: unknown): boolean {
+  const pair = shape.exactTuple({ name: shape.pattern('a name', VARIABLE_NAME), value: shape.string })
+  return shape.fits(shape.list(pair, MAX_VARIABLES_BYTES), value) && whyNotVariables(value as Variables) === undefined
+}
+
+function malformedAnswer(why: string): ProtocolError {
+  return new ProtocolError(`its answer is malformed: ${why}`)
+}
+
 function malformedOrder(why: string): InvalidArgument {
   return new InvalidArgument(`the order is malformed: ${why}`)
 }
@@ -86,7 +175,7 @@ function isDeploymentName(name: unknown): boolean {
   )
 }
 
-function isInnerPath(path: unknown): boolean {
+export function isInnerPath(path: unknown): boolean {
   if (typeof path !== 'string' || path.length > 4_096 || /[\\:\0]/.test(path)) return false
   return path.split('/').every((part) => part !== '' && part !== '.' && part !== '..')
 }

@@ -31,13 +31,14 @@ export function checkStdio(stdio: ActorStdio, method: StartMethod): void {
 /** Gets a copy of the lines that an actor writes to stdout (1) or stderr (2). */
 export type OutputListener = (fd: 1 | 2, lines: readonly string[]) => void
 
-/** Forwards an actor's output line by line, with backpressure. Resolves when all of it is written. */
+/** Forwards an actor's output line by line, with backpressure. Resolves when all of it is written. @param filter edits each line first */
 export async function passOutput(
   name: string,
   stdio: 'prefix' | 'log',
   stdout: Readable,
   stderr: Readable,
   onOutput?: OutputListener,
+  filter?: (line: string) => string,
 ): Promise<void> {
   const log = areaLog('output')
   const prefix = `[${visible(name)}]`
@@ -51,7 +52,8 @@ export async function passOutput(
       : [to(process.stdout), to(process.stderr)]
   const copying =
     (fd: 1 | 2, next: Pass): Pass =>
-    async (lines) => {
+    async (written) => {
+      const lines = filter === undefined ? written : written.map(filter)
       onOutput?.(fd, lines)
       await next(lines)
     }

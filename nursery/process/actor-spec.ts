@@ -1,3 +1,4 @@
+import type { ChildProcess, SpawnOptions } from 'node:child_process'
 import type { Metadata } from '../../discovery/records/metadata.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { LogLevel } from '../../node/actor/log.ts'
@@ -25,6 +26,8 @@ export interface ActorSpec {
   readonly stdio: ActorStdio
   /** Applies only to a local process whose `stdio` is not `inherit`. */
   readonly onOutput?: OutputListener | undefined
+  /** Applies only to a new local process. */
+  readonly launcher?: Launcher | undefined
   readonly limits: ActorLimits
   /** The hosting roots that it may run on, or `undefined` for a child of this process. */
   readonly on: HostSelection | undefined
@@ -32,6 +35,14 @@ export interface ActorSpec {
   readonly spread?: { readonly group: string; readonly tag: string | undefined } | undefined
   /** Features' settings that replace the inherited ones. */
   readonly settings?: object | undefined
+}
+
+/** Lets an owner start an actor's process in its own way. */
+export interface Launcher {
+  /** Stands for that of `node:child_process`. */
+  readonly spawn: (command: string, args: readonly string[], options: SpawnOptions) => ChildProcess
+  /** Edits each line of output before anything shows or keeps it. */
+  readonly filterOutput: (line: string) => string
 }
 
 /** Which hosting roots an actor may be placed on. */

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { setPriority } from 'node:os'
 import type { Readable } from 'node:stream'
 import { type ActorStdio, OUTPUT_REST_MS, type OutputListener, passOutput } from './actor-output.ts'
+import type { Launcher } from './actor-spec.ts'
 import type { ChildMessage, ParentMessage } from './boot-message.ts'
 import { type Carrier, type CarrierEvents, failedCarrier } from './carrier.ts'
 import { childEntry, childEnv } from './child-entry.ts'
@@ -19,6 +20,7 @@ export interface CarrierOptions {
   /** A mode, or a function that reads the output itself. */
   readonly stdio: ActorStdio | OutputReader
   readonly onOutput?: OutputListener | undefined
+  readonly launcher?: Launcher | undefined
   readonly limits: ActorLimits
 }
 
@@ -26,14 +28,14 @@ type OutputReader = (stdout: Readable, stderr: Readable) => void
 
 /** Starts the process of an actor; it waits for its first message. */
 export function startProcess(options: CarrierOptions, events: CarrierEvents): Carrier {
-  const { name, stdio, limits } = options
+  const { name, stdio, limits, launcher } = options
   const out = stdio === 'inherit' ? 'inherit' : 'pipe'
   let child: ChildProcess
   let cwd: string | undefined
   try {
     checkSpareFiles()
     cwd = spawnDirectory(relativeStartupFiles())
-    child = spawn(process.execPath, [...nodeOptions(name, limits), childEntry()], {
+    child = (launcher?.spawn ?? spawn)(process.execPath, [...nodeOptions(name, limits), childEntry()], {
       stdio: ['ignore', out, out, 'ipc', ...guardSocketsForChild()],
       serialization: 'advanced',
       env: { ...environment(), ...childEnv() },
@@ -47,7 +49,8 @@ export function startProcess(options: CarrierOptions, events: CarrierEvents): Ca
     return failedCarrier('process', new Promise((resolve) => child.on('error', resolve)), events)
   let passed: Promise<void> | undefined
   if (typeof stdio === 'function') stdio(child.stdout!, child.stderr!)
-  else if (stdio !== 'inherit') passed = passOutput(name, stdio, child.stdout!, child.stderr!, options.onOutput)
+  else if (stdio !== 'inherit')
+    passed = passOutput(name, stdio, child.stdout!, child.stderr!, options.onOutput, launcher?.filterOutput)
   const carrier = carrierOf(child, limits, events, passed)
   const directory = workingDirectory()
   if (cwd !== undefined && cwd !== directory) carrier.send({ type: 'environment', directory, variables: {} })
@@ -108,7 +111,7 @@ function carrierOf(
 }
 
 /** Closes an exited child's pipe once it is idle, because a subprocess may hold it open. */
-function closeWhenIdle(pipe: Socket): void {
+export function closeWhenIdle(pipe: Socket): void {
   pipe.setTimeout(OUTPUT_REST_MS, () => {
     if (pipe.readableLength === 0) pipe.destroy()
     // Buffered output is waiting for this process's reader.

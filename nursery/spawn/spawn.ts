@@ -81,7 +81,7 @@ function spawnLocal(runtime: ActorRuntime, { spec, recorder, settings, trace, on
       `'${name}' cannot be a process, because its parent is a thread: use startMethod 'thread', or start ${self.name} as a process`,
     )
   const process = new ActorProcess(
-    (events) => carriers.start(startMethod, { name, stdio, onOutput, limits }, events),
+    (events) => carriers.start(startMethod, { name, stdio, onOutput, launcher: spec.launcher, limits }, events),
     makeBootMessage(
       runtime,
       {

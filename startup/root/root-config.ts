@@ -4,6 +4,7 @@ import type { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { setLogLevel } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
+import { deployedDefaults } from '../../features/deploy/deployed-defaults.ts'
 import { guestInvitationOf, type JoinTarget, readJoinTarget } from '../../features/joining/find-seeds.ts'
 import type { TreeSettings } from '../../nursery/process/boot-message.ts'
 import { WARM_ACTORS } from '../../nursery/process/warm-pool.ts'
@@ -40,10 +41,11 @@ const MEMBER_OPTIONS = ['listen', 'announce', 'relay', 'identity', 'arbiter'] as
  *
  * `logLevel` and `preload` take effect first, because a preloaded module may set environment variables.
  *
- * @param options each already checked by {@link MESH_OPTIONS}
+ * @param given each already checked by {@link MESH_OPTIONS}
  * @throws InvalidArgument when options conflict
  */
-export async function loadRootConfig(options: MeshOptions, isResident = false): Promise<RootConfig> {
+export async function loadRootConfig(given: MeshOptions, isResident = false): Promise<RootConfig> {
+  const options = withDeployedDefaults(given)
   const {
     name = 'root',
     modules = [],
@@ -102,6 +104,14 @@ export async function loadRootConfig(options: MeshOptions, isResident = false): 
     keepsIdentity: identity === 'kept',
     voteFile: mesh !== undefined && mayVote(quorum, name) ? { mesh, name, stateDir: arbiter.stateDir } : undefined,
   }
+}
+
+/** In a deployed folder, the host supplies the options that the program leaves out, and adds those of `--group`. */
+function withDeployedDefaults(options: MeshOptions): MeshOptions {
+  const defaults = deployedDefaults(options.mesh)
+  if (defaults === undefined) return options
+  const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
+  return { ...defaults, ...given, groups: [...new Set([...defaults.groups, ...(options.groups ?? [])])] }
 }
 
 function configure(feature: Feature, options: MeshOptions, root: RootFacts): object {

@@ -1,5 +1,5 @@
 import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/declare/declaration.ts'
-import { readWords } from '../../../cli/input/read-option.ts'
+import { readCount, readPort, readWords } from '../../../cli/input/read-option.ts'
 import { readDuration } from '../../../cli/input/read-time.ts'
 
 /** The subcommands that manage deployments. */
@@ -15,23 +15,47 @@ function declare(declaration: Declaration) {
   const on = 'names of hosts, or conditions such as tag=eu; default the hosts that have the deployment'
   return {
     deploy: declaration
-      .ofMesh('deploy', 'runs a module as a supervised actor on hosts with --allow-code, or replaces it host by host', [
+      .ofMesh('deploy', 'runs a project or a module on hosts with --allow-code, or replaces it host by host', [
+        'greenroom deploy . --on alpha beta --port 3000 --health /healthz',
+        'greenroom deploy . --instances 2 --env-file prod.env --persist uploads',
         'greenroom deploy shop.ts --on alpha beta --group shops',
-        'greenroom deploy web.ts --on tag=edge --main serve --stop-first',
-        'greenroom deploy shop.ts',
+        'greenroom deploy web.ts --on tag=edge --main serve --port 8080',
         'greenroom deploy shop --rollback',
       ])
-      .argument('[module]', "a file that calls expose(); with --rollback, the deployment's name")
+      .argument('[source]', "a project's folder, or a file that calls expose(); with --rollback, the deployment's name")
       .option('--on <hosts...>', on)
-      .option('--name <name>', "the name of the deployment and its actors; default the file's, without extension")
+      .option('--name <name>', "the name of the deployment and its actors; default the package's or the file's")
+      .option('--dry-run', 'lists what would be sent and what stays behind, and needs no mesh')
+      .option('--command <script>', "runs in place of a folder's start script; default as before")
+      .option('--no-command', 'runs the start script again')
+      .option('--port <port>', 'sets PORT, and keeps that port open through rollouts; default as before', readPort)
+      .option('--no-port', 'has no port any longer')
+      .option('--health <path>', 'must answer 2xx before an instance gets requests; default as before')
+      .option('--no-health', 'checks no path any longer')
+      .option('--instances <count>', 'processes on each host; default as before, or 1', readCount)
+      .option('--env-file <file>', 'replaces all its variables by those of a .env file', collect)
+      .option('--env <NAME=value>', 'sets one variable; NAME alone takes the value from this shell', collect)
+      .option('--no-env', 'removes all its variables')
+      .option(
+        '--persist <paths>',
+        'folders of the project that outlast a version; default as before',
+        (text, before?: string[]) => readWords(text, before || []),
+      )
+      .option('--no-persist', 'keeps no folder any longer')
+      .option('--memory <size>', 'restarts an instance that uses more, such as 512M; default as before, or no limit')
+      .option('--no-memory', 'has no memory limit any longer')
+      .option('--start-timeout <time>', 'how long it may take to be ready; default as before, or 60s', readDuration)
       .option('--group <groups>', 'groups that the actors join; default as before', readWords)
       .option('--no-group', 'joins no group any longer')
       .option('--main <function>', "an exposed function that runs as the actor's task; default as before")
       .option('--no-main', 'runs no task any longer')
-      .option('--drain <time>', 'how long its calls may take when it stops; default as before, or 30s', readDuration)
-      .option('--stop-first', 'stops the old version before the new one starts, as for a fixed port; default as before')
+      .option('--drain <time>', 'time for requests and calls when it stops; default as before, or 30s', readDuration)
+      .option(
+        '--stop-first',
+        'stops the old version before the new one starts, as for a locked file; default as before',
+      )
       .option('--no-stop-first', 'starts the new version first again')
-      .option('--rollback', 'returns to the previous version, with its groups, --main and --drain'),
+      .option('--rollback', 'returns to the previous version, with its settings and variables'),
     deployments: declaration.ofMesh('deployments', 'lists the deployments, with the version and state on each host', [
       'greenroom deployments',
     ]),
@@ -43,4 +67,9 @@ function declare(declaration: Declaration) {
       .argument('<name>', "the deployment's name")
       .option('--on <hosts...>', on),
   }
+}
+
+/** It never throws, because the parser's error would quote a secret. */
+function collect(text: string, before?: string[]): string[] {
+  return [...(before || []), text]
 }

@@ -59,7 +59,7 @@ class DeploymentReader {
     const rows = deploymentRows(this.#answers).map((row): DeploymentRow => {
       if (fresh.some(({ host }) => host.id === row.host.id)) return row
       const problem = silent.find(({ host }) => host.id === row.host.id)?.why ?? null
-      return { ...row, state: 'away', behind: false, actor: null, problem }
+      return { ...row, state: 'away', behind: false, ready: 0, actor: null, problem }
     })
     return hosts.length + rows.length === 0 ? undefined : { rows: withStoreFaults(rows, meshView.members()), silent }
   }

@@ -26,7 +26,8 @@ export async function deployments(options: DeployOptions['deployments']): Promis
     const rows = withStoreFaults(deploymentRows(answers), meshView.members())
     if (output.json) await output.document(rows)
     else if (rows.length > 0) await printRows(output, rows)
-    else if (silent.length === 0) output.note("nothing is deployed: 'greenroom deploy <module> --on <host>' deploys")
+    else if (silent.length === 0)
+      output.note("nothing is deployed: 'greenroom deploy <folder or file> --on <host>' deploys")
     if (rows.some(({ storeFault }) => storeFault !== null))
       output.note("'greenroom doctor' says what is wrong with the store")
     for (const { actor, silent: why } of silent) output.note(`${showName(actor)} has not answered: ${why}`)
@@ -34,11 +35,13 @@ export async function deployments(options: DeployOptions['deployments']): Promis
   })
 }
 
-/** Prints the table, and below it each actor's last error. */
+/** Prints the table, and below it each deployment's last error. */
 export async function printRows(output: Output, rows: readonly DeploymentRow[]): Promise<void> {
   await output.table(COLUMNS, rows)
   for (const { name, host, state, problem } of rows) {
     const label = state === 'running' ? ', last error' : ''
-    if (problem !== null) await output.line(`${visible(name)} on ${showName(host)}${label}: ${visible(problem)}`)
+    if (problem === null) continue
+    const lines = problem.split('\n').map(visible)
+    await output.line(`${visible(name)} on ${showName(host)}${label}: ${lines.join('\n  ')}`)
   }
 }

@@ -1,20 +1,19 @@
 // What the three commands share: asking the hosts, and finding deployments and hosts by what the user typed.
-import { basename, extname } from 'node:path'
-import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import { badOption, CommandError, EXIT } from '../../../cli/command-error.ts'
 import { holds, readWhere } from '../../../cli/input/where.ts'
 import { findOne, splitNames } from '../../../cli/mesh/find-one.ts'
 import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
 import type { MemberSnapshot, Portal } from '../../../index.ts'
-import { InvalidArgument, RemoteActorError } from '../../../node/errors/errors.ts'
+import { InvalidArgument, NotExposed, RemoteActorError } from '../../../node/errors/errors.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { MAX_TIMEOUT_MS } from '../../../node/scopes/timeouts.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { CODE_GROUP } from '../../code/code-host.ts'
 import { askAll, reasonOf, unanswered, type Unanswered } from '../../observer/ask-all.ts'
-import { DEPLOYMENTS } from '../builtins.ts'
-import type { HostRef } from '../deployment.ts'
+import { DEPLOYMENT_VARIABLES, DEPLOYMENTS } from '../builtins.ts'
+import { DEPLOYED_START_MS, type HostRef, type Release, type Variables } from '../deployment.ts'
 import {
   type Deployment,
   type DeploymentRow,
@@ -23,14 +22,15 @@ import {
   findHost,
   type HostDeployments,
 } from '../deployment-rows.ts'
-import { readDeployments } from '../shapes.ts'
+import { readDeployments, readVariables } from '../shapes.ts'
+import { findSource, nameOfModule } from './source.ts'
 
 /** How long a command waits for a host's list of deployments. @limit Shipping */
 const LIST_MS = 5_000
 /** The same after Ctrl-C, which leaves the command little time. */
 const LAST_LIST_MS = 400
-/** How long a command waits for one host's change, besides its drains. @limit Shipping */
-// It may wait for another change, and start both the new and the old version.
+/** How long a command waits for one host's change, besides its starts and drains. @limit Shipping */
+// It may wait for another change, and copy a large project.
 const CHANGE_MS = 600_000
 
 /** The roots that accept code, and what they have deployed. */
@@ -95,11 +95,61 @@ export function chooseHosts(on: readonly string[], { members }: Hosts, deploymen
   return distinctHosts([...named, ...matching])
 }
 
+/** The hosts of a rollout. @throws CommandError if there is none */
+export function targetsOf(deployment: Deployment, hosts: Hosts, on: readonly string[] | undefined): HostRef[] {
+  const targets = on === undefined ? hostsOf(deployment) : chooseHosts(on, hosts, deployment)
+  if (targets.length > 0) return targets
+  const choice = hosts.members.map(showName).join(', ') || "none; 'greenroom up --allow-code' starts one"
+  throw badOption(`no host that is up has ${deployment.name}, so give --on. Hosts that accept code: ${choice}`)
+}
+
+/** The values of a recorded release's variables. */
+export async function askVariables(meshView: MeshView, host: HostRef, name: string, id: string): Promise<Variables> {
+  const portal = meshView.portal(meshView.member(host.id)).with({ timeoutMs: LIST_MS })
+  try {
+    return readVariables(await ask(portal, DEPLOYMENT_VARIABLES, name, id))
+  } catch (error) {
+    throw failureOn(host, error)
+  }
+}
+
+/** Makes sure, before any host is changed, that all can run folders and apply settings. @throws CommandError */
+export async function requireUpgraded(meshView: MeshView, hosts: Hosts, targets: readonly HostRef[]): Promise<void> {
+  const asked = hosts.members.filter((member) => targets.some(({ id }) => id === member.id))
+  const answers = await askAll(asked, async (one) => await ask(meshView.portal(one), DEPLOYMENT_VARIABLES), LIST_MS)
+  // The rollout reports every other failure.
+  const old = unanswered(answers).filter(({ error }) => lacksBuiltin(error))
+  if (old.length === 0) return
+  const names = old.map(({ actor }) => showName(actor)).join(', ')
+  const cure = 'upgrade it there, or deploy a file with no settings but --group, --main, --drain and --stop-first'
+  throw new CommandError(
+    'DEPLOY_FAILED',
+    EXIT.failed,
+    `nothing was changed, because greenroom is too old on ${names}: ${cure}`,
+  )
+}
+
+/** Whether a call failed because the host's release is older than the built-in. */
+export function lacksBuiltin(error: unknown): boolean {
+  return error instanceof RemoteActorError && error.cause instanceof NotExposed
+}
+
 /** A portal for a change of a host, or undefined if it is away or silent. */
-export function portalTo(meshView: MeshView, hosts: Hosts, { id }: HostRef, drainMs: number): Portal | undefined {
+export function portalTo(meshView: MeshView, hosts: Hosts, { id }: HostRef): Portal | undefined {
   if (!hosts.answers.some(({ host }) => host.id === id)) return undefined
-  // A drain covers the actor and then its children.
-  return meshView.portal(meshView.member(id)).with({ timeoutMs: Math.min(MAX_TIMEOUT_MS, CHANGE_MS + 2 * drainMs) })
+  return meshView.portal(meshView.member(id))
+}
+
+/** How long a host may take for a change that starts or stops these releases. */
+export function changeTimeout(...releases: (Pick<Release, 'drainMs' | 'settings'> | undefined)[]): {
+  timeoutMs: number
+} {
+  let ms = CHANGE_MS
+  for (const { drainMs, settings } of releases.filter((release) => release !== undefined)) {
+    // A drain has parts for requests, calls, children and clean-up. A start has a script or import, a set-up and a check.
+    ms += 4 * drainMs + 3 * (settings?.startMs ?? DEPLOYED_START_MS) * (settings?.instances ?? 1)
+  }
+  return { timeoutMs: Math.min(MAX_TIMEOUT_MS, ms) }
 }
 
 /** Why a host was not asked. */
@@ -129,18 +179,18 @@ export async function rowsNow(meshView: MeshView, name: string): Promise<Deploym
   return deploymentRows(hosts?.answers ?? []).filter((row) => row.name === name)
 }
 
-/** A module's default name as a deployment. */
-export function nameOfModule(path: string): string {
-  return basename(path, extname(path))
-}
-
-/** Finds a deployment by its name or module. Without either, it must be the only one. @throws CommandError */
+/** Finds a deployment by its name, file or folder. Without any, it must be the only one. @throws CommandError */
 export function findName(given: string | undefined, { answers }: Hosts): string {
   const names = [...new Set(deploymentRows(answers).map(({ name }) => name))]
   const wanted = given === undefined ? undefined : unquote(given).normalize()
-  const [found, other] =
-    wanted === undefined ? names : [[wanted, nameOfModule(wanted)].find((one) => names.includes(one))]
+  const [found, other] = wanted === undefined ? names : [meaningsOf(wanted).find((one) => names.includes(one))]
   if (found !== undefined && other === undefined) return found
   const what = wanted === undefined ? 'name a deployment' : `no host that is up has a deployment '${wanted}'`
   throw new CommandError('NO_SUCH_DEPLOYMENT', EXIT.noActor, `${what}: there are ${names.join(', ') || 'none'}`)
+}
+
+/** The names that a word may stand for, the likeliest first. */
+function* meaningsOf(word: string): Generator<string> {
+  yield word
+  yield (findSource(word)?.defaultName ?? nameOfModule(word)).normalize()
 }

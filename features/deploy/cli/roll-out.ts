@@ -4,11 +4,12 @@ import type { Portal } from '../../../index.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
-import { DEPLOY } from '../builtins.ts'
-import type { DeployOrder, HostRef } from '../deployment.ts'
+import { DEPLOY, DEPLOY_RELEASE } from '../builtins.ts'
+import { type DeployOrder, type DeployOutcome, type HostRef, isPlain, type Variables } from '../deployment.ts'
+import { readOutcome } from '../shapes.ts'
 import { type Deployment, distinctHosts } from '../deployment-rows.ts'
 import { printRows } from './deployments.ts'
-import { failureOn, type Hosts, portalTo, rowsNow, whyAbsent } from './hosts.ts'
+import { changeTimeout, failureOn, type Hosts, lacksBuiltin, portalTo, rowsNow, whyAbsent } from './hosts.ts'
 import { type Ordered, RolloutProgress } from './rollout-progress.ts'
 
 /** The plan of a deploy or a rollback. */
@@ -18,6 +19,8 @@ export interface Rollout {
   readonly hosts: Hosts
   /** All commands take the same order, so two at once meet on the first host that they share. */
   readonly targets: readonly HostRef[]
+  /** The values of the release's variables. In a rollback the hosts have them. */
+  readonly variables?: Variables
   /** Makes sure that a host has the code. Returns undefined if it cannot get it. */
   releaseFor(host: HostRef, portal: Portal): Promise<Ordered | undefined> | Ordered | undefined
 }
@@ -45,21 +48,30 @@ async function updateHost(
 ): Promise<void> {
   const { deployment, hosts } = rollout
   try {
-    const portal = portalTo(meshView, hosts, host, deployment.latest?.drainMs ?? 0)
+    const portal = portalTo(meshView, hosts, host)
     if (portal === undefined) return progress.skipped(host, whyAbsent(hosts, host))
     const release = await rollout.releaseFor(host, portal)
     if (release === undefined) return progress.skipped(host, 'has no version of it')
     progress.began(host, release)
-    const hasStarted = await ask(portal, DEPLOY, orderOf(rollout, release), operatorName())
-    await progress.finished(host, release, hasStarted)
+    const outcome = await sendOrder(portal.with(changeTimeout(deployment.latest, release)), orderOf(rollout, release))
+    await progress.finished(host, release, outcome)
   } catch (error) {
     throw failureOn(host, error)
   }
 }
 
-function orderOf({ deployment, targets }: Rollout, release: Ordered): DeployOrder {
+async function sendOrder(portal: Portal, order: DeployOrder): Promise<DeployOutcome> {
+  try {
+    return readOutcome(await ask(portal, DEPLOY_RELEASE, order, operatorName()))
+  } catch (error) {
+    if (!lacksBuiltin(error) || !isPlain(order.release)) throw error
+    return { hasStarted: await ask(portal, DEPLOY, order, operatorName()), notes: [] }
+  }
+}
+
+function orderOf({ deployment, targets, variables }: Rollout, release: Ordered): DeployOrder {
   const { name, serial, hosts } = deployment
-  return { name, serial: serial + 1, hosts: distinctHosts([...hosts, ...targets]), release }
+  return { name, serial: serial + 1, hosts: distinctHosts([...hosts, ...targets]), release, variables }
 }
 
 /** Asks the hosts what they run now, and prints it. */

@@ -2,7 +2,7 @@ import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
-import type { DeployOrder, HostRef } from '../deployment.ts'
+import type { DeployOrder, DeployOutcome, HostRef } from '../deployment.ts'
 import type { Hosts } from './hosts.ts'
 
 /** A release as the command sends it. The host adds who deployed it, and when. */
@@ -37,10 +37,10 @@ export class RolloutProgress {
     this.#versions.set(host.id, `${this.#versions.get(host.id)}, or ${version} if that was ready`)
   }
 
-  /** @param hasStarted false if the host ran that release already */
-  async finished(host: HostRef, release: Ordered, hasStarted: boolean): Promise<void> {
+  async finished(host: HostRef, release: Ordered, { hasStarted, notes }: DeployOutcome): Promise<void> {
     const version = showVersion(release)
     this.#versions.set(host.id, version)
+    for (const note of notes) this.#output.note(visible(`${host.name}: ${note}`))
     if (this.#output.json) return
     const runs = hasStarted ? 'now runs' : 'already runs'
     await this.#output.line(visible(`${host.name}: ${this.#name} ${runs} ${version}`))

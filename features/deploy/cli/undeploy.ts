@@ -6,8 +6,9 @@ import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { UNDEPLOY } from '../builtins.ts'
 import type { HostRef } from '../deployment.ts'
 import { deploymentOf } from '../deployment-rows.ts'
+import { readNotes } from '../shapes.ts'
 import type { DeployOptions } from './declare.ts'
-import { chooseHosts, failureOn, findName, hostsOf, portalTo, readHosts, whyAbsent } from './hosts.ts'
+import { changeTimeout, chooseHosts, failureOn, findName, hostsOf, portalTo, readHosts, whyAbsent } from './hosts.ts'
 
 /** Removes a deployment from some or all of its hosts, and tells the others. Returns the exit code. */
 export async function undeploy(given: string, options: DeployOptions['undeploy']): Promise<number> {
@@ -20,8 +21,7 @@ export async function undeploy(given: string, options: DeployOptions['undeploy']
     const isChosen = ({ id }: HostRef): boolean => chosen.some((host) => host.id === id)
     if (!all.some(isChosen))
       throw new CommandError('NO_SUCH_HOST', EXIT.noActor, `${name} is only on ${all.map(showName).join(', ')}`)
-    const drainMs = deployment.latest?.drainMs ?? 0
-    const away = all.filter((host) => portalTo(meshView, hosts, host, drainMs) === undefined)
+    const away = all.filter((host) => portalTo(meshView, hosts, host) === undefined)
     const change = { name, serial: deployment.serial + 1, hosts: deployment.hosts.filter((host) => !isChosen(host)) }
     // A host that is away must later find a record with a higher serial than its own.
     const removal = away.length > 0 || hosts.silent.length > 0 ? 'remember' : 'remove'
@@ -35,7 +35,9 @@ export async function undeploy(given: string, options: DeployOptions['undeploy']
       if (status.state === 'unreadable' && !isChosen(host)) continue
       const action = isChosen(host) || status.state === 'undeployed' ? removal : 'update'
       try {
-        await ask(portalTo(meshView, hosts, host, drainMs)!, UNDEPLOY, { ...change, action }, operatorName())
+        const portal = portalTo(meshView, hosts, host)!.with(changeTimeout(status.current))
+        const notes = readNotes(await ask(portal, UNDEPLOY, { ...change, action }, operatorName()))
+        for (const note of notes) output.note(visible(`${host.name}: ${note}`))
       } catch (error) {
         problems.push(failureOn(host, error).message)
         continue

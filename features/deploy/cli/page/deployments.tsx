@@ -42,7 +42,8 @@ function Deployments(): VNode {
       {shown.length === 0 && (
         <Empty icon="host" title={q ? 'Nothing matches' : 'No deployments'}>
           <p>
-            <code>greenroom deploy</code> runs a module on hosts that were started with <code>--allow-code</code>.
+            <code>greenroom deploy</code> runs a project or a module on hosts that were started with{' '}
+            <code>--allow-code</code>.
           </p>
         </Empty>
       )}

@@ -1,0 +1,25 @@
+// Runs in a deployed folder's own copy of greenroom, which may be of another release than its host.
+import type { ProfileName } from '../../discovery/records/profile.ts'
+import { readEnv } from '../../node/input/environment.ts'
+
+/** The variable that holds the {@link DeployedDefaults}, as JSON. */
+export const DEFAULTS_VARIABLE = 'GREENROOM_DEPLOYMENT'
+
+/** Options of `run` and `joinMesh`. */
+export interface DeployedDefaults {
+  readonly mesh: string
+  readonly name: string
+  readonly groups: readonly string[]
+  readonly version: string
+  readonly drainMs: number
+  readonly profile: ProfileName
+  readonly grants: 'open' | 'required'
+}
+
+/** What the host has chosen for a root in a deployed folder. Undefined elsewhere, and for a root in another mesh. */
+export function deployedDefaults(mesh: string | undefined = readEnv('GREENROOM_MESH')): DeployedDefaults | undefined {
+  const json = process.env[DEFAULTS_VARIABLE]
+  if (json === undefined) return undefined
+  const defaults = JSON.parse(json) as DeployedDefaults
+  return defaults.mesh === mesh ? defaults : undefined
+}

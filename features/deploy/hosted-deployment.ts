@@ -1,0 +1,171 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { describeError, GreenroomError } from '../../node/errors/errors.ts'
+import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
+import { shortVersion } from '../code/format/manifest.ts'
+import type { CodeStore } from '../code/store/code-store.ts'
+import { DEPLOYED_START_MS, type DeploymentRecord, type Release, releasesOf, type Variables } from './deployment.ts'
+import { outputFilter } from './process/output-filter.ts'
+import type { ReleaseContext } from './process/release-context.ts'
+import { SharedSockets } from './process/shared-sockets.ts'
+import { RunningRelease, whyNotShared } from './running-release.ts'
+
+type CopySpec = Parameters<CodeStore['copies']['folderOf']>[0]
+
+/** A release that is to take over. */
+interface Replacement {
+  readonly release: Release
+  readonly variables: Variables
+  /** Can cancel the change until the release is ready. */
+  readonly caller: CancelScope
+  /** Makes the change last. After an earlier failure, or one of this function, the old release runs. */
+  readonly commit: (next: RunningRelease) => Promise<void>
+}
+
+/** One deployment on this host: its running release, and the output and sockets that outlast a release. */
+export class HostedDeployment {
+  running: RunningRelease | undefined
+  /** While a command waits, this collects what it should tell the user. */
+  notes: Set<string> | undefined
+  readonly #runtime: ActorRuntime
+  readonly #store: CodeStore
+  readonly #name: string
+  readonly #output: KeptOutput
+  readonly #sockets = new SharedSockets()
+
+  constructor(runtime: ActorRuntime, store: CodeStore, name: string) {
+    this.#runtime = runtime
+    this.#store = store
+    this.#name = name
+    this.#output = new KeptOutput(runtime, name, runtime.self.id, 'always')
+  }
+
+  /** Starts a recorded release, and keeps trying. Resolves after the first attempt. */
+  async restore(release: Release, variables: Variables): Promise<void> {
+    if (this.#runtime.scope.cancelled || this.#runtime.drain.hasBegun) return
+    this.running = this.#newRelease(release, variables)
+    await this.running.startWithRetries()
+  }
+
+  /** Starts a release, commits it, and drains the one that ran before. */
+  async replace({ release, variables, caller, commit }: Replacement): Promise<void> {
+    const old = this.running
+    const why = `it is replaced by version ${shortVersion(release.version)}`
+    const stopsFirst = mustStopFirst(old, release)
+
+    await this.#prepareCode(release, old?.release)
+    caller.throwIfCancelled()
+    const next = this.#newRelease(release, variables)
+    try {
+      if (stopsFirst) await this.#stopRunning(why)
+      await untilCancelled(caller, next.startOnce())
+      await commit(next)
+    } catch (error) {
+      await next.retire('its deployment has failed')
+      if (stopsFirst) await this.#restart(old!)
+      throw old?.state === 'running' ? adviseStopFirst(error, release) : error
+    }
+
+    this.running = next
+    this.#noteDowntime(next, stopsFirst)
+    await old?.retire(why)
+    if (old !== undefined) await this.#noteLeftBehind(old.release, release)
+  }
+
+  async undeploy(why: string): Promise<void> {
+    await this.#stopRunning(why)
+    this.running = undefined
+  }
+
+  /** Frees the sockets and working copies that a change has left unused. */
+  async cleanUp(record: DeploymentRecord | undefined): Promise<void> {
+    this.#sockets.closeExcept(this.running?.context.usedSockets)
+    const kept = releasesOf(record).map((release) => this.#copyOf(release))
+    await this.#noteAll('its old files could not be removed', this.#store.copies.keepOnly(this.#name, kept))
+  }
+
+  close(): void {
+    this.#sockets.closeExcept()
+    this.#output.close()
+  }
+
+  /** Makes sure that a release's code is intact and on the disk, while the old release still serves. */
+  async #prepareCode(release: Release, replaced: Release | undefined): Promise<void> {
+    await this.#store.check(release.version)
+    await this.#store.flush(release.version)
+    await this.#store.copies.prepare(this.#copyOf(release), replaced && this.#copyOf(replaced))
+  }
+
+  /** Frees the ports too, because the next release may not be able to share them. */
+  async #stopRunning(why: string): Promise<void> {
+    this.#sockets.closeExcept()
+    await this.running?.retire(why)
+  }
+
+  async #restart({ release, context }: RunningRelease): Promise<void> {
+    this.#sockets.closeExcept()
+    await this.restore(release, context.variables)
+  }
+
+  #newRelease(release: Release, variables: Variables): RunningRelease {
+    const { folder, copies } = this.#store
+    const { version, project, sentWith, settings } = release
+    const copy = this.#copyOf(release)
+    const shipped = { version, store: folder, project, sentWith, copy: copies.folderOf(copy) }
+    const context: ReleaseContext = {
+      runtime: this.#runtime,
+      name: this.#name,
+      release,
+      variables,
+      shipped,
+      startMs: settings?.startMs ?? DEPLOYED_START_MS,
+      output: this.#output,
+      sockets: this.#sockets,
+      usedSockets: new Set(),
+      filter: outputFilter(release, variables, shipped),
+      note: (text) => this.#note(text),
+    }
+    return new RunningRelease(context, async () => await copies.prepare(copy))
+  }
+
+  #copyOf({ version, root = '', settings }: Release): CopySpec {
+    return { name: this.#name, version, root, persist: settings?.persist ?? [] }
+  }
+
+  #noteDowntime({ release, ownsPort }: RunningRelease, hasStoppedFirst: boolean): void {
+    if (release.stopFirst) return
+    if (ownsPort || release.start?.isSimple === false)
+      this.#note(`each rollout stops ${this.#name} first, and so loses requests; ${whyNotShared(release)}`)
+    else if (hasStoppedFirst) this.#note('the old version was stopped first, because it could not share its port')
+  }
+
+  async #noteLeftBehind(old: Release, next: Release): Promise<void> {
+    const listing = this.#store.copies.leftBehind(this.#copyOf(old), this.#copyOf(next))
+    await this.#noteAll('the files that its old version wrote could not be listed', listing)
+  }
+
+  /** The change stands, so an error here is only reported. */
+  async #noteAll(failure: string, work: Promise<readonly string[]>): Promise<void> {
+    const notes = await work.catch((error: unknown) => [`${this.#name}: ${failure}: ${describeError(error)}`])
+    for (const note of notes) this.#note(note)
+  }
+
+  #note(text: string): void {
+    areaLog('nursery').warn(text)
+    this.notes?.add(text)
+  }
+}
+
+function mustStopFirst(old: RunningRelease | undefined, next: Release): boolean {
+  if (old === undefined) return false
+  return next.stopFirst || old.ownsPort || [old.release, next].some(({ start }) => start?.isSimple === false)
+}
+
+/** For the error of a release that started beside the old one. */
+function adviseStopFirst(error: unknown, { start, settings }: Release): unknown {
+  if (!(error instanceof GreenroomError) || !error.message.includes('EADDRINUSE')) return error
+  const share = start === undefined && settings?.port === undefined ? '. With --port, later versions can share it' : ''
+  const advice = `the old version still runs: if it holds that address, add --stop-first${share}`
+  return new GreenroomError('DEPLOY_FAILED', `${error.message}\n${advice}`)
+}

@@ -1,0 +1,208 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { Cancelled, describeDeath } from '../../node/errors/errors.ts'
+import { LoopTimer } from '../../node/scopes/loop-timer.ts'
+import { type ChildRecorder, NurseryRecorder } from '../../nursery/events/report.ts'
+import { type ChildExit, type Supervised, Supervisor } from '../../nursery/supervision/supervisor.ts'
+import { describeFailure } from './explain-boot-failure.ts'
+import { FileRunner } from './process/file-runner.ts'
+import { FolderRunner, InstanceFailed } from './process/folder-runner.ts'
+import { PreloadLink } from './process/preload-link.ts'
+import { Readiness } from './process/readiness.ts'
+import type { ReleaseContext } from './process/release-context.ts'
+import type { Runner } from './process/runner.ts'
+
+/** The first and the longest delay before a deployed instance is restarted. @limit Shipping, with DEPLOYED_BACKOFF_MAX_MS */
+const DEPLOYED_BACKOFF_MS = 100
+const DEPLOYED_BACKOFF_MAX_MS = 30_000
+
+const RESTARTS = {
+  strategy: 'one-for-one',
+  maxRestarts: Infinity,
+  withinMs: DEPLOYED_BACKOFF_MAX_MS,
+  backoff: { firstMs: DEPLOYED_BACKOFF_MS, maxMs: DEPLOYED_BACKOFF_MAX_MS },
+} as const
+
+/** What an instance needs of its release. */
+interface Owner {
+  readonly context: ReleaseContext
+  /** Runs before every start. */
+  prepare(): Promise<void>
+  /** Why an instance last failed. It stays after a restart. */
+  problem: string | undefined
+}
+
+/** One process of a release, under a supervisor of its own. It ends with the root, and never fails it. */
+export class Instance implements Supervised {
+  readonly name: string
+  readonly restart = 'permanent'
+  readonly recorder: ChildRecorder
+  state: 'starting' | 'running' | 'restarting' = 'starting'
+  /** Whether it has `--port` to itself. Known once it has run. */
+  ownsPort = false
+  readonly #owner: Owner
+  readonly #context: ReleaseContext
+  readonly #nursery: NurseryRecorder
+  readonly #runner: Runner
+  readonly #supervisor: Supervisor
+  /** Set from the start of a process to its end. */
+  #link: PreloadLink | undefined
+  /** The latest start. */
+  #attempt: { readonly abort: AbortController; readonly done: Promise<unknown> } | undefined
+  #retriesFirstStart = false
+  #endedFor: Cancelled | undefined
+  #ended: Promise<unknown> | undefined
+
+  /** @param index from 0 */
+  constructor(owner: Owner, index: number) {
+    const { context } = owner
+    const { runtime, name, release, filter } = context
+    const isFile = release.start === undefined
+    this.name = name
+    this.#owner = owner
+    this.#context = context
+    this.#nursery = new NurseryRecorder(runtime.self.name, (fact) => runtime.events.emit(fact))
+    this.recorder = this.#nursery.open(isFile ? 'actor' : 'task', name)
+    this.#runner = new (isFile ? FileRunner : FolderRunner)(context, index, this.recorder)
+    this.#supervisor = new Supervisor({
+      actor: runtime.self.name,
+      settings: RESTARTS,
+      onFailure: (error) =>
+        areaLog('nursery').warn(`${name} failed while it stopped: ${filter(describeDeath(error, name))}`),
+    })
+  }
+
+  /** The peer id of its latest process, if that is an actor. */
+  get id(): string | undefined {
+    return this.#runner.id
+  }
+
+  /**
+   * Resolves after the first start, whose outcome `state` shows. Call it once.
+   *
+   * @param retries whether a failure of that start is retried like any later one
+   */
+  async run(retries: boolean): Promise<void> {
+    if (this.#endedFor !== undefined) return
+    const { runtime } = this.#context
+    this.#retriesFirstStart = retries
+    // The owner has the reason for a failure, as its `problem`.
+    const adding = this.#supervisor.add(this).catch(() => undefined)
+    const live = { scope: runtime.scope, recorder: this.#nursery, graceMs: this.#runner.graceMs }
+    this.#ended = runtime.track(live, async () => await (await adding)?.done)
+    await adding
+  }
+
+  /** Stops it without a drain. */
+  cancel(reason: Cancelled): void {
+    this.#endedFor ??= reason
+    void this.#supervisor.close(reason)
+  }
+
+  /** Stops accepting connections, and waits for the requests in flight. */
+  async finishRequests(): Promise<void> {
+    await this.#link?.finishRequests()
+  }
+
+  /** Lets it finish its requests and then its calls, which those may need. Then stops it, and waits for its exit. */
+  async retire(reason: Cancelled): Promise<void> {
+    this.#endedFor ??= reason
+    const wasRunning = this.state === 'running'
+    this.state = 'restarting'
+    if (this.#link?.isServing === true) await this.finishRequests()
+    if (wasRunning) await this.#runner.finishCalls()
+    this.cancel(reason)
+    await this.#ended
+  }
+
+  async start(onExit: (exit: ChildExit) => void): Promise<void> {
+    const exited = (exit: ChildExit): void => {
+      this.state = 'restarting'
+      this.#link = undefined
+      // A crash during the last drain needs no restart.
+      if (this.#endedFor !== undefined) return
+      if (exit.error !== undefined && exit.planned === undefined) this.#report(exit.error)
+      onExit(exit)
+    }
+    const abort = new AbortController()
+    const done = this.#startOrCleanUp(abort, exited)
+    this.#attempt = { abort, done }
+    const failure = await done
+    if (failure === undefined) return
+    if (this.#retriesFirstStart || this.state !== 'starting') return exited(failure)
+    const error = failure.error ?? new InstanceFailed('it was stopped before it was ready', '')
+    if (this.#endedFor === undefined) this.#report(error)
+    throw error
+  }
+
+  async stop(reason: Cancelled): Promise<void> {
+    this.#attempt?.abort.abort(reason)
+    try {
+      if (this.#link !== undefined) await this.#runner.stop(reason)
+    } finally {
+      await this.#attempt?.done
+    }
+  }
+
+  finished({ kind, error }: ChildExit): void {
+    if (kind !== 'abnormal' || error instanceof Cancelled) this.recorder.end('cancelled')
+    else this.recorder.end('failed', this.#context.filter(describeDeath(error, this.name)))
+  }
+
+  /** Returns how the process ended, unless it became ready. Only a later exit goes to `onExit`. */
+  async #startOrCleanUp(abort: AbortController, onExit: (exit: ChildExit) => void): Promise<ChildExit | undefined> {
+    let earlyExit: ChildExit | undefined
+    let isReady = false
+    try {
+      await this.#startProcess(abort, (exit) => {
+        if (isReady) return onExit(exit)
+        earlyExit = exit
+        abort.abort()
+      })
+      abort.signal.throwIfAborted()
+      isReady = true
+      this.state = 'running'
+      return undefined
+    } catch (thrown) {
+      const error: unknown = abort.signal.aborted ? abort.signal.reason : thrown
+      const reason = new Cancelled(this.#context.runtime.self.name, 'its start has failed')
+      // A stop repeats the process's own error, and the first one is reported.
+      await this.#runner.stop(reason).catch(() => {})
+      this.#link = undefined
+      return earlyExit ?? { kind: 'abnormal', error }
+    }
+  }
+
+  async #startProcess(abort: AbortController, onExit: (exit: ChildExit) => void): Promise<void> {
+    const link = new PreloadLink(this.#context)
+    const readiness = new Readiness(this.#context, link, abort.signal)
+    await this.#owner.prepare()
+    await readiness.checkPort()
+    if (this.#endedFor !== undefined) throw this.#endedFor
+    this.#link = link
+    await this.#runner.start(link, onExit)
+    await this.#untilReady(readiness, abort)
+    this.ownsPort = readiness.ownsPort
+  }
+
+  async #untilReady(readiness: Readiness, abort: AbortController): Promise<void> {
+    const { startMs } = this.#context
+    const timer = new LoopTimer(startMs, () => {
+      const why = `it was not ready within the ${startMs} ms of --start-timeout: ${readiness.lack}`
+      abort.abort(new InstanceFailed(why, this.#runner.lastOutput()))
+    })
+    try {
+      await readiness.wait(this.state !== 'starting')
+    } finally {
+      timer.stop()
+    }
+  }
+
+  /** Keeps a failure for `deploy`, `deployments` and `logs`. */
+  #report(error: unknown): void {
+    const { name, release, filter, output } = this.#context
+    const isOwn = error instanceof InstanceFailed
+    const reason = filter(isOwn ? error.message : describeFailure(error, name, release.project))
+    this.#owner.problem = isOwn ? reason + error.output : reason
+    output.writeError(reason)
+  }
+}

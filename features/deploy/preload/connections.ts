@@ -1,0 +1,77 @@
+import { subscribe } from 'node:diagnostics_channel'
+import type { ServerResponse } from 'node:http'
+import type { Http2Session } from 'node:http2'
+import type { Server, Socket } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
+
+/** In a drain, an HTTP connection without a request is closed after this much silence. @limit Shipping */
+// Closing races with the client's next request. This is the time for which Node's servers promise to keep a connection.
+const DRAIN_IDLE_MS = 5_000
+const CHECK_MS = 25
+
+/** The connections of one server. It does no work for a request until the drain begins. */
+export class Connections {
+  readonly #server: Server
+  readonly #sockets = new Set<Socket>()
+  readonly #sessions = new Set<Http2Session>()
+  /** The TCP connections of a TLS server, which include those that are in their handshake. */
+  readonly #encrypted = new Set<Socket>()
+  readonly #activity = new WeakMap<Socket, { readonly bytesRead: number; readonly at: number }>()
+
+  constructor(server: Server) {
+    this.#server = server
+    const isTls = 'setSecureContext' in server
+    server.on('connection', (socket) => track(isTls ? this.#encrypted : this.#sockets, socket))
+    server.on('secureConnection', (socket: Socket) => track(this.#sockets, socket))
+    server.on('session', (session: Http2Session) => track(this.#sessions, session))
+  }
+
+  /** Ends each connection after its next response. Returns the number that are still busy after `ms`. */
+  async drain(ms: number): Promise<number> {
+    const deadline = performance.now() + ms
+    subscribe('http.server.request.start', (message) => {
+      const { server, response } = message as { server: unknown; response: ServerResponse }
+      if (server === this.#server) response.shouldKeepAlive = false
+    })
+    while (this.#hasWork() && performance.now() < deadline) {
+      for (const session of this.#sessions) session.close()
+      for (const socket of this.#sockets) this.#windDown(socket)
+      await delay(CHECK_MS)
+    }
+    return [...this.#sockets].filter((socket) => stateOf(socket) === 'busy').length
+  }
+
+  /** A WebSocket has no end to wait for. The program can close it on SIGTERM. */
+  #hasWork(): boolean {
+    const hasHandshake = this.#encrypted.size > this.#sockets.size
+    return hasHandshake || [...this.#sockets].some((socket) => stateOf(socket) !== 'upgraded')
+  }
+
+  /** Node's `closeIdleConnections` would not wait for silence, and cuts a response that a slow client still reads. */
+  #windDown(socket: Socket): void {
+    const response = responseOf(socket)
+    if (response?.headersSent === false) response.shouldKeepAlive = false
+    const now = performance.now()
+    const last = this.#activity.get(socket)
+    const isSilent = stateOf(socket) === 'idle' && last?.bytesRead === socket.bytesRead
+    if (!isSilent) this.#activity.set(socket, { bytesRead: socket.bytesRead, at: now })
+    else if (now - last.at >= DRAIN_IDLE_MS) socket.destroy()
+  }
+}
+
+function track<T extends NodeJS.EventEmitter>(all: Set<T>, one: T): void {
+  all.add(one)
+  one.on('close', () => all.delete(one))
+}
+
+/** A connection that is not HTTP/1 counts as busy until it closes. */
+function stateOf(socket: Socket): 'busy' | 'idle' | 'upgraded' {
+  const parser: unknown = Reflect.get(socket, 'parser')
+  if (parser === null) return 'upgraded'
+  return parser === undefined || responseOf(socket) !== undefined ? 'busy' : 'idle'
+}
+
+/** The response that has not been written in full yet. Counting responses instead would slow every request. */
+function responseOf(socket: Socket): ServerResponse | undefined {
+  return (Reflect.get(socket, '_httpMessage') as ServerResponse | null) ?? undefined
+}

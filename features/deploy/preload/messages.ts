@@ -1,0 +1,58 @@
+// What a root and the preload in a deployed process tell each other. Both always come from one build.
+import type { AddressInfo } from 'node:net'
+
+/** The variable that holds the {@link PreloadSettings}, as JSON. */
+export const PRELOAD_VARIABLE = 'GREENROOM_PRELOAD'
+
+export interface PreloadSettings {
+  readonly rootPid: number
+  /** What the root has added to `NODE_OPTIONS`. */
+  readonly nodeOption: string
+  /** The value of `--port`. */
+  readonly port: number | undefined
+  /** Whether the process is an actor, which uses the IPC channel too. */
+  readonly isActor: boolean
+  /** The addresses of the sockets that the root holds, by key. */
+  readonly held: Record<string, AddressInfo>
+}
+
+/** A server that has asked for a shared socket. */
+export interface Listener {
+  /** The host and port, as the program gave them. */
+  readonly key: string
+  readonly address: AddressInfo
+  /** A port on 127.0.0.1 that reaches only this server. */
+  readonly privatePort: number
+  readonly isTls: boolean
+}
+
+/** A listening socket as libuv has it. Unlike a `net.Server`, it accepts nothing in the process that receives it. */
+export interface SocketHandle {
+  onconnection(status: number, client: unknown): void
+  close(): void
+}
+
+export type PreloadMessage =
+  /** The preload now reads the root's messages. */
+  | { readonly type: 'preload:attached' }
+  | { readonly type: 'preload:listening'; readonly listener: Listener }
+  /** Comes with the socket, unless the root has sent it. */
+  | { readonly type: 'preload:accepting'; readonly listener: Listener }
+  | { readonly type: 'preload:closed'; readonly key: string }
+  /** @param cut the connections that were still busy when the time was over */
+  | { readonly type: 'preload:drained'; readonly cut: number }
+  | { readonly type: 'preload:left' }
+
+export type RootMessage =
+  /** Comes with the socket, if the root holds it. */
+  | { readonly type: 'preload:accept'; readonly key: string }
+  | { readonly type: 'preload:drain'; readonly ms: number }
+  | { readonly type: 'preload:leave' }
+
+/** The diagnostics channel on which the preload asks the application's own copy of greenroom to finish its calls. */
+export const LEAVE_CHANNEL = 'greenroom:deployment:leave'
+
+/** That copy may be of another release, so this shape must not change. */
+export interface LeaveRequest {
+  waitFor(work: Promise<unknown>): void
+}

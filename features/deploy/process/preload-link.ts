@@ -1,0 +1,148 @@
+import type { ChildProcess } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { MAX_TIMEOUT_MS } from '../../../node/scopes/timeouts.ts'
+import { packageAround } from '../../../rpc/functions/package-path.ts'
+import {
+  type Listener,
+  PRELOAD_VARIABLE,
+  type PreloadMessage,
+  type PreloadSettings,
+  type RootMessage,
+  type SocketHandle,
+} from '../preload/messages.ts'
+import type { ReleaseContext } from './release-context.ts'
+
+/** How long after its drain time an instance may answer. Then it counts as blocked. @limit Internal */
+const DRAIN_ANSWER_MS = 1_000
+
+/** The root's side of the preload in one process. It does nothing for a process that has not loaded the preload. */
+export class PreloadLink {
+  /** What `NODE_OPTIONS` must hold. */
+  readonly nodeOption = `--require ${JSON.stringify(preloadFile())}`
+  /** The process's open servers, by key. */
+  readonly listeners = new Map<string, Listener>()
+  isAttached = false
+  readonly #context: ReleaseContext
+  readonly #accepting = new Set<string>()
+  readonly #drained = Promise.withResolvers<number>()
+  readonly #left = Promise.withResolvers<void>()
+  #phase: 'starting' | 'serving' | 'draining' = 'starting'
+  #hasExited = false
+  #child: ChildProcess | undefined
+
+  constructor(context: ReleaseContext) {
+    this.#context = context
+  }
+
+  /** Whether it may have connections from the shared sockets, and takes more. */
+  get isServing(): boolean {
+    return this.#phase === 'serving'
+  }
+
+  /** Whether all servers take connections from sockets that the root holds. */
+  get isAccepting(): boolean {
+    return this.listeners.keys().every((key) => this.#accepting.has(key))
+  }
+
+  /** The variables that the preload reads. */
+  variables(): NodeJS.ProcessEnv {
+    const { release, sockets } = this.#context
+    const settings: PreloadSettings = {
+      rootPid: process.pid,
+      nodeOption: this.nodeOption,
+      port: release.settings?.port,
+      isActor: release.start === undefined,
+      held: sockets.addresses(),
+    }
+    return { [PRELOAD_VARIABLE]: JSON.stringify(settings) }
+  }
+
+  connect(child: ChildProcess): void {
+    this.#child = child
+    child.on('message', (message, handle: unknown) => this.#receive(message as PreloadMessage, handle as SocketHandle))
+    child.once('exit', () => {
+      this.#hasExited = true
+      this.#drained.resolve(0)
+      this.#left.resolve()
+    })
+  }
+
+  /** Lets the servers take connections, also those that listen later. */
+  accept(): void {
+    if (this.#phase !== 'starting') return
+    this.#phase = 'serving'
+    for (const key of this.listeners.keys()) this.#sendSocket(key)
+  }
+
+  /** Stops accepting, and waits for the requests in flight. Reports those that the drain time does not cover. */
+  async finishRequests(): Promise<void> {
+    const { name, release, note } = this.#context
+    this.#phase = 'draining'
+    if (!this.isAttached) return
+    const cut = await this.#ask({ type: 'preload:drain', ms: release.drainMs }, this.#drained.promise)
+    if (cut === 0) return
+    const requests = `${cut} ${cut === 1 ? 'request' : 'requests'} in flight`
+    const what = cut === undefined ? 'its event loop blocked' : requests
+    note(`an instance of ${name} was stopped with ${what}, after the ${release.drainMs} ms of --drain`)
+  }
+
+  /** Lets an application that has joined the mesh finish its calls. Its own drain warns of those that it cuts. */
+  async finishCalls(): Promise<void> {
+    if (this.isAttached) await this.#ask({ type: 'preload:leave' }, this.#left.promise)
+  }
+
+  async #ask<T>(message: RootMessage, answer: Promise<T>): Promise<T | undefined> {
+    this.#send(message)
+    return await waitAtMost(Math.min(MAX_TIMEOUT_MS, this.#context.release.drainMs + DRAIN_ANSWER_MS), answer)
+  }
+
+  /** A program without the preload may send anything, such as `ready` for another process manager. */
+  #receive(message: PreloadMessage | null, handle: SocketHandle | undefined): void {
+    if (message === null) return
+    switch (message.type) {
+      case 'preload:attached':
+        this.isAttached = true
+        return
+      case 'preload:listening':
+        this.listeners.set(message.listener.key, message.listener)
+        if (this.#phase === 'serving') this.#sendSocket(message.listener.key)
+        return
+      case 'preload:accepting':
+        return this.#onAccepting(message.listener, handle)
+      case 'preload:closed':
+        this.listeners.delete(message.key)
+        this.#accepting.delete(message.key)
+        return
+      case 'preload:drained':
+        return this.#drained.resolve(message.cut)
+      case 'preload:left':
+        return this.#left.resolve()
+    }
+  }
+
+  #onAccepting(listener: Listener, handle: SocketHandle | undefined): void {
+    if (this.#phase === 'draining' || this.#hasExited) return handle?.close()
+    if (handle !== undefined) this.#context.sockets.add(listener, handle)
+    this.#accepting.add(listener.key)
+  }
+
+  #sendSocket(key: string): void {
+    const { sockets, usedSockets } = this.#context
+    usedSockets.add(key)
+    this.#send({ type: 'preload:accept', key }, sockets.handleOf(key))
+  }
+
+  #send(message: RootMessage, handle?: SocketHandle): void {
+    // A send fails if the process has just exited, and the exit is reported.
+    this.#child!.send(message, handle as never, () => {})
+  }
+}
+
+/** The module itself, because its copy in the boot bundle would load the library. */
+function preloadFile(): string {
+  const { folder } = packageAround(import.meta.dirname)!
+  const source = join(folder, 'features/deploy/preload/preload.ts')
+  return existsSync(source) ? source : join(folder, 'dist/features/deploy/preload/preload.js')
+}

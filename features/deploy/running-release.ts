@@ -1,0 +1,133 @@
+import { mapConcurrently } from '../../node/async/map-concurrently.ts'
+import { Cancelled, GreenroomError } from '../../node/errors/errors.ts'
+import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
+import type { DeploymentStatus, Release } from './deployment.ts'
+import { Instance } from './instance.ts'
+import { runBefore } from './process/folder-runner.ts'
+import type { ReleaseContext } from './process/release-context.ts'
+
+/** Instances of one release that start at a time. @limit Internal */
+const MAX_INSTANCE_BOOTS = 4
+
+/** The instances of one release on this host. */
+export class RunningRelease {
+  readonly context: ReleaseContext
+  readonly release: Release
+  /** Why an instance last failed. It stays after a restart. */
+  problem: string | undefined
+  readonly #prepareCode: () => Promise<void>
+  readonly #instances: readonly Instance[]
+  readonly #stopping = new AbortController()
+  readonly #participant: DrainParticipant
+  readonly #unlink: () => void
+  #ranBefore: Promise<void> | undefined
+  #retiring: Promise<void> | undefined
+
+  /** It must be retired, unless the root stops first. @param prepareCode makes sure that its working copy is there */
+  constructor(context: ReleaseContext, prepareCode: () => Promise<void>) {
+    const { runtime, release } = context
+    this.context = context
+    this.release = release
+    this.#prepareCode = prepareCode
+    this.#instances = Array.from({ length: release.settings?.instances ?? 1 }, (_, index) => new Instance(this, index))
+    this.#participant = { drainMs: release.drainMs, onBegin: async () => await this.#drainWithRoot() }
+    runtime.drain.participants.add(this.#participant)
+    this.#unlink = runtime.scope.onCancel((reason) => this.#cancel(reason))
+  }
+
+  /** That of its worst instance. */
+  get state(): Instance['state'] {
+    const states = new Set(this.#instances.map(({ state }) => state))
+    if (states.has('restarting')) return 'restarting'
+    return states.has('starting') ? 'starting' : 'running'
+  }
+
+  /** Whether it has `--port` to itself, so that no other release can listen beside it. */
+  get ownsPort(): boolean {
+    return this.#instances.some(({ ownsPort }) => ownsPort)
+  }
+
+  status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem'> {
+    const running = this.#instances.filter(({ state }) => state === 'running')
+    const restarts = this.#instances.reduce((sum, { recorder }) => sum + recorder.restartCount, 0)
+    return { state: this.state, actor: running[0]?.id, ready: running.length, restarts, problem: this.problem }
+  }
+
+  /** Starts all instances, and keeps trying. Resolves after the first attempts. */
+  async startWithRetries(): Promise<void> {
+    await this.#startAll(async (instance) => await instance.run(true))
+  }
+
+  /** Resolves when all instances run. @throws GreenroomError `DEPLOY_FAILED` at the first that does not */
+  async startOnce(): Promise<void> {
+    await this.#startAll(async (instance) => {
+      await instance.run(false)
+      if (instance.state !== 'running') throw this.#failure()
+      if (instance.ownsPort && this.#instances.length > 1)
+        throw new GreenroomError('DEPLOY_FAILED', `${whyNotShared(this.release)}, or give --instances 1`)
+    })
+    if (this.state !== 'running') throw this.#failure()
+  }
+
+  /** Runs before every start of an instance. The script's first part runs once for all, and again only if it failed. */
+  async prepare(): Promise<void> {
+    await this.#prepareCode()
+    const before = this.release.start?.before
+    if (before === undefined) return
+    this.#ranBefore ??= runBefore(this.context, before, this.#stopping.signal)
+    try {
+      await this.#ranBefore
+    } catch (error) {
+      this.#ranBefore = undefined
+      throw error
+    }
+  }
+
+  /** Drains and stops all instances, and waits for their exits. Later calls wait for the first one. */
+  retire(why: string): Promise<void> {
+    this.#retiring ??= this.#retire(new Cancelled(this.context.runtime.self.name, why))
+    return this.#retiring
+  }
+
+  async #retire(reason: Cancelled): Promise<void> {
+    this.#stopping.abort(reason)
+    await Promise.all(this.#instances.map(async (instance) => await instance.retire(reason)))
+    this.context.runtime.drain.participants.delete(this.#participant)
+    this.#unlink()
+  }
+
+  /** The first instance goes alone, because it may have to bind the sockets that the others share. */
+  async #startAll(start: (instance: Instance) => Promise<void>): Promise<void> {
+    const [first, ...others] = this.#instances
+    await start(first!)
+    await mapConcurrently(others, MAX_INSTANCE_BOOTS, start)
+  }
+
+  async #drainWithRoot(): Promise<void> {
+    // No successor comes, so a proxy should be refused at once and try another host.
+    this.context.sockets.closeExcept()
+    if (this.release.start !== undefined) return await this.retire('its host is stopping')
+    // The root goes on to drain and stop its child actors.
+    await Promise.all(this.#instances.map(async (instance) => await instance.finishRequests()))
+  }
+
+  #cancel(reason: Cancelled): void {
+    this.#stopping.abort(reason)
+    for (const instance of this.#instances) instance.cancel(reason)
+  }
+
+  #failure(): GreenroomError {
+    const { problem = 'it was stopped' } = this
+    // An actor's error says that by itself.
+    const subject = problem.startsWith('actor ') ? '' : `${this.context.name} did not start: `
+    return new GreenroomError('DEPLOY_FAILED', subject + problem)
+  }
+}
+
+/** The cause and the cure for a release whose server has its port to itself. */
+export function whyNotShared({ start }: Release): string {
+  if (start === undefined) return "its port cannot be shared, because the actor's own thread does not listen on it"
+  if (process.platform === 'win32') return 'its port cannot be shared on Windows'
+  const cure = "run the server as one Node process, as with --command 'node server.js'"
+  return `its port cannot be shared, because '${start.script}' leaves the listening to another process: ${cure}`
+}
