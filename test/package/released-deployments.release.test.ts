@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
+import { freePort, Site } from '../features/deploy/site.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { releasesSince } from '../support/released.ts'
@@ -53,6 +54,33 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
     expect(await laptop.call('bank#about')).toEqual({ edition: 'shipped', release: ofHost })
     await laptop.greenroom('undeploy', 'bank')
     expect(await laptop.deployments()).toEqual([])
+  })
+
+  test('a host of that release gets neither a folder nor a setting that it would ignore', async () => {
+    const laptop = machine('laptop', GREENROOM_VERSION)
+    const host = machine('alpha', release)
+    await using root = await host.up('alpha')
+    await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
+    for (const args of [[new Site(runtime.path, 1).write('one')], ['bank.js', '--env', 'A=1']])
+      await expect(laptop.greenroom('deploy', ...args, '--on', 'alpha')).rejects.toThrow('too old on alpha')
+    expect(await laptop.deployments()).toEqual([])
+  })
+
+  test("that release's command rolls a folder back and deploys a file, and their settings stay", async () => {
+    const laptop = machine('laptop', release)
+    const host = machine('alpha', GREENROOM_VERSION)
+    await using root = await host.up('alpha')
+    await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
+    const site = new Site(runtime.path, await freePort())
+    await host.greenroom('deploy', site.write('one'), ...site.flags, '--env', 'A=1')
+    await host.greenroom('deploy', site.folder, '--env', 'A=2')
+    await laptop.greenroom('deploy', 'site', '--rollback')
+    expect(JSON.parse(await site.get('/env'))).toMatchObject({ A: '1' })
+
+    await host.greenroom('deploy', 'bank.js', '--on', 'alpha', '--env', 'B=1')
+    laptop.writeBank('edited')
+    await laptop.greenroom('deploy', 'bank.js')
+    expect(await host.deployments()).toMatchObject([{ variables: ['B'] }, { variables: ['A'] }])
   })
 
   test('an upgraded host keeps its deployment, the settings and the previous version', async () => {

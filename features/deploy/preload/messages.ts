@@ -24,6 +24,7 @@ export interface Listener {
   /** A port on 127.0.0.1 that reaches only this server. */
   readonly privatePort: number
   readonly isTls: boolean
+  readonly isHttp2: boolean
 }
 
 /** A listening socket as libuv has it. Unlike a `net.Server`, it accepts nothing in the process that receives it. */

@@ -100,7 +100,13 @@ export class SharedServer {
     this.#connections = new Connections(server)
     server.prependOnceListener('listening', () => {
       const { port: privatePort } = Server.prototype.address.call(server) as AddressInfo
-      this.#listener = { key, address: this.#address()!, privatePort, isTls: 'setSecureContext' in server }
+      this.#listener = {
+        key,
+        address: this.#address()!,
+        privatePort,
+        isTls: 'setSecureContext' in server,
+        isHttp2: 'updateSettings' in server,
+      }
       this.#tell({ type: 'preload:listening', listener: this.#listener })
     })
     listen.call(server, { host: '127.0.0.1', port: 0, signal: options.signal })

@@ -1,10 +1,10 @@
-import type { IncomingMessage } from 'node:http'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describeError } from '../../../node/errors/errors.ts'
 import { SETTLE_MS } from '../deployment.ts'
 import type { Listener } from '../preload/messages.ts'
+import { healthStatus } from './health-request.ts'
 import type { PreloadLink } from './preload-link.ts'
 import type { ReleaseContext } from './release-context.ts'
 
@@ -87,39 +87,17 @@ export class Readiness {
   async #untilHealthy(port: number, path: string): Promise<void> {
     this.lack = `${path} has not answered`
     for (;;) {
+      const timeout = AbortSignal.timeout(HEALTH_TIMEOUT_MS)
       try {
-        const status = await this.#statusOf(port, path)
+        const status = await healthStatus(this.#listener(), port, path, AbortSignal.any([this.#signal, timeout]))
         if (status >= 200 && status < 300) return
         this.lack = `${path} answers with status ${status}, and --health needs 2xx`
       } catch (error) {
         this.#signal.throwIfAborted()
-        this.lack = `${path} has not answered (${describeError(error)})`
+        this.lack = `${path} has not answered ${timeout.aborted ? `in ${HEALTH_TIMEOUT_MS} ms` : `(${describeError(error)})`}`
       }
       await this.#pause(HEALTH_RETRY_MS)
     }
-  }
-
-  /** The shared port leads to any instance, so this asks on the private one. */
-  async #statusOf(port: number, path: string): Promise<number> {
-    const listener = this.#listener()
-    const { get } = listener?.isTls === true ? await import('node:https') : await import('node:http')
-    const request = get({
-      host: listener === undefined ? 'localhost' : '127.0.0.1',
-      port: listener?.privatePort ?? port,
-      path,
-      headers: { host: `localhost:${port}`, 'user-agent': 'greenroom' },
-      agent: false,
-      // The certificate is for the public name, and this connection stays on the machine.
-      rejectUnauthorized: false,
-      signal: this.#signal,
-      timeout: HEALTH_TIMEOUT_MS,
-    })
-    request.on('timeout', () => request.destroy(new Error(`silent for ${HEALTH_TIMEOUT_MS} ms`)))
-    // Once the status is known, a broken connection does not matter.
-    request.on('error', () => {})
-    const [response] = (await once(request, 'response')) as [IncomingMessage]
-    response.resume()
-    return response.statusCode!
   }
 
   async #listens(port: number): Promise<boolean> {

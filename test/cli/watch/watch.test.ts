@@ -119,6 +119,10 @@ describe('the screen', () => {
       at: null,
       actor: null,
       storeFault: null,
+      port: null,
+      variables: [],
+      instances: 1,
+      ready: 0,
     }
     const away = { ...unknown, name: 'shop', host: member('rose'), behind: false, restarts: 0, problem: null }
     const problem = `RangeError: \u001b[2J ${'too '.repeat(20)}far\n    at shop.ts:3`

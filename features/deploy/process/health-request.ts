@@ -1,0 +1,46 @@
+import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
+import type { Listener } from '../preload/messages.ts'
+
+/** The certificate is for the public name, and the connection stays on this machine. */
+const ANY_CERTIFICATE = { rejectUnauthorized: false }
+
+/**
+ * Asks one instance for a path, and returns the status. The shared port leads to any instance, so it uses the private one.
+ *
+ * @param listener undefined if the instance has the port to itself
+ */
+export async function healthStatus(
+  listener: Listener | undefined,
+  port: number,
+  path: string,
+  signal: AbortSignal,
+): Promise<number> {
+  const host = `localhost:${port}`
+  if (listener === undefined) return await overHttp1(new URL(`http://${host}${path}`), host, signal)
+  const url = new URL(`${listener.isTls ? 'https' : 'http'}://127.0.0.1:${listener.privatePort}${path}`)
+  return await (listener.isHttp2 ? overHttp2 : overHttp1)(url, host, signal)
+}
+
+async function overHttp1(url: URL, host: string, signal: AbortSignal): Promise<number> {
+  const { get } = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
+  const request = get(url, { ...ANY_CERTIFICATE, headers: { host }, agent: false, signal })
+  // Once the status is known, a broken connection does not matter.
+  request.on('error', () => {})
+  const [response] = (await once(request, 'response')) as [IncomingMessage]
+  response.resume()
+  return response.statusCode!
+}
+
+async function overHttp2(url: URL, host: string, signal: AbortSignal): Promise<number> {
+  const { connect } = await import('node:http2')
+  // The stream gets the session's errors too, and they matter only until the status is known.
+  const session = connect(url, ANY_CERTIFICATE).on('error', () => {})
+  const stream = session.request({ ':path': url.pathname + url.search, ':authority': host }).on('error', () => {})
+  try {
+    const [headers] = (await once(stream, 'response', { signal })) as [{ ':status': number }]
+    return headers[':status']
+  } finally {
+    session.destroy()
+  }
+}
