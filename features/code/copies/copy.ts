@@ -102,7 +102,8 @@ export class Copy {
   retireTo(folder: string): Copy {
     const left = new Copy(this.place, folder, this.record)
     left.remove()
-    left.save()
+    // A link needs no room, so an undeploy can free a full disk.
+    if (exists(`${this.folder}.json`)) fs.linkSync(`${this.folder}.json`, `${folder}.json`)
     fs.renameSync(this.folder, folder)
     flush(dirname(folder))
     this.remove()

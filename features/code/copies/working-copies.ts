@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { visible } from '../../../node/actor/safe-text.ts'
 import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
-import { describeError } from '../../../node/errors/errors.ts'
 import { syncDirectory } from '../../../node/files/private-files.ts'
 import type { DiskThread } from '../store/disk-thread.ts'
 import { copyFolder, type CopySpec } from './copy-spec.ts'
@@ -48,14 +47,16 @@ export class WorkingCopies {
     await this.#preparing.get(folder)
   }
 
-  /** Retires the copy of a release that has stopped. Returns sentences about the files that it wrote, and never throws. */
+  /** Retires the copy of a release that has stopped. Returns sentences about the files that it wrote. */
   async leftBehind(old: CopySpec, next: CopySpec): Promise<string[]> {
-    return await toSentences(this.#run(old.name, 'leftBehind', old, next))
+    const sentences = await this.#run(old.name, 'leftBehind', old, next)
+    return sentences.map(visible)
   }
 
-  /** Retires a deployment's other copies, which must have stopped. Returns sentences for the user, and never throws. */
+  /** Retires a deployment's other copies, which must have stopped. Returns sentences for the user. */
   async keepOnly(name: string, kept: readonly CopySpec[]): Promise<string[]> {
-    return await toSentences(this.#run(name, 'keepOnly', kept))
+    const sentences = await this.#run(name, 'keepOnly', kept)
+    return sentences.map(visible)
   }
 
   async #prepare(spec: CopySpec, replaced: CopySpec | undefined): Promise<void> {
@@ -91,12 +92,4 @@ export class WorkingCopies {
     const result = await this.#disk.run('onCopies', this.#dataFolder, name, method, args)
     return result as ReturnType<DeploymentCopies[Method]>
   }
-}
-
-/** The change is complete by now, so a failure to tidy up is only reported. */
-async function toSentences(tidying: Promise<string[]>): Promise<string[]> {
-  const sentences = await tidying.catch((error: unknown) => [
-    `an old working copy, with any files written into it, was not tidied up: ${describeError(error)}`,
-  ])
-  return sentences.map(visible)
 }

@@ -64,6 +64,8 @@ export class CodeStore {
   readonly #lock: ProcessLock
   readonly #disk: DiskThread
   readonly #trees = new Map<string, StoredTree>()
+  /** A tree that is built again gets a new entry in `#trees`, and so is flushed again. */
+  readonly #flushed = new WeakSet<StoredTree>()
   readonly #holds = new Set<readonly string[]>()
   /** The ends of the uploads that have a reservation. */
   readonly #reserved = new Set<Promise<void>>()
@@ -136,9 +138,12 @@ export class CodeStore {
 
   /** Writes a version through to the disk, so that it survives a power cut. An upload does not wait for that. */
   async flush(version: string): Promise<void> {
-    // Two at a time leave threads of Node's pool for other work.
-    for (const id of this.#treesOf(version))
-      await mapConcurrently(await this.#disk.run('pathsOf', id), 2, syncDirectory)
+    for (const tree of this.#treesOf(version).map((id) => this.#trees.get(id)!)) {
+      if (this.#flushed.has(tree)) continue
+      // Two at a time leave threads of Node's pool for other work.
+      await mapConcurrently(await this.#disk.run('pathsOf', tree.id), 2, syncDirectory)
+      this.#flushed.add(tree)
+    }
     for (const name of ['trees', 'manifests', '.', '..']) await syncDirectory(join(this.folder, name))
   }
 
