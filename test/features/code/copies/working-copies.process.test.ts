@@ -16,6 +16,7 @@ const links = ['zod', 'alias'].map((one) => ({
   target: 'node_modules/zod',
   inPackages: true as const,
 }))
+const fileLinks = [{ path: 'node_modules/.bin/zod', target: 'node_modules/zod/run.sh', inPackages: true as const }]
 
 let host: StoreHost
 let name: string
@@ -28,7 +29,7 @@ beforeEach(() => {
 afterAll(async () => await host[Symbol.asyncDispose]())
 
 async function send(own: Contents = {}, persist: string[] = [], root = ''): Promise<CopySpec> {
-  const version = versionOf({ 'app.js': randomUUID(), ...own }, PACKAGES, { links })
+  const version = versionOf({ 'app.js': randomUUID(), ...own }, PACKAGES, { links, fileLinks, folders: ['tmp'] })
   await host.send(version)
   return { name, version: version.id, root, persist }
 }
@@ -66,6 +67,8 @@ describe('a working copy', () => {
     await host.store.copies.prepare(spec)
     for (const path of ['app.js', 'node_modules/alias/index.js', 'new']) expect(read(spec, path)).toBe('written')
     expect(fs.statSync(at(spec, 'node_modules/zod/run.sh')).mode & 0o700).toBe(0o700)
+    expect(fs.realpathSync(at(spec, 'node_modules/.bin/zod'))).toBe(at(spec, 'node_modules/zod/run.sh'))
+    expect(fs.readdirSync(at(spec, 'tmp'))).toEqual([])
     expect(fs.realpathSync(at(spec, '../../node_modules/greenroom'))).toBe(process.cwd())
   })
 
