@@ -5,6 +5,9 @@ import { readEnv } from '../../node/input/environment.ts'
 /** The variable that holds the {@link DeployedDefaults}, as JSON. */
 export const DEFAULTS_VARIABLE = 'GREENROOM_DEPLOYMENT'
 
+/** The variable that names the variables whose values a deployment's actors hide. A deployed file has it too. */
+export const HIDDEN_VARIABLE = 'GREENROOM_HIDDEN'
+
 /** Options of `run` and `joinMesh`. */
 export interface DeployedDefaults {
   readonly mesh: string

@@ -6,7 +6,7 @@ import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { serve, serveWith } from '../../rpc/functions/define-builtin.ts'
 import { acceptsCode } from '../code/feature.ts'
 import { DEPLOY, DEPLOY_RELEASE, DEPLOYMENT_VARIABLES, DEPLOYMENTS, SET_UP_DEPLOYED, UNDEPLOY } from './builtins.ts'
-import { deployedDefaults } from './deployed-defaults.ts'
+import { deployedDefaults, HIDDEN_VARIABLE } from './deployed-defaults.ts'
 import type { Deployer } from './deployer.ts'
 
 const deployers = new LazyState<Deployer>(async () => (await import('./deployer.ts')).Deployer)
@@ -26,6 +26,8 @@ export const deploy: Feature = {
   ],
   async start(_settings, actor) {
     if (acceptsCode(actor)) return HOST_HOOKS
+    const hidden = process.env[HIDDEN_VARIABLE]
+    if (hidden !== undefined) (await import('./hidden-variables.ts')).hideOwnVariables(hidden)
     const { parent, mesh } = actor.options
     if (parent !== undefined || deployedDefaults(mesh) === undefined) return undefined
     return { attach: (await import('./leave-with-deployment.ts')).leaveWithDeployment }

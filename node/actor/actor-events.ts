@@ -1,6 +1,7 @@
 import { Ring } from '../async/ring.ts'
 import type { ActorRef } from '../errors/errors.ts'
 import { truncate } from './safe-text.ts'
+import { withoutHiddenValues } from '../errors/hidden-values.ts'
 
 /** Latest events kept per actor. @limit Observing */
 export const MAX_KEPT_EVENTS = 256
@@ -111,5 +112,5 @@ export class ActorEvents {
 
 /** Truncates text to {@link MAX_EVENT_TEXT}. */
 export function eventText(text: string): string {
-  return truncate(text, MAX_EVENT_TEXT)
+  return truncate(withoutHiddenValues(text), MAX_EVENT_TEXT)
 }

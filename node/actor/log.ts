@@ -8,6 +8,7 @@ import { LogBuffer, MAX_LINE_TEXT } from './log-buffer.ts'
 import { PerActor } from '../scopes/per-actor.ts'
 import { isError } from '../errors/is-error.ts'
 import { showGiven } from '../input/read-options.ts'
+import { withoutHiddenValues } from '../errors/hidden-values.ts'
 
 /** From most to least verbose. */
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent'] as const
@@ -127,7 +128,7 @@ function emit(level: Severity, area: string, message: string, details: readonly 
   const buffer = buffers.current ?? defaultBuffer
   const { actor } = buffer
   const { call } = currentScope()
-  const text = [message, ...details.map(show)].join(' ')
+  const text = withoutHiddenValues([message, ...details.map(show)].join(' '))
   buffer.write({ at, level, area, text: truncate(text, MAX_LINE_TEXT), ...(call === undefined ? {} : { call }) })
   const time = new Date(at).toISOString().slice(11, 23)
   const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })

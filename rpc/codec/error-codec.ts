@@ -5,6 +5,7 @@ import { ErrorValue, replaceErrors } from './error-value.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
 import { indexCost } from './record-shape.ts'
 import { isPlain, transferable } from './transferable.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 
 /** Levels of `cause` and `errors` sent. @limit Values */
 export const MAX_ERROR_DEPTH = 16
@@ -126,11 +127,11 @@ function encodeThrown(thrown: unknown, depth: number, budget: Budget, stack?: st
   const error: EncodedError = {
     classes: classChain(thrown),
     name: safeText(() => thrown.name, budget),
-    message: safeText(() => thrown.message, budget),
+    message: withoutHiddenValues(safeText(() => thrown.message, budget)),
     props: budget.props ? ownProperties(thrown, depth, budget) : {},
   }
   if (!isPlain(error.message)) error.exactMessage = new Uint8Array(Buffer.from(error.message, 'utf16le'))
-  if (budget.stacks) error.stack = safeText(() => stack ?? thrown.stack ?? '', budget)
+  if (budget.stacks) error.stack = withoutHiddenValues(safeText(() => stack ?? thrown.stack ?? '', budget))
   if (depth >= budget.depth) return { error }
   const cause = attempt(() => thrown.cause)
   if (cause !== undefined && budget.errors > 0) error.cause = encodeThrown(cause, depth + 1, budget)

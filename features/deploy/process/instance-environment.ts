@@ -4,14 +4,17 @@ import { decodeLoosely } from '../../../node/input/decode-text.ts'
 import { environment } from '../../../nursery/process/environment.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
 import { grantsOfActor } from '../../grants/lazy-grants.ts'
-import { DEFAULTS_VARIABLE, type DeployedDefaults } from '../deployed-defaults.ts'
+import { DEFAULTS_VARIABLE, type DeployedDefaults, HIDDEN_VARIABLE } from '../deployed-defaults.ts'
+import { hiddenVariables } from '../hidden-variables.ts'
 import type { ReleaseContext } from './release-context.ts'
 
 /** What an instance of either form gets on top of the root's variables. @param index from 0 */
 export function instanceVariables({ release, variables }: ReleaseContext, index: number): NodeJS.ProcessEnv {
   const { port } = release.settings ?? {}
+  const hidden = hiddenVariables(release, variables).map(([name]) => name)
   return {
     ...Object.fromEntries(variables),
+    ...(hidden.length === 0 ? {} : { [HIDDEN_VARIABLE]: hidden.join() }),
     ...(port === undefined ? {} : { PORT: String(port) }),
     GREENROOM_INSTANCE_INDEX: String(index),
   }

@@ -154,6 +154,8 @@ test('an instance over --memory is restarted, and its helper ends with it and wi
   const pids = [await site.get('/helper'), await site.get('/pid')].map(Number)
   await alpha.stop('SIGKILL')
   await eventually('both have ended', () => !pids.some(isAlive))
+  await alpha.start()
+  await eventually('it serves again', async () => (await site.get()) === 'one', 20_000)
 })
 
 test.each(['node hang.js', 'node hang.js && node server.js'])(
