@@ -24,6 +24,13 @@ export function listPids(): number[] {
   return readdirSync('/proc').map(Number).filter(Number.isInteger)
 }
 
+export function listProcesses(): ProcessStat[] {
+  const stats = new Map(listPids().map((pid) => [pid, readStat(pid)]))
+  // A process may have forked and exited meanwhile, as a daemon does. One listing would show neither of the two.
+  for (const pid of listPids()) if (!stats.has(pid)) stats.set(pid, readStat(pid))
+  return [...stats.values()].filter((stat) => stat !== undefined)
+}
+
 /** Undefined if the process is gone. */
 export function readStat(pid: number): ProcessStat | undefined {
   const text = readProcFile(pid, 'stat')

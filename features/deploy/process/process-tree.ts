@@ -1,6 +1,6 @@
 // This module imports nothing of the library, so that end-orphans.ts starts quickly.
 import { setTimeout as delay } from 'node:timers/promises'
-import { hasProcFiles, listPids, type ProcessStat, readProcFile, readStat } from './proc-files.ts'
+import { hasProcFiles, listProcesses, type ProcessStat, readProcFile } from './proc-files.ts'
 
 /** Holds a random value for each instance. Its helpers inherit it, also those that leave its process group. */
 export const MARKER_VARIABLE = 'GREENROOM_PROCESS_TREE'
@@ -75,7 +75,7 @@ export class ProcessTree {
   #findMembers(): ProcessStat[] | undefined {
     if (!hasProcFiles()) return undefined
     try {
-      const all = listPids().flatMap((pid) => readStat(pid) ?? [])
+      const all = listProcesses()
       this.#forgetReusedIds(all)
       const members = this.#selectMembers(all)
       this.#remember(members)

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { watchMemory } from '../../../../features/deploy/process/memory-limit.ts'
 import { type ProcessGroup, spawnGroup } from '../../../../features/deploy/process/process-group.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -75,8 +75,8 @@ test('a memory limit counts descendants, and no other process', async () => {
   const stop = watchMemory(small.child.pid!, 100, () => {
     isSmallOver = true
   })
-  onTestFinished(stop)
   const usedMb = await new Promise<number>((resolve) => watchMemory(large.child.pid!, 100, resolve))
+  stop()
   for (const group of [large, small]) group.signalAll('SIGKILL')
   expect(usedMb).toBeGreaterThan(100)
   expect(isSmallOver).toBe(false)
