@@ -38,6 +38,7 @@ export type Command =
   | { readonly type: 'entity'; readonly what: 'many' | 'one' | 'sqlite' | 'postgres'; readonly windowMs: number }
   | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
+  | { readonly type: 'deploy'; readonly windowMs: number }
   | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'programs'; readonly what: 'start' | 'idle' | 'apart'; readonly windowMs: number }
@@ -109,6 +110,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
     case 'sends':
       throw new Error('this pair has no entities')
     case 'ship':
+    case 'deploy':
       throw new Error('this pair ships no code')
     case 'programs':
       throw new Error('this pair starts no programs')

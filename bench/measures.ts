@@ -9,6 +9,7 @@ import { GRANT_MEASURES } from './grants/grant-measures.ts'
 import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
 import { HISTORY_MEASURES } from './history/history-measures.ts'
+import { DEPLOY_MEASURE } from './deploy/deploy-measures.ts'
 import { SHIP_MEASURES } from './ship/ship-measures.ts'
 import { START_MEASURES } from './start/start-measures.ts'
 import { TRANSPORT_MEASURES } from './transport/transport-measures.ts'
@@ -154,6 +155,7 @@ export const MEASURES: readonly Measure[] = [
   ...HOSTS_MEASURES,
   ...HISTORY_MEASURES,
   ...SHIP_MEASURES,
+  DEPLOY_MEASURE,
   ...START_MEASURES,
   ...ENTITY_MEASURES,
   {

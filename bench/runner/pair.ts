@@ -21,6 +21,7 @@ export const PAIRS = {
   guest: { file: '../guest/guest.ts', env: {} },
   history: { file: '../history/history.ts', env: {} },
   ship: { file: '../ship/ship.ts', env: {} },
+  deploy: { file: '../deploy/deploy.ts', env: {} },
   start: { file: '../start/start.ts', env: {} },
   entity: { file: '../entity/entity.ts', env: {} },
   sends: { file: '../entity/sends.ts', env: {} },

@@ -1,0 +1,38 @@
+import { get, type IncomingMessage } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { expect, test } from 'vitest'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { INSTALL_MS } from '../support/installed.ts'
+import { hasTools } from '../support/tool.ts'
+import { underWrk } from '../support/wrk.ts'
+import { unusedPort, WebHost } from './support/web-host.ts'
+
+const ROLLOUTS = 10
+
+expectNothingLeft()
+
+async function answerOf(port: number): Promise<string> {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get({ host: '127.0.0.1', port, agent: false }, resolve).on('error', reject)
+  })
+  return await text(response)
+}
+
+test.skipIf(!hasTools('wrk')).for([
+  { how: 'keep-alive', headers: [] },
+  { how: 'a connection for each', headers: ['Connection: close'] },
+])('ten rollouts cut no request, with $how', { timeout: 2 * INSTALL_MS }, async ({ headers }, { annotate }) => {
+  await using host = await WebHost.start()
+  const port = await unusedPort()
+  await host.deploy('edition 0', port)
+  const rollOut = async (): Promise<void> => {
+    for (let round = 1; round <= ROLLOUTS; round++) {
+      await host.deploy(`edition ${round}`, port)
+      expect(await answerOf(port)).toBe(`edition ${round}`)
+    }
+  }
+  const { requests, failures } = await underWrk(port, rollOut, headers)
+  await annotate(`${requests} requests`)
+  expect(failures).toEqual([])
+  expect(requests).toBeGreaterThan(1_000)
+})
