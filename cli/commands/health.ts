@@ -2,7 +2,8 @@ import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import { MAX_SNAPSHOT_ENTRIES } from '../../discovery/shell/snapshot.ts'
-import { type ActorVitals, type MemberSnapshot, type Portal, readVitals, residentRootOf } from '../../index.ts'
+import { type ActorVitals, type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
+import { residentRootStatus } from '../../startup/root/resident-root.ts'
 import { localInterfaces } from '../../node/network/connections/local-interfaces.ts'
 import { isOfThisMachine } from '../../node/network/connections/multiaddrs.ts'
 import { type LocalStoreFault, localStoreFaults, showStoreFault } from '../../patterns/entity/cli/local-store-faults.ts'
@@ -62,7 +63,7 @@ export async function health(options: MeshCommandOptions): Promise<number> {
 }
 
 async function findLocalRoots(mesh: string): Promise<LocalRoots> {
-  const { pid: resident, hasSecret } = await residentRootOf(mesh)
+  const { pid: resident, hasSecret } = await residentRootStatus(mesh)
   const nobody = `no program of mesh '${mesh}' is up on this machine: start one, such as 'greenroom up --mesh ${mesh}'`
   // Opening an unknown mesh would found it.
   if (hasSecret !== true) throw unhealthy(nobody)

@@ -2,23 +2,20 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { open, readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import {
-  acceptInvitation,
-  currentActor,
-  GreenroomError,
-  residentRootOf,
-  type HostingOptions,
-  runResidentRoot,
-} from '../../index.ts'
+import { acceptInvitation, currentActor, GreenroomError, type HostingOptions, runResidentRoot } from '../../index.ts'
 import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
+import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { describeNotStarted } from '../../features/deploy/cli/not-started.ts'
 import { givenStore } from '../../patterns/entity/store/cli/given-store.ts'
 import { showStore } from '../../patterns/entity/store/store-url.ts'
 import { alreadyUp } from '../../startup/root/resident-root-lock.ts'
+import { prepareRootLog } from '../../startup/root/resident-root-log.ts'
+import { residentRootStatus } from '../../startup/root/resident-root.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { describeDroppedFlags, storeFlags } from './up-flags.ts'
+import { LOG_VARIABLE, rotateLogIfDetached } from './up-log.ts'
 import { badOption, CommandError, EXIT, type ExitCode } from '../command-error.ts'
 import { readDashboardAddress } from '../dashboard/read-address.ts'
 import type { Dashboard } from '../dashboard/server.ts'
@@ -45,6 +42,8 @@ export interface UpReport {
   readonly gateway?: readonly string[]
   /** The store of its entities, without a password; missing unless one is set. */
   readonly store?: string
+  /** The file that holds its output; missing without `--detach`. */
+  readonly logFile?: string
 }
 
 /** Start-up timeout of a detached resident root, in milliseconds. */
@@ -53,6 +52,7 @@ const DASHBOARD_ADDRESS = ':7070'
 
 /** Runs a resident root, in the foreground or as a detached process. */
 export async function up(options: MembershipOptions['up']): Promise<void> {
+  rotateLogIfDetached()
   if (!isHosting(options) && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
     throw badOption('--max-actors and --max-actors-per-peer require --allow-spawn')
   if (options.allowCode === undefined && options.codeCacheMb !== undefined)
@@ -67,12 +67,12 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   if (typeof options.dashboard === 'string') readDashboardAddress(options.dashboard)
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
-  const { pid, logFile, hasSecret } = await residentRootOf(mesh)
+  const { pid, hasSecret } = await residentRootStatus(mesh)
   if (pid !== undefined) throw alreadyUp(pid, mesh)
   const notStarted = options.allowCode === true ? undefined : await describeNotStarted(mesh)
   for (const note of [await describeDroppedFlags(mesh, settings), notStarted])
     if (note !== undefined) openOutput(false).note(note)
-  if (options.detach === true) await upInBackground(mesh, logFile, invitation, options.json === true)
+  if (options.detach === true) await upInBackground(mesh, invitation, options.json === true)
   else await upHere(mesh, !hasSecret, settings)
 }
 
@@ -85,6 +85,8 @@ async function joinFirst(invitation: string, options: MeshChoice): Promise<strin
 }
 
 async function upHere(mesh: string, founded: boolean, options: MembershipOptions['up']): Promise<void> {
+  // The output of deployments passes through here. A full disk or a closed pipe must not end them with the root.
+  process.stderr.on('error', () => {})
   // libp2p skips the IPv6 address on a system without IPv6.
   const { listen = [`/ip4/0.0.0.0/tcp/${options.port}`, `/ip6/::/tcp/${options.port}`] } = options
   const peer = { mesh, name: options.name ?? hostname(), listen, announce: options.announce }
@@ -182,18 +184,15 @@ function hosting({ allowSpawn, maxActors, maxActorsPerPeer }: MembershipOptions[
  * Reruns this command as a detached process that logs to a file. An invitation is passed on stdin, because the command
  * line stays visible in process lists.
  */
-async function upInBackground(
-  mesh: string,
-  file: string,
-  invitation: string | undefined,
-  json: boolean,
-): Promise<void> {
+async function upInBackground(mesh: string, invitation: string | undefined, json: boolean): Promise<void> {
+  const file = await prepareRootLog(meshPaths(mesh))
   const log = await open(file, 'a', 0o600)
   const { size: before } = await log.stat()
   // Drop --json, because lastErrorIn reads plain-text errors.
   const args = withoutInvitations(process.argv.slice(1)).filter((arg) => arg !== '--detach' && arg !== '--json')
   const child = spawn(process.execPath, [...process.execArgv, ...args], {
     detached: true,
+    env: { ...process.env, [LOG_VARIABLE]: file },
     stdio: [invitation === undefined ? 'ignore' : 'pipe', log.fd, log.fd, 'ipc'],
   })
   // The child may exit before reading. The exit handler reports that.
@@ -216,13 +215,14 @@ async function upInBackground(
   })
   try {
     const report = await outcome.promise
-    if (json) await openOutput(true).document(report)
+    if (json) await openOutput(true).document({ ...report, logFile: file } satisfies UpReport)
     else
       console.log(
         `process ${child.pid} is the resident root of this host in mesh '${mesh}': 'greenroom leave --mesh ${mesh}' ends it and deletes this machine's copy of the secret; 'kill ${child.pid}' only stops it\n${describeOrigin(report, invitation !== undefined)}`,
       )
     if (!json && report.dashboard !== undefined) console.log(`the dashboard is at ${report.dashboard}`)
     if (!json && report.store !== undefined) console.log(`its entities are stored in ${report.store}`)
+    if (!json) console.log(`its log is ${file}`)
   } finally {
     clearTimeout(late)
     await log.close()
@@ -233,6 +233,8 @@ async function upInBackground(
 
 /** The last error message in a log file after the byte offset `from`. */
 async function lastErrorIn(file: string, from: number): Promise<string | undefined> {
-  const said = (await readFile(file)).subarray(from).toString()
+  const log = await readFile(file)
+  const wasRotated = log.length < from
+  const said = log.subarray(wasRotated ? 0 : from).toString()
   return [...said.matchAll(/^greenroom: (.+)$/gm)].at(-1)?.[1]
 }

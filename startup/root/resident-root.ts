@@ -1,10 +1,10 @@
-import { join } from 'node:path'
 import { openMesh } from '../../discovery/admission/mesh-files.ts'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { rendezvousFolders, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { residentRootIn, lockResidentRoot } from './resident-root-lock.ts'
+import { findRootLog } from './resident-root-log.ts'
 import { RUN_OPTIONS, runChecked, type RunOptions } from './run.ts'
 
 /** The resident root of a mesh: a long-running program that keeps this machine in the mesh. */
@@ -29,11 +29,17 @@ export interface ResidentRoot {
  * ```
  */
 export async function residentRootOf(mesh: string): Promise<ResidentRoot> {
+  const status = await residentRootStatus(mesh)
+  return { ...status, logFile: await findRootLog(meshPaths(mesh)) }
+}
+
+/** Like {@link residentRootOf}, but creates no folder for a log. */
+export async function residentRootStatus(mesh: string): Promise<Omit<ResidentRoot, 'logFile'>> {
   const paths = meshPaths(mesh)
   await openRendezvousFolder(paths.runtime)
   const hasSecret = (await secretHere(mesh)) !== undefined
   const peer = await residentRootIn(await rendezvousFolders(paths))
-  return { pid: peer?.pid, logFile: join(paths.runtime, 'host-peer.log'), hasSecret }
+  return { pid: peer?.pid, hasSecret }
 }
 
 /**

@@ -33,7 +33,7 @@ function talkativeMachine(name: string) {
     env,
     directories: [join(path, `greenroom-${process.getuid?.()}`), join(path, 'state', 'greenroom')],
     secret: () => readFileSync(join(directory, 'secret')),
-    log: () => readFileSync(join(directory, 'host-peer.log'), 'utf8'),
+    log: () => readFileSync(join(path, 'state', 'greenroom', 'studio.kept', 'host-peer.log'), 'utf8'),
     greenroom: async (...args: string[]): Promise<Program & { readonly code: number | null }> => {
       const ran = await startProgram(command, { args, env })
       ran.endInput()

@@ -79,9 +79,11 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
     const bystander = `
       import { execFileSync } from 'node:child_process'
       import { writeFileSync } from 'node:fs'
+      import { tmpdir } from 'node:os'
       import { residentRootOf } from 'greenroom'
-      const { logFile } = await residentRootOf('stale')
-      writeFileSync(logFile.replace(/log$/, 'json'), JSON.stringify({ pid: process.pid, startedAt: '1' }))
+      await residentRootOf('stale')
+      const lock = (process.env.XDG_RUNTIME_DIR || tmpdir()) + '/greenroom-user/stale/host-peer.json'
+      writeFileSync(lock, JSON.stringify({ pid: process.pid, startedAt: '1' }))
       execFileSync(process.execPath, ['${CLI}', 'leave', '--mesh', 'stale'])
       console.log('still running')`
     writeFileSync(join(project, 'bystander.js'), bystander)

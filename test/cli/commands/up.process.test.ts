@@ -52,13 +52,12 @@ test('up counts a store from the environment like the flag, and shows no stored 
 test.each([[[]], [['--json']]])(
   'up --detach %j reports why the peer failed to start, and leaves no process',
   async (how) => {
-    const { run, path } = machine(runtime.path, 'one')
+    const { run, log } = machine(runtime.path, 'one')
     const up = await run('up', '--mesh', 'studio', '--detach', '--listen', '/ip4/198.51.100.1/tcp/1', ...how)
     const why = expect.stringMatching(
       /198\.51\.100\.1\/tcp\/1 \(this machine does not have that address\).*host-peer\.log/,
     )
     expect(up).toMatchObject({ code: 1, stderr: why as string })
-    const log = join(path, 'studio', 'host-peer.log')
     expect(readFileSync(log, 'utf8')).toContain('198.51.100.1')
     expect(statSync(log).mode & 0o777).toBe(0o600)
   },

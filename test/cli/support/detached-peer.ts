@@ -19,6 +19,8 @@ export function machine(
 ): {
   readonly home: string
   readonly path: string
+  /** The log of a detached root in the mesh 'studio'. */
+  readonly log: string
   readonly run: (...args: string[]) => Promise<Ran>
 } {
   const path = join(parent, name)
@@ -27,6 +29,7 @@ export function machine(
   return {
     home: path,
     path: join(path, `greenroom-${process.getuid?.()}`),
+    log: join(path, 'state', 'greenroom', 'studio.kept', 'host-peer.log'),
     run: async (...args) => await greenroomWith(env, ...args),
   }
 }
@@ -37,7 +40,7 @@ export const listen = ['--listen', '/ip4/127.0.0.1/tcp/0']
 
 /** A line that lets in by the loopback interface, where the peer under test listens. */
 export async function inviteBy(theirs: ReturnType<typeof machine>, ...limits: string[]): Promise<string> {
-  const log = readFileSync(join(theirs.path, 'studio', 'host-peer.log'), 'utf8')
+  const log = readFileSync(theirs.log, 'utf8')
   const [address = ''] = /\/ip4\/127\S+/.exec(log) ?? []
   const { stdout, code } = await theirs.run('invite', '--mesh', 'studio', '--address', address, ...limits)
   expect(code).toBe(0)
