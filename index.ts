@@ -80,6 +80,11 @@ export type {
 // See docs/guides/services.md.
 export { type Service, service, type ServiceResult, type ServiceStream } from './patterns/service/service.ts'
 export type { ServiceOptions } from './patterns/service/service-options.ts'
+export { onDrain } from './nursery/runtime/on-drain.ts'
+
+// # Deployments
+// See docs/operations/deployments.md.
+export { deferReady } from './features/deploy/actor/defer-ready.ts'
 
 // # Entities
 // See docs/guides/entities.md and docs/operations/stores.md.

@@ -223,12 +223,14 @@ class NurseryBlock implements Nursery, LiveNursery {
     this.scope.close()
     this.recorder.close()
     this.#group.throwFailures()
-    if (this.scope.reason !== this.#ownCancel) await this.scope.checkpoint()
+    if (this.scope.reason !== this.#ownCancel) await this.scope.finalCheckpoint()
     return value as T
   }
 
   /** Lists nothing while actors are stopping: their grace periods bound that wait, and local code may be waiting for them. */
   #unboundedWork(): string[] {
+    // The drain bounds this clean-up, and reports if it takes too long.
+    if (this.#runtime.drain.awaitsUserCode) return []
     const isStopping = this.#runtime.children.list().some(({ stoppingSince }) => stoppingSince !== undefined)
     return isStopping ? [] : unfinishedIn(this)
   }

@@ -1,5 +1,6 @@
 import { AsyncQueue } from '../../node/async/async-queue.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 
 /** Changes queued for a watcher. @limit Discovery */
@@ -39,6 +40,9 @@ export function changesOf<T>(
         await queue.wait([life, scope])
         if (!left) yield* queue.take().items
       }
+    } catch (error) {
+      noteInterrupted(error, 'watching the mesh')
+      throw error
     } finally {
       unsubscribe()
     }

@@ -62,14 +62,23 @@ export const UNDEPLOY = defineBuiltin({
   result: returns<readonly string[]>(),
 })
 
-/** The `setUp` of a deployed actor. Begins `main`, and joins the groups once the actor has lived for a second. */
+export interface DeployedStart {
+  /** The deployed file. */
+  readonly url: string
+  readonly main: string | undefined
+  /** How long the actor may take to get ready. */
+  readonly startMs: number
+}
+
+/** The `setUp` of a deployed actor. Begins its main function, joins the groups, and returns when the actor is ready. */
 export const SET_UP_DEPLOYED = defineBuiltin({
   name: 'setUpDeployed',
   needs: 'own tree',
   args: [
     ['label', unchecked<string>()],
     ['groups', unchecked<readonly string[]>()],
-    ['main?', (main) => (typeof main === 'string' ? main : undefined)],
+    // It is read only if the caller is the actor's own root.
+    ['start', (start) => start as DeployedStart],
   ],
   result: returns<readonly string[]>(),
 })

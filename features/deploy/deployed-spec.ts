@@ -1,10 +1,15 @@
 import { pathToFileURL } from 'node:url'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { actorSpec, nurserySettings } from '../../nursery/nursery-options.ts'
 import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
+import type { BootModule } from '../../nursery/process/boot-message.ts'
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import { shortVersion } from '../code/format/manifest.ts'
-import { SET_UP_DEPLOYED } from './builtins.ts'
+import { type DeployedStart, SET_UP_DEPLOYED } from './builtins.ts'
 import type { Release } from './deployment.ts'
+
+/** The actor times its own set-up. Its root waits this much longer, in case it is blocked. @limit Internal */
+const BLOCKED_START_MS = 2_000
 
 /**
  * The actor of a deployed file.
@@ -16,16 +21,16 @@ export function specOf(name: string, release: Release, file: string, startMs: nu
   const { version, entry, groups, main, drainMs } = release
   const settings = nurserySettings({ bootTimeoutMs: startMs }, 0, undefined)
   const url = pathToFileURL(file).href
+  const module: BootModule = { url, namespace: undefined, servesExports: true }
   return {
     ...actorSpec(name, { version: shortVersion(version), drainMs, stdio: 'prefix' }, settings, 'process'),
-    // Without a namespace, the child serves all that the module exposes.
-    modules: [{ url } as ExposedModule],
+    modules: [module as ExposedModule],
     setup: {
       builtin: SET_UP_DEPLOYED.id,
       functionId: main ?? entry,
       groups,
-      args: [main],
-      timeoutMs: startMs,
+      args: [{ url, main, startMs } satisfies DeployedStart],
+      timeoutMs: Math.min(MAX_TIMEOUT_MS, startMs + BLOCKED_START_MS),
     },
   }
 }

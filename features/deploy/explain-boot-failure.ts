@@ -1,9 +1,8 @@
 import { truncate } from '../../node/actor/safe-text.ts'
-import { BootFailed, describeCauses, describeDeath, GreenroomError } from '../../node/errors/errors.ts'
+import { BootFailed, describeCauses, describeDeath } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { partsOf } from '../../node/scopes/cancellation-errors.ts'
 import { projectPath } from '../code/user-paths.ts'
-import type { Release } from './deployment.ts'
 
 /** Characters that a host reports of a deployment's error. @limit Internal */
 export const MAX_PROBLEM_TEXT = 4_000
@@ -57,10 +56,4 @@ function placesIn(stack: string, folders: readonly string[]): string[] {
 function isOwnFrame(line: string, folder: string): boolean {
   const [, path] = line.split(folder)
   return line.startsWith('    at ') && path !== undefined && !path.split(/[/\\]/).includes('node_modules')
-}
-
-export function explainBootFailure(error: BootFailed, { project }: Release, isBesideOld: boolean): GreenroomError {
-  const mayHoldPort = isBesideOld && error.message.includes('EADDRINUSE')
-  const advice = mayHoldPort ? '\nthe old version still runs: if it holds that address, add --stop-first' : ''
-  return new GreenroomError('DEPLOY_FAILED', describeFailure(error, error.actorName, project) + advice)
 }

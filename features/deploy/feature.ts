@@ -19,9 +19,9 @@ export const deploy: Feature = {
     serveWith(deployerOf, DEPLOY, async (deployer, ...call) => (await deployer.deploy(...call)).hasStarted),
     serveWith(deployerOf, DEPLOYMENT_VARIABLES, (deployer, _peer, name, id) => deployer.variables(name, id)),
     serveWith(deployerOf, UNDEPLOY, (deployer, ...call) => deployer.undeploy(...call)),
-    serve(SET_UP_DEPLOYED, async (runtime: ActorRuntime, peer, _label, groups, main) => {
+    serve(SET_UP_DEPLOYED, async (runtime: ActorRuntime, peer, _label, groups, start) => {
       const { setUpDeployed } = await import('./set-up-deployed.ts')
-      return await setUpDeployed(runtime, peer, groups, main)
+      return await setUpDeployed(runtime, peer, groups, start)
     }),
   ],
   async start(_settings, actor) {

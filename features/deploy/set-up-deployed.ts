@@ -1,54 +1,63 @@
 // Runs in the deployed actor.
-import { pause } from '../../node/async/wait-at-most.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { pollUntil } from '../../node/async/poll-until.ts'
+import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import { NurseryRecorder } from '../../nursery/events/report.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { checkSetupFunction } from '../../nursery/process/setup-options.ts'
 import { setUpSelf } from '../../nursery/spawn/serve-setup.ts'
-import { type ExposedFunction, exposedNamespace } from '../../rpc/functions/exposed.ts'
+import { CleanUp } from './actor/clean-up.ts'
+import { declaredReadiness } from './actor/defer-ready.ts'
+import { findMain } from './actor/find-main.ts'
+import { MainTask } from './actor/main-task.ts'
+import { printWarning } from './actor/print-warning.ts'
+import { untilChildrenStarted } from './actor/starting-children.ts'
+import type { DeployedStart } from './builtins.ts'
 
 /** A deployed actor must live this long before it joins its groups and takes calls. @limit Shipping */
 // A port in use or a missing variable shows within this time, but not during the import.
 const SETTLE_MS = 1_000
+/** A deployed actor whose children are still starting joins its groups after this much more time. @limit Shipping */
+// Their set-up may call those groups, and waits 10 s for a member by default.
+const JOIN_DELAY_MS = 5_000
 
-/** Begins the main function, and waits until the actor has shown that it stays up. Returns its groups. */
+/** Begins the main function, and waits until the actor is ready. Returns its groups. */
 export async function setUpDeployed(
   runtime: ActorRuntime,
   peer: string,
   groups: unknown,
-  main: string | undefined,
+  start: DeployedStart,
 ): Promise<readonly string[]> {
-  return await setUpSelf(runtime, peer, groups, async () => {
-    // An error of the task is uncaught, and so ends the actor.
-    if (main !== undefined) void runTask(runtime, findMain(runtime, main))
-    await pause(SETTLE_MS, { scopes: [currentScope()] })
+  const deadline = performance.now() + start.startMs
+  let childrenReady: Promise<void> | undefined
+  await setUpSelf(runtime, peer, groups, async () => {
+    const scopes = [currentScope()]
+    await beginMain(runtime, start)
+    await pause(SETTLE_MS, { scopes })
+    if (declaredReadiness() === 'nothing') {
+      childrenReady = untilChildrenReady(runtime, deadline)
+      await waitAtMost(JOIN_DELAY_MS, childrenReady, { scopes })
+    }
+    await untilDeclaredReady(deadline, start.startMs)
   })
+  await childrenReady
+  return runtime.actor.groups
 }
 
-/** The actor waits for the task's clean-up when it stops, as for a nursery. */
-async function runTask(runtime: ActorRuntime, { id, call }: ExposedFunction): Promise<void> {
-  const scope = currentScope()
-  try {
-    const recorder = new NurseryRecorder(runtime.self.name)
-    await runtime.track({ scope, recorder, runningBody: id }, async () => await call())
-  } catch (error) {
-    // An uncaught cancellation would be ignored, and leave the actor without its task.
-    if (scope.cancelled || !isAnyCancellationError(error)) throw error
-    throw new Error(`${id} was cancelled`, { cause: error })
-  }
+async function beginMain(runtime: ActorRuntime, { url, main }: DeployedStart): Promise<void> {
+  const task = main === undefined ? undefined : new MainTask(runtime, await findMain(runtime, url, main))
+  runtime.drain.participants.add(new CleanUp(runtime, task))
 }
 
-/** Accepts `serve`, `shop#serve` and `my-package/shop#serve`. */
-function findMain({ discovery, self }: ActorRuntime, main: string): ExposedFunction {
-  const namespaces = discovery.state.registry.get(self.id)?.modules ?? []
-  const all = namespaces.flatMap((namespace) => [...(exposedNamespace(namespace)?.values() ?? [])])
-  const ending = main.includes('#') ? `/${main}` : `#${main}`
-  const exact = all.filter(({ id }) => id === main)
-  const [found, other] = exact.length > 0 ? exact : all.filter(({ id }) => id.endsWith(ending))
-  if (found === undefined || other !== undefined)
-    throw new InvalidArgument(`--main ${main} must name one exposed function of ${all.map(({ id }) => id).join(', ')}`)
-  checkSetupFunction(found, true)
-  return found
+/** The program has not asked for this wait, so its timeout fails nothing. */
+async function untilChildrenReady(runtime: ActorRuntime, deadline: number): Promise<void> {
+  const late = await untilChildrenStarted(runtime, deadline)
+  if (late.length > 0)
+    printWarning(`--start-timeout is over, so this version counts as ready; still starting: ${late.join(', ')}`)
+}
+
+async function untilDeclaredReady(deadline: number, startMs: number): Promise<void> {
+  await pollUntil(() => declaredReadiness() !== 'not yet' || performance.now() >= deadline)
+  if (declaredReadiness() !== 'not yet') return
+  const why = `the function that deferReady() returned was not called within ${startMs} ms (--start-timeout)`
+  throw new GreenroomError('DEPLOY_FAILED', why)
 }

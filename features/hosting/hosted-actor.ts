@@ -256,6 +256,7 @@ export class HostedActor {
         return
       case 'identified':
       case 'signalled':
+      case 'needsTime':
       case 'writing':
       case 'prepared':
     }

@@ -19,6 +19,10 @@ export abstract class CancelListener {
 
   protected abstract onCancelled(reason: Cancelled): void
 
+  get hasListeners(): boolean {
+    return this.#first !== undefined
+  }
+
   /** Stops listening. Safe to call when not linked. */
   unlink(): void {
     const scope = this.#scope

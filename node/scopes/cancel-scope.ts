@@ -13,6 +13,7 @@ const tenants = new WeakMap<CancelScope, Tenant>()
 /** Maps parentless scopes to the simulated machines of a test mesh. */
 const machines = new WeakMap<CancelScope, SimulatedMachine>()
 let isShared = false
+const checkpointCounts = new WeakMap<Cancelled, number>()
 
 /** One of several actors that share a process. */
 export interface Tenant {
@@ -112,6 +113,11 @@ export class CancelScope extends CancelListener {
     return this.#controller.signal
   }
 
+  /** Whether any code has asked for {@link signal}. */
+  get hasSignal(): boolean {
+    return this.#controller !== undefined
+  }
+
   /** The nearest deadline of this scope and those above it, on the clock of its process, or `Infinity`. */
   get deadline(): number {
     let nearest = afterHolds(this, this.#deadline)
@@ -177,6 +183,13 @@ export class CancelScope extends CancelListener {
    */
   async checkpoint(): Promise<void> {
     if (this.#reason === undefined) return
+    checkpointCounts.set(this.#reason, failedCheckpoints(this.#reason) + 1)
+    await this.finalCheckpoint()
+  }
+
+  /** The checkpoint at the end of an operation, which {@link failedCheckpoints} does not count. */
+  async finalCheckpoint(): Promise<void> {
+    if (this.#reason === undefined) return
     await nextTurn()
     throw this.#reason
   }
@@ -202,6 +215,11 @@ export class CancelScope extends CancelListener {
     this.#reason = reason
     this.#controller?.abort(reason)
   }
+}
+
+/** How many operations began after this cancel, and threw it. The number keeps rising in a loop that catches it. */
+export function failedCheckpoints(reason: Cancelled): number {
+  return checkpointCounts.get(reason) ?? 0
 }
 
 const unbounded = new CancelScope()

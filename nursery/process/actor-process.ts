@@ -103,7 +103,7 @@ export class ActorProcess implements Describable, Observable {
   /** Resolves when the process is gone; never rejects. */
   readonly exited: Promise<ActorExit> = this.#exited.promise
   /** The longest time from cancel to SIGKILL. */
-  readonly stopMs: number
+  stopMs: number
   /** The child's `drainMs` option. */
   readonly drainMs: number | undefined
   /** The boot message without its data. It includes the child's settings of all features. */
@@ -325,6 +325,10 @@ export class ActorProcess implements Describable, Observable {
         return
       case 'signalled':
         this.#onSignalled(message.drainMs)
+        return
+      case 'needsTime':
+        this.stopMs += message.ms
+        this.#shutdown.extendGracePeriod?.(message.ms)
         return
       case 'writing':
         // The child is only waiting for its output to be read. Killing it would lose that output.

@@ -18,6 +18,8 @@ export interface BootModule {
   readonly url: string
   /** The namespace that it must expose. Missing for a module named by path, all of whose namespaces are served. */
   readonly namespace: string | undefined
+  /** Whether the modules and entity kinds that it re-exports are served too. */
+  readonly servesExports?: boolean
 }
 
 /** The fields of a boot message that become the child's runtime options as they are. A root has them too. */
@@ -132,6 +134,8 @@ export type ChildMessage =
   | { readonly type: 'ready'; readonly target: Target }
   /** The child received SIGTERM and waits for the parent's decision. It would drain for up to `drainMs`. */
   | { readonly type: 'signalled'; readonly drainMs: number }
+  /** The child is stopping, and has an `ExitStep` that takes up to `ms`. */
+  | { readonly type: 'needsTime'; readonly ms: number }
   /** The child has cleaned up, and exits once its output has been read. */
   | { readonly type: 'writing' }
   /** Answers `describe`. */

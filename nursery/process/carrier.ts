@@ -59,6 +59,8 @@ export interface Shutdown {
   kill(why: string): void
   /** Shortens the grace period of a current or future shutdown. */
   shortenGracePeriod(graceMs: number): void
+  /** Starts the running grace period of a local child again, longer by `extraMs`. */
+  extendGracePeriod?(extraMs: number): void
   /** Cancels any pending step. */
   stop(): void
 }

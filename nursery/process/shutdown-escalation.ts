@@ -4,6 +4,7 @@ import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { Carrier, Shutdown } from './carrier.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
 import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 
 const log = areaLog('nursery')
 
@@ -42,7 +43,16 @@ export class ShutdownEscalation implements Shutdown {
   startGracePeriod(): void {
     if (this.#carrier.gone || this.#phase !== 'no') return
     this.#phase = 'grace'
-    const graceMs = this.#graceMs
+    this.#signalAfter(this.#graceMs)
+  }
+
+  extendGracePeriod(extraMs: number): void {
+    if (this.#carrier.gone || this.#phase !== 'grace') return
+    this.#timer?.stop()
+    this.#signalAfter(Math.min(MAX_TIMEOUT_MS, Math.round(this.#graceMs + extraMs)))
+  }
+
+  #signalAfter(graceMs: number): void {
     this.#stepAfter(graceMs, 'SIGTERM', `it has not ended within ${graceMs} ms`, () => {
       this.#phase = 'force'
       const quarterMs = Math.ceil(this.#graceMs / 4)

@@ -16,6 +16,10 @@ export interface DrainParticipant {
   onBegin?(): Promise<void>
   /** Steps 2 and 4: calls that it serves outside the actor's `rpc`. They count as the actor's own. */
   readonly calls?: ServedCalls
+  /** After step 5: ends work that the calls needed. @param leftMs the rest of the drain time */
+  onEnd?(leftMs: number): Promise<void>
+  /** Names the user's code that `onBegin` or `onEnd` is waiting for. Pools keep starting tasks for it. */
+  readonly userCode?: string | undefined
   /** Step 6: messages that it still has to send. */
   readonly outbox?: DrainedOutbox
   /**

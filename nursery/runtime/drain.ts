@@ -56,6 +56,7 @@ export class Drain {
   #leftMs = 0
   /** When the whole drain is over at the latest, by {@link drainClock}. */
   #deadline = 0
+  #hasBegun = false
   #preparing: Promise<boolean> | undefined
   #running: Promise<boolean> | undefined
 
@@ -68,7 +69,12 @@ export class Drain {
   }
 
   get hasBegun(): boolean {
-    return this.#preparing !== undefined
+    return this.#hasBegun
+  }
+
+  /** Whether it waits for an `onDrain` handler, or for the clean-up of a deployed main function. */
+  get awaitsUserCode(): boolean {
+    return this.#userCode().length > 0
   }
 
   /** Whether SIGTERM and `leave()` have to wait for a drain. */
@@ -76,9 +82,10 @@ export class Drain {
     return !this.#discovery.scope.cancelled && (this.hasBegun || (this.#configuredMs() ?? 0) > 0)
   }
 
-  /** Whether pools must start no task, because the stop could cut it off and no call in flight can be waiting for it. */
+  /** Whether pools must start no task, because the stop could cut it off and nothing that the drain awaits needs it. */
   get holdsTasks(): boolean {
-    return this.hasBegun && !this.#discovery.scope.cancelled && this.#rpc.userCalls().next().done === true
+    if (!this.hasBegun || this.#discovery.scope.cancelled) return false
+    return this.#rpc.userCalls().next().done === true && !this.awaitsUserCode
   }
 
   /** The longest time that a drain takes: this actor's own, and then that of its slowest child. */
@@ -145,6 +152,7 @@ export class Drain {
   }
 
   async #prepare(askedMs: number | undefined): Promise<boolean> {
+    this.#hasBegun = true
     this.#askedMs = askedMs
     this.#leftMs = this.#ms()
     this.#deadline = drainClock() + this.limitMs
@@ -198,9 +206,23 @@ export class Drain {
       else this.#warn(this.#ms(), `the last answers may not have reached ${showNames(names)}`)
     }
     const haveChildrenFinished = await this.#askChildren(true)
+    const haveEnded = await this.#endParticipants()
     // The actor warns of unsent messages when it ends.
     const isFlushed = await this.#flushOutboxes()
-    return hasFinished && haveChildrenFinished && isFlushed
+    return hasFinished && haveChildrenFinished && haveEnded && isFlushed
+  }
+
+  /** Returns whether it cut nothing off. */
+  async #endParticipants(): Promise<boolean> {
+    const ending = [...this.participants].filter((participant) => participant.onEnd !== undefined)
+    if (ending.length === 0 || this.#discovery.scope.cancelled) return true
+    return await this.#spend('cleaning up', async () => {
+      await Promise.all(ending.map(async (participant) => await participant.onEnd?.(this.#leftMs)))
+    })
+  }
+
+  #userCode(): string[] {
+    return [...this.participants].flatMap(({ userCode }) => userCode ?? [])
   }
 
   /** Takes step 6. Returns whether it cut nothing off. */
@@ -307,6 +329,7 @@ export class Drain {
   #warnOfCalls(silent: readonly string[]): void {
     const running = [...new Set(this.#rpc.activeCalls().served.map(({ functionId }) => functionId))]
     for (const calls of this.#participantCalls()) if (calls.running().length > 0) running.push(calls.label)
+    running.push(...new Set(this.#userCode()))
     if (running.length > 0) this.#warn(this.#ms(), `still running: ${running.join(', ')}`)
     else if (silent.length === 0) this.#warn(this.#ms(), 'an answer is still being sent')
     else this.#warn(this.#ms(), `a caller has not answered: ${showNames(silent.map((id) => this.#nameOf(id)))}`)

@@ -154,6 +154,25 @@ export function namespacesAt(url: string): string[] {
     .map(([namespace]) => namespace)
 }
 
+/** The namespaces of the exposed modules, entity kinds and exposed functions among a module's exports. */
+export function exportedNamespaces(exports: object): string[] {
+  // This also finds those of `export * as name`. A Set iterates over later additions, and stops cycles.
+  const values = new Set<unknown>([exports])
+  for (const value of values) {
+    if (types.isModuleNamespaceObject(value)) for (const inner of Object.values(value as object)) values.add(inner)
+  }
+  return [...values].flatMap((value) => namespaceOf(value) ?? [])
+}
+
+function namespaceOf(value: unknown): string | undefined {
+  if (typeof value === 'function') return byFunction.get(value as AnyFunction)?.namespace
+  if (typeof value !== 'object' || value === null || types.isProxy(value)) return undefined
+  // An entity kind is a copy of its module. Other exports may have getters that throw.
+  const field = (name: string): unknown => Object.getOwnPropertyDescriptor(value, name)?.value
+  const module = byNamespace.get(field('namespace') as string)?.module
+  return module?.url === field('url') ? module?.namespace : undefined
+}
+
 function nameOf(call: AnyFunction): string {
   return call.name === '' ? 'an anonymous function' : `the function ${call.name}`
 }

@@ -1,5 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_WAITERS } from '../../node/async/wait-queue.ts'
 import { addObservableInterop } from './observable.ts'
@@ -67,6 +68,7 @@ export class Subscriber<T> implements AsyncIterableIterator<T, undefined>, Async
       const place = this.#reads.indexOf(read)
       if (place !== -1) this.#reads.splice(place, 1)
       if (this.#reads.length === 0) this.#feed.unwait()
+      noteInterrupted(reason, 'reading a subscription')
       read.reject(reason)
     })
     try {

@@ -13,6 +13,7 @@ import { encodeFailure } from '../../rpc/codec/error-codec.ts'
 import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { BootFailure } from '../../nursery/runtime/feature.ts'
+import { exitSteps } from '../../nursery/runtime/exit-step.ts'
 import { FEATURES } from '../features.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
 import { ParentRequests } from './parent-requests.ts'
@@ -24,7 +25,7 @@ import { useLimits } from '../../nursery/process/node-options.ts'
 import { openParentChannel } from './parent-channel.ts'
 import { ignoreTerminalErrors } from '../root/process-signals.ts'
 import { warmUp } from './warm-up.ts'
-import { noteStopSignal } from '../../nursery/process/stop-signal.ts'
+import { hasOwnSigtermHandler, noteHandledSigterm, noteStopSignal } from '../../nursery/process/stop-signal.ts'
 import { applyEnvironment } from '../../nursery/process/environment.ts'
 import { resolveTypeScriptImports } from '../../nursery/process/typescript-imports.ts'
 import { asCause, because } from '../../node/history/causes.ts'
@@ -182,28 +183,25 @@ async function end(reason: Cancelled, entry?: string): Promise<void> {
   // Callers must see an orphan die like its parent, rather than receive a cancellation.
   if (reason.why === ORPHANED) runtime?.rpc.silence(because(reason, runtime.options.parent?.id))
   await parent.send({ type: 'cancelled', by: reason.by, why: reason.why })
-  await runtime?.stop(reason)
+  if (runtime !== undefined) await stopWithExitStep(runtime, reason)
   if (!crashed) await parent.exit(0)
+}
+
+async function stopWithExitStep(actor: ActorRuntime, reason: Cancelled): Promise<void> {
+  const step = exitSteps.of(actor)
+  if (step === undefined) return await actor.stop(reason)
+  await parent.send({ type: 'needsTime', ms: step.ms })
+  // Some SIGTERM handlers end the process by raising the signal again.
+  process.off('SIGTERM', deferSigterm)
+  await step.run(actor.stop(reason))
 }
 
 /** A service manager signals every process at once. Only the parent can tell whether the whole tree is stopping. */
 function deferSigterm(): void {
   // This listener runs first, so a `once` handler is still counted.
-  if (hasOwnSigtermHandler()) return
+  if (hasOwnSigtermHandler()) return noteHandledSigterm()
   noteStopSignal()
   void parent.send({ type: 'signalled', drainMs: runtime?.drain.isWanted === true ? runtime.drain.limitMs : 0 })
-}
-
-/**
- * Whether the actor's own code listens for SIGTERM, beside greenroom's one listener. The listeners of the common
- * signal-exit package do not count: they do nothing while any other listener exists.
- */
-function hasOwnSigtermHandler(): boolean {
-  const emitters = [
-    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
-    Reflect.get(process, '__signal_exit_emitter__'),
-  ] as ({ readonly count: number } | undefined)[]
-  return process.listenerCount('SIGTERM') > emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 1)
 }
 
 /** Dies of SIGTERM now, unless the actor's own code handles that signal. */

@@ -1,5 +1,6 @@
+import { runInNewContext } from 'node:vm'
 import { InvalidArgument } from '../../node/errors/errors.ts'
-import { exposedNamespace, namespacesAt } from '../../rpc/functions/exposed.ts'
+import { exportedNamespaces, exposedNamespace, namespacesAt } from '../../rpc/functions/exposed.ts'
 import type { BootModule } from '../../nursery/process/boot-message.ts'
 
 /**
@@ -22,13 +23,36 @@ export async function importModules(
   return namespaces
 }
 
-async function importModule({ url, namespace }: BootModule): Promise<readonly string[]> {
+async function importModule({ url, namespace, servesExports }: BootModule): Promise<readonly string[]> {
   if (namespace !== undefined && exposedNamespace(namespace) !== undefined) return [namespace]
-  await import(url)
-  const namespaces = namespace === undefined ? namespacesAt(url) : [namespace]
+  const exports = await importFile(url)
+  const own = namespace === undefined ? namespacesAt(url) : [namespace]
+  const namespaces = servesExports === true ? [...new Set([...own, ...exportedNamespaces(exports)])] : own
   if (namespaces.length > 0 && namespaces.every((one) => exposedNamespace(one) !== undefined)) return namespaces
   const what = namespace === undefined ? 'anything' : `'${namespace}'`
+  const orExport = servesExports === true ? ' or re-export what expose() or entity() returns' : ''
   throw new InvalidArgument(
-    `it does not expose ${what} when imported here: call expose() at its top level, using this copy of greenroom ('npm ls greenroom' shows whether there are several)`,
+    `it does not expose ${what} when imported here: call expose() at its top level${orExport}, using this copy of greenroom ('npm ls greenroom' shows whether there are several)`,
   )
+}
+
+async function importFile(url: string): Promise<object> {
+  try {
+    return (await import(url)) as object
+  } catch (error) {
+    if (error instanceof SyntaxError) revealPlace(error)
+    throw error
+  }
+}
+
+/** Node knows the file and line of an ES module's syntax error, but adds them to the stack only if a script throws it. */
+function revealPlace(error: SyntaxError): void {
+  const { stack } = error
+  const filename = 'greenroom:rethrow'
+  try {
+    runInNewContext('throw error', { error }, { filename })
+  } catch {
+    // An error without such a place, as from JSON.parse, gets that of this script.
+    if (error.stack?.startsWith(filename) === true) Reflect.set(error, 'stack', stack)
+  }
 }

@@ -401,7 +401,8 @@ test('a host refuses malformed orders, and writes no record outside its folder',
     await expect(ask(portal, DEPLOY, order)).rejects.toThrow('the order is malformed')
   }
   await expect(ask(portal, UNDEPLOY, { ...record, action: 'remove' })).rejects.toThrow('another command')
-  await expect(ask(await waitForActor('../shop'), SET_UP_DEPLOYED, '', [], 'serve')).rejects.toThrow(/only|own/)
+  const start = { url: '', main: 'serve', startMs: 1_000 }
+  await expect(ask(await waitForActor('../shop'), SET_UP_DEPLOYED, '', [], start)).rejects.toThrow(/only|own/)
   await expect(ask(await waitForActor('laptop'), UNDEPLOY, { ...record, action: 'remove' })).rejects.toThrow(
     '--allow-code',
   )

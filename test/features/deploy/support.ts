@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import type { DeploymentRow } from '../../../features/deploy/deployment-rows.ts'
@@ -11,14 +11,20 @@ export async function price(_waitMs?: number): Promise<string> {
 }
 expose(import.meta, { price }, 'shop')
 
+const IMPORTED =
+  'currentActor, currentSignal, deferReady, entity, expose, onDrain, openNursery, openPool, service, shield, sleep, topic'
+
 /** A project outside the repository, whose `shop#price` returns the edition that was written last. */
 export class ShopProject {
   readonly folder: string
   readonly file: string
+  readonly #notes: string
 
   constructor(parent: string) {
     this.folder = join(parent, 'my café')
     this.file = join(this.folder, 'shop.ts')
+    this.#notes = join(parent, 'notes')
+    writeFileSync(this.#notes, '')
     mkdirSync(this.folder)
     writeFileSync(join(this.folder, 'package.json'), '{ "name": "my-shop", "type": "module" }')
   }
@@ -27,14 +33,20 @@ export class ShopProject {
   write(edition: string, { top = '', serve = '' } = {}): string {
     const lines = [
       // A checkout has no dist/, and a computed import is not shipped.
-      `const { expose, openPool, sleep } = await import(String('${new URL('../../../index.ts', import.meta.url).href}'))`,
+      `const { ${IMPORTED} } = await import(String('${new URL('../../../index.ts', import.meta.url).href}'))`,
       top,
       `async function serve(): Promise<void> { ${serve} }`,
       `async function price(waitMs = 0): Promise<string> { await sleep(waitMs); return '${edition}' }`,
       "const shop = expose(import.meta, { price, serve }, 'shop')",
+      `function note(text: unknown): void { process.getBuiltinModule('fs').appendFileSync(${JSON.stringify(this.#notes)}, text + '\\n') }`,
     ]
     writeFileSync(this.file, lines.join('\n'))
     return this.file
+  }
+
+  /** What the deployed code has passed to `note`. */
+  notes(): string[] {
+    return readFileSync(this.#notes, 'utf8').split('\n').slice(0, -1)
   }
 }
 

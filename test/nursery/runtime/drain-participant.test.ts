@@ -1,5 +1,5 @@
-import { expect, onTestFinished, test } from 'vitest'
-import { joinMesh, sleep } from '../../../index.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { joinMesh, onDrain, sleep } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import type { DrainParticipant } from '../../../nursery/runtime/drain-participant.ts'
@@ -51,6 +51,23 @@ test.for([{}, { drainMs: 1 }])('a root with %o leaves only after a participant w
   currentRuntime().drain.participants.add({ drainMs: 60_000, onBegin })
   await root.leave()
   expect(hasFinished).toBe(true)
+})
+
+test('a drain waits for each onDrain handler that was not removed, and prints the error of one', async () => {
+  using printed = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  const root = await joinMesh({ drainMs: 60_000 })
+  const steps: string[] = []
+  const remove = onDrain(() => steps.push('removed'))
+  remove()
+  onDrain(() => Promise.reject(new Error('no till')))
+  onDrain(async () => {
+    await sleep(20)
+    onDrain(() => steps.push('late'))
+    steps.push('slow')
+  })
+  await root.leave()
+  expect(steps).toEqual(['late', 'slow'])
+  expect(printed).toHaveBeenCalledWith(expect.stringContaining('an onDrain handler failed: Error: no till'))
 })
 
 test('leaving without a drain only flushes the outboxes', async () => {
