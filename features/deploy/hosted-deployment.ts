@@ -1,4 +1,5 @@
 import { areaLog } from '../../node/actor/log.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -45,7 +46,8 @@ export class HostedDeployment {
   async restore(release: Release, variables: Variables): Promise<void> {
     if (this.#runtime.scope.cancelled || this.#runtime.drain.hasBegun) return
     this.running = this.#newRelease(release, variables)
-    await this.running.startWithRetries()
+    // Many sick instances must not hold up the deploy that cures them.
+    await waitAtMost(this.running.context.startMs, this.running.startWithRetries())
   }
 
   /** Starts a release, commits it, and drains the one that ran before. */
@@ -53,6 +55,7 @@ export class HostedDeployment {
     const old = this.running
     const why = `it is replaced by version ${shortVersion(release.version)}`
     const stopsFirst = mustStopFirst(old, release)
+    const interrupts = stopsFirst && old?.state === 'running'
 
     await this.#prepareCode(release, old?.release)
     caller.throwIfCancelled()
@@ -64,13 +67,14 @@ export class HostedDeployment {
     } catch (error) {
       await next.retire('its deployment has failed')
       if (stopsFirst) await this.#restart(old!)
-      throw old?.state === 'running' ? adviseStopFirst(error, release) : error
+      throw old === undefined || stopsFirst ? error : adviseStopFirst(error, release)
     }
 
     this.running = next
-    this.#noteDowntime(next, stopsFirst)
+    this.#noteDowntime(next, interrupts)
     await old?.retire(why)
     if (old !== undefined) await this.#noteLeftBehind(old.release, release)
+    this.#noteCrash(next)
   }
 
   async undeploy(why: string): Promise<void> {
@@ -126,7 +130,17 @@ export class HostedDeployment {
       filter: outputFilter(release, variables, shipped),
       note: (text) => this.#note(text),
     }
-    return new RunningRelease(context, async () => await copies.prepare(copy))
+    return new RunningRelease(context, {
+      prepareCode: async () => await copies.prepare(copy),
+      onOutage: () => this.#refuseConnections(),
+    })
+  }
+
+  /** A proxy then tries another host. The next instance that starts binds the port again. */
+  #refuseConnections(): void {
+    const isChanging = this.notes !== undefined
+    // A successor may be using the sockets.
+    if (!isChanging) this.#sockets.closeExcept()
   }
 
   #copyOf({ version, root = '', settings }: Release): CopySpec {
@@ -138,6 +152,12 @@ export class HostedDeployment {
     if (ownsPort || release.start?.isSimple === false)
       this.#note(`each rollout stops ${this.#name} first, and so loses requests; ${whyNotShared(release)}`)
     else if (hasStoppedFirst) this.#note('the old version was stopped first, because it could not share its port')
+  }
+
+  /** The drain of the old release takes time, in which the new one gets its first requests. */
+  #noteCrash(next: RunningRelease): void {
+    if (next.status().problem === undefined) return
+    this.#note(`${this.#name} has crashed since it took over: 'greenroom logs ${this.#name}' says why`)
   }
 
   async #noteLeftBehind(old: Release, next: Release): Promise<void> {

@@ -14,6 +14,8 @@ import type { Runner } from './process/runner.ts'
 /** The first and the longest delay before a deployed instance is restarted. @limit Shipping, with DEPLOYED_BACKOFF_MAX_MS */
 const DEPLOYED_BACKOFF_MS = 100
 const DEPLOYED_BACKOFF_MAX_MS = 30_000
+/** Connections wait at least this long for a restart. After that, a failed start closes the port. @limit Shipping */
+const RESTART_PATIENCE_MS = 5_000
 
 const RESTARTS = {
   strategy: 'one-for-one',
@@ -27,8 +29,7 @@ interface Owner {
   readonly context: ReleaseContext
   /** Runs before every start. */
   prepare(): Promise<void>
-  /** Why an instance last failed. It stays after a restart. */
-  problem: string | undefined
+  onFailure(problem: string): void
 }
 
 /** One process of a release, under a supervisor of its own. It ends with the root, and never fails it. */
@@ -37,8 +38,6 @@ export class Instance implements Supervised {
   readonly restart = 'permanent'
   readonly recorder: ChildRecorder
   state: 'starting' | 'running' | 'restarting' = 'starting'
-  /** Whether it has `--port` to itself. Known once it has run. */
-  ownsPort = false
   readonly #owner: Owner
   readonly #context: ReleaseContext
   readonly #nursery: NurseryRecorder
@@ -48,6 +47,7 @@ export class Instance implements Supervised {
   #link: PreloadLink | undefined
   /** The latest start. */
   #attempt: { readonly abort: AbortController; readonly done: Promise<unknown> } | undefined
+  #lastRanAt = -Infinity
   #retriesFirstStart = false
   #endedFor: Cancelled | undefined
   #ended: Promise<unknown> | undefined
@@ -76,6 +76,11 @@ export class Instance implements Supervised {
     return this.#runner.id
   }
 
+  /** Whether it has not run for so long that connections should not wait for it. */
+  get isDown(): boolean {
+    return this.#link?.isServing !== true && performance.now() - this.#lastRanAt > RESTART_PATIENCE_MS
+  }
+
   /**
    * Resolves after the first start, whose outcome `state` shows. Call it once.
    *
@@ -85,7 +90,7 @@ export class Instance implements Supervised {
     if (this.#endedFor !== undefined) return
     const { runtime } = this.#context
     this.#retriesFirstStart = retries
-    // The owner has the reason for a failure, as its `problem`.
+    // The owner has been told of a failure.
     const adding = this.#supervisor.add(this).catch(() => undefined)
     const live = { scope: runtime.scope, recorder: this.#nursery, graceMs: this.#runner.graceMs }
     this.#ended = runtime.track(live, async () => await (await adding)?.done)
@@ -116,6 +121,7 @@ export class Instance implements Supervised {
 
   async start(onExit: (exit: ChildExit) => void): Promise<void> {
     const exited = (exit: ChildExit): void => {
+      if (this.state === 'running') this.#lastRanAt = performance.now()
       this.state = 'restarting'
       this.#link = undefined
       // A crash during the last drain needs no restart.
@@ -181,7 +187,6 @@ export class Instance implements Supervised {
     this.#link = link
     await this.#runner.start(link, onExit)
     await this.#untilReady(readiness, abort)
-    this.ownsPort = readiness.ownsPort
   }
 
   async #untilReady(readiness: Readiness, abort: AbortController): Promise<void> {
@@ -202,7 +207,7 @@ export class Instance implements Supervised {
     const { name, release, filter, output } = this.#context
     const isOwn = error instanceof InstanceFailed
     const reason = filter(isOwn ? error.message : describeFailure(error, name, release.project))
-    this.#owner.problem = isOwn ? reason + error.output : reason
+    this.#owner.onFailure(isOwn ? reason + error.output : reason)
     output.writeError(reason)
   }
 }

@@ -9,13 +9,21 @@ import type { ReleaseContext } from './process/release-context.ts'
 /** Instances of one release that start at a time. @limit Internal */
 const MAX_INSTANCE_BOOTS = 4
 
+/** What a release needs of its deployment. */
+interface Owner {
+  /** Makes sure that the working copy is there. */
+  prepareCode(): Promise<void>
+  /** Called at each failed start while all instances are down. */
+  onOutage(): void
+}
+
 /** The instances of one release on this host. */
 export class RunningRelease {
   readonly context: ReleaseContext
   readonly release: Release
   /** Why an instance last failed. It stays after a restart. */
-  problem: string | undefined
-  readonly #prepareCode: () => Promise<void>
+  #problem: string | undefined
+  readonly #owner: Owner
   readonly #instances: readonly Instance[]
   readonly #stopping = new AbortController()
   readonly #participant: DrainParticipant
@@ -23,12 +31,12 @@ export class RunningRelease {
   #ranBefore: Promise<void> | undefined
   #retiring: Promise<void> | undefined
 
-  /** It must be retired, unless the root stops first. @param prepareCode makes sure that its working copy is there */
-  constructor(context: ReleaseContext, prepareCode: () => Promise<void>) {
+  /** It must be retired, unless the root stops first. */
+  constructor(context: ReleaseContext, owner: Owner) {
     const { runtime, release } = context
     this.context = context
     this.release = release
-    this.#prepareCode = prepareCode
+    this.#owner = owner
     this.#instances = Array.from({ length: release.settings?.instances ?? 1 }, (_, index) => new Instance(this, index))
     this.#participant = { drainMs: release.drainMs, onBegin: async () => await this.#drainWithRoot() }
     runtime.drain.participants.add(this.#participant)
@@ -42,15 +50,16 @@ export class RunningRelease {
     return states.has('starting') ? 'starting' : 'running'
   }
 
-  /** Whether it has `--port` to itself, so that no other release can listen beside it. */
+  /** Whether it binds `--port` without the root, so that no other release can listen beside it. */
   get ownsPort(): boolean {
-    return this.#instances.some(({ ownsPort }) => ownsPort)
+    const { port } = this.release.settings ?? {}
+    return port !== undefined && !this.context.sockets.ports().includes(port)
   }
 
   status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem'> {
     const running = this.#instances.filter(({ state }) => state === 'running')
     const restarts = this.#instances.reduce((sum, { recorder }) => sum + recorder.restartCount, 0)
-    return { state: this.state, actor: running[0]?.id, ready: running.length, restarts, problem: this.problem }
+    return { state: this.state, actor: running[0]?.id, ready: running.length, restarts, problem: this.#problem }
   }
 
   /** Starts all instances, and keeps trying. Resolves after the first attempts. */
@@ -62,8 +71,9 @@ export class RunningRelease {
   async startOnce(): Promise<void> {
     await this.#startAll(async (instance) => {
       await instance.run(false)
-      if (instance.state !== 'running') throw this.#failure()
-      if (instance.ownsPort && this.#instances.length > 1)
+      // An earlier instance may have crashed meanwhile.
+      if (instance.state !== 'running' || this.#problem !== undefined) throw this.#failure()
+      if (this.ownsPort && this.#instances.length > 1)
         throw new GreenroomError('DEPLOY_FAILED', `${whyNotShared(this.release)}, or give --instances 1`)
     })
     if (this.state !== 'running') throw this.#failure()
@@ -71,7 +81,7 @@ export class RunningRelease {
 
   /** Runs before every start of an instance. The script's first part runs once for all, and again only if it failed. */
   async prepare(): Promise<void> {
-    await this.#prepareCode()
+    await this.#owner.prepareCode()
     const before = this.release.start?.before
     if (before === undefined) return
     this.#ranBefore ??= runBefore(this.context, before, this.#stopping.signal)
@@ -81,6 +91,11 @@ export class RunningRelease {
       this.#ranBefore = undefined
       throw error
     }
+  }
+
+  onFailure(problem: string): void {
+    this.#problem = problem
+    if (this.#instances.every(({ isDown }) => isDown)) this.#owner.onOutage()
   }
 
   /** Drains and stops all instances, and waits for their exits. Later calls wait for the first one. */
@@ -117,7 +132,8 @@ export class RunningRelease {
   }
 
   #failure(): GreenroomError {
-    const { problem = 'it was stopped' } = this
+    const stop = this.#stopping.signal.reason as Cancelled | undefined
+    const problem = this.#problem ?? stop?.why ?? 'it was stopped'
     // An actor's error says that by itself.
     const subject = problem.startsWith('actor ') ? '' : `${this.context.name} did not start: `
     return new GreenroomError('DEPLOY_FAILED', subject + problem)
@@ -126,7 +142,8 @@ export class RunningRelease {
 
 /** The cause and the cure for a release whose server has its port to itself. */
 export function whyNotShared({ start }: Release): string {
-  if (start === undefined) return "its port cannot be shared, because the actor's own thread does not listen on it"
+  if (start === undefined)
+    return 'its port cannot be shared, because another thread or process listens on it: listen in the actor itself'
   if (process.platform === 'win32') return 'its port cannot be shared on Windows'
   const cure = "run the server as one Node process, as with --command 'node server.js'"
   return `its port cannot be shared, because '${start.script}' leaves the listening to another process: ${cure}`

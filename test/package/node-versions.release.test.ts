@@ -1,5 +1,9 @@
 import { rm } from 'node:fs/promises'
+import { connect } from 'node:net'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { freePort, Site } from '../features/deploy/site.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { COMMAND, describeOnNode } from './support/on-node.ts'
 
@@ -11,6 +15,41 @@ describe('the package', () => {
   afterAll(async () => await rm(project, { recursive: true, force: true }))
 
   for (const version of ['24.2.0', process.versions.node]) describeOnNode(version, () => project)
+
+  // The preload reads private fields of Node: a server's `_handle`, and a socket's `_httpMessage` and `parser`.
+  test.each(['22.18.0', '24.2.0', process.versions.node])(
+    'replaces a server under load on Node %s, and waits for a long request but not for a WebSocket',
+    async (version) => {
+      const node = await nodeBinary(version)
+      const env = { XDG_RUNTIME_DIR: project, XDG_STATE_HOME: project, XDG_CONFIG_HOME: project }
+      const greenroom = async (...args: string[]): Promise<string> =>
+        await execute(node, [COMMAND, ...args, '--mesh', 'rollout'], project, { env, timeout: 60_000 })
+      const site = new Site(join(project, version), await freePort())
+      const listen = "server.listen(process.env.PORT).on('upgrade', (_, socket) => socket.write(process.versions.node))"
+      const flag = JSON.stringify(join(site.folder, 'flag'))
+      const routes = `long: async () => { while (!fs.existsSync(${flag})) await delay(20); return delay(500, 'whole') }`
+
+      await greenroom('up', '--name', 'alpha', '--listen', '/ip4/127.0.0.1/tcp/0', '--allow-code', '--detach')
+      try {
+        const flags = [...site.flags, '--instances', '2', '--health', '/', '--drain', '10m']
+        await greenroom('deploy', site.write('one', { listen, routes }), ...flags)
+        const long = site.get('/long').catch(String)
+        const upgraded = connect(site.port, '127.0.0.1')
+        upgraded.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n')
+        const talk = text(upgraded)
+        // The long request goes on until the drain has closed an idle connection.
+        connect(site.port, '127.0.0.1').on('close', () => site.put('flag', ''))
+
+        expect(await site.underLoad(() => greenroom('deploy', site.write('two')))).toEqual(['one', 'two'])
+        expect(await long).toBe('whole')
+        expect(await talk).toBe(version)
+        await greenroom('undeploy', 'site')
+      } finally {
+        await greenroom('leave')
+      }
+    },
+    INSTALL_MS,
+  )
 
   test.each(['18.20.8', '20.19.0', '22.17.0', '23.11.0', '24.1.0'])(
     'names the Node that it needs on %s',

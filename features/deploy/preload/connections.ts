@@ -3,23 +3,25 @@ import type { ServerResponse } from 'node:http'
 import type { Http2Session } from 'node:http2'
 import type { Server, Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { makeLast } from './last-response.ts'
 
 /** In a drain, an HTTP connection without a request is closed after this much silence. @limit Shipping */
 // Closing races with the client's next request. This is the time for which Node's servers promise to keep a connection.
 const DRAIN_IDLE_MS = 5_000
 const CHECK_MS = 25
 
-/** The connections of one server. It does no work for a request until the drain begins. */
+/** The connections of the shared servers, also of closed ones. It does no work for a request until the drain begins. */
 export class Connections {
-  readonly #server: Server
+  readonly #servers = new WeakSet<Server>()
   readonly #sockets = new Set<Socket>()
   readonly #sessions = new Set<Http2Session>()
-  /** The TCP connections of a TLS server, which include those that are in their handshake. */
+  /** The TCP connections of TLS servers, which include those that are in their handshake. */
   readonly #encrypted = new Set<Socket>()
   readonly #activity = new WeakMap<Socket, { readonly bytesRead: number; readonly at: number }>()
 
-  constructor(server: Server) {
-    this.#server = server
+  watch(server: Server): void {
+    if (this.#servers.has(server)) return
+    this.#servers.add(server)
     const isTls = 'setSecureContext' in server
     server.on('connection', (socket) => track(isTls ? this.#encrypted : this.#sockets, socket))
     server.on('secureConnection', (socket: Socket) => track(this.#sockets, socket))
@@ -30,8 +32,8 @@ export class Connections {
   async drain(ms: number): Promise<number> {
     const deadline = performance.now() + ms
     subscribe('http.server.request.start', (message) => {
-      const { server, response } = message as { server: unknown; response: ServerResponse }
-      if (server === this.#server) response.shouldKeepAlive = false
+      const { server, response } = message as { server: Server; response: ServerResponse }
+      if (this.#servers.has(server)) makeLast(response)
     })
     while (this.#hasWork() && performance.now() < deadline) {
       for (const session of this.#sessions) session.close()
@@ -43,14 +45,15 @@ export class Connections {
 
   /** A WebSocket has no end to wait for. The program can close it on SIGTERM. */
   #hasWork(): boolean {
-    const hasHandshake = this.#encrypted.size > this.#sockets.size
-    return hasHandshake || [...this.#sockets].some((socket) => stateOf(socket) !== 'upgraded')
+    const sockets = [...this.#sockets]
+    const hasHandshake = this.#encrypted.size > sockets.filter((socket) => 'encrypted' in socket).length
+    return hasHandshake || sockets.some((socket) => stateOf(socket) !== 'upgraded')
   }
 
   /** Node's `closeIdleConnections` would not wait for silence, and cuts a response that a slow client still reads. */
   #windDown(socket: Socket): void {
     const response = responseOf(socket)
-    if (response?.headersSent === false) response.shouldKeepAlive = false
+    if (response !== undefined) makeLast(response)
     const now = performance.now()
     const last = this.#activity.get(socket)
     const isSilent = stateOf(socket) === 'idle' && last?.bytesRead === socket.bytesRead

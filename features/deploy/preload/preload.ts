@@ -3,6 +3,7 @@
 // keep the process small.
 import { channel } from 'node:diagnostics_channel'
 import { Server } from 'node:net'
+import { Connections } from './connections.ts'
 import {
   LEAVE_CHANNEL,
   type LeaveRequest,
@@ -17,8 +18,9 @@ import { readListenArguments, SharedServer } from './shared-server.ts'
 class Preload {
   readonly #settings: PreloadSettings
   readonly #send = process.send!.bind(process)
-  /** By key. A closed server stays until another takes its key, because it may have requests to finish. */
+  /** By key. A closed server stays until another takes its key, because its socket may be on the way. */
   readonly #servers = new Map<string, SharedServer>()
+  readonly #connections = new Connections()
   #isAttached = false
 
   constructor(settings: PreloadSettings) {
@@ -66,6 +68,7 @@ class Preload {
     this.#attach()
     const shared = new SharedServer(server, wanted, this.#settings.held, this.#tell)
     this.#servers.set(wanted.key, shared)
+    this.#connections.watch(server)
     shared.listen()
     return true
   }
@@ -82,8 +85,9 @@ class Preload {
       case 'preload:accept':
         return this.#servers.get(message.key)!.accept(handle)
       case 'preload:drain': {
-        const cuts = await Promise.all([...this.#servers.values()].map(async (one) => await one.drain(message.ms)))
-        return this.#tell({ type: 'preload:drained', cut: cuts.reduce((sum, cut) => sum + cut, 0) })
+        for (const server of this.#servers.values()) server.stopAccepting()
+        const cut = await this.#connections.drain(message.ms)
+        return this.#tell({ type: 'preload:drained', cut })
       }
       case 'preload:leave': {
         const work: Promise<unknown>[] = []

@@ -1,5 +1,4 @@
 import { type AddressInfo, type ListenOptions, Server } from 'node:net'
-import { Connections } from './connections.ts'
 import type { Listener, PreloadMessage, SocketHandle } from './messages.ts'
 
 /** A call of `listen` with a fixed TCP port. */
@@ -45,7 +44,6 @@ export class SharedServer {
   readonly #wanted: Wanted
   readonly #held: Record<string, AddressInfo>
   readonly #tell: Tell
-  #connections: Connections | undefined
   #listener: Listener | undefined
 
   /** @param held the addresses of the root's sockets, by key; this server adds its own */
@@ -88,16 +86,14 @@ export class SharedServer {
     listen.call(this.#acceptor, handle ?? options, options.backlog)
   }
 
-  /** Leaves new connections to other instances, and waits for the requests. Returns how many are left after `ms`. */
-  async drain(ms: number): Promise<number> {
+  /** Leaves new connections to other instances. */
+  stopAccepting(): void {
     this.#acceptor.close()
-    return (await this.#connections?.drain(ms)) ?? 0
   }
 
   #listenPrivately(): void {
     const server = this.#server
     const { key, options } = this.#wanted
-    this.#connections = new Connections(server)
     server.prependOnceListener('listening', () => {
       const { port: privatePort } = Server.prototype.address.call(server) as AddressInfo
       this.#listener = {

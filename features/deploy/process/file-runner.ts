@@ -3,6 +3,8 @@ import { join } from 'node:path'
 import type { Cancelled } from '../../../node/errors/errors.ts'
 import type { ChildRecorder } from '../../../nursery/events/report.ts'
 import type { ActorSpec } from '../../../nursery/process/actor-spec.ts'
+import { registerCaller } from '../../../nursery/runtime/drain.ts'
+import type { DrainParticipant } from '../../../nursery/runtime/drain-participant.ts'
 import { childSettings } from '../../../nursery/runtime/feature.ts'
 import { SupervisedActor } from '../../../nursery/supervision/supervised-actor.ts'
 import type { ChildExit } from '../../../nursery/supervision/supervisor.ts'
@@ -39,6 +41,7 @@ export class FileRunner implements Runner {
   async start(link: PreloadLink, onExit: (exit: ChildExit) => void): Promise<void> {
     this.#link = link
     await this.#actor.start((exit) => void this.#ended.then(() => onExit(exit)))
+    if (this.#context.release.settings?.port !== undefined) void this.#joinDrain(link)
   }
 
   async finishCalls(): Promise<void> {
@@ -56,6 +59,22 @@ export class FileRunner implements Runner {
   /** An actor reports its errors itself. */
   lastOutput(): string {
     return ''
+  }
+
+  /** An operator can drain the actor directly. It then waits for its callers, so the root poses as one. */
+  async #joinDrain(link: PreloadLink): Promise<void> {
+    const { drain, rpc } = this.#context.runtime
+    const { name, id, addresses } = this.#actor
+    const participant: DrainParticipant = {
+      onPeerDraining: async (peer) => {
+        if (peer === id && link.isServing) await link.finishRequests()
+      },
+    }
+    drain.participants.add(participant)
+    // The call fails if the process has ended, and the exit is reported.
+    registerCaller(rpc.portal({ name, id, addresses })).catch(() => {})
+    await this.#ended
+    drain.participants.delete(participant)
   }
 
   #spec(): ActorSpec {

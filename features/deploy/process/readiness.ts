@@ -32,11 +32,6 @@ export class Readiness {
     this.#signal = signal
   }
 
-  /** Whether the process has `--port` to itself, so that no other can listen beside it. */
-  get ownsPort(): boolean {
-    return this.#context.release.settings?.port !== undefined && this.#listener() === undefined
-  }
-
   /** Call it before the process starts. */
   async checkPort(): Promise<void> {
     const { release, sockets } = this.#context
@@ -50,7 +45,7 @@ export class Readiness {
     // An actor has settled in its set-up.
     const settleMs = start === undefined ? 0 : SETTLE_MS
     if (port === undefined) await this.#untilSettled(settleMs)
-    else await this.#untilListening(port, isRestart || health !== undefined ? 0 : settleMs)
+    else await this.#untilListening(port, isRestart ? 0 : settleMs)
     if (health !== undefined) await this.#untilHealthy(port!, health)
     this.lack = 'its event loop is blocked'
     this.#link.accept()

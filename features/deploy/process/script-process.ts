@@ -1,4 +1,4 @@
-import type { ChildProcess } from 'node:child_process'
+import type { ChildProcess, StdioOptions } from 'node:child_process'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
@@ -13,6 +13,9 @@ import type { ReleaseContext } from './release-context.ts'
 
 /** From a deployed folder's SIGTERM to its SIGKILL. @limit Shipping */
 export const SCRIPT_GRACE_MS = 10_000
+
+/** Scripts use the descriptors up to 9 as they like. Text on the channel would be an uncaught error in the root. */
+const CHANNEL_FD = 23
 
 /** A shell that runs a script of a deployed folder, and all that it starts. */
 export class ScriptProcess {
@@ -31,7 +34,7 @@ export class ScriptProcess {
       shell: true,
       cwd: projectFolder(context),
       env,
-      stdio: ['ignore', 'pipe', 'pipe', ...(hasChannel ? (['ipc'] as const) : [])],
+      stdio: stdioOf(hasChannel),
     })
     this.child = this.#group.child
     this.ended = this.#untilEnded()
@@ -72,4 +75,11 @@ export class ScriptProcess {
     }
     await passOutput(name, 'prefix', this.child.stdout!, this.child.stderr!, keep, filter)
   }
+}
+
+function stdioOf(hasChannel: boolean): StdioOptions {
+  const standard: StdioOptions = ['ignore', 'pipe', 'pipe']
+  if (!hasChannel) return standard
+  const unused = Array.from({ length: CHANNEL_FD - standard.length }, () => 'ignore' as const)
+  return [...standard, ...unused, 'ipc']
 }
