@@ -16,8 +16,11 @@ import { hasBuildName, isNextBuild, isStandalone, isUnusedByNext } from './build
 
 const VERSION_CONTROL = new Set(['.git', '.hg', '.svn', '.jj'])
 
-/** Git has been asked about a `ruled` folder, and has no rules for an `unruled` one. It has no say in `output`. */
-type Walk = 'ruled' | 'unruled' | 'output'
+/**
+ * Git has been asked about a `ruled` folder, and has no rules for an `unruled` one. Build output keeps its
+ * `node_modules`, and git has a say in it only if it tracks the file that the start needs.
+ */
+type Walk = 'ruled' | 'unruled' | 'output' | 'tracked output'
 
 /** Collects the own files of a folder's version. Paths are absolute, and lead through no link. */
 export class FolderFiles {
@@ -48,7 +51,9 @@ export class FolderFiles {
   async addPackage(folder: string, { files, named, exclusions }: Settings): Promise<void> {
     this.#exclusions.set(folder, exclusions)
     for (const path of named) this.#named.add(placeOf(path))
+    const wasAdded = this.folders.has(folder)
     await this.#addRoot(folder)
+    if (wasAdded) this.#removeExcluded(folder, exclusions)
     for (const path of files) await this.include(path)
   }
 
@@ -70,10 +75,12 @@ export class FolderFiles {
     if (chain === undefined) return await this.#visit(path, 'unruled')
     const ignored = chain.findLast((each) => this.#ignored.has(each))
     const built = chain.findLast((each) => hasBuildName(each) || isNextBuild(each))
-    const output = chain.find(isStandalone) ?? ignored ?? built
+    const output = chain.find(isStandalone) ?? chain.findLast((each) => each === ignored || each === built)
     if (output === undefined || this.#outputs.has(output)) return
     this.#outputs.add(output)
-    await this.#visit(output, 'output')
+    // A rule such as `dist/*` ignores the files one by one.
+    if (ignored !== undefined) this.#ignored.add(output)
+    await this.#visit(output, ignored === undefined ? 'tracked output' : 'output')
     if (ignored !== undefined && this.has(output)) this.buildOutput.add(output)
   }
 
@@ -114,6 +121,18 @@ export class FolderFiles {
     return reasons
   }
 
+  /** A package may lie in another, which has added its files before its own settings were read. */
+  #removeExcluded(folder: string, exclusions: Patterns): void {
+    for (const added of [this.files, this.folders, this.links]) {
+      for (const path of added.keys()) {
+        if (!isInside(dirname(path), folder) || path === join(folder, 'package.json')) continue
+        if (!exclusions.excludes(relativePath(folder, path))) continue
+        added.delete(path)
+        this.#reasons.set(path, 'excluded')
+      }
+    }
+  }
+
   async #addRoot(folder: string): Promise<void> {
     this.#roots.add(folder)
     if (!this.folders.has(folder)) await this.#addFolder(folder, await this.#askGit(folder))
@@ -135,9 +154,8 @@ export class FolderFiles {
       const path = join(folder, name)
       if (VERSION_CONTROL.has(name)) continue
       // Packages are found through package.json, except those that a build has put into its output.
-      if (name === 'node_modules' && walk !== 'output') continue
-      // Git names only the top of ignored build output, so all that is below it passes here.
-      const isIgnored = this.#ignored.has(path) || (this.#isPersisted(path) && (await this.isIgnored(path)))
+      if (name === 'node_modules' && !walk.endsWith('output')) continue
+      const isIgnored = walk === 'output' ? this.#isPersisted(path) : this.#ignored.has(path)
       if ((isIgnored && !isEmptyFolder(path)) || isUnusedByNext(path)) this.#leave(path, 'ignored')
       else await this.#visit(path, walk)
     }

@@ -165,7 +165,7 @@ class FolderScan {
     // As in `node server/index.js`, where that folder has packages of its own.
     const scopes = [...folders, ...paths.filter(isCode)].flatMap((path) => this.#resolver.scopesOf(path))
     for (const scope of scopes)
-      if (isInside(scope, this.#root) && !this.#own.isOutput(scope)) await this.#addMember(scope)
+      if (isInside(scope, this.#root) && !isInstalled(scope) && !this.#own.isOutput(scope)) await this.#addMember(scope)
   }
 
   async #addTools(): Promise<void> {

@@ -28,6 +28,12 @@ test('ship --list --json names the version that a program ships', async () => {
   })
 })
 
+test('ship --list names a listed dependency that stays behind', async () => {
+  const layout = layoutOf({ ...files, 'main.ts': '', 'package.json': { dependencies: { zod: '4' } } })
+  const { stdout } = await greenroom('ship', '--list', join(layout.folder, 'main.ts'))
+  expect(stdout).toContain('Stays behind: node_modules/zod (not imported)')
+})
+
 test('ship is a usage error without --list or with a missing file', async () => {
   expect(await greenroom('ship', 'main.ts')).toMatchObject({ code: 2, stderr: expect.stringContaining('--list') })
   expect(await greenroom('ship', '--list', 'none.ts')).toMatchObject({

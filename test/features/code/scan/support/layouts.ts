@@ -72,6 +72,17 @@ export function packagePathsOf({ packages }: ProjectVersion): string[] {
   return packages.map(({ path }) => path).toSorted()
 }
 
+/** The target of each link, by path. */
+export function linksIn({ manifests }: ProjectVersion): Record<string, string> {
+  const links = manifests.flatMap(({ manifest }) => [...manifest.links, ...(manifest.fileLinks ?? [])])
+  return Object.fromEntries(links.map(({ path, target }) => [path, target]))
+}
+
+/** Why each path stays behind. */
+export function reasonsIn({ leftOut }: ProjectVersion): Record<string, string> {
+  return Object.fromEntries(leftOut.map(({ path, why }) => [path, why]))
+}
+
 export async function contentOf(version: ProjectVersion, path: string): Promise<Buffer> {
   const file = version.manifests.flatMap(({ manifest }) => manifest.files).find((each) => each.path === path)!
   return Buffer.concat(await Array.fromAsync(version.read([file]), (piece) => Buffer.from(piece)))
@@ -82,7 +93,7 @@ export async function moveToHost(layout: Layout, version: ProjectVersion): Promi
   for (const { id, manifest } of version.manifests) {
     for (const { path } of manifest.files)
       layout.write({ [`../store/trees/${id}/${path}`]: await contentOf(version, path) })
-    for (const { path, target, inPackages } of manifest.links) {
+    for (const { path, target, inPackages } of [...manifest.links, ...(manifest.fileLinks ?? [])]) {
       const to = join(layout.folder, '../store/trees', inPackages ? manifest.packages! : id, target)
       layout.write({ [`../store/trees/${id}/${path}`]: `-> ${to}` })
     }
