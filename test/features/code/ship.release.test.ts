@@ -113,7 +113,7 @@ describe('a shipped actor', () => {
 
   test("that fails to load shows the user's path, both versions and the cure", async () => {
     const price =
-      "import { readFileSync } from 'node:fs'\nexport const PRICE = +readFileSync(new URL('price.txt', import.meta.url))"
+      "import { readFileSync } from 'node:fs'\nexport const PRICE = +readFileSync(new URL('price' + '.txt', import.meta.url))"
     const shop = await newShop(directory.path, { 'price.ts': price, 'price.txt': '20' })
     await using alpha = await startHost(directory.path, 'alpha')
     await using _laptop = await joinAsLaptop(directory.path, [alpha])

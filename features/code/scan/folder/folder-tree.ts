@@ -27,7 +27,7 @@ import { referencesOf, type ScanContext } from '../sources.ts'
 import { hasBuildName, isNextBuild, isSelfContained, isStandalone } from './build-output.ts'
 import { compilerNeedsOf } from './compiler-needs.ts'
 import { FolderFiles } from './folder-files.ts'
-import { startNeedsOf, type StartNeeds } from './start-needs.ts'
+import { configFilesOf, startNeedsOf, type StartNeeds } from './start-needs.ts'
 import { Tsconfig } from './tsconfig.ts'
 import { workspacesOf } from './workspaces.ts'
 
@@ -188,7 +188,7 @@ class FolderScan {
     }
   }
 
-  /** Neither `next start` nor a custom server names the build. */
+  /** Neither `next start` nor a custom server names the build or its settings. */
   async #addNextBuilds(): Promise<void> {
     const { paths, tools } = this.#start
     const usesNext = this.#dependencies.values().some(({ name }) => name === 'next')
@@ -198,6 +198,10 @@ class FolderScan {
       if (!this.#own.folders.has(folder)) continue
       const children = readdirSync(folder).map((name) => join(folder, name))
       for (const build of children.filter(isNextBuild)) await this.#own.addNeeded(build)
+      const settings = configFilesOf('next', folder)
+      await this.#follow(settings, 'with development')
+      // To read next.config.ts, Next.js 15.5 would otherwise install TypeScript on the host.
+      if (settings.some((file) => file.endsWith('ts'))) await this.#addInstalled(['typescript'], folder)
     }
   }
 

@@ -115,7 +115,7 @@ function providerOf(command: string, cwd: string, resolver: Resolver): Dependenc
 }
 
 /** Such as `prisma.config.ts` for prisma, `drizzle.config.ts` for drizzle-kit, and `knexfile.js`. */
-function configFilesOf(tool: string, cwd: string): string[] {
+export function configFilesOf(tool: string, cwd: string): string[] {
   const [stem] = tool.replace('@', '').split(/[-/]/)
   const extensions = ['js', 'mjs', 'cjs', 'ts', 'mts', 'cts']
   const names = extensions.flatMap((extension) => [`${stem}.config.${extension}`, `${stem}file.${extension}`])

@@ -208,8 +208,19 @@ describe('ignored build output', () => {
     },
   )
 
-  test('that stands alone is sent with its own packages', async () => {
-    const version = await scan(layoutOf(next), { script: 'node .next/standalone/server.js' })
+  test('of Next.js brings TypeScript only for next.config.ts', async () => {
+    const layout = layoutOf({ ...next, ...packageAt('node_modules/typescript', '1') })
+    expect(packagePathsOf(await scan(layout))).not.toContain('node_modules/typescript')
+    layout.write(empty('next.config.ts'))
+    expect(packagePathsOf(await scan(layout))).toContain('node_modules/typescript')
+  })
+
+  test('that stands alone is sent with its own packages, and needs no others', async () => {
+    const json = { ...next['package.json'], greenroom: { include: ['!node_modules'] } }
+    const version = await scan(layoutOf({ ...next, 'package.json': json }), {
+      script: 'node .next/standalone/server.js',
+    })
+    expect(version.packages).toEqual([])
     expect(sentOf(version)).toEqual(['.next/standalone/node_modules/a/ca.pem', '.next/standalone/server.js'])
   })
 
