@@ -1,5 +1,6 @@
 // Shipping and deploying between this build and the releases, as compiled packages.
-import { join } from 'node:path'
+import { mkdirSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { freePort, Site } from '../features/deploy/site.ts'
@@ -81,6 +82,24 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
     laptop.writeBank('edited')
     await laptop.greenroom('deploy', 'bank.js')
     expect(await host.deployments()).toMatchObject([{ variables: ['B'] }, { variables: ['A'] }])
+  })
+
+  test("a host of that release takes a version with a package's command, and runs it after an upgrade", async () => {
+    const laptop = machine('laptop', GREENROOM_VERSION)
+    const host = machine('alpha', release)
+    const json = laptop.write('package.json', '{ "type": "module", "greenroom": { "include": ["node_modules/tool"] } }')
+    mkdirSync(join(dirname(json), 'node_modules/tool'))
+    laptop.write('node_modules/tool/package.json', '{ "name": "tool", "bin": "tool.js" }')
+    laptop.write('node_modules/tool/tool.js', '')
+    {
+      await using root = await host.up('alpha')
+      await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
+      await laptop.greenroom('deploy', 'bank.js', '--on', 'alpha')
+    }
+    host.install(builds.get(GREENROOM_VERSION)!)
+    await using _root = await host.up('alpha')
+    await host.untilRunning()
+    expect(await host.call('bank#about')).toEqual({ edition: 'one', release: GREENROOM_VERSION })
   })
 
   test('an upgraded host keeps its deployment, the settings and the previous version', async () => {

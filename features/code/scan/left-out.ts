@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { relativePath } from './patterns.ts'
+import { relativePath } from './globs.ts'
 import { ancestorsOf } from './resolver.ts'
 
 /** A file, folder or package that stays on this machine. */

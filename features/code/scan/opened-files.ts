@@ -3,7 +3,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { LeftOut } from './left-out.ts'
-import { relativePath } from './patterns.ts'
+import { relativePath } from './globs.ts'
 import { ancestorsOf, isInside, isInstalled } from './resolver.ts'
 import { hasSecretName } from './secrets.ts'
 import { exclusionsOf } from './settings.ts'

@@ -7,7 +7,7 @@ import type { FileEntry } from '../format/manifest.ts'
 import { HASH_LENGTH, type Cache } from './cache.ts'
 import { pathIn } from './encode-trees.ts'
 import { pace, piecesOf } from './pace.ts'
-import type { Patterns } from './patterns.ts'
+import type { Globs } from './globs.ts'
 import { statOf, type Dependency } from './resolver.ts'
 import { isExecutable } from './snapshot.ts'
 
@@ -68,7 +68,7 @@ export async function packageFilesOf(
 export function withoutExcluded(
   { files, links }: PackageFiles,
   { name, folder }: Pick<Dependency, 'name' | 'folder'>,
-  exclusions: Patterns,
+  exclusions: Globs,
 ): PackageFiles & { readonly excluded: ReadonlySet<string> } {
   const prefix = `node_modules/${name}/`
   const excluded = new Set<string>()

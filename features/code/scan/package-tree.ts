@@ -5,7 +5,7 @@ import { ownPlatform, showPlatform } from '../format/platform.ts'
 import type { Reasons } from './left-out.ts'
 import type { OwnTree } from './own-tree.ts'
 import { pace } from './pace.ts'
-import type { Patterns } from './patterns.ts'
+import type { Globs } from './globs.ts'
 import { fieldOf, isInstalled, listedIn, type Dependency, type PackageJson, type Resolver } from './resolver.ts'
 import { exclusionsOf } from './settings.ts'
 import type { ScanContext } from './sources.ts'
@@ -21,7 +21,7 @@ export interface PackageTree {
   /** Whether some package runs only on some platforms. */
   readonly isBound: boolean
   /** What `!` patterns take out of the packages. */
-  readonly exclusions: Patterns
+  readonly exclusions: Globs
   readonly leftOut: Reasons
 }
 
@@ -45,7 +45,7 @@ class PackageScan {
   readonly #platform: Platform
   readonly #resolver: Resolver
   readonly #warn: ScanContext['warn']
-  readonly #exclusions: Patterns
+  readonly #exclusions: Globs
   readonly #listed: ReturnType<Resolver['listedAround']>
   readonly #packages = new Map<string, { name: string; version: string }>()
   readonly #direct: Placed = { folders: new Map(), fromHost: new Map() }

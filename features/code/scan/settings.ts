@@ -4,7 +4,7 @@ import { glob } from 'node:fs/promises'
 import { basename, isAbsolute, join, sep } from 'node:path'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { pace } from './pace.ts'
-import { Patterns } from './patterns.ts'
+import { Globs } from './globs.ts'
 import {
   fieldOf,
   isInstalled,
@@ -25,7 +25,7 @@ export interface Settings {
   /** The packages that it names as `node_modules/<name>`. */
   readonly packages: readonly string[]
   readonly hostPackages: readonly string[]
-  readonly exclusions: Patterns
+  readonly exclusions: Globs
 }
 
 const PACKAGE_NAME = /^(@[\w~][\w.~-]*\/)?[\w~][\w.~-]*$/
@@ -69,9 +69,9 @@ export async function readSettings(folder: string, json: PackageJson, warn: (tex
 }
 
 /** What the `!` patterns of some package.json files take out. A package's file is `node_modules/<name>/<path>`. */
-export function exclusionsOf(...all: PackageJson[]): Patterns {
+export function exclusionsOf(...all: PackageJson[]): Globs {
   const written = all.flatMap((json) => stringsIn(fieldOf(json, 'greenroom').include))
-  return new Patterns(written.map((pattern) => pattern.trim().replaceAll('\\', '/')))
+  return new Globs(written.map((pattern) => pattern.trim().replaceAll('\\', '/')))
 }
 
 /** The packages that the settings name. @throws InvalidArgument if one is not installed */

@@ -6,7 +6,7 @@ import { isRepository } from '../git-ignores.ts'
 import type { LeftOut, Reasons } from '../left-out.ts'
 import { tooManyFiles } from '../own-tree.ts'
 import { pace } from '../pace.ts'
-import { relativePath, type Patterns } from '../patterns.ts'
+import { relativePath, type Globs } from '../globs.ts'
 import { ancestorsOf, isInside, isInstalled, placeOf, statOf } from '../resolver.ts'
 import { hasSecretName } from '../secrets.ts'
 import type { Settings } from '../settings.ts'
@@ -38,7 +38,7 @@ export class FolderFiles {
   readonly #ignored = new Set<string>()
   readonly #named = new Set<string>()
   /** By the folder of their package.json. */
-  readonly #exclusions = new Map<string, Patterns>()
+  readonly #exclusions = new Map<string, Globs>()
   readonly #reasons: Reasons = new Map()
 
   constructor(context: ScanContext, secrets: ReadonlySet<string>, persist: readonly string[]) {
@@ -122,7 +122,7 @@ export class FolderFiles {
   }
 
   /** A package may lie in another, which has added its files before its own settings were read. */
-  #removeExcluded(folder: string, exclusions: Patterns): void {
+  #removeExcluded(folder: string, exclusions: Globs): void {
     for (const added of [this.files, this.folders, this.links]) {
       for (const path of added.keys()) {
         if (!isInside(dirname(path), folder) || path === join(folder, 'package.json')) continue

@@ -5,7 +5,7 @@ import { InvalidArgument } from '../../../../node/errors/errors.ts'
 import { isCode, type Import } from '../find-imports.ts'
 import type { OwnTree } from '../own-tree.ts'
 import { pace } from '../pace.ts'
-import { relativePath } from '../patterns.ts'
+import { relativePath } from '../globs.ts'
 import {
   UNREADABLE,
   ancestorsOf,

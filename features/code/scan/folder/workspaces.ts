@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { decodeLoosely } from '../../../../node/input/decode-text.ts'
-import { Patterns, relativePath } from '../patterns.ts'
+import { Globs, relativePath } from '../globs.ts'
 import { ancestorsOf, fieldOf, isFile, stringsIn, type PackageJson } from '../resolver.ts'
 
 /** If a folder is the root of a workspace: the folders of its members, among these files. */
 export function workspacesOf(root: string, json: PackageJson, files: Iterable<string>): string[] {
   const ofNpm = stringsIn(fieldOf(json, 'workspaces').packages ?? json.workspaces)
-  const patterns = new Patterns([...ofNpm, ...pnpmPatternsOf(root)])
+  const patterns = new Globs([...ofNpm, ...pnpmPatternsOf(root)])
   const matching = [...files]
     .filter((file) => basename(file) === 'package.json')
     .map((file) => dirname(file))

@@ -5,7 +5,7 @@ const GLOB_PART = /\*\*\/|\*\*|\{[^{}]*\}|\[[!^]?[\w.-]+\]|./gs
 const WILDCARDS: Readonly<Record<string, string>> = { '**/': '(?:.*/)?', '**': '.*', '*': '[^/]*', '?': '[^/]' }
 
 /** A list of globs, of which those that begin with `!` exclude. The last one that matches a path decides. */
-export class Patterns {
+export class Globs {
   readonly #lastFirst: readonly { readonly isExclusion: boolean; readonly expression: RegExp }[]
 
   constructor(patterns: readonly string[]) {
