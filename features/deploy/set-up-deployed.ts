@@ -12,10 +12,8 @@ import { MainTask } from './actor/main-task.ts'
 import { printWarning } from './actor/print-warning.ts'
 import { untilChildrenStarted } from './actor/starting-children.ts'
 import type { DeployedStart } from './builtins.ts'
+import { SETTLE_MS } from './deployment.ts'
 
-/** A deployed actor must live this long before it joins its groups and takes calls. @limit Shipping */
-// A port in use or a missing variable shows within this time, but not during the import.
-const SETTLE_MS = 1_000
 /** A deployed actor whose children are still starting joins its groups after this much more time. @limit Shipping */
 // Their set-up may call those groups, and waits 10 s for a member by default.
 const JOIN_DELAY_MS = 5_000

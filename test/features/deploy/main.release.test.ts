@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { findActors, waitForActor } from '../../../index.ts'
 import { type Ran, startInProcess } from '../../cli/support/greenroom.ts'
+import { freePort } from './site.ts'
 import { Host, useStudio } from './studio.ts'
 import { command } from './support.ts'
 
@@ -76,6 +77,22 @@ describe('clean-up', () => {
     await stop()
     const expected = ['draining', 'tidied', 'exit', 'tidied']
     await expect.poll(() => studio.project.notes(), { timeout: PROMPT_MS }).toEqual(expected)
+  })
+
+  test.for([
+    ['onDrain', 'onDrain(close)'],
+    ['a SIGTERM handler', "process.on('SIGTERM', close)"],
+  ] as const)('closes a server on a shared port in %s', async ([, register]) => {
+    const serve = `
+      const server = process.getBuiltinModule('http').createServer((_, response) => response.end('open'))
+      server.listen(Number(process.env.PORT), '127.0.0.1', deferReady())
+      const close = () => server[Symbol.asyncDispose]().then(() => note('closed'))
+      ${register}`
+    const port = await freePort()
+    await deployMain(serve, { flags: ['--port', String(port), '--health', '/'] })
+    expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toBe('open')
+    await undeploy()
+    expect(studio.project.notes()).toEqual(['closed'])
   })
 
   test("can call the last member's entities", async () => {
