@@ -39,6 +39,7 @@ export class Instance implements Supervised {
   readonly recorder: ChildRecorder
   state: 'starting' | 'running' | 'restarting' = 'starting'
   readonly #owner: Owner
+  readonly #isFirst: boolean
   readonly #context: ReleaseContext
   readonly #nursery: NurseryRecorder
   readonly #runner: Runner
@@ -59,6 +60,7 @@ export class Instance implements Supervised {
     const isFile = release.start === undefined
     this.name = name
     this.#owner = owner
+    this.#isFirst = index === 0
     this.#context = context
     this.#nursery = new NurseryRecorder(runtime.self.name, (fact) => runtime.events.emit(fact))
     this.recorder = this.#nursery.open(isFile ? 'actor' : 'task', name)
@@ -190,13 +192,15 @@ export class Instance implements Supervised {
   }
 
   async #untilReady(readiness: Readiness, abort: AbortController): Promise<void> {
-    const { startMs } = this.#context
+    const { startMs, release } = this.#context
+    // Clients wait for a restart. And once the first instance has stayed up, a health check is enough for the others.
+    const isProven = this.state !== 'starting' || (!this.#isFirst && release.settings?.health !== undefined)
     const timer = new LoopTimer(startMs, () => {
       const why = `it was not ready within the ${startMs} ms of --start-timeout: ${readiness.lack}`
       abort.abort(new InstanceFailed(why, this.#runner.lastOutput()))
     })
     try {
-      await readiness.wait(this.state !== 'starting')
+      await readiness.wait(isProven)
     } finally {
       timer.stop()
     }

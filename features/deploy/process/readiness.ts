@@ -39,13 +39,13 @@ export class Readiness {
     this.#wasPortFree = port !== undefined && !sockets.ports().includes(port) && !(await this.#connects(port))
   }
 
-  /** Waits until the process is ready, and then until it accepts. @param isRestart spares waiting clients the settling */
-  async wait(isRestart: boolean): Promise<void> {
+  /** Waits until the process is ready, and then until it accepts. @param isProven skips the settling */
+  async wait(isProven: boolean): Promise<void> {
     const { start, settings: { port, health } = {} } = this.#context.release
     // An actor has settled in its set-up.
     const settleMs = start === undefined ? 0 : SETTLE_MS
     if (port === undefined) await this.#untilSettled(settleMs)
-    else await this.#untilListening(port, isRestart ? 0 : settleMs)
+    else await this.#untilListening(port, isProven ? 0 : settleMs)
     if (health !== undefined) await this.#untilHealthy(port!, health)
     this.lack = 'its event loop is blocked'
     this.#link.accept()
