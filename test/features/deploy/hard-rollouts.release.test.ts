@@ -86,7 +86,9 @@ test('a crash loop lets no client wait for ever, and ends with its cause', async
   process.kill(Number(await site.get('/pid')), 'SIGKILL')
   await eventually('it restarts', async () => (await rows())[0]!.restarts > 0)
   let answer: string | undefined
-  void site.get().catch((error: unknown) => (answer = String(error)))
+  void site.get().catch((error: unknown) => {
+    answer = String(error)
+  })
   await eventually('the waiting client is let go', () => answer, 30_000)
   await expect(site.get()).rejects.toThrow('ECONNREFUSED')
   rmSync(outage)
