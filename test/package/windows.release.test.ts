@@ -1,4 +1,4 @@
-import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import type { UpReport } from '../../cli/commands/up.ts'
@@ -73,6 +73,34 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
     await wine.run(CLI, 'leave', '--mesh', 'studio')
     expect((await second.waitForExit()).code).toBe(143)
     expect(inProfile('AppData/Local/greenroom/studio*')).toEqual([])
+  })
+
+  test("rotates a detached root's log", async () => {
+    const first = JSON.parse(await wine.run(...up('talk'), '--detach', '--json')) as UpReport
+    await wine.run('-e', `process.kill(${first.pid}, 'SIGKILL')`)
+    const [log = ''] = inProfile('AppData/Local/greenroom/talk.kept/host-peer.log')
+    writeFileSync(log, 'x'.repeat(8 * 2 ** 20))
+    const second = JSON.parse(await wine.run(...up('talk'), '--detach', '--json')) as UpReport
+    await wine.run('-e', `process.kill(${second.pid}, 'SIGKILL')`)
+    expect(readFileSync(log, 'utf8').slice(0, 1_000)).toContain('is up')
+    expect(statSync(`${log}.1`).size).toBe(8 * 2 ** 20)
+  })
+
+  // Wine has no junctions, so a root cannot accept a real deployment there.
+  test.each(['root', 'child'])("ends a process group's helper with a killed %s", async (victim) => {
+    const source = `
+      import { spawnGroup } from './node_modules/greenroom/dist/features/deploy/process/process-group.js'
+      const busy = "child_process.spawn(process.execPath, ['-e', 'setTimeout(() => {}, 1e5)'], { stdio: 'ignore' }); console.log('spinning'); for (;;);"
+      const { child, ended } = spawnGroup(process.execPath, ['-e', busy], { stdio: 'inherit' })
+      console.log('root', process.pid, 'child', child.pid)
+      await ended`
+    writeFileSync(join(project, 'group.js'), source)
+    const root = wine.start('group.js')
+    const [, pid] = await root.waitFor(new RegExp(`${victim} (\\d+)`))
+    await root.waitFor(/spinning/)
+    expect(wine.processes()).toHaveLength(3)
+    await wine.run('-e', `process.kill(${pid}, 'SIGKILL')`)
+    await expect.poll(() => wine.processes(), { timeout: 10_000 }).toEqual([])
   })
 
   test('does not stop another program that has the pid of a former peer', async () => {
