@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { hasProcFiles, listPids, type ProcessStat, readProcFile, readStat } from './proc-files.ts'
 
-/** @limit Internal */
+/** Timeout for `ps`. @limit Internal */
 const LIST_PROCESSES_MS = 5_000
 
 type Relations = Pick<ProcessStat, 'pid' | 'parent' | 'group'>

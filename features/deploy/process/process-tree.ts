@@ -8,11 +8,11 @@ export const MARKER_VARIABLE = 'GREENROOM_PROCESS_TREE'
 /** From the end of an instance or its root to SIGTERM for the processes that are left. @limit Shipping */
 // Above ORPHAN_GRACE_MS, because a SIGTERM handler could cut an orphaned actor's clean-up short.
 const HELPER_EXIT_MS = 450
-/** From that SIGTERM to SIGKILL. @limit Shipping */
+/** From SIGTERM to SIGKILL for the processes that an instance or its root has left. @limit Shipping */
 const HELPER_GRACE_MS = 1_000
 /** The wait for killed processes. One that hangs in the kernel is then given up. @limit Internal */
 const HELPER_KILL_MS = 5_000
-/** @limit Internal */
+/** Between checks for remaining processes. @limit Internal */
 const HELPER_POLL_MS = 40
 
 /**
