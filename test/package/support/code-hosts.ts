@@ -80,8 +80,10 @@ export class CodeHosts {
   /** Starts the command on the laptop. */
   async start(...args: string[]): Promise<Program> {
     const cwd = join(this.#setup.workspace, 'app')
-    // npm hoists it, and pnpm does not.
-    const command = [cwd, this.#setup.workspace].map((folder) => join(folder, COMMAND)).find(existsSync)!
+    // npm hoists it, and pnpm does not. A project without greenroom uses the hosts' command.
+    const command = [cwd, this.#setup.workspace, this.#setup.bare]
+      .map((folder) => join(folder, COMMAND))
+      .find(existsSync)!
     const options = { args, cwd, command: this.laptop.command, env: this.#env(this.laptop), fromModules: true }
     return await startProgram(command, options)
   }
