@@ -85,8 +85,15 @@ function expandCompound(script: string, commands: readonly Command[], context: C
     folder = folderAfter(command.words, folder)
   }
   source += script.slice(position)
-  // A comment would hide a bracket on its line.
-  return { kind: 'compound', source: `( ${source}${/[#\n]/.test(source) ? '\n' : ' '})`, commands: found }
+  return { kind: 'compound', source: group(source, context.isLast), commands: found }
+}
+
+/** The server stays out of a subshell, which would lack the host's trap and so not wait for it after SIGTERM. */
+function group(source: string, holdsServer: boolean): string {
+  // A comment would hide the closing bracket, and `;` cannot follow another separator.
+  const needsLine = /[#\n]|[;&]\s*$/.test(source)
+  if (holdsServer) return needsLine ? `{ ${source}\n}` : `{ ${source}; }`
+  return needsLine ? `( ${source}\n)` : `( ${source} )`
 }
 
 function expandCommand({ words, redirections }: Command, context: Context): Step[] {

@@ -107,6 +107,7 @@ describe('planStart', () => {
     'cd api && ls && export A=2 && ls -d ../api "$PWD"',
     'for a in 1 2; do A=$a printenv A; done # comment',
     'false && echo a || A=b printenv A | tr b c',
+    'echo a; echo b &',
     'case a in a|b) echo yes;; *) echo no;; esac',
     'cat <<END\nA=1  tsx a\nEND',
   ])('keeps the meaning of %j', async (command) => {
