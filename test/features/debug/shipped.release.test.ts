@@ -124,6 +124,19 @@ describe.skipIf(process.platform !== 'linux')('debugging shipped code', { timeou
     expect(session.text).not.toMatch(/trees|edited/)
   })
 
+  test("a deployment's stop shows the user's path and the source in its working copy", async () => {
+    await using _host = await startHost()
+    expect((await greenroom('deploy', join(project, 'shop.ts'), '--on', 'alpha', '--mesh', MESH)).code).toBe(0)
+    writeFileSync(join(project, 'shop.ts'), '// edited\n'.repeat(30))
+    using session = new Session(directory.path, [...GREENROOM, 'debug', 'shop', '--mesh', MESH])
+    await session.see(/running[^]*shop>$/)
+    const called = greenroom('call', 'shop', 'shop#price', '1', '--mesh', MESH)
+    await session.see(/> +6 +throw new RangeError[^]*shop>$/)
+    expect(await session.type('where')).toContain('Zoë (shop)/shop.ts:6')
+    await session.type('continue', /running[^]*shop>$/)
+    expect((await called).stderr + session.text).not.toContain('/code/copies/')
+  })
+
   test("a program's own prompt follows the source map of a shipped build", async () => {
     await using _host = await startHost()
     await build({
