@@ -22,6 +22,15 @@ if (import.meta.main)
   await run(async () => console.log(JSON.stringify(await openPool({ modules: [bank], on: 'alpha', size: 1 }, ask))))
 `
 
+const STARTS = `
+import { appendFileSync, readFileSync } from 'node:fs'
+import { expose } from 'greenroom'
+const file = import.meta.dirname + '/starts.txt'
+appendFileSync(file, 'start;')
+export const read = () => readFileSync(file, 'utf8')
+expose(import.meta, { read }, 'starts')
+`
+
 describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }, (release) => {
   const builds = new Map<string, Build>()
   beforeAll(async () => {
@@ -100,6 +109,19 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
     await using _root = await host.up('alpha')
     await host.untilRunning()
     expect(await host.call('bank#about')).toEqual({ edition: 'one', release: GREENROOM_VERSION })
+  })
+
+  test('an upgraded host gives a deployment the files that it wrote beside its code', async () => {
+    const host = machine('alpha', release)
+    host.write('starts.js', STARTS)
+    {
+      await using _root = await host.up('alpha')
+      await host.greenroom('deploy', 'starts.js', '--on', 'alpha')
+    }
+    host.install(builds.get(GREENROOM_VERSION)!)
+    await using _root = await host.up('alpha')
+    await host.untilRunning()
+    expect(await host.greenroom('call', 'starts', 'starts#read')).toContain('start;start;')
   })
 
   test('an upgraded host keeps its deployment, the settings and the previous version', async () => {

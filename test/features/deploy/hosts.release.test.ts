@@ -228,12 +228,14 @@ test('unreadable records and damaged trees are reported and left, while other de
   await alpha.stop('SIGKILL')
   const recordOf = (name: string): string => join(alpha.kept, 'deployments', `${name}.json`)
   const treeOf = (name: string): string => join(alpha.kept, 'code/trees', versions.get(name)!)
-  const newer = readFileSync(recordOf('newer'), 'utf8').replace('"format": 1', '"format": 2')
+  const newer = readFileSync(recordOf('newer'), 'utf8').replace('"format": 1', '"format": 3')
   writeFileSync(recordOf('newer'), newer)
   writeFileSync(recordOf('corrupt'), '{"format": 1, "na')
   chmodSync(join(treeOf('damaged'), 'shop.ts'), 0o644)
   writeFileSync(join(treeOf('damaged'), 'shop.ts'), "console.log('tampered')")
   rmSync(treeOf('missing'), { recursive: true })
+  // A deployment needs its tree only to make its working copy.
+  rmSync(join(alpha.kept, 'code/copies'), { recursive: true })
   await alpha.start()
   const others = { 'Café 1@alpha': 'running', 'newer@alpha': 'unreadable' }
   await expectStates({
@@ -242,7 +244,7 @@ test('unreadable records and damaged trees are reported and left, while other de
     'damaged@alpha': 'restarting',
     'missing@alpha': 'restarting',
   })
-  expect((await command(0, 'deployments')).stdout).toMatch(/corrupt.json is damaged[^]*damaged on alpha[^]*format 2/)
+  expect((await command(0, 'deployments')).stdout).toMatch(/corrupt.json is damaged[^]*damaged on alpha[^]*format 3/)
   expect((await diagnose()).join('\n')).toMatch(
     /problem corrupt on alpha is unreadable: .*\nproblem damaged .* restarting: /,
   )
