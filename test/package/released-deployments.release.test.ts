@@ -83,7 +83,7 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
     await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
     const site = new Site(runtime.path, await freePort())
     await host.greenroom('deploy', site.write('one'), ...site.flags, '--env', 'A=1')
-    await host.greenroom('deploy', site.folder, '--env', 'A=2')
+    await host.greenroom('deploy', site.write('two'), '--env', 'A=2')
     await laptop.greenroom('deploy', 'site', '--rollback')
     expect(JSON.parse(await site.get('/env'))).toMatchObject({ A: '1' })
 

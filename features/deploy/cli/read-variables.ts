@@ -26,6 +26,9 @@ export function readEnvFlags(flags: readonly string[]): Variables {
 export function readEnvFile(path: string, warn: (message: string) => void): Variables {
   const text = decodeText(readBytes(path), path).replaceAll(/\r\n?/g, '\n')
   const entries = [...text.matchAll(ENTRY)].filter(([entry]) => !/^\s*(?:#|$)/.test(entry))
+  // Node reads any --env-file on its command line, also a script's, so a pipe arrives empty.
+  if (entries.length === 0)
+    throw badOption(`${path} has no variables, or is a pipe: give a file with lines such as NAME=value, or --no-env`)
   return entries.map(({ 0: entry, index }) => {
     const place = `line ${text.slice(0, index).split('\n').length} of ${path}`
     const [, name = '', written = ''] = ASSIGNMENT.exec(entry.trim()) ?? []

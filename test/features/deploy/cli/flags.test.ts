@@ -36,6 +36,7 @@ test.each(['hunter2', 'KEY: hunter2', 'KEY="hunter2', 'KEY="hunter2\nB="2"', 'KE
 test.each([
   ['--env hunter2', 'names no variable'],
   ['--env-file nowhere.env', 'cannot be read'],
+  ['--env-file /dev/null', 'has no variables, or is a pipe'],
   ['--memory 12', 'at least 64M'],
   ['--persist ../uploads', 'is not inside'],
   ['--port 0', '--port'],
