@@ -144,23 +144,25 @@ export function previousAfter(before: DeploymentRecord | undefined, next: Releas
 
 /** Whether two releases run the same code in the same way. */
 export function runsAlike(a: Release, b: Release): boolean {
-  const key = ({ version, entry, start, groups, main, drainMs, settings = {} }: Release): string => {
-    const { port, health, instances, memoryMb, startMs, persist, variables } = settings
-    const code = [version, entry, main, start?.before, start?.setup, start?.run]
-    return JSON.stringify([
-      code,
-      groups.toSorted(),
-      drainMs,
-      port,
-      health,
-      instances,
-      memoryMb,
-      startMs,
-      persist,
-      variables?.id,
-    ])
-  }
-  return key(a) === key(b)
+  return runKey(a) === runKey(b)
+}
+
+/** Equal for releases that run alike. */
+export function runKey({ version, entry, start, groups, main, drainMs, settings = {} }: Release): string {
+  const { port, health, instances, memoryMb, startMs, persist, variables } = settings
+  const code = [version, entry, main, start?.before, start?.setup, start?.run]
+  return JSON.stringify([
+    code,
+    groups.toSorted(),
+    drainMs,
+    port,
+    health,
+    instances,
+    memoryMb,
+    startMs,
+    persist,
+    variables?.id,
+  ])
 }
 
 export function hasSettings(settings: Settings = {}): boolean {

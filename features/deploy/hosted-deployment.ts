@@ -4,15 +4,22 @@ import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
+import { hasHiddenFolder } from '../code/copies/copies-folder.ts'
+import type { CopySpec } from '../code/copies/copy-spec.ts'
 import { shortVersion } from '../code/format/manifest.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
-import { DEPLOYED_START_MS, type DeploymentRecord, type Release, releasesOf, type Variables } from './deployment.ts'
+import {
+  DEPLOYED_START_MS,
+  type DeploymentRecord,
+  type Release,
+  releasesOf,
+  runKey,
+  type Variables,
+} from './deployment.ts'
 import { outputFilter } from './process/output-filter.ts'
 import type { ReleaseContext } from './process/release-context.ts'
 import { SharedSockets } from './process/shared-sockets.ts'
 import { RunningRelease, whyNotShared } from './running-release.ts'
-
-type CopySpec = Parameters<CodeStore['copies']['folderOf']>[0]
 
 /** A release that is to take over. */
 interface Replacement {
@@ -72,6 +79,7 @@ export class HostedDeployment {
 
     this.running = next
     this.#noteDowntime(next, interrupts)
+    if (old === undefined) this.#noteHiddenFolder(next)
     await old?.retire(why)
     if (old !== undefined) await this.#noteLeftBehind(old.release, release)
     this.#noteCrash(next)
@@ -143,8 +151,11 @@ export class HostedDeployment {
     if (!isChanging) this.#sockets.closeExcept()
   }
 
-  #copyOf({ version, root = '', settings }: Release): CopySpec {
-    return { name: this.#name, version, root, persist: settings?.persist ?? [] }
+  #copyOf(release: Release): CopySpec {
+    const { version, root = '', settings, start } = release
+    // A build in the start script would remove files that the running release serves.
+    const variant = start?.before === undefined ? undefined : runKey(release)
+    return { name: this.#name, version, root, persist: settings?.persist ?? [], variant }
   }
 
   #noteDowntime({ release, ownsPort }: RunningRelease, hasStoppedFirst: boolean): void {
@@ -152,6 +163,12 @@ export class HostedDeployment {
     if (ownsPort || release.start?.isSimple === false)
       this.#note(`each rollout stops ${this.#name} first, and so loses requests; ${whyNotShared(release)}`)
     else if (hasStoppedFirst) this.#note('the old version was stopped first, because it could not share its port')
+  }
+
+  #noteHiddenFolder({ release, context: { shipped } }: RunningRelease): void {
+    if (release.start === undefined || !hasHiddenFolder(shipped.copy)) return
+    const fault = "Express's sendFile refuses a path with a hidden folder, unless it gets the option 'root'"
+    this.#note(`${this.#name} runs in ${shipped.copy}, and ${fault}`)
   }
 
   /** The drain of the old release takes time, in which the new one gets its first requests. */

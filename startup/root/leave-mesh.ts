@@ -1,7 +1,8 @@
 import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import { knownMeshes } from '../../discovery/admission/known-meshes.ts'
 import { forgetMembership } from '../../discovery/admission/membership.ts'
-import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
+import { type MeshPaths, meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-directory.ts'
 import { type Entry, Rendezvous } from '../../discovery/rendezvous/rendezvous.ts'
 import { rendezvousFolders } from '../../discovery/admission/stored-mesh.ts'
@@ -37,11 +38,17 @@ export async function leaveMesh(mesh: string): Promise<boolean> {
     refuseWhileUsed(mesh, await rendezvous.entries())
     for (const folder of folders) await rm(folder, { recursive: true, force: true, maxRetries: 3 })
     // Otherwise the state directory holds another mesh of this name.
-    if (folders.includes(paths.running)) await forgetMembership(paths)
+    if (folders.includes(paths.running)) await forgetKeptFiles(paths)
     return wasKnown
   } finally {
     await rendezvous.close()
   }
+}
+
+async function forgetKeptFiles(paths: MeshPaths): Promise<void> {
+  const { removeOutsideCopies } = await import('../../features/code/copies/copies-folder.ts')
+  await removeOutsideCopies(join(paths.kept, 'code'))
+  await forgetMembership(paths)
 }
 
 function refuseWhileUsed(mesh: string, running: readonly Entry[]): void {

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto'
 import { join } from 'node:path'
 import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
+import { copiesFolder } from './copies-folder.ts'
 
 /** Names a working copy. Releases with equal specs share one. */
 export interface CopySpec {
@@ -11,11 +12,13 @@ export interface CopySpec {
   readonly root: string
   /** Normalised paths inside the root, relative to it. */
   readonly persist: readonly string[]
+  /** Tells apart releases of one version that must not share their files. */
+  readonly variant?: string | undefined
 }
 
 export function copyFolder(storeFolder: string, spec: CopySpec): string {
-  const digest = hash('sha256', JSON.stringify([spec.version, spec.root, outermost(spec.persist)]))
-  return join(storeFolder, 'copies', `${folderName(spec.name)}-${digest.slice(0, 12)}`)
+  const digest = hash('sha256', JSON.stringify([spec.version, spec.root, outermost(spec.persist), spec.variant]))
+  return join(copiesFolder(storeFolder), `${folderName(spec.name)}-${digest.slice(0, 12)}`)
 }
 
 /** The persisted data of a mesh's deployments. Like its entities, it is outside the files that `leave` removes. */

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import { dirname, extname, join } from 'node:path'
 import type { StorePlace } from '../store/trees.ts'
 import { checkPersisted } from './check-persisted.ts'
+import { copiesFolder } from './copies-folder.ts'
 import { copyFolder, type CopySpec, folderName, isWithin, outermost } from './copy-spec.ts'
 import { Copy, type CopyRecord } from './copy.ts'
 import { databaseOf, exists, flush, listFiles, remove } from './files.ts'
@@ -158,7 +159,7 @@ export class DeploymentCopies {
 
   /** The newest first. */
   #list(kind: Kind): Copy[] {
-    const folder = join(this.#place.folder, 'copies')
+    const folder = copiesFolder(this.#place.folder)
     const names = exists(folder) ? fs.readdirSync(folder) : []
     return names
       .filter((name) => name.startsWith(`${this.#name}-`) && extname(name) === kind)
