@@ -10,7 +10,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { PlacementAttempt } from '../../nursery/runtime/feature.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { CodeVersion, Platform } from './format/manifest.ts'
-import { progressOf, showUpload } from './progress.ts'
+import { progressOf, showLeftOut, showUpload } from './progress.ts'
 import { Project } from './scan/project.ts'
 import { type Shipped, shippedName, type ShippedOrder } from './shipped.ts'
 import { treeFolder } from './store/layout.ts'
@@ -24,6 +24,8 @@ interface Sendable extends CodeVersion {
   /** The name of each entry file on the host. */
   readonly names: readonly string[]
   readonly dataFiles: readonly string[]
+  /** Sentences on what stays behind. */
+  readonly notes: readonly string[]
 }
 
 /** An upload that several starts wait for. It is cancelled when the last of them gives up. */
@@ -99,7 +101,7 @@ export class Shipper {
       // The placement names the host already. A host's refusal must not read as the fault of the request.
       throw error instanceof RemoteActorError ? new Error((error.cause as Error).message, { cause: error }) : error
     })
-    if (sent.files > 0) report(showUpload(host.name, sent))
+    if (sent.files > 0) for (const line of [showUpload(host.name, sent), ...sent.version.notes]) report(line)
     return sent.version
   }
 
@@ -116,6 +118,7 @@ export class Shipper {
       shipped: { version: version.id, project: pathToFileURL(join(version.folder, sep)).href, sentWith: ownVersions() },
       names: version.entries.map((path) => shippedName(version.id, path)),
       dataFiles: version.dataFiles,
+      notes: showLeftOut(version),
     }
   }
 }
@@ -131,7 +134,7 @@ async function passOn({ store, copy, ...shipped }: Shipped, entries: readonly st
       `${file} is not part of the shipped code: name a module that is installed on the hosts by a string, such as 'some-package/worker.js'`,
     )
   })
-  return { ...sendable(version), shipped, names, dataFiles: [] }
+  return { ...sendable(version), shipped, names, dataFiles: [], notes: [] }
 }
 
 function nameInCopy({ manifests }: CodeVersion, file: string): string {

@@ -4,6 +4,7 @@ import { METADATA_OPTIONS } from '../../../discovery/records/metadata.ts'
 import * as option from '../../../node/input/option-types.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 import { MIN_MEMORY_MB } from '../../../nursery/process/limits.ts'
+import { outermost } from '../../code/copies/copy-spec.ts'
 import type { Release, Settings } from '../deployment.ts'
 import { isInnerPath, MAX_INSTANCES, MAX_PERSISTED } from '../shapes.ts'
 import type { DeployOptions } from './declare.ts'
@@ -79,8 +80,8 @@ function readPersisted(given: readonly string[], root: string): string[] {
     if (isInnerPath(path)) return path
     throw badOption(`--persist ${written} is not inside ${root}: give a path such as uploads`)
   })
-  const topmost = [...new Set(paths)].filter((path) => !paths.some((other) => path.startsWith(`${other}/`)))
+  const topmost = outermost(paths)
   if (topmost.length > MAX_PERSISTED)
     throw badOption(`--persist takes ${MAX_PERSISTED} paths: give a folder above them`)
-  return topmost.toSorted()
+  return topmost
 }

@@ -6,6 +6,7 @@ import { ownVersions } from '../../code/user-paths.ts'
 import type { Release, Settings, Start } from '../deployment.ts'
 import { isInnerPath, MAX_LEFT_OUT } from '../shapes.ts'
 import type { Source } from './source.ts'
+import { scriptOf } from './start/project-files.ts'
 import { planStart } from './start-script.ts'
 
 type CodeFields = Pick<Release, 'version' | 'entry' | 'source' | 'project' | 'sentWith' | 'root' | 'start' | 'leftOut'>
@@ -28,9 +29,9 @@ export class DeployedCode {
 
   async version(platform: Platform): Promise<ProjectVersion> {
     const { path, root } = this.#source
-    if (this.#plan === undefined) return await this.#project.version([path], platform)
     const { persist = [], envFiles = [] } = this.#settings
     const secrets = envFiles.map((file) => resolve(root, file))
+    if (this.#plan === undefined) return await this.#project.version([path], platform, secrets)
     return await this.#project.folderVersion(root, { commands: this.#plan.commands, persist, secrets }, platform)
   }
 
@@ -38,7 +39,9 @@ export class DeployedCode {
   start({ os }: Platform): Start | undefined {
     if (this.#plan === undefined) return undefined
     const { script, before, setup, run, isSimple } = this.#plan
-    return os === 'win32' ? { script, run: script, isSimple: false } : { script, before, setup, run, isSimple }
+    if (os !== 'win32') return { script, before, setup, run, isSimple }
+    const prestart = this.#settings.command === undefined ? scriptOf(this.#source.root, 'prestart') : undefined
+    return { script, before: prestart || undefined, run: script, isSimple: false }
   }
 
   /** What a release says of its code. */

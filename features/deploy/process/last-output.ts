@@ -2,7 +2,7 @@ import { stripVTControlCharacters } from 'node:util'
 import { truncate } from '../../../node/actor/safe-text.ts'
 import { Ring } from '../../../node/async/ring.ts'
 
-/** The last lines of stderr, and of stdout, that explain a folder's failure. @limit Internal */
+/** The last lines of stderr, and of stdout, that explain a folder's failure. */
 const LAST_LINES = { 1: 5, 2: 25 } as const
 /** Characters of one such line, and of all. The oldest are left out. */
 const MAX_LAST_LINE = 600

@@ -26,10 +26,12 @@ function explainMissing(text: string, { leftOut = [], root = '' }: Release, copy
     ? [missing.slice(copy.length + 1).replaceAll('\\', '/')]
     : [posix.join(root, missing), posix.join(root, 'node_modules', missing), posix.join('node_modules', missing)]
   const found = leftOut.find(({ path }) => candidates.some((one) => `${one}/`.startsWith(`${path}/`)))
-  return found === undefined ? '' : ` (${found.path} ${STAYED_BEHIND}${reasonFor(found.why)})`
+  return found === undefined ? '' : ` (${found.path} ${STAYED_BEHIND}${reasonFor(found.path, found.why)})`
 }
 
-function reasonFor(why: string): string {
+function reasonFor(path: string, why: string): string {
+  if (why === 'secret' && path.includes('.env'))
+    return " as a secret: load it only if it exists, because the deployment's variables take its place"
   if (why === 'ignored') return ', because git ignores it: add it to greenroom.include, or for data use --persist'
   if (why === 'secret') return ' as a secret: if the program needs the file itself, name it in greenroom.include'
   if (why === 'development') return ' as a development package: move it to dependencies'

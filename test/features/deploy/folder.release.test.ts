@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
 import { DEPLOY, DEPLOY_RELEASE, DEPLOYMENT_VARIABLES, DEPLOYMENTS } from '../../../features/deploy/builtins.ts'
@@ -7,9 +7,10 @@ import { findActors, service, waitForActor } from '../../../index.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { startInProcess } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
+import { Machine } from '../../support/machine.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 import { freePort, Site } from './site.ts'
-import { Host, useStudio } from './studio.ts'
+import { Host, LISTEN, useStudio } from './studio.ts'
 import { command, price, rows } from './support.ts'
 
 const studio = useStudio()
@@ -48,6 +49,39 @@ test('a folder runs as under npm start, and the first part of its script once fo
   expect((await command(0, 'deploy', site.folder)).stdout).toContain('already runs')
   expect(await deploy(1, site.folder, '--command', 'ls nowhere && node server.js')).toMatch(/has failed[^]*nowhere/)
   expect(await site.get()).toBe('one')
+})
+
+test('a script that names a .env file starts with the variables in its place', async () => {
+  await using _alpha = await up()
+  site.script('node --env-file=.env server.js')
+  await deploy(0, site.write('one'), ...site.flags, '--env-file', site.put('.env', 'A=1'))
+  expect(await variables()).toMatchObject({ A: '1' })
+})
+
+test('a build in the start script leaves the files of the running release alone', async () => {
+  await using _alpha = await up()
+  site.script('rm -rf dist && sleep 1 && mkdir dist && touch dist/page && node server.js')
+  await deploy(0, site.write('one', { routes: "page: () => fs.existsSync('dist/page')" }), ...site.flags)
+  expect(await site.underLoad(() => deploy(0, site.folder, '--env', 'A=1'), '/page')).toEqual(['true'])
+})
+
+test.each([
+  { isBlocked: false, place: '/alpha/greenroom-deployments/' },
+  { isBlocked: true, place: '/alpha/.local/' },
+])('under a hidden state directory, a folder runs in $place, which leave clears', async ({ isBlocked, place }) => {
+  const home = join(studio.folder, 'alpha')
+  const machine = new Machine(home, { env: { XDG_STATE_HOME: join(home, '.local/state') } })
+  if (isBlocked) writeFileSync(join(home, 'greenroom-deployments'), '')
+  const root = await machine.start('up', '--name', 'alpha', '--listen', LISTEN, '--allow-code')
+  await root.waitForLine('is up', 30_000)
+  site.write('one', { routes: "place: () => require.resolve('greenroom/package.json') && __dirname" })
+  await machine.run('deploy', site.folder, ...site.flags, '--persist', 'uploads')
+  const folder = await site.get('/place')
+  expect(folder).toContain(place)
+  expect(root.stderr.join().includes('sendFile')).toBe(isBlocked)
+  await machine.run('leave')
+  expect(existsSync(folder)).toBe(false)
+  expect(existsSync(join(home, 'greenroom-deployments'))).toBe(isBlocked)
 })
 
 test('variables stay, are merged or replaced, return with a rollback, and reach a new host', async () => {

@@ -2,7 +2,7 @@
 import { basename, join, relative, resolve, sep } from 'node:path'
 import { InvalidArgument } from '../../../../node/errors/errors.ts'
 import { ancestorsOf, isFile } from '../../../code/scan/resolver.ts'
-import { isLauncher, withoutNest, withoutTsx } from './launchers.ts'
+import { isLauncher, withOptionalEnvFiles, withoutNest, withoutTsx } from './launchers.ts'
 import { PACKAGE_MANAGERS, readRunRequest, type RunRequest } from './package-managers.ts'
 import { hasCommand, readPackage, readText, scriptOf, setting } from './project-files.ts'
 import { type Command, isLiteral, quote, splitScript, type Word, wordOf } from './split-script.ts'
@@ -135,7 +135,8 @@ function expandWords(words: readonly Word[], context: Context): Step[] {
       program,
       args.map(({ text }) => text),
     )
-  return [{ ...stepOf(hasChild ? 'compound' : 'simple', words), folder: context.folder }]
+  const command = program === 'node' ? withOptionalEnvFiles(words) : words
+  return [{ ...stepOf(hasChild ? 'compound' : 'simple', command), folder: context.folder }]
 }
 
 function expandLauncher(program: string, args: readonly Word[], context: Context): Step[] | undefined {

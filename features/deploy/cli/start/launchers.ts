@@ -3,7 +3,7 @@ import { join, posix } from 'node:path'
 import { parseObject } from '../../../code/scan/resolver.ts'
 import { PACKAGE_MANAGERS } from './package-managers.ts'
 import { readText, setting } from './project-files.ts'
-import { quote, takeValue, type Word } from './split-script.ts'
+import { quote, takeValue, type Word, wordOf } from './split-script.ts'
 
 const LAUNCHERS = new Set([
   ...PACKAGE_MANAGERS,
@@ -17,6 +17,17 @@ export function isLauncher(program: string, args: readonly string[]): boolean {
   if (program === 'node') return args.some((arg) => /^--watch(-path|$)/.test(arg))
   if (program === 'fastify') return args.includes('-w') || args.includes('--watch')
   return LAUNCHERS.has(program)
+}
+
+/** Node does not start without its `--env-file`. That file stays behind, and the deployment's variables replace it. */
+export function withOptionalEnvFiles(words: readonly Word[]): Word[] {
+  const entry = words.findIndex(
+    ({ text }, at) => at > 0 && !text.startsWith('-') && !/^-[^=]+$/.test(words[at - 1]!.text),
+  )
+  const isOfNode = (at: number): boolean => entry < 0 || at < entry
+  return words.map((word, at) =>
+    isOfNode(at) ? wordOf(word.source.replace(/^--env-file(?==|$)/, '$&-if-exists')) : word,
+  )
 }
 
 /** A script that does what `tsx` does with these arguments, in one process. Undefined if there is none. */
