@@ -8,7 +8,8 @@ import { exists } from './files.ts'
 /** A larger file is not compared with the next version's, and counts as left behind. @limit Internal */
 const MAX_COMPARED_BYTES = 32 * 1024 * 1024
 
-const CACHE = /(?:^|\/)(?:node_modules\/\.(?:cache|vite)|\.next\/cache)\/|\.tsbuildinfo$/
+const CACHE =
+  /(?:^|\/)(?:node_modules\/\.(?:cache|vite)|\.next\/cache|greenroom\/dist\/boot\/compile-cache)\/|\.tsbuildinfo$/
 /** Only tools write into these. `.next/standalone` is a whole application. */
 const TOOL_FOLDER = /^(?:.*\/)?\.(?:cache|next(?!\/standalone)|nuxt|svelte-kit|turbo|parcel-cache|prisma)(?=\/)/
 /** Compiled programs also keep data beside their code, so only code counts here. */

@@ -11,6 +11,9 @@ import type { Globs } from './globs.ts'
 import { statOf, type Dependency } from './resolver.ts'
 import { isExecutable } from './snapshot.ts'
 
+/** greenroom writes here as it runs, so that each command would make a new version. */
+const OWN_COMPILE_CACHE = join(sep, 'greenroom', 'dist', 'boot', 'compile-cache')
+
 export interface PackageFile extends FileEntry {
   /** The file's `ctimeMs`, if any later write must change it. */
   readonly changedAt: number | undefined
@@ -41,6 +44,7 @@ export async function packageFilesOf(
       await pace()
       const path = parent + sep + entry.name
       if (entry.name === '.git' || (parent === folder && entry.name === 'node_modules')) continue
+      if (path.endsWith(OWN_COMPILE_CACHE)) continue
       if (entry.isDirectory()) folders.push(path)
       else if (entry.isFile()) add(path, statSync(path))
       else if (entry.isSymbolicLink()) {
