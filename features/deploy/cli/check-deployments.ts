@@ -22,7 +22,8 @@ export async function checkDeployments(meshView: MeshView, timeoutMs: number): P
 function judge(row: DeploymentRow): Finding {
   const [name, host] = [visible(row.name), showName(row.host)]
   const what = `${name} on ${host} is ${showState(row)}`
-  const why = row.problem === null ? '' : `: ${visible(row.problem)}`
+  // A finding is one line. The stack and the last output are in the logs.
+  const why = row.problem === null ? '' : `: ${visible(row.problem.split('\n')[0]!)}`
   const logs = `'greenroom logs ${name}' shows its output`
   if (row.state === 'unreadable')
     return problem(CHECK, what + why, 'it does not run until you repair the record on that host and deploy again')

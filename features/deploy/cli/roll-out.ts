@@ -7,7 +7,7 @@ import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { DEPLOY, DEPLOY_RELEASE } from '../builtins.ts'
 import { type DeployOrder, type DeployOutcome, type HostRef, isPlain, type Variables } from '../deployment.ts'
 import { readOutcome } from '../shapes.ts'
-import { type Deployment, distinctHosts } from '../deployment-rows.ts'
+import { type Deployment, type DeploymentRow, distinctHosts } from '../deployment-rows.ts'
 import { printRows } from './deployments.ts'
 import { changeTimeout, failureOn, type Hosts, lacksBuiltin, portalTo, rowsNow, whyAbsent } from './hosts.ts'
 import { type Ordered, RolloutProgress } from './rollout-progress.ts'
@@ -78,5 +78,10 @@ function orderOf({ deployment, targets, variables }: Rollout, release: Ordered):
 async function printVersions(name: string, meshView: MeshView, output: Output): Promise<void> {
   const rows = await rowsNow(meshView, name)
   if (output.json) await output.document(rows)
-  else if (rows.length > 0) await printRows(output, rows)
+  else if (rows.length > 0) await printRows(output, rows.map(withoutPastError))
+}
+
+/** An earlier crash of the running version would read as the reason why this rollout has failed. */
+function withoutPastError(row: DeploymentRow): DeploymentRow {
+  return row.state === 'running' && row.restarts > 0 ? { ...row, problem: null } : row
 }

@@ -73,6 +73,8 @@ export class Readiness {
   }
 
   #whyNotListening(port: number): string {
+    if (this.#context.release.start?.isSimple === false)
+      return `it does not listen on port ${port} of localhost, as a script that cannot share its port must`
     const [other] = this.#link.listeners.values()
     if (other === undefined) return `it does not listen on port ${port}`
     const cure = `listen on process.env.PORT, or give --port ${other.address.port}`

@@ -176,6 +176,21 @@ test('a later crash shows its file and line, and that the missing file stayed be
   }
 })
 
+test('a past crash is one line in doctor, and no part of a failed deploy', async () => {
+  await using _alpha = await up()
+  await deploy(0, site.write('one', { routes: "crash: () => { throw new Error('long ago') }" }), ...site.flags)
+  await expect(site.get('/crash')).rejects.toThrow('hang up')
+  await eventually('it runs again', async () => (await rows()).some((row) => row.problem && row.state === 'running'))
+
+  const doctor = startInProcess('doctor', '--mesh', 'studio')
+  await doctor.waitForExit(60_000)
+  expect(doctor.stdout.join('\n')).toMatch(/has failed before: its process exited with code 1$/m)
+
+  const { stdout, stderr } = await command(1, 'deploy', site.write('two', { top: "throw new Error('just now')" }))
+  expect(stderr).toContain('just now')
+  expect(stdout).not.toContain('long ago')
+})
+
 test('an instance over --memory is restarted, and its helper ends with it and with a killed root', async () => {
   await using alpha = await up()
   const top = "const helper = require('child_process').spawn('sleep', ['100']), kept = []"

@@ -189,6 +189,13 @@ test.each([
   expect(await site.get()).toBe('two')
 })
 
+test('a server in a further process is told that it must listen on localhost', async () => {
+  await using _alpha = await up()
+  site.script('node server.js | cat')
+  site.write('one', { listen: "server.listen(process.env.PORT, '127.0.0.2')" })
+  expect(await deploy(1, site.folder, ...site.flags, '--start-timeout', '2s')).toContain(`${site.port} of localhost`)
+})
+
 test('the --main of a file shares its port too, and gets its variables', async () => {
   await using _alpha = await up()
   const write = (edition: string): string =>
