@@ -28,6 +28,8 @@ import { MAX_DEPLOYMENTS, readDeployOrder, readUndeployOrder } from './shapes.ts
 /** Recorded deployments that a root starts at a time. @limit Internal */
 // Many boots at once would starve the root.
 const MAX_DEPLOYED_BOOTS = 8
+/** Failed first deploys whose output a root keeps for `logs`. The oldest goes. @limit Shipping */
+const MAX_FAILED_OUTPUTS = 8
 
 const log = areaLog('nursery')
 
@@ -139,6 +141,7 @@ export class Deployer {
       } finally {
         await this.#cleanUp(name, hosted)
       }
+      if (hosted.running === undefined) this.#close(name)
       return [...notes]
     })
     return await untilCancelled(caller, changing)
@@ -199,8 +202,12 @@ export class Deployer {
   async #cleanUp(name: string, hosted: HostedDeployment): Promise<void> {
     await hosted.cleanUp(this.#records.get(name))
     hosted.notes = undefined
-    if (hosted.running !== undefined) return
-    hosted.close()
+    const failed = [...this.#hosted].filter(([, { running, notes }]) => running === undefined && notes === undefined)
+    for (const [oldest] of failed.slice(0, -MAX_FAILED_OUTPUTS)) this.#close(oldest)
+  }
+
+  #close(name: string): void {
+    this.#hosted.get(name)?.close()
     this.#hosted.delete(name)
   }
 

@@ -38,6 +38,8 @@ async function linesOf(
 ): Promise<string[]> {
   const name = showActor(actor)
   if (state === 'running') return [`${name} is running`]
+  if (cause === undefined && actor.id === '')
+    return [`no end of ${name} is recorded: if it is a deployed folder, see 'greenroom deployments' and its logs`]
   if (cause === undefined)
     return [`no end of ${name} is recorded: it was killed, its host went down, or it runs out of reach`]
   const lines = [`${name} has ended. Each line was caused by the next:`, ...chain.map(showStep)]

@@ -84,6 +84,14 @@ test.each([
   expect(existsSync(join(home, 'greenroom-deployments'))).toBe(isBlocked)
 })
 
+test("logs has a failed first deploy's output, and why does not take a running folder for dead", async () => {
+  await using _alpha = await up()
+  await deploy(1, site.write('one', { top: "throw new Error('no stage')" }), ...site.flags)
+  expect((await command(0, 'logs', 'site')).stdout).toContain('Error: no stage')
+  await deploy(0, site.write('two'), ...site.flags)
+  expect((await command(0, 'why', 'site')).stdout).toContain('deployed folder')
+})
+
 test('variables stay, are merged or replaced, return with a rollback, and reach a new host', async () => {
   await using _alpha = await up()
   site.write('one', {
