@@ -73,8 +73,18 @@ export class Deployer {
       const status = this.#hosted.get(name)?.running?.status() ?? { state: 'starting', restarts: 0 }
       return { ...record, ...status, problem: status.problem && truncate(status.problem, MAX_PROBLEM_TEXT) }
     })
-    const unknown = { serial: 0, hosts: [], state: 'unreadable', restarts: 0 } as const
-    return [...readable, ...[...this.#records.unreadable].map(([name, problem]) => ({ ...unknown, name, problem }))]
+    const bare = { serial: 0, hosts: [], restarts: 0 }
+    const unreadable = [...this.#records.unreadable].map(([name, problem]): DeploymentStatus => ({
+      ...bare,
+      name,
+      state: 'unreadable',
+      problem,
+    }))
+    // No table shows a first deploy that has not succeeded, but `logs` needs its name.
+    const unrecorded = [...this.#hosted.keys()]
+      .filter((name) => this.#records.get(name) === undefined)
+      .map((name): DeploymentStatus => ({ ...bare, name, state: 'undeployed' }))
+    return [...readable, ...unreadable, ...unrecorded]
   }
 
   variables(name: string, id: string | undefined): Variables {
