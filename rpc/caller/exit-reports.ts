@@ -11,12 +11,14 @@ const MAX_EXIT_REPORTS = 1_000
 export class ExitReports {
   readonly #deaths = new Map<string, Promise<ActorDied | undefined>>()
   readonly #ended = new Map<string, ActorDied | undefined>()
+  readonly #stopping = new Set<string>()
 
   /** @param death resolves when the actor exits @param onForget called shortly after the exit */
   expect(id: string, death: Promise<ActorDied | undefined>, onForget: () => void): void {
     this.#deaths.set(id, death)
     const forget = (): void => {
       this.#deaths.delete(id)
+      this.#stopping.delete(id)
       onForget()
     }
     void death.then((how) => {
@@ -31,6 +33,15 @@ export class ExitReports {
     setTimeout(() => {
       if (!this.#deaths.has(id)) onForget()
     }, EXIT_REPORT_MS).unref()
+  }
+
+  /** Notes that an actor starts no more calls, if it is a child. A root may come back under the same id. */
+  noteStopping(id: string): void {
+    if (this.#deaths.has(id)) this.#stopping.add(id)
+  }
+
+  isStopping(id: string): boolean {
+    return this.#stopping.has(id)
   }
 
   /** Returns the recorded exit, if any. `death` is undefined after a requested exit. */

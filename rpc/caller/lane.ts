@@ -69,6 +69,9 @@ export interface LaneOptions {
   readonly peerAuth: PeerAuth
   readonly stats: Stats
   readonly builtins?: Builtins
+  /** Whether the peer has said on an earlier lane that it is stopping. It may exit before it says so on this one. */
+  readonly isStopping?: boolean
+  readonly onStopping?: () => void
   /** Called once. Returns the peer's exit report, if any, to reject pending calls with. */
   readonly onClose: () => Promise<ActorDied | undefined>
   /** Opens a stream for a part of a call that is too large for the lane. */
@@ -114,6 +117,7 @@ export class Lane implements CallLane {
 
   constructor({ before, ...options }: LaneOptions) {
     if (before !== undefined) before.#replaced = true
+    if (options.isStopping === true) this.#stopping = { lastId: 0, unstarted: new Set() }
     this.#options = options
     this.peer = options.peer
     this.stats = options.stats
@@ -341,6 +345,7 @@ export class Lane implements CallLane {
       }
       case STOPPING:
         this.#stopping = { lastId: reply.lastId, unstarted: new Set(reply.unstarted) }
+        this.#options.onStopping?.()
         return
       case KINSHIP_BACK:
         this.#options.peerAuth.verify(reply.proof)

@@ -126,6 +126,8 @@ export class Lanes {
       peerAuth: treeAuth.forPeer(id),
       stats,
       builtins,
+      isStopping: exitReports.isStopping(id),
+      onStopping: () => exitReports.noteStopping(id),
       onClose: async () => {
         this.#forget(lane)
         return await exitReports.of(id)

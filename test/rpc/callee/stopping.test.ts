@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
 import { ActorDied, Cancelled, expose, sleep } from '../../../index.ts'
+import { FAILURE, LANE_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { meshInProcess } from '../../support/mesh-in-process.ts'
+import { framed } from '../fixtures/frames.ts'
 
 const started: string[] = []
 
@@ -36,4 +38,26 @@ test('an actor that ends without replies tells its callers which calls never sta
     { mayHaveRun: false },
   ])
   expect(started).not.toContain('late')
+})
+
+test.each([
+  { peer: 'a child', mayHaveRun: false },
+  { peer: 'a root, which may have restarted', mayHaveRun: true },
+])('a call on a new lane after the notice of $peer has mayHaveRun $mayHaveRun', async ({ peer, mayHaveRun }) => {
+  await using mesh = await meshInProcess([waits])
+  const { rpc } = mesh.actors[0]!
+  const network = await mesh.rawHost()
+  const notices = [framed([FAILURE, 0, 0, []])]
+  await network.handle(LANE_PROTOCOL, (stream) => {
+    const end = (): void => {
+      for (const notice of notices.splice(0)) stream.send(notice)
+      void stream.close()
+    }
+    stream.addEventListener('message', end, { once: true })
+  })
+  if (peer === 'a child') rpc.explainDeath(network.peerId, new Promise(() => {}))
+  const portal = rpc.portal({ name: 'stopping', id: network.peerId, addresses: network.addresses() })
+
+  expect(await failureOf(portal.run(wait, 'first'))).toMatchObject({ mayHaveRun: false })
+  expect(await failureOf(portal.run(wait, 'second'))).toMatchObject({ mayHaveRun })
 })
