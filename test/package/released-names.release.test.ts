@@ -26,6 +26,8 @@ test.each(releasesSince('0.3.0'))(
         'command greenroom entities export --store',
       ]),
     )
+    // Its answer names keys, so under grants it needs `see` since 0.4.0.
+    if (released.delete('built-in entityWaits needs membership')) released.add('built-in entityWaits needs see')
     expect([...released.difference(await namesIn(checkout))]).toEqual([])
   },
 )
