@@ -10,8 +10,9 @@ const idle = 'setInterval(() => {}, 1000)'
 describe('the process watcher', () => {
   test('it sees what was started since, with its command line, until it is gone', async () => {
     const watcher = watchProcesses()
-    const child = spawn(process.execPath, ['-e', idle])
-    await once(child, 'spawn')
+    const child = spawn(process.execPath, ['-e', `console.log('up'); ${idle}`])
+    // At the spawn event, the kernel may not have set the command line yet.
+    await once(child.stdout, 'data')
     await eventually('it is seen', () => watcher.list().some(({ pid }) => pid === child.pid))
     expect(watcher.list()[0]?.command).toContain('setInterval')
     expect(isAlive(child.pid!)).toBe(true)
