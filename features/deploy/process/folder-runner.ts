@@ -13,7 +13,7 @@ import type { ReleaseContext } from './release-context.ts'
 import type { Runner } from './runner.ts'
 import { SCRIPT_GRACE_MS, ScriptProcess } from './script-process.ts'
 
-/** A failure whose message says all. It is told apart because the log has its lines of output already. */
+/** A failed instance. Its last output is apart from the message, because the log has those lines already. */
 export class InstanceFailed extends GreenroomError {
   readonly output: string
 
@@ -101,7 +101,7 @@ export async function runBefore(context: ReleaseContext, before: string, signal:
   throw new InstanceFailed(`'${before}' has failed: ${why}`, script.lastOutput.show())
 }
 
-/** The shell becomes the program, which so gets the IPC channel. The script may set `NODE_OPTIONS` itself. */
+/** With `exec`, the program is the root's direct child, as the preload requires. The script may set `NODE_OPTIONS` itself. */
 function preloadingScript({ setup = ':', run }: Start, { nodeOption }: PreloadLink): string {
   return `${setup} && export NODE_OPTIONS=${shellQuote(nodeOption)}" \${NODE_OPTIONS-}" && exec ${run}`
 }

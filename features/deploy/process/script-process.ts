@@ -45,7 +45,7 @@ export class ScriptProcess {
     this.#group.signalAll('SIGKILL')
   }
 
-  /** @param whom a program that the shell has become stops its helpers itself, but a shell passes no signal on */
+  /** @param whom who gets SIGTERM. A program stops its own helpers, but a shell passes no signal to its commands. */
   async stop(whom: 'program' | 'all'): Promise<void> {
     if (whom === 'program' && hasSignals) this.child.kill('SIGTERM')
     else this.#group.signalAll('SIGTERM')
