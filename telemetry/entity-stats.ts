@@ -1,6 +1,8 @@
 /** One member's part of a kind of entity. The counts of calls, commits and timers are totals since it started. */
 export interface EntityStats {
   readonly kind: string
+  /** The number of the kind's migrations in this member's code. Release 0.3.0 leaves it out. */
+  readonly stateVersion?: number | undefined
   /** Names the store, without a password. */
   readonly store: string
   /** Why this member cannot use its store now, with the cure. Absent while it can. */

@@ -21,6 +21,7 @@ const FAILURE = v.object({
 const ENTITIES = readable(
   v.object({
     kind: text,
+    stateVersion: v.lenient(v.count),
     store: text,
     storeProblem: v.lenient(text),
     storeWarnings: v.optional(readable(text)),

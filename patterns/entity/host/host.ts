@@ -33,6 +33,7 @@ const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
 const LAST_COMMIT_MS = 500
 
 interface Served {
+  readonly stateVersion: number
   readonly counts: KindCounts
   /** The peer ids of its members, with their stores. */
   members: string
@@ -74,7 +75,10 @@ export class EntityHost {
     this.#store = store
     this.#schedulers = schedulers
     this.#served = new Map(
-      served.map(({ name }) => [name, { counts: new KindCounts(), members: '', mismatch: undefined }]),
+      served.map(({ name, migrations }) => [
+        name,
+        { stateVersion: migrations.length, counts: new KindCounts(), members: '', mismatch: undefined },
+      ]),
     )
     this.#calls = new Calls({
       store,
@@ -220,13 +224,14 @@ export class EntityHost {
   async vitals(): Promise<{ entities: EntityStats[] }> {
     const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
     const storeWarnings = this.#memberStore.warnings()
-    const entities = [...this.#served].map(([kind, { counts, mismatch }]): EntityStats => {
+    const entities = [...this.#served].map(([kind, { stateVersion, counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
       const timers = failing.filter(({ path }) => isOfKind(path))
       const { succeeded, failed, repeated, timersFired, timersFailed } = counts
       const storeProblem = this.#memberStore.problem ?? mismatch?.message
       return {
         kind,
+        stateVersion,
         store: this.#store.location,
         ...(storeProblem === undefined ? {} : { storeProblem }),
         ...(storeWarnings.length === 0 ? {} : { storeWarnings }),
