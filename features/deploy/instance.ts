@@ -1,9 +1,13 @@
 import { areaLog } from '../../node/actor/log.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Cancelled, describeDeath } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { type ChildRecorder, NurseryRecorder } from '../../nursery/events/report.ts'
 import { type ChildExit, type Supervised, Supervisor } from '../../nursery/supervision/supervisor.ts'
 import { describeFailure } from './explain-boot-failure.ts'
+import type { FailedCheck } from './health/check-health.ts'
+import type { HealthMonitor } from './health/health-monitor.ts'
+import type { InstanceStatus } from './health/instance-status.ts'
 import { FileRunner } from './process/file-runner.ts'
 import { FolderRunner, InstanceFailed } from './process/folder-runner.ts'
 import { PreloadLink } from './process/preload-link.ts'
@@ -16,6 +20,9 @@ const DEPLOYED_BACKOFF_MS = 100
 const DEPLOYED_BACKOFF_MAX_MS = 30_000
 /** Connections wait at least this long for a restart. After that, a failed start closes the port. @limit Shipping */
 const RESTART_PATIENCE_MS = 5_000
+/** Before its restart, an unhealthy instance gets at most this long for its requests, and then for its calls. @limit Shipping */
+// Its requests may never end, and new connections may be waiting.
+const UNHEALTHY_DRAIN_MS = 5_000
 
 const RESTARTS = {
   strategy: 'one-for-one',
@@ -30,6 +37,8 @@ interface Owner {
   /** Runs before every start. */
   prepare(): Promise<void>
   onFailure(problem: string): void
+  onProblem: ((problem: string) => void) | undefined
+  hasHealthyInstance(): boolean
 }
 
 /** One process of a release, under a supervisor of its own. It ends with the root, and never fails it. */
@@ -39,7 +48,7 @@ export class Instance implements Supervised {
   readonly recorder: ChildRecorder
   state: 'starting' | 'running' | 'restarting' = 'starting'
   readonly #owner: Owner
-  readonly #isFirst: boolean
+  readonly #index: number
   readonly #context: ReleaseContext
   readonly #nursery: NurseryRecorder
   readonly #runner: Runner
@@ -48,6 +57,12 @@ export class Instance implements Supervised {
   #link: PreloadLink | undefined
   /** The latest start. */
   #attempt: { readonly abort: AbortController; readonly done: Promise<unknown> } | undefined
+  /** Set at the first start, with `--health`. */
+  #monitor: HealthMonitor | undefined
+  /** Reports the end of the running process. A restart for its health takes it, to give the real reason. */
+  #onExit: ((exit: ChildExit) => void) | undefined
+  /** How long its latest healthy start took. */
+  #warmUpMs = Infinity
   #lastRanAt = -Infinity
   #retriesFirstStart = false
   #endedFor: Cancelled | undefined
@@ -60,7 +75,7 @@ export class Instance implements Supervised {
     const isFile = release.start === undefined
     this.name = name
     this.#owner = owner
-    this.#isFirst = index === 0
+    this.#index = index
     this.#context = context
     this.#nursery = new NurseryRecorder(runtime.self.name, (fact) => runtime.events.emit(fact))
     this.recorder = this.#nursery.open(isFile ? 'actor' : 'task', name)
@@ -83,6 +98,16 @@ export class Instance implements Supervised {
     return this.#link?.isServing !== true && performance.now() - this.#lastRanAt > RESTART_PATIENCE_MS
   }
 
+  status(): InstanceStatus {
+    const problem = this.#monitor?.problem
+    const state = this.state === 'running' && problem !== undefined ? 'unhealthy' : this.state
+    return { state, restarts: this.recorder.restartCount, problem }
+  }
+
+  async confirmHealth(): Promise<void> {
+    await this.#monitor?.confirm()
+  }
+
   /**
    * Resolves after the first start, whose outcome `state` shows. Call it once.
    *
@@ -102,6 +127,7 @@ export class Instance implements Supervised {
   /** Stops it without a drain. */
   cancel(reason: Cancelled): void {
     this.#endedFor ??= reason
+    this.#monitor?.stop()
     void this.#supervisor.close(reason)
   }
 
@@ -123,8 +149,7 @@ export class Instance implements Supervised {
 
   async start(onExit: (exit: ChildExit) => void): Promise<void> {
     const exited = (exit: ChildExit): void => {
-      if (this.state === 'running') this.#lastRanAt = performance.now()
-      this.state = 'restarting'
+      this.#markRestarting()
       this.#link = undefined
       // A crash during the last drain needs no restart.
       if (this.#endedFor !== undefined) return
@@ -156,19 +181,30 @@ export class Instance implements Supervised {
     else this.recorder.end('failed', this.#context.filter(describeDeath(error, this.name)))
   }
 
+  #markRestarting(): void {
+    if (this.state === 'running') this.#lastRanAt = performance.now()
+    this.state = 'restarting'
+    this.#monitor?.stop()
+  }
+
   /** Returns how the process ended, unless it became ready. Only a later exit goes to `onExit`. */
   async #startOrCleanUp(abort: AbortController, onExit: (exit: ChildExit) => void): Promise<ChildExit | undefined> {
     let earlyExit: ChildExit | undefined
     let isReady = false
+    const link = new PreloadLink(this.#context)
+    const readiness = new Readiness(this.#context, link, abort.signal)
     try {
-      await this.#startProcess(abort, (exit) => {
-        if (isReady) return onExit(exit)
+      await this.#startProcess(link, readiness, (exit) => {
+        if (isReady) return this.#onExit?.(exit)
         earlyExit = exit
         abort.abort()
       })
+      await this.#untilReady(readiness, abort)
       abort.signal.throwIfAborted()
       isReady = true
       this.state = 'running'
+      this.#onExit = onExit
+      if (link.isServing) this.#monitor?.watch(link, readiness.unhealthy)
       return undefined
     } catch (thrown) {
       const error: unknown = abort.signal.aborted ? abort.signal.reason : thrown
@@ -180,30 +216,70 @@ export class Instance implements Supervised {
     }
   }
 
-  async #startProcess(abort: AbortController, onExit: (exit: ChildExit) => void): Promise<void> {
-    const link = new PreloadLink(this.#context)
-    const readiness = new Readiness(this.#context, link, abort.signal)
+  async #startProcess(link: PreloadLink, readiness: Readiness, onExit: (exit: ChildExit) => void): Promise<void> {
+    if (this.#context.release.settings?.health !== undefined) this.#monitor ??= await this.#newMonitor()
     await this.#owner.prepare()
     await readiness.checkPort()
     if (this.#endedFor !== undefined) throw this.#endedFor
     this.#link = link
     await this.#runner.start(link, onExit)
-    await this.#untilReady(readiness, abort)
   }
 
   async #untilReady(readiness: Readiness, abort: AbortController): Promise<void> {
     const { startMs, release } = this.#context
     // Clients wait for a restart. And once the first instance has stayed up, a health check is enough for the others.
-    const isProven = this.state !== 'starting' || (!this.#isFirst && release.settings?.health !== undefined)
+    const isProven = this.state !== 'starting' || (this.#index > 0 && release.settings?.health !== undefined)
     const timer = new LoopTimer(startMs, () => {
       const why = `it was not ready within the ${startMs} ms of --start-timeout: ${readiness.lack}`
       abort.abort(new InstanceFailed(why, this.#runner.lastOutput()))
     })
+    const waiver = this.#waiveHealthLater(readiness)
+    const beganAt = performance.now()
     try {
       await readiness.wait(isProven)
+      if (readiness.unhealthy === undefined) this.#warmUpMs = performance.now() - beganAt
     } finally {
       timer.stop()
+      waiver?.stop()
     }
+  }
+
+  /** While a database is down, an unhealthy instance is better than none. Only a deploy insists on `--health`. */
+  #waiveHealthLater(readiness: Readiness): LoopTimer | undefined {
+    const isDeploy = this.state === 'starting' && !this.#retriesFirstStart
+    if (this.#monitor === undefined || isDeploy) return undefined
+    const ms = Math.min(this.#warmUpMs + RESTART_PATIENCE_MS, this.#context.startMs / 2)
+    const keepWaiting = (): boolean => this.#owner.hasHealthyInstance()
+    return new LoopTimer(ms, () => readiness.waiveHealth(), keepWaiting)
+  }
+
+  async #newMonitor(): Promise<HealthMonitor> {
+    const { HealthMonitor } = await import('./health/health-monitor.ts')
+    return new HealthMonitor(this.#context, {
+      index: this.#index,
+      isPaused: () => this.#runner.isPaused,
+      hasHealthySibling: () => this.#owner.hasHealthyInstance(),
+      onUnhealthy: (problem) => this.#owner.onProblem?.(problem),
+      restart: (failure) => void this.#restartUnhealthy(failure),
+    })
+  }
+
+  async #restartUnhealthy({ symptom, why }: FailedCheck): Promise<void> {
+    const { runtime, filter } = this.#context
+    const reason = filter(`instance ${this.#index} was restarted, because ${why}`)
+    const onExit = this.#onExit!
+    this.#onExit = undefined
+    this.#markRestarting()
+    if (symptom === 'blocked') this.#runner.kill(reason)
+    else await this.#drainBriefly()
+    // The stop repeats a kill or a crash, and the failed check is the cause to report.
+    await this.#runner.stop(new Cancelled(runtime.self.name, reason)).catch(() => {})
+    onExit({ kind: 'abnormal', error: new InstanceFailed(reason, '') })
+  }
+
+  async #drainBriefly(): Promise<void> {
+    await waitAtMost(UNHEALTHY_DRAIN_MS, this.finishRequests())
+    await waitAtMost(UNHEALTHY_DRAIN_MS, this.#runner.finishCalls())
   }
 
   /** Keeps a failure for `deploy`, `deployments` and `logs`. */

@@ -2,6 +2,7 @@ import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { Cancelled, GreenroomError } from '../../node/errors/errors.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import type { DeploymentStatus, Release } from './deployment.ts'
+import type { InstanceStatus } from './health/instance-status.ts'
 import { Instance } from './instance.ts'
 import { runBefore } from './process/folder-runner.ts'
 import type { ReleaseContext } from './process/release-context.ts'
@@ -21,6 +22,8 @@ interface Owner {
 export class RunningRelease {
   readonly context: ReleaseContext
   readonly release: Release
+  /** Called at every crash, and whenever an instance becomes unhealthy. */
+  onProblem: ((problem: string) => void) | undefined
   /** Why an instance last failed. It stays after a restart. */
   #problem: string | undefined
   readonly #owner: Owner
@@ -43,7 +46,7 @@ export class RunningRelease {
     this.#unlink = runtime.scope.onCancel((reason) => this.#cancel(reason))
   }
 
-  /** That of its worst instance. */
+  /** That of its worst instance. An unhealthy one still runs. */
   get state(): Instance['state'] {
     const states = new Set(this.#instances.map(({ state }) => state))
     if (states.has('restarting')) return 'restarting'
@@ -56,10 +59,27 @@ export class RunningRelease {
     return port !== undefined && !this.context.sockets.ports().includes(port)
   }
 
-  status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem'> {
-    const running = this.#instances.filter(({ state }) => state === 'running')
-    const restarts = this.#instances.reduce((sum, { recorder }) => sum + recorder.restartCount, 0)
-    return { state: this.state, actor: running[0]?.id, ready: running.length, restarts, problem: this.#problem }
+  status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem'> & {
+    health?: InstanceStatus[]
+  } {
+    const health = this.#instances.map((instance) => instance.status())
+    return {
+      state: this.state,
+      actor: this.#instances.find(({ state }) => state === 'running')?.id,
+      ready: health.filter(({ state }) => state === 'running').length,
+      restarts: health.reduce((sum, { restarts }) => sum + restarts, 0),
+      problem: health.find(({ state }) => state === 'unhealthy')?.problem ?? this.#problem,
+      health,
+    }
+  }
+
+  hasHealthyInstance(): boolean {
+    return this.#instances.some((instance) => instance.status().state === 'running')
+  }
+
+  /** Resolves once each instance has passed a new check, has been reported through `onProblem`, or has stopped. */
+  async confirmHealth(): Promise<void> {
+    await Promise.all(this.#instances.map(async (instance) => await instance.confirmHealth()))
   }
 
   /** Starts all instances, and keeps trying. Resolves after the first attempts. */
@@ -76,7 +96,7 @@ export class RunningRelease {
       if (this.ownsPort && this.#instances.length > 1)
         throw new GreenroomError('DEPLOY_FAILED', `${whyNotShared(this.release)}, or give --instances 1`)
     })
-    if (this.state !== 'running') throw this.#failure()
+    if (this.status().ready !== this.#instances.length) throw this.#failure()
   }
 
   /** Runs before every start of an instance. The script's first part runs once for all, and again only if it failed. */
@@ -95,6 +115,7 @@ export class RunningRelease {
 
   onFailure(problem: string): void {
     this.#problem = problem
+    this.onProblem?.(problem)
     if (this.#instances.every(({ isDown }) => isDown)) this.#owner.onOutage()
   }
 
@@ -133,7 +154,7 @@ export class RunningRelease {
 
   #failure(): GreenroomError {
     const stop = this.#stopping.signal.reason as Cancelled | undefined
-    const problem = this.#problem ?? stop?.why ?? 'it was stopped'
+    const problem = this.status().problem ?? stop?.why ?? 'it was stopped'
     // An actor's error says that by itself.
     const subject = problem.startsWith('actor ') ? '' : `${this.context.name} did not start: `
     return new GreenroomError('DEPLOY_FAILED', subject + problem)

@@ -43,12 +43,14 @@ export type PreloadMessage =
   /** @param cut the connections that were still busy when the time was over */
   | { readonly type: 'preload:drained'; readonly cut: number }
   | { readonly type: 'preload:left' }
+  | { readonly type: 'preload:pong' }
 
 export type RootMessage =
   /** Comes with the socket, if the root holds it. */
   | { readonly type: 'preload:accept'; readonly key: string }
   | { readonly type: 'preload:drain'; readonly ms: number }
   | { readonly type: 'preload:leave' }
+  | { readonly type: 'preload:ping' }
 
 /** The diagnostics channel on which the preload asks the application's own copy of greenroom to finish its calls. */
 export const LEAVE_CHANNEL = 'greenroom:deployment:leave'

@@ -84,6 +84,8 @@ class Preload {
     switch (message.type) {
       case 'preload:accept':
         return this.#servers.get(message.key)!.accept(handle)
+      case 'preload:ping':
+        return this.#tell({ type: 'preload:pong' })
       case 'preload:drain': {
         for (const server of this.#servers.values()) server.stopAccepting()
         const cut = await this.#connections.drain(message.ms)

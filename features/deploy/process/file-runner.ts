@@ -1,6 +1,7 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process'
 import { join } from 'node:path'
 import type { Cancelled } from '../../../node/errors/errors.ts'
+import { isHeld } from '../../../node/scopes/holds.ts'
 import type { ChildRecorder } from '../../../nursery/events/report.ts'
 import type { ActorSpec } from '../../../nursery/process/actor-spec.ts'
 import { registerCaller } from '../../../nursery/runtime/drain.ts'
@@ -38,6 +39,11 @@ export class FileRunner implements Runner {
     return this.#actor.spec.graceMs
   }
 
+  get isPaused(): boolean {
+    const child = this.#context.runtime.children.find(this.id)
+    return child !== undefined && isHeld(child.carrier)
+  }
+
   async start(link: PreloadLink, onExit: (exit: ChildExit) => void): Promise<void> {
     this.#link = link
     await this.#actor.start((exit) => void this.#ended.then(() => onExit(exit)))
@@ -54,6 +60,11 @@ export class FileRunner implements Runner {
     } finally {
       await this.#ended
     }
+  }
+
+  kill(why: string): void {
+    const { children, self } = this.#context.runtime
+    void children.find(this.id)?.destroy(self.name, why)
   }
 
   /** An actor reports its errors itself. */

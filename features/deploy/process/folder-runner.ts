@@ -5,6 +5,7 @@ import { hasSignals } from '../../../node/system/platform.ts'
 import type { ChildRecorder } from '../../../nursery/events/report.ts'
 import type { ChildExit } from '../../../nursery/supervision/supervisor.ts'
 import { shellQuote } from '../../../rpc/access/decide.ts'
+import { debugHooks } from '../../../rpc/debug-hooks.ts'
 import type { Start } from '../deployment.ts'
 import { scriptEnvironment } from './instance-environment.ts'
 import { watchMemory } from './memory-limit.ts'
@@ -38,6 +39,12 @@ export class FolderRunner implements Runner {
     this.#recorder = recorder
   }
 
+  /** An instance that joins the mesh has the deployment's name. Its id is not known here, so any such actor counts. */
+  get isPaused(): boolean {
+    const { runtime, name } = this.#context
+    return runtime.discovery.state.registry.find(name).some(({ peerId }) => debugHooks?.isPaused(peerId) === true)
+  }
+
   async start(link: PreloadLink, onExit: (exit: ChildExit) => void): Promise<void> {
     const script = this.#spawn(link)
     this.#running = { script, link }
@@ -60,6 +67,10 @@ export class FolderRunner implements Runner {
     if (running === undefined) return
     running.stopping ??= running.script.stop(running.link.isAttached ? 'program' : 'all')
     await running.stopping
+  }
+
+  kill(why: string): void {
+    this.#running?.script.kill(why)
   }
 
   lastOutput(): string {

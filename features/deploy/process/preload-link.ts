@@ -24,6 +24,10 @@ export class PreloadLink {
   /** The process's open servers, by key. */
   readonly listeners = new Map<string, Listener>()
   isAttached = false
+  /** Whether the process's event loop has not run since the last `ping`. */
+  isPingPending = false
+  /** Called when the process is told to stop accepting. */
+  onDrain: (() => void) | undefined
   readonly #context: ReleaseContext
   readonly #accepting = new Set<string>()
   readonly #drained = Promise.withResolvers<number>()
@@ -44,6 +48,11 @@ export class PreloadLink {
   /** Whether all servers take connections from sockets that the root holds. */
   get isAccepting(): boolean {
     return this.listeners.keys().every((key) => this.#accepting.has(key))
+  }
+
+  /** The server on `--port`, if it is open and shares that port. */
+  get mainListener(): Listener | undefined {
+    return this.listeners.values().find(({ address }) => address.port === this.#context.release.settings?.port)
   }
 
   /** The variables that the preload reads. */
@@ -76,10 +85,17 @@ export class PreloadLink {
     for (const key of this.listeners.keys()) this.#sendSocket(key)
   }
 
+  ping(): void {
+    if (!this.isAttached || this.isPingPending) return
+    this.isPingPending = true
+    this.#send({ type: 'preload:ping' })
+  }
+
   /** Stops accepting, and waits for the requests in flight. Reports those that the drain time does not cover. */
   async finishRequests(): Promise<void> {
     const { name, release, note } = this.#context
     this.#phase = 'draining'
+    this.onDrain?.()
     if (!this.isAttached) return
     const cut = await this.#ask({ type: 'preload:drain', ms: release.drainMs }, this.#drained.promise)
     if (cut === 0) return
@@ -117,6 +133,9 @@ export class PreloadLink {
         return
       case 'preload:drained':
         return this.#drained.resolve(message.cut)
+      case 'preload:pong':
+        this.isPingPending = false
+        return
       case 'preload:left':
         return this.#left.resolve()
     }

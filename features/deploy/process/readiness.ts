@@ -1,10 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { describeError } from '../../../node/errors/errors.ts'
 import { SETTLE_MS } from '../deployment.ts'
-import type { Listener } from '../preload/messages.ts'
-import { healthStatus } from './health-request.ts'
+import { checkHealth } from '../health/check-health.ts'
 import type { PreloadLink } from './preload-link.ts'
 import type { ReleaseContext } from './release-context.ts'
 
@@ -12,13 +10,14 @@ import type { ReleaseContext } from './release-context.ts'
 const READY_POLL_MS = 50
 /** Time between two requests for `--health`. @limit Shipping */
 const HEALTH_RETRY_MS = 250
-/** A request for `--health` that takes longer is repeated. @limit Shipping */
-const HEALTH_TIMEOUT_MS = 10_000
 
 /** Finds out when one process can take over. */
 export class Readiness {
   /** What the process has not done yet. */
   lack = 'it has only just started'
+  /** Why it has not passed `--health`, if that was waived. */
+  unhealthy: string | undefined
+  readonly #waiver = new AbortController()
   readonly #context: ReleaseContext
   readonly #link: PreloadLink
   readonly #signal: AbortSignal
@@ -46,10 +45,15 @@ export class Readiness {
     const settleMs = start === undefined ? 0 : SETTLE_MS
     if (port === undefined) await this.#untilSettled(settleMs)
     else await this.#untilListening(port, isProven ? 0 : settleMs)
-    if (health !== undefined) await this.#untilHealthy(port!, health)
+    if (health !== undefined) await this.#untilHealthy(health)
     this.lack = 'its event loop is blocked'
     this.#link.accept()
     while (!this.#link.isAccepting) await this.#pause(READY_POLL_MS)
+  }
+
+  /** Lets the process become ready without passing `--health`. */
+  waiveHealth(): void {
+    this.#waiver.abort()
   }
 
   /** Without `--port`, the successor of a server must still listen before that server stops. */
@@ -81,24 +85,26 @@ export class Readiness {
     return `it listens on port ${other.address.port}, and not on ${port}: ${cure}`
   }
 
-  async #untilHealthy(port: number, path: string): Promise<void> {
+  async #untilHealthy(path: string): Promise<void> {
+    const waiver = this.#waiver.signal
+    // A process that was slow to listen still gets one check.
+    const signal = waiver.aborted ? this.#signal : AbortSignal.any([this.#signal, waiver])
     this.lack = `${path} has not answered`
-    for (;;) {
-      const timeout = AbortSignal.timeout(HEALTH_TIMEOUT_MS)
-      try {
-        const status = await healthStatus(this.#listener(), port, path, AbortSignal.any([this.#signal, timeout]))
-        if (status >= 200 && status < 300) return
-        this.lack = `${path} answers with status ${status}, and --health needs 2xx`
-      } catch (error) {
-        this.#signal.throwIfAborted()
-        this.lack = `${path} has not answered ${timeout.aborted ? `in ${HEALTH_TIMEOUT_MS} ms` : `(${describeError(error)})`}`
-      }
-      await this.#pause(HEALTH_RETRY_MS)
+    try {
+      do {
+        const failure = await checkHealth(this.#context, this.#link, signal)
+        if (failure === undefined) return
+        this.lack = failure.why
+        await this.#pause(HEALTH_RETRY_MS)
+      } while (!waiver.aborted)
+    } catch (error) {
+      if (error !== waiver.reason) throw error
     }
+    this.unhealthy = this.lack
   }
 
   async #listens(port: number): Promise<boolean> {
-    return this.#listener() !== undefined || (this.#wasPortFree && (await this.#connects(port)))
+    return this.#link.mainListener !== undefined || (this.#wasPortFree && (await this.#connects(port)))
   }
 
   async #connects(port: number): Promise<boolean> {
@@ -114,10 +120,6 @@ export class Readiness {
       socket.on('error', () => {}).setTimeout(SETTLE_MS, () => socket.destroy())
       socket.resume().end().unref()
     }
-  }
-
-  #listener(): Listener | undefined {
-    return this.#link.listeners.values().find(({ address }) => address.port === this.#context.release.settings?.port)
   }
 
   async #pause(ms: number): Promise<void> {

@@ -8,12 +8,16 @@ export interface Runner {
   readonly id: string | undefined
   /** Milliseconds from `stop` to SIGKILL. */
   readonly graceMs: number
+  /** Whether greenroom's debugger has stopped it. */
+  readonly isPaused: boolean
   /** Resolves when the process runs. `onExit` is called once its helpers have ended too, unless `stop` came first. */
   start(link: PreloadLink, onExit: (exit: ChildExit) => void): Promise<void>
   /** Lets it finish the calls that it serves in the mesh. */
   finishCalls(): Promise<void>
   /** Resolves when the process and its helpers have ended. */
   stop(reason: Cancelled): Promise<void>
+  /** Sends SIGKILL. */
+  kill(why: string): void
   /** Its last output, on further lines, to follow a reason why it is not ready. */
   lastOutput(): string
 }

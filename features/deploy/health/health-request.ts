@@ -2,6 +2,10 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import type { Listener } from '../preload/messages.ts'
 
+/** The body of an answer to `--health` is cut off after this time or size. @limit Internal, with MAX_HEALTH_BODY_BYTES */
+const HEALTH_BODY_MS = 1_000
+const MAX_HEALTH_BODY_BYTES = 1_024 * 1_024
+
 /** The certificate is for the public name, and the connection stays on this machine. */
 const ANY_CERTIFICATE = { rejectUnauthorized: false }
 
@@ -28,8 +32,18 @@ async function overHttp1(url: URL, host: string, signal: AbortSignal): Promise<n
   // Once the status is known, a broken connection does not matter.
   request.on('error', () => {})
   const [response] = (await once(request, 'response')) as [IncomingMessage]
-  response.resume()
+  discardBody(response)
   return response.statusCode!
+}
+
+/** An ordinary body is read to its end, because a reset would be an error in the server. */
+function discardBody(response: IncomingMessage): void {
+  const { socket } = response
+  const timer = setTimeout(() => socket.destroy(), HEALTH_BODY_MS).unref()
+  socket.once('close', () => clearTimeout(timer))
+  response.on('data', () => {
+    if (socket.bytesRead > MAX_HEALTH_BODY_BYTES) socket.destroy()
+  })
 }
 
 async function overHttp2(url: URL, host: string, signal: AbortSignal): Promise<number> {
