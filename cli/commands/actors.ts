@@ -3,7 +3,7 @@ import { filterWhere } from '../mesh/choose-actors.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { labelsOf, showRef, visible } from '../output/text.ts'
-import type { Condition } from '../input/where.ts'
+import type { Condition } from '../../discovery/lookup/conditions.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
 /** A live actor, as `actors --json` prints it. */

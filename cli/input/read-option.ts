@@ -1,7 +1,8 @@
 import { InvalidArgumentError } from 'commander'
 import { unquote } from '../../node/input/unquote.ts'
 import { CommandError } from '../command-error.ts'
-import { type Condition, readWhere } from './where.ts'
+import { readWhere } from './where.ts'
+import type { Condition } from '../../discovery/lookup/conditions.ts'
 
 /** Text up to a comma or line end, of which a part in double quotes may hold commas. */
 const WORD = /(?:"[^"]*"|[^,\n])+/g

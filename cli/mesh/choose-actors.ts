@@ -1,6 +1,6 @@
 import type { MemberSnapshot } from '../../index.ts'
 import { CommandError, EXIT } from '../command-error.ts'
-import { type Condition, holds } from '../input/where.ts'
+import { type Condition, holds } from '../../discovery/lookup/conditions.ts'
 import type { Output } from '../output/output.ts'
 import { showRef, visible } from '../output/text.ts'
 

@@ -1,12 +1,20 @@
 import * as option from '../../node/input/option-types.ts'
 import { defineBuiltin, orElse, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
-import type { DeploymentStatus, DeployOrder, DeployOutcome, UndeployOrder, Variables } from './deployment.ts'
+import type {
+  DeploymentStatus,
+  DeployOrder,
+  DeployOutcome,
+  SentRelease,
+  UndeployOrder,
+  Variables,
+} from './deployment.ts'
+import type { Plan, Verdict } from './policy/plan.ts'
 
 /** A root's deployment records, each with the state of its instances. Empty without `allowCode`. */
 export const DEPLOYMENTS = defineBuiltin({
   name: 'deployments',
   needs: 'see',
-  args: [],
+  args: [['name?', orElse(option.string(512))]],
   result: returns<readonly DeploymentStatus[]>(),
 })
 
@@ -60,6 +68,64 @@ export const UNDEPLOY = defineBuiltin({
     ['as?', unchecked<string>()],
   ],
   result: returns<readonly string[]>(),
+})
+
+export type TrialCheck = 'poll' | 'health' | 'close'
+
+/**
+ * Says how a rollout's trial stands on this host, and shows the host that its command lives. With `health`, the host first
+ * checks its instances. `close` does so too, and later crashes do not count.
+ */
+export const CHECK_TRIAL = defineBuiltin({
+  name: 'checkTrial',
+  needs: 'deploy',
+  args: [
+    ['name', option.string(512)],
+    ['rollout', option.string(1_024)],
+    ['check', option.oneOf<TrialCheck>(['poll', 'health', 'close'])],
+  ],
+  result: returns<Verdict>(),
+})
+
+/** Merges plans of deployments into the host's own. `digest` is the sender's, if the host now has all that it covers. */
+export const MERGE_PLANS = defineBuiltin({
+  name: 'mergePlans',
+  needs: 'deploy',
+  args: [
+    ['plans', unchecked<readonly Plan[]>()],
+    ['digest?', orElse(option.string(64))],
+  ],
+  result: returns<void>(),
+})
+
+/** Calls the caller's `mergePlans` with the plans whose digests are not in `known`. So each side checks the other's rights. */
+export const SEND_PLANS = defineBuiltin({
+  name: 'sendPlans',
+  needs: 'see',
+  args: [['known', option.list(option.string(64), 65_536)]],
+  result: returns<void>(),
+})
+
+/** Uploads a kept release's code to the caller, and returns the release with its variables. Nothing if the host lacks it. */
+export const SEND_RELEASE = defineBuiltin({
+  name: 'sendRelease',
+  needs: 'code',
+  args: [
+    ['name', option.string(512)],
+    ['release', option.string(512)],
+  ],
+  result: returns<SentRelease | undefined>(),
+})
+
+/** Returns when the host has done what its plan asks, or fails with the reason. With `release`, it only fetches that from a peer. */
+export const CATCH_UP = defineBuiltin({
+  name: 'catchUp',
+  needs: 'deploy',
+  args: [
+    ['name', option.string(512)],
+    ['release?', orElse(option.string(512))],
+  ],
+  result: returns<void>(),
 })
 
 export interface DeployedStart {

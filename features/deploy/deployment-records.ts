@@ -1,9 +1,14 @@
 import { dirname } from 'node:path'
 import { areaLog } from '../../node/actor/log.ts'
-import { describeError } from '../../node/errors/errors.ts'
+import { describeError, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
-import { type Release, releasesOf, type StoredRecord } from './deployment.ts'
+import { readyReleasesOf, type Release, type StoredRecord } from './deployment.ts'
+import { KeyedQueue } from './keyed-queue.ts'
+import { canonical, latestStamp } from './policy/plan.ts'
 import { RecordFiles } from './record-files.ts'
+
+/** Records on one host, with those of deployments that run elsewhere. Beyond that, the oldest undeploy is forgotten. @limit Shipping */
+const MAX_RECORDS = 4_096
 
 interface Entry {
   readonly record: StoredRecord
@@ -15,7 +20,9 @@ const log = areaLog('nursery')
 
 /** A root's records of its deployments, by name. It keeps their versions in the store. A change reaches the disk first. */
 export class DeploymentRecords {
+  onChange: (name: string) => void = () => {}
   readonly #store: CodeStore
+  readonly #writes = new KeyedQueue()
   readonly #files: RecordFiles
   readonly #entries = new Map<string, Entry>()
   readonly #unreadable = new Map<string, string>()
@@ -32,6 +39,10 @@ export class DeploymentRecords {
 
   get(name: string): StoredRecord | undefined {
     return this.#entries.get(name)?.record
+  }
+
+  getOrEmpty(name: string): StoredRecord {
+    return this.get(name) ?? { name, serial: 0, hosts: [] }
   }
 
   /** The names of the readable records. */
@@ -59,27 +70,58 @@ export class DeploymentRecords {
     }
   }
 
-  async write(record: StoredRecord): Promise<void> {
-    await this.#files.write(record)
-    this.#keep(record.name, record)
+  /** Replaces a record by a function of its latest value. @throws GreenroomError `DEPLOYMENT_UNREADABLE`, LimitExceeded */
+  async update(name: string, change: (before: StoredRecord) => StoredRecord): Promise<void> {
+    if (!this.#entries.has(name)) await this.#makeRoom()
+    await this.#writes.run(name, async () => {
+      this.requireReadable(name)
+      const before = this.getOrEmpty(name)
+      const record = change(before)
+      if (canonical(record) === canonical(before)) return
+      await this.#files.write(record)
+      this.#keep(name, record)
+      this.onChange(name)
+    })
   }
 
-  async remove(name: string): Promise<void> {
-    await this.#files.remove(name)
-    this.#keep(name, undefined)
+  requireReadable(name: string): void {
+    const problem = this.#unreadable.get(name)
+    if (problem !== undefined) throw new GreenroomError('DEPLOYMENT_UNREADABLE', problem)
+  }
+
+  async untilWritten(): Promise<void> {
+    await this.#writes.untilIdle()
+  }
+
+  async #makeRoom(): Promise<void> {
+    if (this.#entries.size < MAX_RECORDS) return
+    const [oldest] = Array.from(this.#entries.values(), ({ record }) => record)
+      .filter(({ current, plan }) => current === undefined && (plan?.hosts.length ?? 0) === 0)
+      .toSorted((a, b) => latestStamp(a.plan) - latestStamp(b.plan))
+    if (oldest === undefined)
+      throw new LimitExceeded('MAX_RECORDS', `it knows of ${MAX_RECORDS} deployments: undeploy one`)
+    await this.#writes.run(oldest.name, async () => {
+      if (this.get(oldest.name) !== oldest) return
+      await this.#files.remove(oldest.name)
+      this.#keep(oldest.name, undefined)
+      this.onChange(oldest.name)
+    })
   }
 
   #keep(name: string, record: StoredRecord | undefined): void {
     // The new holds come first, so that a version in both records is never free.
-    const holds = releasesOf(record).flatMap((release) => this.#hold(release) ?? [])
+    const holds = [
+      ...readyReleasesOf(record).flatMap((release) => this.#hold(release, 'strong') ?? []),
+      ...(record?.others ?? []).flatMap((release) => this.#hold(release, 'weak') ?? []),
+    ]
     for (const unhold of this.#entries.get(name)?.holds ?? []) unhold()
     if (record === undefined) this.#entries.delete(name)
     else this.#entries.set(name, { record, holds })
   }
 
-  #hold(release: Release): (() => void) | undefined {
+  #hold(release: Release, strength: 'strong' | 'weak'): (() => void) | undefined {
     try {
-      return this.#store.hold(release.version)
+      return this.#store.hold(release.version, strength)
     } catch {
       // A start of that version reports that it is missing.
       return undefined

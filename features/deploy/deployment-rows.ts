@@ -1,11 +1,8 @@
-// Merges what the hosts say into one view. It is pure, and compares no clocks.
-import { type DeploymentRecord, type DeploymentStatus, type HostRef, type Release, runsAlike } from './deployment.ts'
-
-/** One host's answer to `deployments`. */
-export interface HostDeployments {
-  readonly host: HostRef
-  readonly deployments: readonly DeploymentStatus[]
-}
+// Merges what the hosts say into one view. It is pure.
+import type { DeploymentRecord, DeploymentStatus } from './deployment.ts'
+import { type Deployment, deploymentOf, type HostDeployments, isSameRelease } from './merged-deployment.ts'
+import { compareHosts } from './policy/placement.ts'
+import type { HostRef } from './policy/plan.ts'
 
 /** A deployment on one host, as `greenroom deployments --json` prints it. */
 export interface DeploymentRow {
@@ -38,19 +35,6 @@ export interface DeploymentRow {
   readonly storeFault: 'unusable' | 'mismatch' | null
 }
 
-/** A deployment across the mesh. */
-export interface Deployment {
-  readonly name: string
-  /** The highest serial of any record. */
-  readonly serial: number
-  /** The hosts that should run it. */
-  readonly hosts: readonly HostRef[]
-  /** The latest release on any host. */
-  readonly latest: Release | undefined
-  /** The hosts that have a record. */
-  readonly records: readonly { readonly host: HostRef; readonly status: DeploymentStatus }[]
-}
-
 /** The rows of all deployments, by name and then by host. @param answers only from the hosts that have answered */
 export function deploymentRows(answers: readonly HostDeployments[]): DeploymentRow[] {
   const names = new Set(answers.flatMap(({ deployments }) => deployments.map(({ name }) => name)))
@@ -65,72 +49,6 @@ export function showState({ state, behind, storeFault, instances, ready }: Deplo
   if (storeFault !== null) words.push(STORE_FAULT_WORDS[storeFault])
   if (behind) words.push('behind')
   return words.join(', ')
-}
-
-export function deploymentOf(name: string, answers: readonly HostDeployments[]): Deployment {
-  const records = answers.flatMap(({ host, deployments }) =>
-    deployments.filter((status) => status.name === name).map((status) => ({ host, status })),
-  )
-  const serial = Math.max(0, ...records.map(({ status }) => status.serial))
-  const named = records.filter(({ status }) => status.serial === serial).flatMap(({ status }) => status.hosts)
-  const answered = answers.map(({ host }) => host)
-  const hosts = distinctHosts(named.map((host) => findHost(answered, host) ?? host))
-  return { name, serial, hosts, latest: latestOf(records.map(({ status }) => status.current)), records }
-}
-
-/** A rollback of some hosts. */
-export interface Rollback {
-  /** Whether the latest change was a rollback, which this one only completes. */
-  readonly isRepeated: boolean
-  readonly target: Release
-  /** The target, or else the host's newest release from before it. Undefined if the host keeps neither. */
-  releaseFor(record: DeploymentRecord): Release | undefined
-}
-
-/** Undefined if there is no version to return to. @param serial that of this change */
-export function rollbackOf(records: readonly DeploymentRecord[], serial: number): Rollback | undefined {
-  const latest = latestOf(records.map(({ current }) => current))
-  const isRepeated = latest?.origin !== undefined
-  const isUndone = (release: Release | undefined): boolean => !isRepeated && isSameRelease(release, latest)
-  const target = isRepeated
-    ? latest
-    : latestOf(records.filter(({ current }) => isUndone(current)).map(({ previous }) => previous))
-  if (target === undefined) return undefined
-  const originOf = (release: Release): number => release.origin ?? release.serial
-  const releaseFor = ({ current, previous }: DeploymentRecord): Release | undefined => {
-    const kept = [current, previous].filter((one) => one !== undefined).filter((one) => !isUndone(one))
-    const same = kept.find((one) => isSameRelease(one, target))
-    if (same !== undefined) return { ...same, id: target.id, serial, origin: originOf(target) }
-    // A release from after the target was undone by this rollback or an earlier one, unless a rollback chose it.
-    const older = kept.find((one) => one.origin !== undefined || one.serial < originOf(target))
-    // It keeps its serial, so its host is behind.
-    return older && { ...older, origin: originOf(older) }
-  }
-  return { isRepeated, target, releaseFor }
-}
-
-/** Equal serials come from commands that could not see each other's hosts. All readers must pick the same one. */
-function latestOf(releases: readonly (Release | undefined)[]): Release | undefined {
-  const known = releases.filter((release) => release !== undefined)
-  return known.sort((a, b) => b.serial - a.serial || (a.id < b.id ? 1 : -1))[0]
-}
-
-function isSameRelease(a: Release | undefined, b: Release | undefined): boolean {
-  return a !== undefined && b !== undefined && (a.id === b.id || runsAlike(a, b))
-}
-
-/** By id, or else by name: a root that does not keep its identity comes back with a new id. */
-export function findHost<Host extends HostRef>(hosts: readonly Host[], { id, name }: HostRef): Host | undefined {
-  return hosts.find((host) => host.id === id) ?? hosts.find((host) => host.name === name)
-}
-
-/** Without repeats, in the order of a rollout. */
-export function distinctHosts(hosts: readonly HostRef[]): HostRef[] {
-  return [...new Map(hosts.map(({ name, id }) => [id, { name, id }])).values()].sort(compareHosts)
-}
-
-function compareHosts(a: HostRef, b: HostRef): number {
-  return a.name.localeCompare(b.name, 'en', { numeric: true }) || (a.id < b.id ? -1 : 1)
 }
 
 function rowsOf({ name, hosts, latest, records }: Deployment, answers: readonly HostDeployments[]): DeploymentRow[] {

@@ -1,16 +1,12 @@
 // What a host stores about a deployment, and what it tells others.
+import type { InstanceStatus } from './health/instance-status.ts'
+import type { HostRef, Plan, Rollout } from './policy/plan.ts'
 
 /** Default `--start-timeout`. @limit Option */
 export const DEPLOYED_START_MS = 60_000
 /** A deployed instance that cannot say when it is ready must live this long before it takes over. @limit Shipping */
 // A port in use or a missing variable shows within this time, but not during the import.
 export const SETTLE_MS = 1_000
-
-/** A root with `allowCode`. */
-export interface HostRef {
-  readonly name: string
-  readonly id: string
-}
 
 /** Environment variables. Their values are secret, so they are kept apart from a release. */
 export type Variables = readonly (readonly [name: string, value: string])[]
@@ -74,6 +70,8 @@ export interface Release {
   readonly drainMs: number
   readonly stopFirst: boolean
   readonly settings?: Settings | undefined
+  /** The rollout that last made it current, as far as its host knows. Release 0.3.0 leaves it out. */
+  readonly rollout?: Rollout | undefined
   /** Who deployed it. */
   readonly by: string
   /** Milliseconds since the epoch, on the host's clock. Only for display. */
@@ -83,10 +81,12 @@ export interface Release {
 /** What every record and order says. */
 export interface Change {
   readonly name: string
-  /** Orders changes without clocks: each one has a serial above all that its command saw. */
+  /** Shows conflicts between commands: each one has a serial above all that it saw. */
   readonly serial: number
   /** All hosts that should run it, as of that change. */
   readonly hosts: readonly HostRef[]
+  /** In an order, only what that adds to the plan. Release 0.3.0 leaves it out. */
+  readonly plan?: Plan | undefined
 }
 
 export interface DeployOrder extends Change {
@@ -103,15 +103,18 @@ export interface DeployOutcome {
 }
 
 export interface UndeployOrder extends Change {
-  /** `update` changes only the list of hosts. `remember` stops the actor, and keeps the serial for hosts that are away. */
+  /** `update` changes only the list of hosts. With `remove`, a host of 0.3.0 does not even keep the serial. */
   readonly action: 'remove' | 'remember' | 'update'
 }
 
 /** One host's record of a deployment. */
 export interface DeploymentRecord extends Change {
-  /** Missing after an undeploy that another host has missed. */
+  /** Missing if the host does not run the deployment. */
   readonly current?: Release | undefined
+  /** The release that a rollback returns to. */
   readonly previous?: Release | undefined
+  /** The other releases that the host keeps. */
+  readonly others?: readonly Release[] | undefined
 }
 
 /** A record as it is on the disk. */
@@ -123,11 +126,26 @@ export interface StoredRecord extends DeploymentRecord {
 /** `unreadable`: the record is corrupt or from a newer release, so only the name is known. */
 export const HOST_STATES = ['running', 'starting', 'restarting', 'undeployed', 'unreadable'] as const
 
+export const ACTIVITIES = ['deploying', 'on trial', 'catching up', 'reverting', 'retiring', 'copying'] as const
+
+/** What a host is doing about a deployment. `copying`: it fetches a release that it need not run now. */
+export interface Activity {
+  readonly type: (typeof ACTIVITIES)[number]
+  /** The version that it is heading for. */
+  readonly version?: string | undefined
+  /** What is left of its own trial time. */
+  readonly leftMs?: number | undefined
+  /** Why the last attempt has failed. */
+  readonly problem?: string | undefined
+}
+
 /** A deployment as its host reports it. */
 export interface DeploymentStatus extends DeploymentRecord {
   readonly state: (typeof HOST_STATES)[number]
   /** The instances that serve. Release 0.3.0 leaves it out. */
   readonly ready?: number | undefined
+  readonly health?: readonly InstanceStatus[] | undefined
+  readonly activity?: Activity | undefined
   /** The peer id of a deployed file's first running actor. */
   readonly actor?: string | undefined
   /** Since this release was last started by a deploy or by the root. */
@@ -136,19 +154,27 @@ export interface DeploymentStatus extends DeploymentRecord {
   readonly problem?: string | undefined
 }
 
-/** The release that a host keeps as the previous one. A rollback keeps none, so no repetition can undo it. */
-export function previousAfter(before: DeploymentRecord | undefined, next: Release): Release | undefined {
-  if (next.origin !== undefined || before?.current === undefined) return undefined
-  return runsAlike(before.current, next) ? before.previous : before.current
+/** A release as one host sends it to another. */
+export interface SentRelease {
+  readonly release: Release
+  readonly variables: Variables
 }
 
 /** Whether two releases run the same code in the same way. */
-export function runsAlike(a: Release, b: Release): boolean {
+export function runsAlike(a: DeployOrder['release'], b: DeployOrder['release']): boolean {
   return runKey(a) === runKey(b)
 }
 
 /** Equal for releases that run alike. */
-export function runKey({ version, entry, start, groups, main, drainMs, settings = {} }: Release): string {
+export function runKey({
+  version,
+  entry,
+  start,
+  groups,
+  main,
+  drainMs,
+  settings = {},
+}: DeployOrder['release']): string {
   const { port, health, instances, memoryMb, startMs, persist, variables } = settings
   const code = [version, entry, main, start?.before, start?.setup, start?.run]
   return JSON.stringify([
@@ -174,7 +200,11 @@ export function isPlain({ start, settings }: Pick<Release, 'start' | 'settings'>
   return start === undefined && !hasSettings(settings)
 }
 
-/** The releases that a record has. */
-export function releasesOf(record: DeploymentRecord | undefined): Release[] {
+/** The current and the previous release. Only these have working copies, and 0.3.0 knows no others. */
+export function readyReleasesOf(record: DeploymentRecord | undefined): Release[] {
   return [record?.current, record?.previous].filter((release) => release !== undefined)
+}
+
+export function releasesOf(record: DeploymentRecord | undefined): Release[] {
+  return [...readyReleasesOf(record), ...(record?.others ?? [])]
 }

@@ -12,7 +12,7 @@ import {
   DEPLOYED_START_MS,
   type DeploymentRecord,
   type Release,
-  releasesOf,
+  readyReleasesOf,
   runKey,
   type Variables,
 } from './deployment.ts'
@@ -25,6 +25,9 @@ import { RunningRelease, whyNotShared } from './running-release.ts'
 interface Replacement {
   readonly release: Release
   readonly variables: Variables
+  /** The release that it replaces. After a reboot, that does not run. */
+  readonly recorded: Release | undefined
+  readonly stopFirst: boolean
   /** Can cancel the change until the release is ready. */
   readonly caller: CancelScope
   /** Makes the change last. After an earlier failure, or one of this function, the old release runs. */
@@ -58,13 +61,13 @@ export class HostedDeployment {
   }
 
   /** Starts a release, commits it, and drains the one that ran before. */
-  async replace({ release, variables, caller, commit }: Replacement): Promise<void> {
+  async replace({ release, variables, recorded, stopFirst, caller, commit }: Replacement): Promise<void> {
     const old = this.running
     const why = `it is replaced by version ${shortVersion(release.version)}`
-    const stopsFirst = mustStopFirst(old, release)
+    const stopsFirst = old !== undefined && (stopFirst || !canOverlap(old, release))
     const interrupts = stopsFirst && old?.state === 'running'
 
-    await this.#prepareCode(release, old?.release)
+    await this.#prepareCode(release, recorded)
     caller.throwIfCancelled()
     const next = this.#newRelease(release, variables)
     try {
@@ -73,16 +76,15 @@ export class HostedDeployment {
       await commit(next)
     } catch (error) {
       await next.retire('its deployment has failed')
-      if (stopsFirst) await this.#restart(old!)
+      if (stopsFirst) await this.#restart(old)
       throw old === undefined || stopsFirst ? error : adviseStopFirst(error, release)
     }
 
     this.running = next
-    this.#noteDowntime(next, interrupts)
-    if (old === undefined) this.#noteHiddenFolder(next)
+    if (!stopFirst) this.#noteDowntime(next, interrupts)
+    if (recorded === undefined) this.#noteHiddenFolder(next)
     await old?.retire(why)
-    if (old !== undefined) await this.#noteLeftBehind(old.release, release)
-    this.#noteCrash(next)
+    if (recorded !== undefined) await this.#noteLeftBehind(recorded, release)
   }
 
   async undeploy(why: string): Promise<void> {
@@ -93,7 +95,7 @@ export class HostedDeployment {
   /** Frees the sockets and working copies that a change has left unused. */
   async cleanUp(record: DeploymentRecord | undefined): Promise<void> {
     this.#sockets.closeExcept(this.running?.context.usedSockets)
-    const kept = releasesOf(record).map((release) => this.#copyOf(release))
+    const kept = readyReleasesOf(record).map((release) => this.#copyOf(release))
     await this.#noteAll('its old files could not be removed', this.#store.copies.keepOnly(this.#name, kept))
   }
 
@@ -159,7 +161,6 @@ export class HostedDeployment {
   }
 
   #noteDowntime({ release, ownsPort }: RunningRelease, hasStoppedFirst: boolean): void {
-    if (release.stopFirst) return
     if (ownsPort || release.start?.isSimple === false)
       this.#note(`each rollout stops ${this.#name} first, and so loses requests; ${whyNotShared(release)}`)
     else if (hasStoppedFirst) this.#note('the old version was stopped first, because it could not share its port')
@@ -169,12 +170,6 @@ export class HostedDeployment {
     if (release.start === undefined || !hasHiddenFolder(shipped.copy)) return
     const fault = "Express's sendFile refuses a path with a hidden folder, unless it gets the option 'root'"
     this.#note(`${this.#name} runs in ${shipped.copy}, and ${fault}`)
-  }
-
-  /** The drain of the old release takes time, in which the new one gets its first requests. */
-  #noteCrash(next: RunningRelease): void {
-    if (next.status().problem === undefined) return
-    this.#note(`${this.#name} has crashed since it took over: 'greenroom logs ${this.#name}' says why`)
   }
 
   async #noteLeftBehind(old: Release, next: Release): Promise<void> {
@@ -194,9 +189,8 @@ export class HostedDeployment {
   }
 }
 
-function mustStopFirst(old: RunningRelease | undefined, next: Release): boolean {
-  if (old === undefined) return false
-  return next.stopFirst || old.ownsPort || [old.release, next].some(({ start }) => start?.isSimple === false)
+function canOverlap(old: RunningRelease, next: Release): boolean {
+  return !old.ownsPort && [old.release, next].every(({ start }) => start?.isSimple !== false)
 }
 
 /** For the error of a release that started beside the old one. */

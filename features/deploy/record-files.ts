@@ -13,13 +13,13 @@ import {
 } from '../../node/files/private-files.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import * as shape from '../../node/input/shapes.ts'
-import { isPlain, releasesOf, type StoredRecord } from './deployment.ts'
+import { isPlain, readyReleasesOf, releasesOf, type StoredRecord } from './deployment.ts'
 import { STORED_RECORD } from './shapes.ts'
 
 /** A record has format 1 if release 0.3.0 can run it. That release would ignore settings, so it must refuse the others. */
 const RECORD_FORMAT = 2
 /** One record. A larger one counts as damaged. @limit Internal */
-const MAX_RECORD_BYTES = 4 * 2 ** 20
+const MAX_RECORD_BYTES = 64 * 2 ** 20
 const FORMAT = shape.object({ format: shape.count })
 const FILE_NAME = /^((?:[a-z0-9_-]|%[0-9A-F]{2})+)\.json$/
 
@@ -70,7 +70,7 @@ export class RecordFiles {
 
   async write(record: StoredRecord): Promise<void> {
     await openPrivateDirectory(this.#folder)
-    const format = releasesOf(record).every(isPlain) ? 1 : RECORD_FORMAT
+    const format = readyReleasesOf(record).every(isPlain) ? 1 : RECORD_FORMAT
     const text = JSON.stringify({ format, ...record }, null, 2)
     await replacePrivateFile(this.#pathOf(record.name), `${text}\n`)
   }

@@ -6,17 +6,21 @@ import * as shape from '../../node/input/shapes.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { projectShape, versionShape } from '../code/shipped-shapes.ts'
 import {
+  ACTIVITIES,
   type DeploymentStatus,
   type DeployOrder,
   type DeployOutcome,
   HOST_STATES,
+  type SentRelease,
   type UndeployOrder,
   type Variables,
 } from './deployment.ts'
+import { INSTANCE_STATUS } from './health/instance-status.ts'
+import { HOSTS, PLAN_FIELDS, ROLLOUT, VERDICT } from './plan-shapes.ts'
+import type { Plan, Verdict } from './policy/plan.ts'
 
-/** Deployments on one host, and hosts of one deployment. More are refused. @limit Shipping, with MAX_DEPLOYMENT_HOSTS */
+/** Deployments that run on one host. More are refused. @limit Shipping */
 export const MAX_DEPLOYMENTS = 256
-const MAX_DEPLOYMENT_HOSTS = 1_024
 
 /** A deployment's name. @limit Shipping */
 // Its file name can be three times as long.
@@ -60,11 +64,9 @@ const start = shape.object({
   run: script,
   isSimple: shape.boolean,
 })
-const change = {
-  name: shape.matching<string>('a name', isDeploymentName),
-  serial: shape.count,
-  hosts: shape.list(shape.object({ name: word, id: word }), MAX_DEPLOYMENT_HOSTS),
-}
+const deploymentName = shape.matching<string>('a name', isDeploymentName)
+const plan = shape.object({ name: deploymentName, ...PLAN_FIELDS })
+const change = { name: deploymentName, serial: shape.count, hosts: HOSTS, plan: shape.optional(plan) }
 const ordered = shape.object({
   id: word,
   serial: shape.count,
@@ -82,10 +84,16 @@ const ordered = shape.object({
   drainMs: shape.integer(0, MAX_TIMEOUT_MS),
   stopFirst: shape.boolean,
   settings: shape.optional(settings),
+  rollout: shape.optional(ROLLOUT),
 })
 const release = shape.object({ ...ordered.fields, by: shape.text(0, 512), at: shape.count })
 
-const RECORD = shape.object({ ...change, current: shape.optional(release), previous: shape.optional(release) })
+const RECORD = shape.object({
+  ...change,
+  current: shape.optional(release),
+  previous: shape.optional(release),
+  others: shape.optional(shape.list(release)),
+})
 export const STORED_RECORD = shape.object({
   ...RECORD.fields,
   secrets: shape.optional(shape.list(shape.object({ id: word, variables }))),
@@ -93,6 +101,13 @@ export const STORED_RECORD = shape.object({
 const DEPLOY_ORDER = shape.object({ ...change, release: ordered, variables: shape.optional(variables) })
 const OUTCOME = shape.object({ hasStarted: shape.boolean, notes })
 const UNDEPLOY_ORDER = shape.object({ ...change, action: shape.oneOf('remove', 'remember', 'update') })
+const SENT_RELEASE = shape.optional(shape.object({ release, variables }))
+const ACTIVITY = shape.object({
+  type: shape.oneOf(...ACTIVITIES),
+  version: shape.optional(versionShape),
+  leftMs: shape.optional(shape.count),
+  problem: shape.optional(shape.string),
+})
 const STATUSES = shape.list(
   shape.object({
     ...RECORD.fields,
@@ -100,6 +115,8 @@ const STATUSES = shape.list(
     name: word,
     state: shape.oneOf(...HOST_STATES),
     ready: shape.optional(shape.count),
+    health: shape.lenient(shape.list(INSTANCE_STATUS, MAX_INSTANCES)),
+    activity: shape.lenient(ACTIVITY),
     actor: shape.optional(word),
     restarts: shape.count,
     problem: shape.optional(shape.string),
@@ -124,6 +141,21 @@ export function readNotes(answer: unknown): string[] {
 /** @throws ProtocolError */
 export function readVariables(answer: unknown): Variables {
   return shape.read(variables, answer, malformedAnswer)
+}
+
+/** @throws ProtocolError */
+export function readSentRelease(answer: unknown): SentRelease | undefined {
+  return shape.read(SENT_RELEASE, answer, malformedAnswer)
+}
+
+/** @throws ProtocolError */
+export function readVerdict(answer: unknown): Verdict {
+  return shape.read(VERDICT, answer, malformedAnswer)
+}
+
+/** @throws InvalidArgument */
+export function readPlans(plans: unknown): Plan[] {
+  return shape.read(shape.list(plan), plans, malformedOrder)
 }
 
 /** Why no process can be started with these variables, if so. */

@@ -67,6 +67,7 @@ export class CodeStore {
   /** A tree that is built again gets a new entry in `#trees`, and so is flushed again. */
   readonly #flushed = new WeakSet<StoredTree>()
   readonly #holds = new Set<readonly string[]>()
+  readonly #weakHolds = new Set<readonly string[]>()
   /** The ends of the uploads that have a reservation. */
   readonly #reserved = new Set<Promise<void>>()
   #uploads = 0
@@ -124,13 +125,15 @@ export class CodeStore {
   /**
    * Keeps a version from eviction until the returned function is called.
    *
+   * @param strength a weakly held version is evicted last, so that it never makes an upload fail
    * @throws GreenroomError `CODE_MISSING`
    */
-  hold(version: string): () => void {
+  hold(version: string, strength: 'strong' | 'weak' = 'strong'): () => void {
     const ids = this.#treesOf(version)
-    this.#holds.add(ids)
+    const holds = strength === 'weak' ? this.#weakHolds : this.#holds
+    holds.add(ids)
     return () => {
-      if (!this.#holds.delete(ids)) return
+      if (!holds.delete(ids) || strength === 'weak') return
       this.#touch(ids)
       for (const id of ids) this.#disk.run('touch', id).catch(() => {})
     }
@@ -224,8 +227,11 @@ export class CodeStore {
   /** Removes the least recently used tree that may go. Returns false if there is none. */
   async #evict(): Promise<boolean> {
     const held = new Set([...this.#holds].flat())
-    const id = this.#byAge().find((one) => !held.has(one))
-    if (id === undefined || Date.now() - this.#trees.get(id)!.usedAt < KEEP_OFFERED_MS) return false
+    const weaklyHeld = new Set([...this.#weakHolds].flat())
+    const isIdle = (one: string): boolean => Date.now() - this.#trees.get(one)!.usedAt >= KEEP_OFFERED_MS
+    const free = this.#byAge().filter((one) => !held.has(one) && isIdle(one))
+    const id = free.find((one) => !weaklyHeld.has(one)) ?? free[0]
+    if (id === undefined) return false
     this.#trees.delete(id)
     await this.#disk.run('remove', id)
     return true

@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { badOption } from '../../../cli/command-error.ts'
 import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
-import type { Settings, Variables } from '../deployment.ts'
-import type { Deployment } from '../deployment-rows.ts'
+import { releasesOf, type Settings, type Variables } from '../deployment.ts'
+import type { Deployment } from '../merged-deployment.ts'
 import { whyNotVariables } from '../shapes.ts'
 import type { DeployOptions } from './declare.ts'
 import { askVariables } from './hosts.ts'
@@ -46,7 +46,7 @@ export async function chooseVariables(
 async function latestVariables({ name, latest, records }: Deployment, meshView: MeshView): Promise<Variables> {
   const id = latest?.settings?.variables?.id
   if (id === undefined) return []
-  const { host } = records.find(({ status }) => status.current === latest)!
+  const { host } = records.find(({ status }) => releasesOf(status).includes(latest!))!
   return await askVariables(meshView, host, name, id)
 }
 

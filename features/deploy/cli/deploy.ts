@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import { resolve } from 'node:path'
 import { badOption, EXIT } from '../../../cli/command-error.ts'
 import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
@@ -11,14 +10,16 @@ import { printVersion } from '../../code/cli/print-version.ts'
 import { ownPlatform } from '../../code/format/platform.ts'
 import { progressOf, showLeftOut, showUpload } from '../../code/progress.ts'
 import { upload } from '../../code/transfer/upload.ts'
-import { hasSettings, type HostRef } from '../deployment.ts'
-import { type Deployment, deploymentOf } from '../deployment-rows.ts'
+import { hasSettings, releasesOf, runsAlike } from '../deployment.ts'
+import { type Deployment, deploymentOf } from '../merged-deployment.ts'
+import type { HostRef } from '../policy/plan.ts'
 import { readDeploymentName } from '../shapes.ts'
+import { chooseRollout } from './choose-rollout.ts'
 import { chooseSettings } from './choose-settings.ts'
 import { chooseVariables, type GivenVariables, givenVariables } from './choose-variables.ts'
 import type { DeployOptions } from './declare.ts'
 import { DeployedCode } from './deployed-code.ts'
-import { readHosts, requireUpgraded, targetsOf } from './hosts.ts'
+import { readHosts, requireUpgraded } from './hosts.ts'
 import { rollBack } from './roll-back.ts'
 import { rollOut } from './roll-out.ts'
 import { type Ordered, tell } from './rollout-progress.ts'
@@ -42,6 +43,8 @@ export async function deploy(given: string | undefined, options: Options): Promi
   // The title replaces the command line in process lists.
   if (options.env) process.title = 'greenroom deploy'
   if (options.rollback === true) return await rollBack(given, options)
+  if (options.to !== undefined)
+    throw badOption('--to chooses the release of a rollback: give --rollback too, or --on for hosts')
   const request = readRequest(given, options)
   if (options.dryRun === true) return await dryRun(request)
   return await withMesh(options, async (meshView) => await deployToHosts(request, meshView))
@@ -87,26 +90,34 @@ async function deployToHosts(request: Request, meshView: MeshView): Promise<void
   const hosts = await readHosts(meshView)
   const deployment = deploymentOf(name, hosts.answers)
   requireSameSource(request, deployment)
-  const targets = targetsOf(deployment, hosts, options.on)
+  const rollout = chooseRollout(options, deployment, hosts, source.isFolder)
 
   const chosen = chooseSettings(options, source, deployment.latest)
   if (chosen.settings.health !== undefined && chosen.settings.port === undefined)
     throw badOption('--health needs the port to ask: give --port too, or --no-health')
   const variables = await chooseVariables(request.variables, deployment, meshView, warn)
   const settings = { ...chosen.settings, variables: variables.listed }
-  if (source.isFolder || hasSettings(settings)) await requireUpgraded(meshView, hosts, targets)
+  if (source.isFolder || hasSettings(settings)) await requireUpgraded(meshView, hosts, rollout.placement.targets)
 
-  const shared = { id: randomBytes(8).toString('hex'), serial: deployment.serial + 1, ...chosen, settings }
+  const shared = { serial: rollout.draft.serial, ...chosen, settings }
   const code = new DeployedCode(source, settings, warn)
-  const releaseFor = async (host: HostRef, portal: Portal): Promise<Ordered> => ({
-    ...shared,
-    ...(await sendCode(code, host, portal, request)),
-  })
+  let id: string | undefined
+  const releaseFor = async (host: HostRef, portal: Portal): Promise<Ordered> => {
+    const release = { id: rollout.draft.id, ...shared, ...(await sendCode(code, host, portal, request)) }
+    id ??= releaseId(release, deployment)
+    return { ...release, id }
+  }
   try {
-    await rollOut({ deployment, hosts, targets, variables: variables.values, releaseFor }, meshView, output)
+    await rollOut({ ...rollout, deployment, hosts, variables: variables.values, releaseFor }, meshView, output)
   } finally {
     await code.close()
   }
+}
+
+/** Deploying a kept release again makes no new one, so it pushes none of the others out. */
+function releaseId(release: Ordered, { records }: Deployment): string {
+  const kept = records.flatMap(({ status }) => releasesOf(status))
+  return (kept.find((one) => runsAlike(one, release)) ?? release).id
 }
 
 /** Two projects may well have the same default name. */

@@ -5,7 +5,9 @@ import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { CODE_GROUP } from '../../code/code-host.ts'
 import { askAll, unanswered } from '../../observer/ask-all.ts'
 import { DEPLOYMENTS } from '../builtins.ts'
-import { type DeploymentRow, deploymentRows, findHost, type HostDeployments } from '../deployment-rows.ts'
+import { type DeploymentRow, deploymentRows } from '../deployment-rows.ts'
+import type { HostDeployments } from '../merged-deployment.ts'
+import { findHost } from '../policy/placement.ts'
 import { readDeployments } from '../shapes.ts'
 import { withStoreFaults } from './with-store-faults.ts'
 
@@ -41,8 +43,8 @@ class DeploymentReader {
     const meshView = this.#meshView
     const hosts = meshView.members().filter(({ parent, groups }) => parent === null && groups.includes(CODE_GROUP))
     const answers = await askAll(hosts, async (host) => readDeployments(await ask(meshView.portal(host), DEPLOYMENTS)))
-    const fresh = answers.flatMap(({ actor: { name, id }, value }) =>
-      value === undefined ? [] : [{ host: { name, id }, deployments: value }],
+    const fresh = answers.flatMap(({ actor, value }) =>
+      value === undefined ? [] : [{ host: actor, deployments: value }],
     )
     const listed = new Set(fresh.flatMap(({ deployments }) => deployments.map(({ name }) => name)))
     const old = this.#answers

@@ -1,6 +1,6 @@
-// What the three commands share: asking the hosts, and finding deployments and hosts by what the user typed.
-import { badOption, CommandError, EXIT } from '../../../cli/command-error.ts'
-import { holds, readWhere } from '../../../cli/input/where.ts'
+// What the commands share: asking the hosts, and finding deployments and hosts by what the user typed.
+import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import { readWhere } from '../../../cli/input/where.ts'
 import { findOne, splitNames } from '../../../cli/mesh/find-one.ts'
 import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
@@ -13,22 +13,18 @@ import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { CODE_GROUP } from '../../code/code-host.ts'
 import { askAll, reasonOf, unanswered, type Unanswered } from '../../observer/ask-all.ts'
 import { DEPLOYMENT_VARIABLES, DEPLOYMENTS } from '../builtins.ts'
-import { DEPLOYED_START_MS, type HostRef, type Release, type Variables } from '../deployment.ts'
-import {
-  type Deployment,
-  type DeploymentRow,
-  deploymentRows,
-  distinctHosts,
-  findHost,
-  type HostDeployments,
-} from '../deployment-rows.ts'
+import { DEPLOYED_START_MS, type Release, type Variables } from '../deployment.ts'
+import { type DeploymentRow, deploymentRows } from '../deployment-rows.ts'
+import type { Deployment, HostDeployments } from '../merged-deployment.ts'
+import { distinctHosts, findHost, selects } from '../policy/placement.ts'
+import type { HostRef, Selector } from '../policy/plan.ts'
 import { readDeployments, readVariables } from '../shapes.ts'
 import { findSource, nameOfModule } from './source.ts'
 
 /** How long a command waits for a host's list of deployments. @limit Shipping */
 const LIST_MS = 5_000
 /** The same after Ctrl-C, which leaves the command little time. */
-const LAST_LIST_MS = 400
+export const LAST_ANSWER_MS = 400
 /** How long a command waits for one host's change, besides its starts and drains. @limit Shipping */
 // It may wait for another change, and copy a large project.
 const CHANGE_MS = 600_000
@@ -47,7 +43,7 @@ export async function readHosts(meshView: MeshView, timeoutMs = LIST_MS): Promis
   const roots = meshView.members().filter(({ parent }) => parent === null)
   const members = roots.filter(({ groups }) => groups.includes(CODE_GROUP))
   const list = async (member: MemberSnapshot): Promise<HostDeployments> => ({
-    host: { name: member.name, id: member.id },
+    host: member,
     deployments: readDeployments(await ask(meshView.portal(member), DEPLOYMENTS)),
   })
   const all = await askAll(members, list, timeoutMs)
@@ -58,18 +54,12 @@ export async function readHosts(meshView: MeshView, timeoutMs = LIST_MS): Promis
   return { members, answers: all.flatMap(({ value }) => value ?? []), silent, others }
 }
 
-/** The hosts that have a deployment or should have it. */
-export function hostsOf({ hosts, records }: Deployment): HostRef[] {
-  const holders = records.filter(({ status }) => status.state !== 'undeployed').map(({ host }) => host)
-  return distinctHosts([...hosts, ...holders])
-}
-
 /**
- * The hosts that `--on` names, and those that meet all of its conditions. A name may be that of a host that is away.
+ * Reads `--on`. A name may be that of a host that is away.
  *
  * @throws CommandError `NO_SUCH_HOST`, `AMBIGUOUS`, `BAD_WHERE`
  */
-export function chooseHosts(on: readonly string[], { members }: Hosts, deployment: Deployment): HostRef[] {
+export function readSelector(on: readonly string[], { members }: Hosts, deployment: Deployment): Selector {
   const known = distinctHosts([...members, ...deployment.hosts])
   const noHost = (what: string): CommandError => {
     const others = members.length === 0 ? '' : `there are ${members.map(showName).join(', ')}; `
@@ -89,18 +79,15 @@ export function chooseHosts(on: readonly string[], { members }: Hosts, deploymen
       throw (error as CommandError).code === 'NO_SUCH_ACTOR' ? noHost(`is called '${name}'`) : error
     }
   })
-  const conditions = wheres.flatMap(readWhere)
-  const matching = conditions.length === 0 ? [] : members.filter((member) => holds(conditions, member, member.name))
-  if (matching.length === 0 && (conditions.length > 0 || named.length === 0)) throw noHost(`matches '${wheres.join()}'`)
-  return distinctHosts([...named, ...matching])
+  const where = wheres.flatMap(readWhere)
+  const isAnyMatch = members.some((member) => selects({ hosts: [], where }, member))
+  if (!isAnyMatch && (where.length > 0 || named.length === 0)) throw noHost(`matches '${wheres.join()}'`)
+  return { hosts: distinctHosts(named), where }
 }
 
-/** The hosts of a rollout. @throws CommandError if there is none */
-export function targetsOf(deployment: Deployment, hosts: Hosts, on: readonly string[] | undefined): HostRef[] {
-  const targets = on === undefined ? hostsOf(deployment) : chooseHosts(on, hosts, deployment)
-  if (targets.length > 0) return targets
-  const choice = hosts.members.map(showName).join(', ') || "none; 'greenroom up --allow-code' starts one"
-  throw badOption(`no host that is up has ${deployment.name}, so give --on. Hosts that accept code: ${choice}`)
+/** The hosts that `--on` names, and those that are up and meet all of its conditions. */
+export function selectedHosts({ hosts, where }: Selector, { members }: Hosts): HostRef[] {
+  return distinctHosts([...hosts, ...members.filter((member) => selects({ hosts: [], where }, member))])
 }
 
 /** The values of a recorded release's variables. */
@@ -137,7 +124,7 @@ export function lacksBuiltin(error: unknown): boolean {
 /** A portal for a change of a host, or undefined if it is away or silent. */
 export function portalTo(meshView: MeshView, hosts: Hosts, { id }: HostRef): Portal | undefined {
   if (!hosts.answers.some(({ host }) => host.id === id)) return undefined
-  return meshView.portal(meshView.member(id))
+  return meshView.portal(hosts.members.find((member) => member.id === id)!)
 }
 
 /** How long a host may take for a change that starts or stops these releases. */
@@ -174,7 +161,7 @@ export function failureOn(host: HostRef, error: unknown): CommandError {
 
 /** Reads a deployment's rows again. It also works after Ctrl-C, and never throws. */
 export async function rowsNow(meshView: MeshView, name: string): Promise<DeploymentRow[]> {
-  const timeoutMs = currentScope().cancelled ? LAST_LIST_MS : LIST_MS
+  const timeoutMs = currentScope().cancelled ? LAST_ANSWER_MS : LIST_MS
   const hosts = await new CancelScope().run(readHosts, meshView, timeoutMs).catch(() => undefined)
   return deploymentRows(hosts?.answers ?? []).filter((row) => row.name === name)
 }

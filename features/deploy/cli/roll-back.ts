@@ -1,12 +1,27 @@
 import { badOption, CommandError, EXIT } from '../../../cli/command-error.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
 import { withMesh } from '../../../cli/mesh/with-mesh.ts'
-import { showName } from '../../../cli/output/text.ts'
-import type { HostRef } from '../deployment.ts'
-import { deploymentOf, rollbackOf } from '../deployment-rows.ts'
+import type { Output } from '../../../cli/output/output.ts'
+import { showName, visible } from '../../../cli/output/text.ts'
+import { unquote } from '../../../node/input/unquote.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { shortVersion } from '../../code/format/manifest.ts'
+import { askAll, unanswered } from '../../observer/ask-all.ts'
+import { CATCH_UP } from '../builtins.ts'
+import { type Release, releasesOf } from '../deployment.ts'
+import { type Deployment, deploymentOf, statusOn } from '../merged-deployment.ts'
+import { includesHost } from '../policy/placement.ts'
+import type { HostRef } from '../policy/plan.ts'
+import { earlierOn, isGoodRelease, originOf, type Rollback, rollbackOf, targetOn } from '../rollback.ts'
+import { chooseRollout } from './choose-rollout.ts'
 import type { DeployOptions } from './declare.ts'
-import { findName, readHosts, targetsOf } from './hosts.ts'
+import { changeTimeout, failureOn, findName, type Hosts, lacksBuiltin, portalTo, readHosts } from './hosts.ts'
+import { migrationWarning } from './migration-warning.ts'
 import { rollOut } from './roll-out.ts'
 import { type Ordered, tell } from './rollout-progress.ts'
+import { readStateVersions } from './state-versions.ts'
+
+type Options = DeployOptions['deploy']
 
 /** The options that only a deploy takes. */
 const NOT_IN_ROLLBACK = [
@@ -22,44 +37,128 @@ const NOT_IN_ROLLBACK = [
   'memory',
   'startTimeout',
   'persist',
-  'dryRun',
+  'keep',
 ] as const
+/** Shorter texts of `--to` are a release's number. */
+const MIN_VERSION_PREFIX = 4
 
-/** Returns a deployment to its previous release. Returns the exit code. */
-export async function rollBack(given: string | undefined, options: DeployOptions['deploy']): Promise<number> {
+interface Context {
+  readonly options: Options
+  readonly deployment: Deployment
+  readonly hosts: Hosts
+  readonly targets: readonly HostRef[]
+  readonly meshView: MeshView
+  readonly output: Output
+}
+
+/** Returns a deployment to its last good release, or to the one of `--to`. Returns the exit code. */
+export async function rollBack(given: string | undefined, options: Options): Promise<number> {
   const refused = NOT_IN_ROLLBACK.filter((key) => options[key] !== undefined)
   const flags = refused.map((key) => `--${key.replace(/[A-Z]/, '-$&').toLowerCase()}`)
   if (flags.length > 0) throw badOption(`--rollback restores the previous settings: leave out ${flags.join(', ')}`)
   return await withMesh(options, async (meshView, output) => {
     const hosts = await readHosts(meshView)
     const deployment = deploymentOf(findName(options.name ?? given, hosts), hosts.answers)
-    const targets = targetsOf(deployment, hosts, options.on)
-    const records = deployment.records.filter(({ host }) => targets.some(({ id }) => id === host.id))
-    const { name, serial } = deployment
-    const rollback = rollbackOf(
-      records.map(({ status }) => status),
-      serial + 1,
-    )
-    if (rollback === undefined) throw noPrevious(`${name} has no previous version there: deploy the older source`)
-    const releases = new Map(records.map(({ host, status }) => [host.id, rollback.releaseFor(status)]))
-    const stuck = records.filter(({ host, status }) => status.current && releases.get(host.id) === undefined)
-    if (stuck.length > 0) {
-      const names = stuck.map(({ host }) => showName(host)).join(' ')
-      const cure = `deploy the older source, or first run 'greenroom undeploy ${name} --on ${names}'`
-      throw noPrevious(`nothing was changed, because ${name} has no version to return to on ${names}: ${cure}`)
-    }
-    if (rollback.isRepeated) tell(output, `${name} was rolled back before, and goes no further back or forward`)
-    const releaseFor = (host: HostRef): Ordered | undefined => {
-      const release = releases.get(host.id)
-      if (release === undefined) return undefined
-      if (release.id !== rollback.target.id)
-        tell(output, `${host.name} lacks the previous version, so it runs an earlier one until you deploy again`)
-      const { current } = records.find((record) => record.host.id === host.id)!.status
-      // If either version needs the other one gone, as for a port, that holds in both directions.
-      return { ...release, stopFirst: options.stopFirst ?? (release.stopFirst || current?.stopFirst === true) }
-    }
-    await rollOut({ deployment, hosts, targets, releaseFor }, meshView, output)
+    const { draft, placement } = chooseRollout(options, deployment, hosts, deployment.latest?.start !== undefined)
+    const context = { options, deployment, hosts, targets: placement.targets, meshView, output }
+    const rollback = chooseRollback(context)
+    const { target } = rollback
+    await warnOfMigrations(target, context)
+    if (options.dryRun === true) return await printTarget(target, context)
+
+    const releases = releasesFor(rollback, await copyToTargets(target, context), context)
+    const isProven = isGoodRelease(deployment.plan, target) && options.trial === undefined
+    const rollout = { draft: { ...draft, origin: originOf(target), isProven }, placement }
+    await rollOut({ ...rollout, deployment, hosts, target, releaseFor: ({ id }) => releases.get(id) }, meshView, output)
   })
+}
+
+function chooseRollback({ options, deployment, targets, output }: Context): Rollback {
+  const { name } = deployment
+  if (options.to !== undefined)
+    return { isRepeated: false, target: findRelease(options.to, deployment), undone: undefined }
+  const rollback = rollbackOf(deployment, targets)
+  if (rollback === undefined) throw noPrevious(`${name} has no previous version there: deploy the older source`)
+  if (rollback.isRepeated)
+    tell(output, `${name} was rolled back before, and goes no further back or forward without --to`)
+  return rollback
+}
+
+/** Finds a release by its number, or by the beginning of its version. */
+function findRelease(given: string, { name, plan, records }: Deployment): Release {
+  const wanted = unquote(given).toLowerCase().replace(/^[#v]/, '')
+  const kept = records.flatMap(({ status }) => releasesOf(status))
+  const numbered = plan.rollouts.filter(({ serial }) => String(serial) === wanted).map(({ release }) => release)
+  const isMeant = ({ id, version }: Release): boolean =>
+    numbered.length > 0 ? numbered.includes(id) : wanted.length >= MIN_VERSION_PREFIX && version.startsWith(wanted)
+  const [found, ...others] = kept.filter(isMeant)
+  const list = `'greenroom releases ${name}' lists them`
+  if (found === undefined) throw noPrevious(`no host that is up keeps a release '${given}' of ${name}: ${list}`)
+  if (others.every(({ id }) => id === found.id)) return found
+  const cure = `give the ${numbered.length > 0 ? 'version' : 'number'} of one; ${list}`
+  throw new CommandError('AMBIGUOUS', EXIT.noActor, `'${given}' fits several releases of ${name}: ${cure}`)
+}
+
+async function warnOfMigrations(target: Release, { deployment, meshView, output }: Context): Promise<void> {
+  const { name, plan, latest } = deployment
+  const known = plan.rollouts.filter(({ stateVersions }) => stateVersions !== undefined)
+  const isUnrecorded =
+    latest !== undefined && latest.id !== target.id && !known.some(({ release }) => release === latest.id)
+  const running = isUnrecorded ? await readStateVersions(meshView, name, [latest.version]) : []
+  if (running === undefined) output.note('it is unknown whether this rollback goes past a migration of entities')
+  const written = [...known.flatMap(({ stateVersions }) => stateVersions!), ...(running ?? [])]
+  const warning = migrationWarning(known.find(({ release }) => release === target.id)?.stateVersions, written)
+  if (warning !== undefined) output.note(visible(warning))
+}
+
+async function printTarget(target: Release, { deployment: { name }, targets, output }: Context): Promise<void> {
+  const { version } = target
+  if (output.json) return await output.document({ name, release: originOf(target), version, hosts: targets })
+  const release = `release ${originOf(target)}, version ${shortVersion(version)}`
+  await output.line(`${visible(name)} would return to ${release}, on ${targets.map(showName).join(', ')}`)
+}
+
+/** Has the hosts that lack the release fetch it from their peers. Returns the deployment as it then is. */
+async function copyToTargets(
+  target: Release,
+  { deployment, hosts, targets, meshView, output }: Context,
+): Promise<Deployment> {
+  const { name, up } = deployment
+  const lacking = targets.filter(
+    (host) => includesHost(up, host) && targetOn(statusOn(deployment, host), target, 0) === undefined,
+  )
+  if (lacking.length === 0) return deployment
+  const fetch = async (host: HostRef): Promise<void> =>
+    await ask(portalTo(meshView, hosts, host)!, CATCH_UP, name, target.id)
+  for (const { actor, error } of unanswered(await askAll(lacking, fetch, changeTimeout().timeoutMs)))
+    if (!lacksBuiltin(error)) tell(output, `the release cannot be copied to ${failureOn(actor, error).message}`)
+  return deploymentOf(name, (await readHosts(meshView)).answers)
+}
+
+/** What each host returns to, by its id. @throws CommandError if one that runs the deployment has nothing */
+function releasesFor(
+  rollback: Rollback,
+  now: Deployment,
+  { options, deployment, targets, output }: Context,
+): Map<string, Ordered> {
+  const releases = new Map<string, Ordered>()
+  const stuck: string[] = []
+  for (const host of targets) {
+    const status = statusOn(now, host)
+    const same = targetOn(status, rollback.target, deployment.serial + 1)
+    const release = same ?? (options.to === undefined ? earlierOn(status, rollback) : undefined)
+    if (release === undefined && status?.current !== undefined) stuck.push(showName(host))
+    if (release === undefined) continue
+    if (same === undefined)
+      tell(output, `${host.name} lacks the previous version, so it runs an earlier one until you deploy again`)
+    // If either version needs the other one gone, as for a port, that holds in both directions.
+    const stopFirst = options.stopFirst ?? (release.stopFirst || status?.current?.stopFirst === true)
+    releases.set(host.id, { ...release, stopFirst })
+  }
+  if (stuck.length === 0) return releases
+  const [name, names] = [deployment.name, stuck.join(' ')]
+  const cure = `deploy the older source, or first run 'greenroom undeploy ${name} --on ${names}'`
+  throw noPrevious(`nothing was changed, because ${name} has no version to return to on ${names}: ${cure}`)
 }
 
 function noPrevious(message: string): CommandError {

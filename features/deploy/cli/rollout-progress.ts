@@ -2,7 +2,8 @@ import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
-import type { DeployOrder, DeployOutcome, HostRef } from '../deployment.ts'
+import type { DeployOrder, DeployOutcome } from '../deployment.ts'
+import type { HostRef } from '../policy/plan.ts'
 import type { Hosts } from './hosts.ts'
 
 /** A release as the command sends it. The host adds who deployed it, and when. */
@@ -46,6 +47,14 @@ export class RolloutProgress {
     await this.#output.line(visible(`${host.name}: ${this.#name} ${runs} ${version}`))
   }
 
+  onTrial(hosts: readonly HostRef[], ms: number): void {
+    tell(this.#output, `on trial for ${ms / 1_000} s on ${hosts.map(({ name }) => name).join(', ')} (--trial)`)
+  }
+
+  warn(message: string): void {
+    for (const line of message.split('\n')) this.#output.note(visible(line))
+  }
+
   /** Asks no host, because they may not answer in time: npx repeats the signal, which ends the process. */
   interrupted(targets: readonly HostRef[]): void {
     const versions = targets.map(({ name, id }) => `${name}: ${this.#versions.get(id) ?? 'away'}`)
@@ -55,7 +64,7 @@ export class RolloutProgress {
   /** @throws CommandError `DEPLOY_INCOMPLETE` if a host was skipped */
   requireComplete(): void {
     if (this.#skipped.length === 0) return
-    const cure = `deploy again later, or drop a host with 'greenroom undeploy ${this.#name} --on <host>'`
+    const cure = `a host catches up from its peers when it is back. If it does not, deploy again, or drop it with 'greenroom undeploy ${this.#name} --on <host>'`
     throw new CommandError('DEPLOY_INCOMPLETE', EXIT.failed, `${this.#skipped.join(', and ')}: ${cure}`)
   }
 }

@@ -10,12 +10,11 @@ import { readEntities } from '../../../telemetry/read-entities.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
 import { allValues, askAll, askWithin } from '../../observer/ask-all.ts'
 import type { DeploymentStatus } from '../deployment.ts'
+import type { StateVersions } from '../policy/plan.ts'
 import { readHosts } from './hosts.ts'
 
 /** The wait for each of three rounds of questions. After it, a release's state versions are unknown. @limit Internal */
 const STATE_VERSIONS_MS = 2_000
-
-type StateVersions = readonly (readonly [kind: string, version: number])[]
 
 /**
  * The number of migrations of each kind that a deployment serves, sorted by kind. Undefined if that cannot be known.

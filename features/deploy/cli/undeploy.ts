@@ -3,50 +3,106 @@ import { withMesh } from '../../../cli/mesh/with-mesh.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { askAll, unanswered } from '../../observer/ask-all.ts'
 import { UNDEPLOY } from '../builtins.ts'
-import type { HostRef } from '../deployment.ts'
-import { deploymentOf } from '../deployment-rows.ts'
+import type { Change, UndeployOrder } from '../deployment.ts'
+import { type Deployment, deploymentOf } from '../merged-deployment.ts'
+import { undeployChange } from '../policy/changes.ts'
+import { distinctHosts, includesHost, isEligible } from '../policy/placement.ts'
+import { type HostRef, nextStamp } from '../policy/plan.ts'
 import { readNotes } from '../shapes.ts'
 import type { DeployOptions } from './declare.ts'
-import { changeTimeout, chooseHosts, failureOn, findName, hostsOf, portalTo, readHosts, whyAbsent } from './hosts.ts'
+import {
+  changeTimeout,
+  failureOn,
+  findName,
+  type Hosts,
+  portalTo,
+  readHosts,
+  readSelector,
+  selectedHosts,
+  whyAbsent,
+} from './hosts.ts'
+
+type HostRecord = Deployment['records'][number]
 
 /** Removes a deployment from some or all of its hosts, and tells the others. Returns the exit code. */
 export async function undeploy(given: string, options: DeployOptions['undeploy']): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
     const hosts = await readHosts(meshView)
-    const name = findName(given, hosts)
-    const deployment = deploymentOf(name, hosts.answers)
-    const all = hostsOf(deployment)
-    const chosen = options.on === undefined ? all : chooseHosts(options.on, hosts, deployment)
-    const isChosen = ({ id }: HostRef): boolean => chosen.some((host) => host.id === id)
-    if (!all.some(isChosen))
-      throw new CommandError('NO_SUCH_HOST', EXIT.noActor, `${name} is only on ${all.map(showName).join(', ')}`)
-    const away = all.filter((host) => portalTo(meshView, hosts, host) === undefined)
-    const change = { name, serial: deployment.serial + 1, hosts: deployment.hosts.filter((host) => !isChosen(host)) }
-    // A host that is away must later find a record with a higher serial than its own.
-    const removal = away.length > 0 || hosts.silent.length > 0 ? 'remember' : 'remove'
+    const deployment = deploymentOf(findName(given, hosts), hosts.answers)
+    const { name, records, running } = deployment
+    const chosen = chooseHosts(options.on, deployment, hosts)
+    const change = changeOf(deployment, chosen)
     const undeployed: HostRef[] = []
-    const problems = away
-      .filter(isChosen)
-      .map(
-        (host) => `${showName(host)} ${whyAbsent(hosts, host)}: once it accepts code again, undeploy ${name} there too`,
+
+    const order = async (record: HostRecord): Promise<void> => {
+      const { host } = record
+      const action = actionFor(record, chosen, deployment, hosts)
+      const notes = readNotes(
+        await ask(portalTo(meshView, hosts, host)!, UNDEPLOY, { ...change, action }, operatorName()),
       )
-    for (const { host, status } of deployment.records) {
-      if (status.state === 'unreadable' && !isChosen(host)) continue
-      const action = isChosen(host) || status.state === 'undeployed' ? removal : 'update'
-      try {
-        const portal = portalTo(meshView, hosts, host)!.with(changeTimeout(status.current))
-        const notes = readNotes(await ask(portal, UNDEPLOY, { ...change, action }, operatorName()))
-        for (const note of notes) output.note(visible(`${host.name}: ${note}`))
-      } catch (error) {
-        problems.push(failureOn(host, error).message)
-        continue
-      }
-      if (!isChosen(host) || status.state === 'undeployed') continue
-      undeployed.push(host)
-      if (!output.json) await output.line(visible(`${host.name}: ${name} is undeployed`))
+      for (const note of notes) output.note(visible(`${host.name}: ${note}`))
+      if (action !== 'update' && includesHost(running, host)) undeployed.push(host)
     }
-    if (output.json) await output.document({ name, undeployed })
+    // All at once, because they would hear of it from the first one anyway.
+    const told = records.filter(({ host, status }) => status.state !== 'unreadable' || includesHost(chosen, host))
+    const failed = unanswered(await askAll(told, order, changeTimeout(deployment.latest).timeoutMs))
+    if (output.json) await output.document({ name, undeployed: distinctHosts(undeployed) })
+    else for (const host of distinctHosts(undeployed)) await output.line(visible(`${host.name}: ${name} is undeployed`))
+
+    // A host that only knows of the deployment need not accept this command.
+    const refusals = failed.filter(({ actor }) => failed.length === told.length || includesHost(running, actor.host))
+    const problems = refusals.map(({ actor, error }) => failureOn(actor.host, error).message)
+    const missed = describeMissed(chosen, deployment, hosts)
+    // With --keep, hosts are expected to come and go.
+    if (deployment.plan.rule?.keep === undefined) problems.push(...missed)
+    else for (const line of missed) output.note(visible(line))
     if (problems.length > 0) throw new CommandError('NOT_UNDEPLOYED', EXIT.failed, problems.join('\n'))
   })
+}
+
+/** The hosts that have a deployment, should have it, or may get it by `--keep`. */
+function allHosts({ plan, up, hosts, running }: Deployment): HostRef[] {
+  return distinctHosts([...hosts, ...running, ...up.filter((host) => isEligible(plan, host))])
+}
+
+function chooseHosts(on: readonly string[] | undefined, deployment: Deployment, hosts: Hosts): HostRef[] {
+  const all = allHosts(deployment)
+  if (on === undefined) return all
+  const chosen = selectedHosts(readSelector(on, hosts, deployment), hosts).filter((host) => includesHost(all, host))
+  if (chosen.length > 0) return chosen
+  throw new CommandError('NO_SUCH_HOST', EXIT.noActor, `${deployment.name} is only on ${all.map(showName).join(', ')}`)
+}
+
+function changeOf(deployment: Deployment, chosen: readonly HostRef[]): Change {
+  const { name, plan, hosts } = deployment
+  const serial = deployment.serial + 1
+  const isWhole = chosen.length === allHosts(deployment).length
+  return {
+    name,
+    serial,
+    hosts: hosts.filter((host) => !includesHost(chosen, host)),
+    plan: undeployChange(name, { serial, stamp: nextStamp(plan, Date.now()) }, isWhole ? 'all' : chosen),
+  }
+}
+
+function actionFor(
+  { host, status }: HostRecord,
+  chosen: readonly HostRef[],
+  deployment: Deployment,
+  hosts: Hosts,
+): UndeployOrder['action'] {
+  const isLeftOver = status.state === 'undeployed' && status.plan === undefined
+  if (!includesHost(chosen, host) && !isLeftOver) return 'update'
+  // A host that is away must later find a record with a higher serial than its own.
+  const isAnyAway = hosts.silent.length > 0 || deployment.hosts.some((one) => !includesHost(deployment.up, one))
+  return isAnyAway ? 'remember' : 'remove'
+}
+
+function describeMissed(chosen: readonly HostRef[], { name, up }: Deployment, hosts: Hosts): string[] {
+  const outlook = `it learns of the undeploy from its peers when it is back; if it then still has ${name}, undeploy again`
+  return chosen
+    .filter((host) => !includesHost(up, host))
+    .map((host) => `${showName(host)} ${whyAbsent(hosts, host)}: ${outlook}`)
 }

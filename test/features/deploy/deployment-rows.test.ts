@@ -1,13 +1,9 @@
 import { expect, test } from 'vitest'
 import type { DeploymentStatus, Release } from '../../../features/deploy/deployment.ts'
-import {
-  deploymentRows,
-  type HostDeployments,
-  rollbackOf,
-  showState,
-} from '../../../features/deploy/deployment-rows.ts'
-
-const ref = (name: string) => ({ name, id: `id of ${name}` })
+import { deploymentRows, showState } from '../../../features/deploy/deployment-rows.ts'
+import { deploymentOf, type HostDeployments } from '../../../features/deploy/merged-deployment.ts'
+import { rollbackOf } from '../../../features/deploy/rollback.ts'
+import { hostNamed as ref } from './policy/hosts.ts'
 
 /** Later releases have earlier times, so a comparison of clocks would fail every test. */
 function release(id: string, serial: number, version = id): Release {
@@ -17,7 +13,7 @@ function release(id: string, serial: number, version = id): Release {
 
 function status(serial: number, hosts: string[], current?: Release, previous?: Release): DeploymentStatus {
   const state = current === undefined ? 'undeployed' : 'running'
-  return { name: 'shop', serial, hosts: hosts.map(ref), current, previous, state, restarts: 0 }
+  return { name: 'shop', serial, hosts: hosts.map((name) => ref(name)), current, previous, state, restarts: 0 }
 }
 
 function statesOf(byHost: Record<string, DeploymentStatus | undefined>): string[] {
@@ -59,14 +55,19 @@ test('of two rollouts with one serial, every reader takes the same one as the la
 })
 
 test('a host that returns with a new id is known by its name', () => {
-  const answers = [{ host: { name: 'a', id: 'new' }, deployments: [status(1, ['a'], one)] }]
+  const answers = [{ host: ref('a', { id: 'new' }), deployments: [status(1, ['a'], one)] }]
   expect(deploymentRows(answers)).toMatchObject([{ host: { id: 'new' }, behind: false }])
 })
 
 test('a rollback undoes the latest rollout, unless that is a rollback', () => {
-  expect(rollbackOf([status(1, [], one)], 2)).toBeUndefined()
-  expect(rollbackOf([status(2, [], two, one), status(1, [], one, release('zero', 0))], 3)?.target.id).toBe('one')
+  const targetOf = (...statuses: DeploymentStatus[]): string | undefined => {
+    const answers = statuses.map((told, index) => ({ host: ref(`host ${index}`), deployments: [told] }))
+    const deployment = deploymentOf('shop', answers)
+    return rollbackOf(deployment, deployment.up)?.target.id
+  }
+  expect(targetOf(status(1, [], one))).toBeUndefined()
+  expect(targetOf(status(2, [], two, one), status(1, [], one, release('zero', 0)))).toBe('one')
   const back = status(3, [], { ...release('one', 3), origin: 1 })
-  expect(rollbackOf([back, status(2, [], two, one)], 4)?.target.id).toBe('one')
-  expect(rollbackOf([back, status(1, [], one, release('zero', 0))], 4)?.target.id).toBe('one')
+  expect(targetOf(back, status(2, [], two, one))).toBe('one')
+  expect(targetOf(back, status(1, [], one, release('zero', 0)))).toBe('one')
 })

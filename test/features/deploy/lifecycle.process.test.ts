@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
@@ -37,7 +37,8 @@ test('a deployment is replaced, outlasts a broken version and its root, and is r
   expect(await ask()).toBe('one')
   await command(0, 'undeploy', 'shop')
   expect(await rows()).toEqual([])
-  expect(existsSync(join(directory.path, 'state/greenroom/studio.kept/deployments/shop.json'))).toBe(false)
+  const record = readFileSync(join(directory.path, 'state/greenroom/studio.kept/deployments/shop.json'), 'utf8')
+  expect(Object.keys(JSON.parse(record) as object)).toEqual(['format', 'name', 'serial', 'hosts', 'plan'])
   const by = { name: expect.stringContaining('@') }
   expect(await Array.fromAsync(readHistory({ types: ['deployed', 'undeployed'] }))).toMatchObject([
     { type: 'deployed', subject: { name: 'shop' }, by, data: { version: expect.stringMatching(/^[\da-f]{64}$/) } },

@@ -1,7 +1,9 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type DeploymentRecord, previousAfter, type Release } from '../../../features/deploy/deployment.ts'
-import { rollbackOf } from '../../../features/deploy/deployment-rows.ts'
+import type { DeploymentStatus, Release } from '../../../features/deploy/deployment.ts'
+import { deploymentOf } from '../../../features/deploy/merged-deployment.ts'
+import { earlierOn, rollbackOf, targetOn } from '../../../features/deploy/rollback.ts'
+import { hostNamed } from './policy/hosts.ts'
 
 const HOSTS = [0, 1, 2, 3]
 const SETTINGS = { entry: 'a.ts', project: 'file:///a/', groups: [], drainMs: 0, stopFirst: false, by: '', at: 0 }
@@ -12,9 +14,9 @@ const step = fc.record({
   reach: fc.integer({ min: 1, max: 8 }),
 })
 
-test('whichever commands hosts miss, a rollback leaves the bad version and brings no undone version back', async () => {
+test('whichever commands hosts of 0.3.0 miss, a rollback leaves the bad version and brings no undone version back', async () => {
   const holds = fc.property(fc.array(step, { maxLength: 12, size: 'max' }), (steps) => {
-    const records = new Map<number, DeploymentRecord>()
+    const records = new Map<number, DeploymentStatus>()
     let bad: string | undefined
     for (const [index, { isRollback, away, reach }] of steps.entries()) {
       const serial = index + 1
@@ -25,7 +27,9 @@ test('whichever commands hosts miss, a rollback leaves the bad version and bring
           serial,
           hosts: [],
           current,
-          previous: previousAfter(records.get(host), current),
+          previous: current.origin === undefined ? records.get(host)?.current : undefined,
+          state: 'running',
+          restarts: 0,
         })
       if (!isRollback) {
         bad = `v${serial}`
@@ -34,8 +38,14 @@ test('whichever commands hosts miss, a rollback leaves the bad version and bring
       }
       const holders = reached.filter((host) => records.has(host))
       const seen = holders.map((host) => records.get(host)!)
-      const rollback = rollbackOf(seen, serial)
-      const releases = seen.map((record) => rollback?.releaseFor(record))
+      const deployment = deploymentOf(
+        'a',
+        seen.map((told, at) => ({ host: hostNamed(`host ${at}`), deployments: [told] })),
+      )
+      const rollback = rollbackOf(deployment, deployment.up)
+      const releases = seen.map(
+        (record) => rollback && (targetOn(record, rollback.target, serial) ?? earlierOn(record, rollback)),
+      )
       // The command refuses, and changes no host.
       if (releases.includes(undefined)) continue
       for (const [at, host] of holders.slice(0, reach).entries()) {

@@ -50,9 +50,10 @@ export class ShopProject {
   }
 }
 
-/** Runs the command for mesh `studio` in this process, and expects an exit code. */
+/** Runs the command for mesh `studio` in this process, and expects an exit code. A deploy has no trial time by default. */
 export async function command(code: number, ...args: string[]): Promise<Ran> {
-  const running = startInProcess(...args, '--mesh', 'studio')
+  const isQuick = args[0] === 'deploy' && !args.includes('--trial') && !args.includes('--rollback')
+  const running = startInProcess(...args, ...(isQuick ? ['--trial', '0'] : []), '--mesh', 'studio')
   const exit = await running.waitForExit(60_000)
   const ran = { code: exit.code, stdout: running.stdout.join('\n'), stderr: running.stderr.join('\n') }
   expect(ran).toEqual({ ...ran, code })

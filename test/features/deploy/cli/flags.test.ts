@@ -42,7 +42,10 @@ test.each([
   ['--port 0', '--port'],
   ['--instances 257', '256'],
   ['--main serve', 'is for a file'],
-  ['--rollback --dry-run --port 1', 'leave out --port, --dry-run'],
+  ['--rollback --keep 2 --port 1', 'leave out --port, --keep'],
+  ['--keep 0', "give 'all', or a number"],
+  ['--trial soon', 'a number and a unit'],
+  ['--to 3', 'give --rollback too'],
 ])('%s is refused before a mesh is needed', async (flags, message) => {
   const { stderr } = await command(2, 'deploy', new Site(directory.path, 1).write('one'), ...flags.split(' '))
   expect(stderr).toContain(message)
