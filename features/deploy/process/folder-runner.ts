@@ -5,7 +5,7 @@ import { hasSignals } from '../../../node/system/platform.ts'
 import type { ChildRecorder } from '../../../nursery/events/report.ts'
 import type { ChildExit } from '../../../nursery/supervision/supervisor.ts'
 import { shellQuote } from '../../../rpc/access/decide.ts'
-import { debugHooks } from '../../../rpc/debug-hooks.ts'
+import { currentDebugHooks } from '../../../rpc/debug-hooks.ts'
 import type { Start } from '../deployment.ts'
 import { scriptEnvironment } from './instance-environment.ts'
 import { watchMemory } from './memory-limit.ts'
@@ -42,7 +42,9 @@ export class FolderRunner implements Runner {
   /** An instance that joins the mesh has the deployment's name. Its id is not known here, so any such actor counts. */
   get isPaused(): boolean {
     const { runtime, name } = this.#context
-    return runtime.discovery.state.registry.find(name).some(({ peerId }) => debugHooks?.isPaused(peerId) === true)
+    return runtime.discovery.state.registry
+      .find(name)
+      .some(({ peerId }) => currentDebugHooks()?.isPaused(peerId) === true)
   }
 
   async start(link: PreloadLink, onExit: (exit: ChildExit) => void): Promise<void> {
