@@ -52,6 +52,8 @@ export interface WatchTab<Row = unknown> {
   readonly actorId: (row: Row) => string | undefined
   /** The text below the table while the row is selected. */
   readonly fullText: (row: Row, now: number) => string
+  /** Lines about several rows, below the table. The screen shows the first few. */
+  readonly notes?: (rows: readonly Row[]) => Line[]
   /** Says why there are no rows. */
   readonly whyEmpty: (model: MeshModel) => string
 }

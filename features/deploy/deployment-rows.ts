@@ -1,15 +1,20 @@
 // Merges what the hosts say into one view. It is pure.
-import type { DeploymentRecord, DeploymentStatus } from './deployment.ts'
-import { type Deployment, deploymentOf, type HostDeployments, isSameRelease } from './merged-deployment.ts'
-import { compareHosts } from './policy/placement.ts'
-import type { HostRef } from './policy/plan.ts'
+import { type Activity, type DeploymentRecord, type DeploymentStatus, releasesOf } from './deployment.ts'
+import type { InstanceStatus } from './health/instance-status.ts'
+import { type Deployment, deploymentOf, type HostDeployments, isSameRelease, statusOn } from './merged-deployment.ts'
+import { distinctHosts, includesHost, isEligible, selects } from './policy/placement.ts'
+import { type HostRef, spreads } from './policy/plan.ts'
+import { type RolloutStatus, rolloutStatus, waitingHosts } from './rollout-status.ts'
 
 /** A deployment on one host, as `greenroom deployments --json` prints it. */
 export interface DeploymentRow {
   readonly name: string
   readonly host: HostRef
-  /** `away`: others name the host, but it has not answered. `missing`: it has answered, and lacks the deployment. */
-  readonly state: Exclude<DeploymentStatus['state'], 'undeployed'> | 'away' | 'missing'
+  /**
+   * `away`: others name the host, but it has not answered. `missing`: it has answered, and lacks the deployment.
+   * `spare`: it has the release, and `--keep N` does not need it now. `stopping`: it drains the deployment.
+   */
+  readonly state: Exclude<DeploymentStatus['state'], 'undeployed'> | 'away' | 'missing' | 'spare' | 'stopping'
   /** Whether the host has missed the latest deploy, rollback or undeploy. False while it is away. */
   readonly behind: boolean
   /** The full id. This and the fields down to `variables` are null or empty if the host has not told them. */
@@ -33,52 +38,132 @@ export interface DeploymentRow {
   readonly problem: string | null
   /** Set if the actor or a descendant cannot use the store of its entities, or has another one than other members. */
   readonly storeFault: 'unusable' | 'mismatch' | null
+  /** Each instance, and why it is unhealthy. Empty for a host of 0.3.0. */
+  readonly health: readonly (Omit<InstanceStatus, 'problem'> & { readonly problem: string | null })[]
+  readonly activity: RowActivity | null
+  /** Whether the host runs a release that has failed its trial, on any host. */
+  readonly failedTrial: boolean
+  /** These two are the same in all rows of a deployment. */
+  readonly rollout: RolloutStatus | null
+  readonly keep: KeepStatus | null
+}
+
+interface RowActivity {
+  /** `waiting`: the rollout in progress has yet to reach the host. */
+  readonly type: Activity['type'] | 'waiting'
+  /** The version that it is heading for, and why the last attempt has failed. */
+  readonly version: string | null
+  readonly problem: string | null
+}
+
+interface KeepStatus {
+  readonly count: number | 'all'
+  /** The words of `--on`. */
+  readonly on: readonly string[]
+  /** How many more hosts should have it. `all` asks for at least one. */
+  readonly short: number
 }
 
 /** The rows of all deployments, by name and then by host. @param answers only from the hosts that have answered */
 export function deploymentRows(answers: readonly HostDeployments[]): DeploymentRow[] {
-  const names = new Set(answers.flatMap(({ deployments }) => deployments.map(({ name }) => name)))
-  return [...names].sort().flatMap((name) => rowsOf(deploymentOf(name, answers), answers))
+  return deploymentNames(answers).flatMap((name) => rowsOf(deploymentOf(name, answers)))
+}
+
+/** Includes the deployments that run nowhere. */
+export function deploymentNames(answers: readonly HostDeployments[]): string[] {
+  return [...new Set(answers.flatMap(({ deployments }) => deployments.map(({ name }) => name)))].sort()
 }
 
 const STORE_FAULT_WORDS = { unusable: 'no store', mismatch: 'split store' } as const
 
-/** A row's state in a few words, such as `running`, `restarting 1/2` or `running, behind`. */
-export function showState({ state, behind, storeFault, instances, ready }: DeploymentRow): string {
-  const words: string[] = [instances > 1 ? `${state} ${ready}/${instances}` : state]
+/** A row's state in a few words, such as `running`, `unhealthy 1/2` or `running, catching up`. */
+export function showState(row: DeploymentRow): string {
+  const { state, activity, storeFault, instances, ready } = row
+  if (state === 'missing' && activity?.type === 'waiting') return 'waiting'
+  const first = state === 'running' && isUnhealthy(row) ? 'unhealthy' : state
+  const words: string[] = [instances > 1 ? `${first} ${ready}/${instances}` : first]
   if (storeFault !== null) words.push(STORE_FAULT_WORDS[storeFault])
-  if (behind) words.push('behind')
+  if (isChanging(row)) words.push(activity!.type)
+  else if (row.failedTrial) words.push('failed trial')
+  else if (row.behind) words.push('behind')
   return words.join(', ')
 }
 
-function rowsOf({ name, hosts, latest, records }: Deployment, answers: readonly HostDeployments[]): DeploymentRow[] {
-  const present = records.flatMap(({ host, status }): DeploymentRow[] => {
-    const { state, actor = null, restarts, problem = null, current } = status
-    if (state === 'undeployed') return []
-    const { ready = state === 'running' ? 1 : 0 } = status
-    const isWanted = hosts.some(({ id }) => id === host.id)
-    const behind = current !== undefined && !(isWanted && isSameRelease(current, latest))
-    return [{ name, host, state, behind, ...releaseFields(status), ready, actor, restarts, problem, storeFault: null }]
+export function isUnhealthy({ health }: DeploymentRow): boolean {
+  return health.some(({ state }) => state === 'unhealthy')
+}
+
+/** A host that only copies old releases is where it should be. */
+export function isChanging({ state, activity }: DeploymentRow): boolean {
+  return activity !== null && (activity.type !== 'copying' || state === 'missing')
+}
+
+function rowsOf(deployment: Deployment): DeploymentRow[] {
+  const { name, plan, up, hosts, running, records } = deployment
+  const waiting = waitingHosts(deployment)
+  const eligible = up.filter((host) => isEligible(plan, host))
+  const busy = records.filter(({ status }) => status.activity !== undefined).map(({ host }) => host)
+  const shared = { rollout: rolloutStatus(deployment), keep: keepStatus(deployment) }
+  return distinctHosts([...hosts, ...running, ...waiting, ...eligible, ...busy]).map((host) => {
+    const status: Partial<DeploymentStatus> = statusOn(deployment, host) ?? {}
+    const state = stateOn(deployment, host)
+    const { current, ready = state === 'running' ? 1 : 0, actor = null, restarts = 0, problem = null } = status
+    const isWanted = includesHost(hosts, host)
+    const mayRun = isWanted || includesHost(eligible, host) || current?.rollout?.outcome === 'on trial'
+    const isLevel = mayRun && isSameRelease(current, deployment.latest)
+    return {
+      name,
+      host,
+      state,
+      behind: current === undefined ? isWanted && (state === 'missing' || state === 'starting') : !isLevel,
+      ...releaseFields(status),
+      ready,
+      actor,
+      restarts,
+      problem,
+      storeFault: null,
+      health: (status.health ?? []).map((instance) => ({ ...instance, problem: instance.problem ?? null })),
+      activity: activityOf(status.activity, includesHost(waiting, host)),
+      failedTrial: plan.rollouts.some(({ id, outcome }) => id === current?.rollout?.id && outcome === 'failed'),
+      ...shared,
+    }
   })
-  const absent = hosts
-    .filter(({ id }) => !present.some(({ host }) => host.id === id))
-    .map((host): DeploymentRow => {
-      const behind = answers.some((answer) => answer.host.id === host.id)
-      const state = behind ? 'missing' : 'away'
-      return {
-        name,
-        host,
-        state,
-        behind,
-        ...releaseFields({}),
-        ready: 0,
-        actor: null,
-        restarts: 0,
-        problem: null,
-        storeFault: null,
-      }
-    })
-  return [...present, ...absent].sort((a, b) => compareHosts(a.host, b.host))
+}
+
+function stateOn(deployment: Deployment, ref: HostRef): DeploymentRow['state'] {
+  const { plan, up, hosts } = deployment
+  const host = up.find(({ id }) => id === ref.id)
+  if (host === undefined) return 'away'
+  const status = statusOn(deployment, host)
+  if (status === undefined) return 'missing'
+  if (status.state !== 'undeployed') return status.state
+
+  const { type, problem } = status.activity ?? {}
+  if (type === 'retiring') return 'stopping'
+  if (type === 'deploying' || type === 'catching up') return problem === undefined ? 'starting' : 'missing'
+  const next = plan.rollouts.find((one) => spreads(one) && (one.only === undefined || selects(one.only, host)))
+  const hasRelease = releasesOf(status).some(({ id }) => id === next?.release)
+  return hasRelease && isEligible(plan, host) && !includesHost(hosts, host) ? 'spare' : 'missing'
+}
+
+function activityOf(activity: Activity | undefined, isWaiting: boolean): RowActivity | null {
+  const isIdle = activity === undefined || activity.type === 'copying'
+  if (isWaiting && isIdle) return { type: 'waiting', version: null, problem: null }
+  if (activity === undefined) return null
+  const { type, version = null, problem = null } = activity
+  return { type, version, problem }
+}
+
+function keepStatus({ plan, records }: Deployment): KeepStatus | null {
+  if (plan.rule?.keep === undefined) return null
+  const { count, on } = plan.rule.keep
+  const present = records.filter(({ status }) => status.current !== undefined).length
+  const short = Math.max(0, (count === 'all' ? 1 : count) - present)
+  return {
+    count,
+    on: [...on.hosts.map(({ name }) => name), ...on.where.map((condition) => condition.join('='))],
+    short,
+  }
 }
 
 function releaseFields({

@@ -8,6 +8,7 @@ import { unquote } from '../../../node/input/unquote.ts'
 export const deployCommands = commandGroup('Ship and deploy code:', declare, {
   deploy: async () => (await import('./deploy.ts')).deploy,
   deployments: async () => (await import('./deployments.ts')).deployments,
+  releases: async () => (await import('./releases.ts')).releases,
   undeploy: async () => (await import('./undeploy.ts')).undeploy,
 })
 
@@ -73,6 +74,11 @@ function declare(declaration: Declaration) {
     deployments: declaration.ofMesh('deployments', 'lists the deployments, with the version and state on each host', [
       'greenroom deployments',
     ]),
+    releases: declaration
+      .ofMesh('releases', 'lists the kept releases, with who deployed them and how they fared', [
+        'greenroom releases shop',
+      ])
+      .argument('[name]', "the deployment's name; default all"),
     undeploy: declaration
       .ofMesh('undeploy', 'drains a deployment and removes it from its hosts', [
         'greenroom undeploy shop',

@@ -5,7 +5,7 @@ import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { CODE_GROUP } from '../../code/code-host.ts'
 import { askAll, unanswered } from '../../observer/ask-all.ts'
 import { DEPLOYMENTS } from '../builtins.ts'
-import { type DeploymentRow, deploymentRows } from '../deployment-rows.ts'
+import { type DeploymentRow, deploymentRows, isChanging, isUnhealthy } from '../deployment-rows.ts'
 import type { HostDeployments } from '../merged-deployment.ts'
 import { findHost } from '../policy/placement.ts'
 import { readDeployments } from '../shapes.ts'
@@ -15,6 +15,8 @@ import { withStoreFaults } from './with-store-faults.ts'
 const DEPLOYMENTS_POLL_MS = 2_000
 /** Departed hosts whose deployments are still shown. The oldest is dropped first. */
 const MAX_DEPARTED_HOSTS = 100
+
+const AWAY = { state: 'away', behind: false, ready: 0, actor: null, health: [], activity: null } as const
 
 /** The deployments of a mesh, as last read. */
 interface DeploymentsView {
@@ -61,13 +63,19 @@ class DeploymentReader {
     const rows = deploymentRows(this.#answers).map((row): DeploymentRow => {
       if (fresh.some(({ host }) => host.id === row.host.id)) return row
       const problem = silent.find(({ host }) => host.id === row.host.id)?.why ?? null
-      return { ...row, state: 'away', behind: false, ready: 0, actor: null, problem }
+      const outdated = listed.has(row.name) ? {} : { rollout: null, keep: null }
+      return { ...row, ...AWAY, ...outdated, problem }
     })
     return hosts.length + rows.length === 0 ? undefined : { rows: withStoreFaults(rows, meshView.members()), silent }
   }
 }
 
-export function deploymentTone({ state, behind, storeFault }: DeploymentRow): 'good' | 'warn' | 'bad' {
+/** `dim`: a spare, or a change that takes its course. */
+export function deploymentTone(row: DeploymentRow): 'good' | 'dim' | 'warn' | 'bad' {
+  const { state, behind, storeFault, failedTrial, activity } = row
   if (state === 'restarting' || state === 'unreadable' || storeFault !== null) return 'bad'
+  if (failedTrial || isUnhealthy(row)) return 'bad'
+  if (isChanging(row)) return activity!.problem === null ? 'dim' : 'warn'
+  if (state === 'spare') return 'dim'
   return state === 'running' && !behind ? 'good' : 'warn'
 }

@@ -2,18 +2,19 @@ import type { MeshModel } from '../../../cli/model/mesh-model.ts'
 import { showName, showTime, visible } from '../../../cli/output/text.ts'
 import { type WatchTab, watchTab } from '../../../cli/views/feature-view.ts'
 import { type GridColumn, type GridRow, numeric } from '../../../cli/views/grid.ts'
-import { span } from '../../../cli/views/line.ts'
+import { type Line, span } from '../../../cli/views/line.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
 import { type DeploymentRow, showState } from '../deployment-rows.ts'
+import { deploymentNotes, problemsOf } from './deployment-notes.ts'
 import { DEPLOYMENTS_POLL, deploymentTone } from './deployment-reader.ts'
 
 const COLUMNS: readonly GridColumn<DeploymentRow>[] = [
   { title: 'DEPLOYMENT', width: 14, rank: 0, cell: ({ name }) => visible(name) },
   { title: 'HOST', width: 12, rank: 2, cell: ({ host }) => showName(host) },
-  { title: 'STATE', width: 20, rank: 1, cell: (row) => span(showState(row), deploymentTone(row)) },
+  { title: 'STATE', width: 24, rank: 1, cell: (row) => span(showState(row), deploymentTone(row)) },
   { title: 'VERSION', width: 12, rank: 3, cell: ({ version }) => shortVersion(version ?? '-') },
   numeric('RESTARTS', { width: 8, rank: 5 }, ({ restarts }) => span(String(restarts), restarts > 0 ? 'bad' : 'plain')),
-  { title: 'LAST ERROR', width: 10, wide: true, rank: 4, cell: ({ problem }) => visible(oneLine(problem ?? '')) },
+  { title: 'LAST ERROR', width: 10, wide: true, rank: 4, cell: (row) => visible(showProblems(row)) },
 ]
 
 export const DEPLOYMENT_TAB: WatchTab = watchTab({
@@ -22,6 +23,7 @@ export const DEPLOYMENT_TAB: WatchTab = watchTab({
   rows: matchingRows,
   actorId: ({ actor }) => actor ?? undefined,
   fullText,
+  notes,
   whyEmpty,
 })
 
@@ -37,10 +39,24 @@ function matchingRows(model: MeshModel, filter: string): GridRow<DeploymentRow>[
 }
 
 /** What does not fit a row. */
-function fullText({ name, host, at, by, previous, problem }: DeploymentRow, now: number): string {
+function fullText(row: DeploymentRow, now: number): string {
+  const { name, host, at, by, previous } = row
+  const problems = showProblems(row)
   const deployed = at === null ? '' : `, deployed by ${by} at ${showTime(at, now).slice(0, -4)}`
   const before = previous === null ? '' : `, after version ${shortVersion(previous)}`
-  return visible(`${name} on ${host.name}${deployed}${before}${problem === null ? '' : `: ${oneLine(problem)}`}`)
+  return visible(`${name} on ${host.name}${deployed}${before}${problems && `: ${problems}`}`)
+}
+
+/** Those that need care come first, because the screen has room for only a few. */
+function notes(rows: readonly DeploymentRow[]): Line[] {
+  const oneOfEach = [...new Map(rows.map((row) => [row.name, row])).values()]
+  return oneOfEach
+    .flatMap((row) => deploymentNotes(row).map(({ text, tone }) => span(visible(`  ${row.name}: ${text}`), tone)))
+    .map((part) => [part])
+}
+
+function showProblems(row: DeploymentRow): string {
+  return oneLine(problemsOf(row).join('; '))
 }
 
 function whyEmpty(model: MeshModel): string {

@@ -4,8 +4,9 @@ import type { Output } from '../../../cli/output/output.ts'
 import type { Column } from '../../../cli/output/table.ts'
 import { showName, showTime, visible } from '../../../cli/output/text.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
-import { type DeploymentRow, deploymentRows, showState } from '../deployment-rows.ts'
+import { type DeploymentRow, deploymentRows, isUnhealthy, showState } from '../deployment-rows.ts'
 import type { DeployOptions } from './declare.ts'
+import { deploymentNotes, problemsOf } from './deployment-notes.ts'
 import { readHosts } from './hosts.ts'
 import { withStoreFaults } from './with-store-faults.ts'
 
@@ -35,13 +36,20 @@ export async function deployments(options: DeployOptions['deployments']): Promis
   })
 }
 
-/** Prints the table, and below it each deployment's last error. */
+/** Prints the table, and below it each deployment's rollout, rule and errors. */
 export async function printRows(output: Output, rows: readonly DeploymentRow[]): Promise<void> {
   await output.table(COLUMNS, rows)
-  for (const { name, host, state, problem } of rows) {
-    const label = state === 'running' ? ', last error' : ''
-    if (problem === null) continue
+  for (const [name, own] of Map.groupBy(rows, (row) => row.name)) {
+    for (const { text } of deploymentNotes(own[0]!)) await output.line(visible(`${name}: ${text}`))
+    for (const row of own) await printProblems(output, row)
+  }
+}
+
+async function printProblems(output: Output, row: DeploymentRow): Promise<void> {
+  const hasRecovered = row.state === 'running' && !isUnhealthy(row)
+  for (const problem of problemsOf(row)) {
+    const label = hasRecovered && problem === row.problem ? ', last error' : ''
     const lines = problem.split('\n').map(visible)
-    await output.line(`${visible(name)} on ${showName(host)}${label}: ${lines.join('\n  ')}`)
+    await output.line(`${visible(row.name)} on ${showName(row.host)}${label}: ${lines.join('\n  ')}`)
   }
 }

@@ -14,6 +14,11 @@ interface Deployments {
 
 export interface DeploymentCard {
   readonly name: string
+  /** Its rollout and its `--keep` rule. */
+  readonly notes: readonly { readonly text: string; readonly tone: Tone }[]
+  /** The hosts that serve the latest release, and all but the spares. */
+  readonly current: number
+  readonly total: number
   readonly hosts: readonly DeploymentOnHost[]
 }
 

@@ -10,7 +10,7 @@ import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { reasonOf } from '../../observer/ask-all.ts'
 import { DEPLOY, DEPLOY_RELEASE } from '../builtins.ts'
 import { type DeployOrder, type DeployOutcome, isPlain, type Variables } from '../deployment.ts'
-import type { DeploymentRow } from '../deployment-rows.ts'
+import { type DeploymentRow, isUnhealthy } from '../deployment-rows.ts'
 import { type Deployment, statusOn } from '../merged-deployment.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
 import { earlyChange } from '../policy/place-rollout.ts'
@@ -185,10 +185,13 @@ async function sendOrder(portal: Portal, order: DeployOrder): Promise<DeployOutc
 async function printVersions(name: string, meshView: MeshView, output: Output): Promise<void> {
   const rows = await rowsNow(meshView, name)
   if (output.json) await output.document(rows)
-  else if (rows.length > 0) await printRows(output, rows.map(withoutPastError))
+  else if (rows.length > 0) await printRows(output, rows.map(withoutKnownErrors))
 }
 
-/** An earlier crash of the running version would read as the reason why this rollout has failed. */
-function withoutPastError(row: DeploymentRow): DeploymentRow {
-  return row.state === 'running' && row.restarts > 0 ? { ...row, problem: null } : row
+/** The command prints why its rollout has failed, and an earlier crash would read as that reason. */
+function withoutKnownErrors(row: DeploymentRow): DeploymentRow {
+  const isPast = row.state === 'running' && row.restarts > 0 && !isUnhealthy(row)
+  const isReported = row.failedTrial && row.rollout?.fault?.host === row.host.name
+  if (!isPast && !isReported) return { ...row, rollout: null }
+  return { ...row, rollout: null, problem: null, health: row.health.map((one) => ({ ...one, problem: null })) }
 }

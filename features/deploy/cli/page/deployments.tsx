@@ -55,20 +55,23 @@ function Deployments(): VNode {
   )
 }
 
-function Deployment({ name, hosts }: DeploymentCard): VNode {
-  const isCurrent = ({ tone }: DeploymentOnHost): boolean => tone === 'good'
-  const current = hosts.filter(isCurrent)
+function Deployment({ name, notes, current, total, hosts }: DeploymentCard): VNode {
+  const needsCare = ({ tone }: DeploymentOnHost): boolean => tone === 'warn' || tone === 'bad'
   // Hosts that need attention must be on the first page.
-  const [shown, pager] = paged([...hosts.filter((one) => !isCurrent(one)), ...current], HOSTS_A_CARD, `${name}-page`)
+  const sorted = [...hosts.filter(needsCare), ...hosts.filter((one) => !needsCare(one))]
+  const [shown, pager] = paged(sorted, HOSTS_A_CARD, `${name}-page`)
   return (
     <section class="card pattern deployment" aria-label={`Deployment ${name}`}>
       <header>
         <Icon name="host" />
         <h2 class="clip">{name}</h2>
         <small>
-          current on {count(current.length)} of {plural(hosts.length, 'host')}
+          current on {count(current)} of {plural(total, 'host')}
         </small>
       </header>
+      {notes.map(({ text, tone }) => (
+        <p class={`${tone} toned`}>{text}</p>
+      ))}
       <ul>
         {shown.map((one) => (
           <OnHost key={one.host.id} {...one} />
@@ -97,7 +100,7 @@ function OnHost({ host, state, tone, version, previous, actor, at, by, restarts,
           {rate(running.reading?.served)} calls/s
         </a>
       )}
-      {problem && <p class={`${tone === 'good' ? 'warn' : tone} toned`}>{problem}</p>}
+      {problem && <p class={`${tone === 'bad' ? 'bad' : 'warn'} toned`}>{problem}</p>}
     </li>
   )
 }

@@ -1,0 +1,84 @@
+// How far the newest rollout of a deployment has come. It is pure.
+import { type Deployment, statusOn } from './merged-deployment.ts'
+import { distinctHosts, includesHost, selects } from './policy/placement.ts'
+import { type HostRef, isBad, type Rollout } from './policy/plan.ts'
+
+/** A deploy or rollback, as `--json` prints it. */
+export interface RolloutSummary {
+  /** What `--rollback --to` takes. */
+  readonly number: number
+  readonly version: string
+  readonly by: string
+  /** Milliseconds since the epoch. */
+  readonly at: number
+  readonly outcome: Rollout['outcome']
+  /** Why it failed or was interrupted. The reason may have several lines. */
+  readonly fault: { readonly host: string | null; readonly why: string } | null
+  /** In a rollback, the number of the deploy that it returned to. */
+  readonly rollbackTo: number | null
+}
+
+export interface RolloutStatus extends RolloutSummary {
+  /** Null unless a host that has answered works on it. */
+  readonly progress: Progress | null
+  /** Whether it has not passed, and `--revert` has left it on no host that has answered. */
+  readonly reverted: boolean
+}
+
+interface Progress {
+  /** The hosts that run the release, and all that should. The total is null if the hosts do not know it. */
+  readonly changed: number
+  readonly total: number | null
+  readonly trialLeftMs: number
+}
+
+export function summarize({ serial, version, by, at, outcome, fault, origin }: Rollout): RolloutSummary {
+  const told = fault === undefined ? null : { host: fault.host ?? null, why: fault.why }
+  return { number: serial, version, by, at, outcome, fault: told, rollbackTo: origin ?? null }
+}
+
+/** The rollout in progress, or else the newest. */
+export function rolloutStatus(deployment: Deployment): RolloutStatus | null {
+  const active = activeRollout(deployment)
+  if (active !== undefined) return { ...summarize(active), progress: progressOf(deployment, active), reverted: false }
+  const [newest] = deployment.plan.rollouts
+  if (newest === undefined) return null
+  const reverted = isBad(newest) && newest.reverts === true && changedHosts(deployment, newest).length === 0
+  return { ...summarize(newest), progress: null, reverted }
+}
+
+/** The hosts that the rollout in progress has yet to change. */
+export function waitingHosts(deployment: Deployment): HostRef[] {
+  const active = activeRollout(deployment)
+  if (active === undefined) return []
+  const { only } = active
+  const { up, hosts, plan } = deployment
+  const changed = changedHosts(deployment, active)
+  const addsHosts = only !== undefined && plan.rule?.keep === undefined
+  return up
+    .filter((host) => addsHosts || includesHost(hosts, host))
+    .filter((host) => (only === undefined || selects(only, host)) && !includesHost(changed, host))
+}
+
+/** The plan alone does not tell: a rollout stays `on trial` there if its command and its hosts are gone. */
+function activeRollout(deployment: Deployment): Rollout | undefined {
+  const isTrying = (host: HostRef): boolean => {
+    const type = statusOn(deployment, host)?.activity?.type
+    return type === 'on trial' || type === 'deploying'
+  }
+  return deployment.plan.rollouts.find(
+    (rollout) => rollout.outcome === 'on trial' && changedHosts(deployment, rollout).some(isTrying),
+  )
+}
+
+function progressOf(deployment: Deployment, rollout: Rollout): Progress {
+  const changed = changedHosts(deployment, rollout)
+  const isTotalKnown = rollout.only !== undefined || deployment.hosts.length > 0
+  const total = isTotalKnown ? distinctHosts([...changed, ...waitingHosts(deployment)]).length : null
+  const trialLeftMs = Math.max(0, ...changed.map((host) => statusOn(deployment, host)?.activity?.leftMs ?? 0))
+  return { changed: changed.length, total, trialLeftMs }
+}
+
+function changedHosts({ records }: Deployment, { id }: Rollout): HostRef[] {
+  return records.filter(({ status }) => status.current?.rollout?.id === id).map(({ host }) => host)
+}
