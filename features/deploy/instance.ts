@@ -274,6 +274,8 @@ export class Instance implements Supervised {
     else await this.#drainBriefly()
     // The stop repeats a kill or a crash, and the failed check is the cause to report.
     await this.#runner.stop(new Cancelled(runtime.self.name, reason)).catch(() => {})
+    // The drain must not use up the time for which connections wait.
+    this.#lastRanAt = performance.now()
     onExit({ kind: 'abnormal', error: new InstanceFailed(reason, '') })
   }
 
