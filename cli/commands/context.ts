@@ -74,7 +74,10 @@ export async function showContextFile(options: SetupOptions['file']): Promise<vo
 
 async function acceptedMesh(invitation: string): Promise<string> {
   const { acceptInvitation } = await import('../../index.ts')
-  return (await acceptInvitation(await givenInvitation(invitation))).mesh
+  const { rememberRoots } = await import('../mesh/remember-roots.ts')
+  const { mesh, guest } = await acceptInvitation(await givenInvitation(invitation))
+  if (guest === undefined) await rememberRoots(mesh)
+  return mesh
 }
 
 async function printResult(report: ContextReport, words: string, options: SetupOptions['use']): Promise<void> {

@@ -1,22 +1,16 @@
 import { existsSync } from 'node:fs'
 import * as greenroom from '../../index.ts'
-import { readMesh } from '../../discovery/admission/mesh-files.ts'
-import { seedAddressBook } from '../../discovery/seeds/address-book.ts'
 import { meshDataFolder } from '../../features/code/copies/copy-spec.ts'
 import { defaultStore } from '../../patterns/entity/store/store-url.ts'
-import { areaLog } from '../../node/actor/log.ts'
-import { describeError } from '../../node/errors/errors.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
 import { readRights } from '../input/read-rights.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
+import { rememberRoots } from '../mesh/remember-roots.ts'
 import { openOutput, type Output } from '../output/output.ts'
 import { visible } from '../output/text.ts'
 import { readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 import type { Welcome } from '../../rpc/guest/guest-protocol.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
-
-/** How long `join` waits for the addresses of the other roots, in milliseconds. */
-const LIST_ROOTS_MS = 3_000
 
 /** Prints an invitation, and nothing else, so that it can be piped. */
 export async function printInvitation(options: MembershipOptions['invite']): Promise<void> {
@@ -50,25 +44,6 @@ export async function joinByInvitation(invitation: string, options: MembershipOp
   await rememberRoots(mesh)
   if (output.json) await output.document({ mesh })
   else await output.line(`this machine has joined mesh '${mesh}': 'greenroom up --mesh ${mesh}' runs its resident root`)
-}
-
-/** The machine has joined even if this fails. Its first program then saves the addresses. */
-async function rememberRoots(mesh: string): Promise<void> {
-  try {
-    const members = await greenroom.failAfter(LIST_ROOTS_MS, async () => {
-      // An empty `join` keeps GREENROOM_JOIN from being redeemed too.
-      await using observer = await greenroom.observeMesh({ mesh, join: [] })
-      return await observer.members()
-    })
-    const { addresses: path, roots: local } = await readMesh(mesh)
-    const remote = members.filter(({ id, parent }) => parent === null && !local.some(({ peerId }) => peerId === id))
-    await seedAddressBook(
-      path,
-      remote.map(({ id, addresses }) => ({ peerId: id, addrs: addresses })),
-    )
-  } catch (error) {
-    areaLog('discovery').info(`addresses of other roots could not be saved: ${describeError(error)}`)
-  }
 }
 
 export async function printGuest(mesh: string, guest: Welcome, output: Output): Promise<void> {

@@ -90,7 +90,10 @@ export function encodeInvitation({ mesh, id, expires, uses, mac, doorKey, addres
  * @throws GreenroomError `BAD_INVITATION` when it was not copied whole, or is of a later version
  */
 export function readInvitation(text: string): Invitation {
-  if (!text.includes(INVITATION_PREFIX)) throw bad(`it does not begin with '${INVITATION_PREFIX}'`)
+  if (!text.includes(INVITATION_PREFIX))
+    throw bad(
+      `it does not begin with '${INVITATION_PREFIX}': give the line that 'greenroom invite' prints on a host of the mesh`,
+    )
   const body = findInvitation(text)
   if (body === undefined)
     throw bad(

@@ -81,7 +81,8 @@ export async function redeem(invitation: Invitation, identity: Identity, signal?
     throw new GreenroomError(
       'MESH_UNREACHABLE',
       `no root of mesh '${mesh}' admitted this machine at ${addresses.join(', ')}: check that a root is running there ` +
-        `(greenroom up), that its port is reachable, and that the invitation is newer than the last secret rotation. ${describeError(cause)}`,
+        `(greenroom up), that its port is reachable, and that the invitation is newer than the last secret rotation. ` +
+        `If that host is gone, run 'greenroom invite' on another. ${describeError(cause)}`,
       { cause },
     )
   }

@@ -1,6 +1,6 @@
 import { mergeFacts } from './swim/merge.ts'
 import * as claims from './leases/claims.ts'
-import { planDials } from './swim/dials.ts'
+import { dialMoreSeeds, planDials } from './swim/dials.ts'
 import type { Effect } from './state/effect.ts'
 import * as election from './election/election.ts'
 import { mergeLeaderClaim, reviewRival } from './election/follow-leader.ts'
@@ -147,7 +147,10 @@ const timers: Readonly<Record<TimerName, (turn: Turn) => void>> = {
   batch: flush,
   handDown: flushToChildren,
   sync: sync.onSyncTimer,
-  join: sync.onJoinTimer,
+  join: (turn) => {
+    sync.onJoinTimer(turn)
+    dialMoreSeeds(turn)
+  },
   links: planDials,
   probe: probes.onProbeTimer,
   suspicion: onSuspicionTimer,

@@ -3,6 +3,7 @@ import { decodeText } from '../../node/input/decode-text.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { ipOf } from '../../node/network/connections/local-interfaces.ts'
 import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
+import type { PeerHint } from '../core/state/input.ts'
 import type { Discovery, Observation } from '../shell/discovery.ts'
 import { readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 import * as v from '../../node/input/shapes.ts'
@@ -93,7 +94,7 @@ export class AddressBook {
     })
   }
 
-  /** Saves one root of each machine, then the others. Live roots come before saved ones, and old ones before young. */
+  /** Live roots come before saved ones, and old ones before young. */
   async #write(): Promise<void> {
     const { path, discovery, rendezvous } = this.#options
     const others = [...discovery.state.registry.roots()].filter(
@@ -111,28 +112,47 @@ export class AddressBook {
     const known = [...present, ...(await readAddressBook(path)), ...this.#kept].filter(
       ({ peerId }) => !discovery.state.banned.has(peerId),
     )
-    const roots = firstOfEach(known, ({ peerId }) => peerId)
-    const machines = firstOfEach(roots, ({ peerId, addrs }) => ipOf(addrs[0] ?? '') ?? peerId)
-    const kept = [...new Set([...machines, ...roots])]
-      .slice(0, MAX_KEPT_ROOTS)
-      .map(({ peerId, addrs }) => ({ peerId, addrs }))
-    while (Buffer.byteLength(JSON.stringify(kept)) > MAX_ADDRESS_BOOK_BYTES) kept.pop()
-    this.#kept = kept
-    const text = JSON.stringify(kept)
+    this.#kept = chooseKept(known)
+    const text = JSON.stringify(this.#kept)
     if (text === this.#saved) return
     await replacePrivateFile(path, text)
     this.#saved = text
   }
 }
 
-/** Fills an empty address book, so that a machine that has just joined does not depend on its inviter. */
-export async function seedAddressBook(path: string, roots: readonly KeptRoot[]): Promise<void> {
-  const kept = roots
+/** Puts live roots first in the address book of a machine where no root keeps it. The file is a cache, so it never throws. */
+export async function addToAddressBook(path: string, roots: readonly KeptRoot[]): Promise<void> {
+  const live = roots
     .filter(({ addrs }) => hasOwnPort(addrs))
     .toSorted((a, b) => Number(b.addrs.some(isExternalAddress)) - Number(a.addrs.some(isExternalAddress)))
+  const saved = await readAddressBook(path)
+  const text = JSON.stringify(chooseKept([...live, ...saved]))
+  if (text === JSON.stringify(saved)) return
+  try {
+    await replacePrivateFile(path, text)
+  } catch (error) {
+    areaLog('discovery').debug(`addresses of other roots could not be saved: ${describeError(error)}`)
+  }
+}
+
+/** The first root of each machine, then the others, as far as they fit into the file. */
+function chooseKept(known: readonly KeptRoot[]): KeptRoot[] {
+  const roots = firstOfEach(known, ({ peerId }) => peerId)
+  const machines = firstOfEach(roots, ({ peerId, addrs }) => ipOf(addrs[0] ?? '') ?? peerId)
+  const kept = [...new Set([...machines, ...roots])]
+    .slice(0, MAX_KEPT_ROOTS)
+    .map(({ peerId, addrs }) => ({ peerId, addrs }))
+  while (Buffer.byteLength(JSON.stringify(kept)) > MAX_ADDRESS_BOOK_BYTES) kept.pop()
+  return kept
+}
+
+/** The remembered roots that are dialled at a start. */
+export async function readKeptSeeds(path: string, ledger: { banOf(peerId: string): unknown }): Promise<PeerHint[]> {
+  const roots = await readAddressBook(path)
+  return roots
+    .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
     .slice(0, MAX_KEPT_SEEDS)
-  if (kept.length > 0 && (await readAddressBook(path)).length === 0)
-    await replacePrivateFile(path, JSON.stringify(kept))
+    .map((root) => ({ ...root, eager: true }))
 }
 
 /** A root that other machines reach only through a relay is no way into the mesh. Its relay is. */

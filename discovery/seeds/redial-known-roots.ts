@@ -1,13 +1,11 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import { isError } from '../../node/errors/is-error.ts'
 import { isExternalAddress, isRelayed, withoutPeer } from '../../node/network/connections/multiaddrs.ts'
 import type { Network } from '../../node/network/network.ts'
-import { isWrongPeer } from '../../node/network/security/wrong-peer.ts'
 import { stopTimer } from '../../node/scopes/clock.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { startMeshInterval } from '../../node/scopes/mesh-clock.ts'
-import { isSecretRefused } from '../shell/dial-outcome.ts'
+import { isOtherMember, isSecretRefused } from '../shell/dial-outcome.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import type { AddressBook, KeptRoot } from './address-book.ts'
 
@@ -76,12 +74,6 @@ function mayReturn({ addrs }: KeptRoot): boolean {
 }
 
 /** The addresses at which another machine accepts connections, without the peer id. */
-function endpointsOf(addrs: readonly string[]): string[] {
+export function endpointsOf(addrs: readonly string[]): string[] {
   return addrs.filter((address) => isExternalAddress(address) && !isRelayed(address)).map(withoutPeer)
-}
-
-/** Whether a dial reached a peer that has the mesh secret and another identity. */
-function isOtherMember(error: unknown): boolean {
-  if (error instanceof AggregateError) return error.errors.some(isOtherMember)
-  return isError(error) && (isWrongPeer(error) || isOtherMember(error.cause))
 }

@@ -21,3 +21,9 @@ export function isSecretRefused(error: unknown): boolean {
   if (!isError(error) || isWrongPeer(error)) return false
   return error.name === 'EncryptionFailedError' || isSecretRefused(error.cause)
 }
+
+/** Whether a dial reached a peer that has the mesh secret and another identity. */
+export function isOtherMember(error: unknown): boolean {
+  if (error instanceof AggregateError) return error.errors.some(isOtherMember)
+  return isError(error) && (isWrongPeer(error) || isOtherMember(error.cause))
+}

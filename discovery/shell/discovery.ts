@@ -52,6 +52,8 @@ export interface DiscoveryOptions {
   readonly onCreated?: (discovery: Discovery) => void
   /** Seed roots, which may include this actor. */
   readonly join?: readonly PeerHint[] | undefined
+  /** Further seeds, from the address book. Unlike `join`, they are seeds only at the start. */
+  readonly remembered?: readonly PeerHint[] | undefined
 }
 
 /** The actors that look-ups find. */

@@ -299,13 +299,15 @@ class Shell implements Discovery {
   /** Announces before reading, so that of two programs that start together at least one sees the other. */
   async #findSeeds(parent: Target | undefined, rendezvous: Rendezvous | undefined): Promise<PeerHint[]> {
     if (parent !== undefined) return [{ peerId: parent.id, addrs: parent.addresses, eager: true }]
-    const { join = [] } = this.#options
+    const { join = [], remembered = [] } = this.#options
     if (rendezvous === undefined) return [...join]
     const { id, addresses, name } = this.self
     await rendezvous.announce({ peerId: id, addrs: addresses, name })
     const entries = await rendezvous.entries()
     this.#localRoots.update(entries)
-    return [...entries.map(({ peerId, addrs }) => ({ peerId, addrs })), ...join].filter(({ peerId }) => peerId !== id)
+    const seeds = [...entries.map(({ peerId, addrs }) => ({ peerId, addrs })), ...join]
+    const further = remembered.filter(({ peerId }) => !seeds.some((seed) => seed.peerId === peerId))
+    return [...seeds, ...further].filter(({ peerId }) => peerId !== id)
   }
 
   /** An actor has no links right after an address change. Republishing makes peers drop their stale connections. */

@@ -1,5 +1,5 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import { visible } from '../../node/actor/safe-text.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { ActorDied, type ActorRef, DeadlineExceeded, GreenroomError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
@@ -16,9 +16,7 @@ export const ANSWER_MS = 1_000
 /** Wait of a cancelled observer request for the callee to stop. @limit Observing */
 // A frozen one would use up the usual second.
 export const OBSERVER_ACK_MS = 50
-/** Maximum roots that an observer dials concurrently. The first to answer becomes its gate. @limit Internal */
-export const MAX_GATES_TRIED = 3
-/** Delay between those dials. */
+/** How long an observer waits for one root before it also dials the next. The first to answer becomes its gate. */
 const HEAD_START_MS = 250
 
 /** An actor that failed, refused or did not answer in time. */
@@ -98,20 +96,26 @@ export async function firstToAnswer(
 ): Promise<{ readonly root: Target | undefined; readonly failures: readonly unknown[] }> {
   const failures: unknown[] = []
   let root: Target | undefined
-  for (let at = 0; at < roots.length && root === undefined; at += MAX_GATES_TRIED) {
-    await cancelScope(async (scope) => {
-      currentScope().ackMs = OBSERVER_ACK_MS
-      const attempts = roots.slice(at, at + MAX_GATES_TRIED).map(async (tried, rank) => {
-        if (rank > 0) await delay(rank * HEAD_START_MS, undefined, { signal: scope.signal })
+  await cancelScope(async (scope) => {
+    currentScope().ackMs = OBSERVER_ACK_MS
+    const attempt = async (tried: Target): Promise<void> => {
+      try {
         await ask(tried)
         root ??= tried
         scope.cancel('another root has answered')
-      })
-      for (const attempt of await Promise.allSettled(attempts))
-        if (attempt.status === 'rejected') failures.push(attempt.reason)
-    })
-    currentScope().throwIfCancelled()
-  }
+      } catch (error) {
+        failures.push(error)
+      }
+    }
+    const attempts: Promise<void>[] = []
+    for (const tried of roots) {
+      if (scope.signal.aborted) break
+      attempts.push(attempt(tried))
+      await waitAtMost(HEAD_START_MS, attempts.at(-1))
+    }
+    await Promise.all(attempts)
+  })
+  currentScope().throwIfCancelled()
   return { root, failures }
 }
 

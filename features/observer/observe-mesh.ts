@@ -19,7 +19,8 @@ const OBSERVE_OPTIONS: OptionTypes<ObserveOptions> = { name: option.checkedBy(ch
 
 /**
  * Opens an observer of a whole mesh. In an actor, it uses that actor's view and connections. Otherwise it connects to
- * one root without joining: it opens no port, is not listed as a member, and leaves no state behind. A cancel point.
+ * one root without joining: it opens no port, is not listed as a member, and saves only the roots' addresses. A cancel
+ * point.
  *
  * @throws GreenroomError `MESH_UNREACHABLE` if no root answers, `SECRET_CHANGED` if this machine missed a rotation of
  *   the mesh secret

@@ -29,6 +29,8 @@ interface ObserverConnectionOptions {
   /** A guest's gate is its gateway, and it has no other. */
   readonly isGuest?: boolean
   readonly rpc: Rpc
+  /** Saves live roots for later observers. It never rejects. */
+  readonly saveRoots?: ((roots: readonly Target[]) => Promise<void>) | undefined
   /** Closes the connections, if the observer owns them. */
   readonly close?: (() => Promise<void>) | undefined
 }
@@ -45,6 +47,7 @@ export class ObserverConnection {
   /** The actors below roots, as last listed. */
   #children = new Set<string>()
   #refreshing = false
+  #saving: Promise<void> = Promise.resolve()
 
   constructor(options: ObserverConnectionOptions) {
     this.mesh = options.mesh
@@ -85,7 +88,9 @@ export class ObserverConnection {
       page = await this.#look(gate, { after: page.next })
       members.push(...page.members)
     }
-    this.#remember(members.filter(({ parent }) => parent === null))
+    const roots = members.filter(({ parent }) => parent === null)
+    this.#remember(roots)
+    this.#save(roots)
     this.#children = new Set(members.filter(({ parent }) => parent !== null).map(({ id }) => id))
     return { at: page.at, startedAt: page.self.incarnation, members, ended: page.ended }
   }
@@ -111,6 +116,7 @@ export class ObserverConnection {
     if (event.type === 'down') this.#others.delete(event.actor.id)
     if ((event.type === 'up' || event.type === 'updated') && event.actor.parent === undefined)
       this.#remember([...this.#others.values(), event.actor])
+    if (event.type === 'up' && event.actor.parent === undefined) this.#save([event.actor])
   }
 
   /** Whether a silent child was alive in the last member list. Refreshes the list in the background. */
@@ -156,6 +162,7 @@ export class ObserverConnection {
   async close(): Promise<void> {
     this.scope.cancel('the observer has left')
     await this.#options.close?.()
+    await this.#saving
     this.scope.close()
   }
 
@@ -174,6 +181,10 @@ export class ObserverConnection {
 
   async #look(target: Target, options: SnapshotOptions): Promise<DiscoverySnapshot> {
     return await askWithin(GATE_TIMEOUT_MS, async () => await ask(this.portal(target), LOOK, options))
+  }
+
+  #save(roots: readonly Target[]): void {
+    this.#saving = this.#saving.then(async () => await this.#options.saveRoots?.(roots))
   }
 
   #remember(roots: readonly Target[]): void {

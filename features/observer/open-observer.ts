@@ -1,7 +1,8 @@
-import { isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
+import { isOtherMember, isSecretRefused } from '../../discovery/shell/dial-outcome.ts'
 import { newInvitationAdvice } from '../../discovery/admission/join-requests.ts'
-import { readAddressBook } from '../../discovery/seeds/address-book.ts'
+import { addToAddressBook, type KeptRoot, readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { identifyRoots } from '../../discovery/seeds/identify-roots.ts'
+import { endpointsOf } from '../../discovery/seeds/redial-known-roots.ts'
 import { type MeshFiles, readMesh } from '../../discovery/admission/mesh-files.ts'
 import { secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { CancelScope, currentScope, currentSignal, outsideScopes } from '../../node/scopes/cancel-scope.ts'
@@ -18,7 +19,7 @@ import type { Rpc } from '../../rpc/rpc.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { followGrants } from '../grants/follow-grants.ts'
 import { findSeeds, guestInvitationOf, readJoinTarget } from '../joining/find-seeds.ts'
-import { firstToAnswer, MAX_GATES_TRIED, withRootsTried } from './ask-all.ts'
+import { firstToAnswer, withRootsTried } from './ask-all.ts'
 import type { MeshObserver } from './mesh-observer.ts'
 import { ObserverConnection } from './observer-connection.ts'
 import { ConnectedObserver } from './connected-observer.ts'
@@ -75,32 +76,45 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
   const secrets = new MeshSecrets(ledger.secrets)
   // Addresses without peer ids cost a handshake each, so they are the last resort.
   const remote = entries.length + hints.length > 0 ? hints : await identifyRoots(places, secrets, currentSignal())
-  if (entries.length + remote.length === 0)
+  // The inviter may be retired. But a caller that lists addresses wants no others.
+  const isPinned = join !== undefined && typeof join !== 'string' && join.length > 0
+  const remembered = isPinned ? [] : await readKeptSeeds(files.addresses, ledger)
+  if (entries.length + remote.length + remembered.length === 0)
     throw unreachable(
       mesh,
       places.map((place) => ({ name: place, id: '', addresses: [place] })),
     )
-  // The inviter may be retired.
-  const remembered = join === undefined && hints.length > 0 ? await readAddressBook(files.addresses) : []
-  const spare = remembered.filter(({ peerId }) => !remote.some((hint) => hint.peerId === peerId))
-  const elsewhere = [...remote, ...spare.slice(0, MAX_GATES_TRIED)]
-    .filter(({ peerId }) => ledger.banOf(peerId) === undefined)
-    .map(({ peerId, addrs }) => ({ name: 'a root', id: peerId, addresses: addrs }))
+  const identify = async (addresses: readonly string[]): Promise<Target[]> =>
+    isPinned ? [] : targetsOf(await identifyRoots(addresses, secrets, currentSignal()), files)
+  // A root of this machine keeps the address book itself.
+  const saveRoots = entries.length > 0 ? undefined : async (live: readonly Target[]) => await saveIn(files, live)
   const client = await openClient(name, async (identity) =>
     withSecretRenewal(await startCallingNetwork({ identity, secret: secrets }), secrets, files),
   )
   const { network, rpc, close } = client
   try {
     await followGrants(mesh, files, client)
-    const others = [...entries, ...elsewhere]
-    const gate = await findGate(rpc, others, mesh)
-    const connection = new ObserverConnection({ mesh, self: client.target(), gate, others, rpc, close })
+    const others = [...entries, ...targetsOf([...remote, ...remembered], files)]
+    const gate = await findGate(rpc, others, mesh, identify)
+    const connection = new ObserverConnection({ mesh, self: client.target(), gate, others, rpc, saveRoots, close })
     network.liveness.follow(connection)
     return new ConnectedObserver(connection)
   } catch (error) {
     await close()
     throw error
   }
+}
+
+/** One target for each root that is not banned, with all of its addresses. */
+function targetsOf(roots: readonly KeptRoot[], { ledger }: MeshFiles): Target[] {
+  return [...Map.groupBy(roots, ({ peerId }) => peerId)]
+    .filter(([id]) => ledger.banOf(id) === undefined)
+    .map(([id, same]) => ({ name: 'a root', id, addresses: [...new Set(same.flatMap(({ addrs }) => addrs))] }))
+}
+
+async function saveIn(files: MeshFiles, roots: readonly Target[]): Promise<void> {
+  const kept = roots.map(({ id, addresses }): KeptRoot => ({ peerId: id, addrs: addresses }))
+  await addToAddressBook(files.addresses, kept)
 }
 
 async function observeAsGuest(invitation: string, name: string): Promise<MeshObserver> {
@@ -145,10 +159,31 @@ function withSecretRenewal(network: CallingNetwork, secrets: MeshSecrets, files:
   }
 }
 
-/** Prefers roots earlier in the list. @throws GreenroomError `MESH_UNREACHABLE`, `SECRET_CHANGED` */
-async function findGate(rpc: Rpc, roots: readonly Target[], mesh: string): Promise<Target> {
-  const { root, failures } = await firstToAnswer(roots, async (tried) => await rpc.reach(tried))
+/**
+ * Prefers roots earlier in the list. If none answers, tries the members that have taken their addresses.
+ *
+ * @throws GreenroomError `MESH_UNREACHABLE`, `SECRET_CHANGED`
+ */
+async function findGate(
+  rpc: Rpc,
+  roots: readonly Target[],
+  mesh: string,
+  identify: (addresses: readonly string[]) => Promise<Target[]>,
+): Promise<Target> {
+  const taken = new Set<string>()
+  const reach = async (tried: Target): Promise<void> => {
+    try {
+      await rpc.reach(tried)
+    } catch (error) {
+      const [endpoint] = endpointsOf(tried.addresses)
+      if (endpoint !== undefined && isOtherMember(error)) taken.add(endpoint)
+      throw error
+    }
+  }
+  const { root, failures } = await firstToAnswer(roots, reach)
   if (root !== undefined) return root
+  const { root: successor } = await firstToAnswer(await identify([...taken]), reach)
+  if (successor !== undefined) return successor
   if (!failures.some(isSecretRefused)) throw unreachable(mesh, roots, failures[0])
   const message = `mesh '${mesh}' cannot be reached from here: the mesh secret has changed and this machine has an old one: ${newInvitationAdvice(mesh)}`
   throw withRootsTried(new GreenroomError('SECRET_CHANGED', message, { cause: failures.find(isSecretRefused) }), roots)

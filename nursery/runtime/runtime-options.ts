@@ -58,6 +58,8 @@ export interface RuntimeOptions extends ActorSettings {
   /** Set in a root that can be one of the declared electors. */
   readonly votes?: VoteFile | undefined
   readonly join?: readonly PeerHint[] | undefined
+  /** Further seeds, from the address book. Unlike `join`, they are seeds only at the start. */
+  readonly remembered?: readonly PeerHint[] | undefined
   /** The parent of the actor's `join` span; default the caller's trace. */
   readonly trace?: string | undefined
   /** Whether this is the throwaway actor of a warm-up, which is not traced. */

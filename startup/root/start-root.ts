@@ -1,11 +1,13 @@
 import { randomBytes } from 'node:crypto'
 import { joinRequestHandler } from '../../discovery/admission/join-requests.ts'
-import { openMesh } from '../../discovery/admission/mesh-files.ts'
+import { type MeshFiles, openMesh } from '../../discovery/admission/mesh-files.ts'
+import type { PeerHint } from '../../discovery/core/state/input.ts'
+import { readKeptSeeds } from '../../discovery/seeds/address-book.ts'
 import { openVoteFile } from '../../discovery/shell/vote-file.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { MeshSecrets } from '../../node/network/security/mesh-secrets.ts'
 import { TREE_KEY_BYTES } from '../../rpc/wire/tree-auth.ts'
-import { findSeeds } from '../../features/joining/find-seeds.ts'
+import { findSeeds, type MeshSeeds } from '../../features/joining/find-seeds.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { privateMesh, type RuntimeOptions } from '../../nursery/runtime/runtime-options.ts'
 import { startRuntime } from '../runtime/start-runtime.ts'
@@ -36,6 +38,7 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
       treeKey: new Uint8Array(randomBytes(TREE_KEY_BYTES)),
       depth: 0,
       join: seeds.hints,
+      remembered: files && (await rootsToAwait(config, seeds, files)),
       ownsProcess,
       files,
       votes,
@@ -44,6 +47,15 @@ export async function startRoot(config: RootConfig, ownsProcess = false): Promis
     await rollback.run()
     throw error
   }
+}
+
+/**
+ * The remembered roots that a root tries before it starts alone. A plain program on the founder's machine dials them
+ * only in the background, so that a machine that once joined and is gone does not delay each start.
+ */
+async function rootsToAwait({ network }: RootConfig, { hints }: MeshSeeds, files: MeshFiles): Promise<PeerHint[]> {
+  if (hints.length === 0 && network.listen === undefined) return []
+  return await readKeptSeeds(files.addresses, files.ledger)
 }
 
 /** Reads the secrets and bans of a named mesh from its files, or creates a private mesh. */

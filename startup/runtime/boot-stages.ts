@@ -199,6 +199,7 @@ export async function announceActor(
     votes: options.votes,
     rendezvous: options.files?.rendezvous,
     join: options.join,
+    remembered: options.remembered,
     onCreated: (created) => {
       for (const hook of hooks) hook.onDiscovery?.(created)
       if (options.isWarmUp !== true) teardown.add(watchElections(created))

@@ -87,7 +87,7 @@ export interface Dial {
   nextAt: number
   /** The timeout of the dial in progress. */
   deadline: number | undefined
-  /** Verifies a closed connection, without the concurrency limit or backoff. */
+  /** Skips the concurrency limit and backoff, to verify a closed connection or to get past silent seeds. */
   urgent: boolean
   refusals: number
   failures: number

@@ -42,6 +42,16 @@ export function planDials(turn: Turn): void {
   else setTimer(turn, 'links', next)
 }
 
+/** For a joining root that no seed has answered. Hosts that are switched off would hold all dials until it gives up. */
+export function dialMoreSeeds(turn: Turn): void {
+  const { state } = turn
+  if (state.joined || state.links.size > 0) return
+  const untried = [...state.dials.values()].filter(({ deadline, failures }) => deadline === undefined && failures === 0)
+  if (untried.length === 0) return
+  for (const dial of untried.slice(0, state.limits.dials)) dial.urgent = true
+  planDials(turn)
+}
+
 /** @param first dial at once, because the peer does not know that a link is wanted */
 export function wantRoot(turn: Turn, { peerId, addrs, inc }: ActorRecord, first: boolean): void {
   const { state, now } = turn
