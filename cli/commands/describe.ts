@@ -1,3 +1,4 @@
+import { withoutPlansGroup } from '../../discovery/records/plans-group.ts'
 import { EXIT } from '../command-error.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import { type ActorDescription, readActor } from '../mesh/read-actor.ts'
@@ -37,7 +38,7 @@ async function drawActor(actor: ActorDescription, output: Output): Promise<void>
     ...(vitals === null ? [] : factsOf(vitals, actor.id)),
     ['version', visible(actor.version ?? '')],
     ['tags', visible(actor.tags.join(' '))],
-    ['groups', visible(actor.groups.join(' '))],
+    ['groups', visible(withoutPlansGroup(actor.groups).join(' '))],
     ['serves', visible(actor.modules.join(', '))],
     ...(stats === null ? [] : countsOf(stats)),
     ['addresses', visible(actor.addresses.join(' '))],

@@ -1,3 +1,4 @@
+import { withoutPlansGroup } from '../../discovery/records/plans-group.ts'
 import { currentSignal, failAfter, type MemberSnapshot, sleep } from '../../index.ts'
 import { CommandError, describeFailure, EXIT } from '../command-error.ts'
 import { showMs, showRef } from '../output/text.ts'
@@ -28,7 +29,7 @@ export async function awaitSuccessor(
     !old.has(runOf(member)) &&
     member.name === drained.name &&
     member.status === 'up' &&
-    drained.groups.every((group) => member.groups.includes(group))
+    withoutPlansGroup(drained.groups).every((group) => member.groups.includes(group))
   let failure: unknown
   const poll = async (): Promise<MemberSnapshot> => {
     for (; ; await sleep(POLL_MS))

@@ -1,6 +1,7 @@
 import { type DiscoveryEvent, MAX_KEPT_NEWS } from '../../discovery/lookup/events.ts'
 import { type EndedSnapshot, type MemberSnapshot, SNAPSHOT_ENDED } from '../../discovery/shell/snapshot.ts'
 import type { ActorInfo } from '../../discovery/records/actor-info.ts'
+import { withoutPlansGroup } from '../../discovery/records/plans-group.ts'
 
 /** Two roots' reports of a change within this time count as one. @limit Other */
 const SAME_EVENT_MS = 5_000
@@ -65,8 +66,12 @@ export class EventCursor {
     return at < this.#startedAt || !this.#yielded.some((one) => one.key === key && one.at >= this.#startedAt)
   }
 
-  /** Records an event of the current gate. Returns false if it has been yielded before. */
+  /** Records an event of the current gate. Returns false if it has been yielded before, or is of no interest. */
   accept(event: DiscoveryEvent, now: number): boolean {
+    if (event.type === 'updated' && this.#changesOnlyPlans(event.actor)) {
+      this.#members.set(event.actor.id, event.actor)
+      return false
+    }
     if (this.#expected !== undefined && (this.#takeExpected(event, now) || this.#changesNothing(event))) return false
     this.#record(event, now)
     return true
@@ -160,6 +165,11 @@ export class EventCursor {
     return found >= 0
   }
 
+  #changesOnlyPlans(actor: ActorInfo): boolean {
+    const known = this.#members.get(actor.id)
+    return known !== undefined && known.groups.join() !== actor.groups.join() && describe(known) === describe(actor)
+  }
+
   #changesNothing(event: DiscoveryEvent): boolean {
     if (event.type === 'arbiter') return keyOf(event) === this.#arbiter
     if (event.type === 'up') return this.#members.has(event.actor.id)
@@ -191,7 +201,7 @@ function keyOf(event: DiscoveryEvent): string {
 }
 
 function describe({ addresses, modules, tags, groups, version }: ActorInfo): string {
-  return JSON.stringify([addresses, modules, tags, groups, version])
+  return JSON.stringify([addresses, modules, tags, withoutPlansGroup(groups), version])
 }
 
 function infoOf({ name, id, addresses, modules, tags, groups, version, parent, root }: MemberSnapshot): ActorInfo {

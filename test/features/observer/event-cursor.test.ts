@@ -90,3 +90,13 @@ test.each([
 ])('a change of gate is incomplete if %s', (_, history: DiscoveryEvent[], seen) => {
   expect(cursorAt(['b']).resume(history, seen, HEARD, NOW).isComplete).toBe(false)
 })
+
+test("a change of only a host's digest of plans is no event", () => {
+  const updated = (...groups: string[]): DiscoveryEvent =>
+    ({ type: 'updated', at: 0, actor: member('a', groups) }) as never
+  const cursor = cursorAt(['a'])
+  expect(cursor.accept(updated('greenroom:plans:01'), 0)).toBe(false)
+  expect(cursor.accept(updated('greenroom:plans:02'), 0)).toBe(false)
+  expect(cursor.reconcile(view([], [], { members: [member('a', ['greenroom:plans:03'])] }), NOW)).toEqual([])
+  expect(cursor.accept(updated('greenroom:plans:04', 'shop'), NOW)).toBe(true)
+})
