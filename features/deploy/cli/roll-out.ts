@@ -146,7 +146,7 @@ class RunningRollout {
       name: deployment.name,
       serial: draft.serial,
       hosts: distinctHosts([...deployment.hosts, ...placement.targets]),
-      plan: earlyChange(placement, draft.reverts),
+      plan: earlyChange(placement, draft),
       release: { ...release, rollout: this.#rollout },
       variables,
     }

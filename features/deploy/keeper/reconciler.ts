@@ -16,7 +16,7 @@ import {
   withoutReleases,
   withPlan,
 } from '../policy/next-record.ts'
-import { missingReleases, nextStep, type Situation, type Step } from '../policy/next-step.ts'
+import { missingReleases, newestSpreading, nextStep, type Situation, type Step } from '../policy/next-step.ts'
 import type { Host } from '../policy/placement.ts'
 import type { RunningRelease } from '../running-release.ts'
 import { readDeployments } from '../shapes.ts'
@@ -68,8 +68,10 @@ export class Reconciler {
   activity(): Activity | undefined {
     if (this.#activity !== undefined) return { ...this.#activity, problem: this.steps.problem }
     const situation = this.#situation()
-    const [missing] = situation === undefined ? [] : missingReleases(situation)
-    return missing && { type: 'copying', version: missing.version, problem: this.copies.problem }
+    const newest = situation && newestSpreading(situation)
+    // An older release that no peer has is no fault of this host.
+    if (newest === undefined || !missingReleases(situation!).includes(newest)) return undefined
+    return { type: 'copying', version: newest.version, problem: this.copies.problem }
   }
 
   async #takeSteps(): Promise<void> {

@@ -11,7 +11,16 @@ import {
 import { rolloutsToKeep } from './next-step.ts'
 import { upgradeRecord } from './older-release.ts'
 import type { Host } from './placement.ts'
-import { isBad, isGood, mergePlans, mergeRollouts, newestFirst, type Plan, type Rollout } from './plan.ts'
+import {
+  assignmentsOf,
+  isBad,
+  isGood,
+  mergePlans,
+  mergeRollouts,
+  newestFirst,
+  type Plan,
+  type Rollout,
+} from './plan.ts'
 
 export type PlannedRecord = StoredRecord & { readonly plan: Plan }
 
@@ -96,7 +105,9 @@ function tidy(record: PlannedRecord, self: Host): PlannedRecord {
     .flatMap((id) => byId.get(id) ?? [])
   const used = new Set([current, previous, ...others].map((release) => release?.settings?.variables?.id))
   const secrets = record.secrets?.filter(({ id }) => used.has(id))
-  const hosts = plan.hosts.filter(({ isRemoved }) => !isRemoved).map((host) => ({ name: host.name, id: host.id }))
+  const hosts = assignmentsOf(plan)
+    .filter(({ isRemoved }) => !isRemoved)
+    .map((host) => ({ name: host.name, id: host.id }))
   return { name, serial, hosts, current, previous, others, secrets, plan }
 }
 

@@ -114,7 +114,8 @@ function mustRevert(running: Rollout | undefined): boolean {
   return running !== undefined && isBad(running) && running.reverts === true
 }
 
-function newestSpreading({ self, record }: Situation): Rollout | undefined {
+/** The release that a host would take from its peers. */
+export function newestSpreading({ self, record }: Situation): Rollout | undefined {
   return record.plan.rollouts.find((rollout) => spreads(rollout) && isFor(rollout, self))
 }
 

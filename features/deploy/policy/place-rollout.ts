@@ -11,7 +11,16 @@ import {
   isEligible,
   selects,
 } from './placement.ts'
-import { canonical, emptyPlan, type HostRef, type Keep, type Plan, type Selector, type Stamped } from './plan.ts'
+import {
+  canonical,
+  emptyPlan,
+  type HostRef,
+  type Keep,
+  type Plan,
+  type Rollout,
+  type Selector,
+  type Stamped,
+} from './plan.ts'
 
 /** What a command sees of a deployment. */
 export interface Seen {
@@ -72,7 +81,10 @@ function placeByRule({ plan, up, running }: Seen, when: Stamped, on: Selector | 
   return { targets, only, keep, change: ruleChange(plan.name, when, keep, holders) }
 }
 
-/** What counts from the first host on. Hosts that stay on a failed release must be reached by the next deploy. */
-export function earlyChange({ change }: Placement, reverts: boolean): Plan {
-  return reverts || change.rule !== undefined ? emptyPlan(change.name) : change
+/** What counts from the first host on. */
+export function earlyChange({ change }: Placement, { reverts, isProven }: Pick<Rollout, 'reverts' | 'isProven'>): Plan {
+  // The hosts complete such a rollback without its command.
+  if (isProven === true) return change
+  // Hosts that stay on a failed release must be reached by the next deploy.
+  return reverts === true || change.rule !== undefined ? emptyPlan(change.name) : change
 }

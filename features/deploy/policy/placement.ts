@@ -1,6 +1,6 @@
 // Which hosts should run a deployment.
 import { type Described, holds } from '../../../discovery/lookup/conditions.ts'
-import type { Assignment, HostRef, Keep, Plan, Selector } from './plan.ts'
+import { type Assignment, assignmentsOf, type HostRef, type Keep, type Plan, type Selector } from './plan.ts'
 
 /** A host that is up. */
 export interface Host extends HostRef, Described {}
@@ -24,7 +24,7 @@ export function isEligible({ rule, hosts }: Plan, host: Host): boolean {
 export function holdersOf(plan: Plan, up: readonly Host[]): Host[] {
   const keep = plan.rule?.keep
   if (keep === undefined) return up.filter((host) => assignmentOf(plan, host, up)?.isRemoved === false)
-  return plan.hosts
+  return assignmentsOf(plan)
     .toSorted((a, b) => a.rank - b.rank || compareHosts(a, b))
     .flatMap(({ id }) => up.find((host) => host.id === id) ?? [])
     .filter((host) => isEligible(plan, host))
@@ -36,11 +36,14 @@ export function missedHostsOf(plan: Plan, up: readonly Host[]): HostRef[] {
   const keep = plan.rule?.keep
   if (keep !== undefined && holdersOf(plan, up).length >= countOf(keep)) return []
   const isLatestOfName = (host: Assignment): boolean => plan.hosts.find(({ name }) => name === host.name) === host
-  return plan.hosts.filter((host) => !host.isRemoved && findHost(up, host) === undefined && isLatestOfName(host))
+  return assignmentsOf(plan).filter(
+    (host) => !host.isRemoved && findHost(up, host) === undefined && isLatestOfName(host),
+  )
 }
 
 /** A host's own assignment, or else that of an absent host with its name. */
-export function assignmentOf({ hosts }: Plan, host: HostRef, up: readonly HostRef[]): Assignment | undefined {
+export function assignmentOf(plan: Plan, host: HostRef, up: readonly HostRef[]): Assignment | undefined {
+  const hosts = assignmentsOf(plan)
   const own = hosts.find(({ id }) => id === host.id)
   return own ?? hosts.find(({ name, id }) => name === host.name && !up.some((other) => other.id === id))
 }

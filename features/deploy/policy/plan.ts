@@ -98,11 +98,14 @@ export function mergePlans(a: Plan, b: Plan): Plan {
   const stands = ({ stamp }: Stamped): boolean => undeployed === undefined || stamp > undeployed.stamp
   const latestRule = later(a.rule, b.rule)
   const rule = latestRule !== undefined && stands(latestRule) ? latestRule : undefined
-  const hosts = mergeLists(a.hosts, b.hosts, later)
-    .filter((host) => stands(host) && (host.isRemoved || host.stamp >= (rule?.stamp ?? 0)))
-    .slice(0, MAX_DEPLOYMENT_HOSTS)
+  const hosts = mergeLists(a.hosts, b.hosts, later).filter(stands).slice(0, MAX_DEPLOYMENT_HOSTS)
   const rollouts = withoutOldRollouts(mergeLists(a.rollouts, b.rollouts, mergeRollouts).filter(stands))
   return { name: a.name, undeployed, rule, hosts, rollouts }
+}
+
+/** The assignments that the rule has not cancelled. The plan keeps the others, because each may override a removal. */
+export function assignmentsOf({ hosts, rule }: Plan): Assignment[] {
+  return hosts.filter(({ isRemoved, stamp }) => isRemoved || stamp >= (rule?.stamp ?? 0))
 }
 
 /** Merges two reports of one rollout. */

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest'
+import { simulate } from './simulation.ts'
+
+test('once the faults stop, exactly the right hosts run the newest good release', () => {
+  const counts = simulate(300, 300)
+  const steps = [
+    'run: behind',
+    'run: revert',
+    'run: keep',
+    'stop: undeployed',
+    'stop: revert',
+    'join',
+    'retire',
+    'forget',
+  ]
+  const events = [
+    'failed trial',
+    'refused order',
+    'rollback passed',
+    'rollback ended early',
+    'ends running',
+    'ends undeployed',
+  ]
+  expect([...steps, ...events].filter((event) => (counts[event] ?? 0) < 10)).toEqual([])
+}, 60_000)
