@@ -4,7 +4,7 @@ import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '.
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { codeStoreOf } from '../code/code-host.ts'
 import type { CodeStore } from '../code/store/code-store.ts'
-import { type DeploymentStatus, runsAlike, type SentRelease, type Variables } from './deployment.ts'
+import { type DeploymentStatus, LEAVING, runsAlike, type SentRelease, type Variables } from './deployment.ts'
 import { DeploymentRecords } from './deployment-records.ts'
 import { MAX_PROBLEM_TEXT } from './explain-boot-failure.ts'
 import { HostedDeployment } from './hosted-deployment.ts'
@@ -63,7 +63,7 @@ export class Deployer {
     const problem = this.records.unreadable.get(name)
     if (problem !== undefined) return { ...record, state: 'unreadable', problem }
     if (record.current === undefined) return { ...record, state: 'undeployed' }
-    const status = this.#hosted.get(name)?.running?.status()
+    const status = this.running(name)?.status()
     if (status === undefined) return { ...record, state: 'starting' }
     return { ...record, ...status, problem: status.problem && truncate(status.problem, MAX_PROBLEM_TEXT) }
   }
@@ -72,8 +72,12 @@ export class Deployer {
     return variablesIn(this.records.get(name), id)
   }
 
+  running(name: string): RunningRelease | undefined {
+    return this.#hosted.get(name)?.running
+  }
+
   /** A deployment in the history. A folder has no peer id. */
-  subject(name: string, running = this.#hosted.get(name)?.running): ActorRef {
+  subject(name: string, running = this.running(name)): ActorRef {
     return { name, id: running?.status().actor ?? '' }
   }
 
@@ -150,7 +154,7 @@ export class Deployer {
 
   async #restore(name: string): Promise<void> {
     const release = this.records.get(name)?.current
-    if (release === undefined || this.#hosted.get(name)?.running !== undefined) return
+    if (release === undefined || this.running(name) !== undefined) return
     await this.#open(name).restore(release, this.variables(name, release.settings?.variables?.id))
   }
 
@@ -173,7 +177,7 @@ export class Deployer {
   }
 
   #refuseWhileLeaving(): void {
-    if (this.isLeaving) throw new GreenroomError('DEPLOY_FAILED', 'it is leaving the mesh')
+    if (this.isLeaving) throw new GreenroomError('DEPLOY_FAILED', LEAVING)
   }
 }
 

@@ -8,6 +8,9 @@ export const DEPLOYED_START_MS = 60_000
 // A port in use or a missing variable shows within this time, but not during the import.
 export const SETTLE_MS = 1_000
 
+/** Why a host that drains refuses a change. That is no fault of the release. */
+export const LEAVING = 'it is leaving the mesh'
+
 /** Environment variables. Their values are secret, so they are kept apart from a release. */
 export type Variables = readonly (readonly [name: string, value: string])[]
 
@@ -133,6 +136,9 @@ export interface Activity {
   readonly type: (typeof ACTIVITIES)[number]
   /** The version that it is heading for. */
   readonly version?: string | undefined
+  /** Set while a command works on the host: its rollout, and the hosts of its order. */
+  readonly rollout?: Rollout | undefined
+  readonly hosts?: readonly HostRef[] | undefined
   /** What is left of its own trial time. */
   readonly leftMs?: number | undefined
   /** Why the last attempt has failed. */

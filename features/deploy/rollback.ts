@@ -1,6 +1,7 @@
 // Chooses what a rollback returns to. It is pure.
 import { type DeploymentRecord, type Release, releasesOf } from './deployment.ts'
-import { type Deployment, isSameRelease, latestOf } from './merged-deployment.ts'
+import { type Deployment, isSameRelease, latestOf, statusOn } from './merged-deployment.ts'
+import { isFor } from './policy/next-step.ts'
 import { includesHost } from './policy/placement.ts'
 import { type HostRef, isBad, isGood, type Plan } from './policy/plan.ts'
 
@@ -23,7 +24,12 @@ export function rollbackOf({ records, plan }: Deployment, hosts: readonly HostRe
   const earlier = statuses
     .filter(({ current }) => isSameRelease(current, latest))
     .flatMap(({ previous }) => previous ?? [])
-  const target = latestOf(earlier.filter((release) => isGoodRelease(plan, release))) ?? latestOf(earlier)
+  const good = earlier.filter((release) => isGoodRelease(plan, release))
+  // With --keep, all hosts share one release. One that was tried on a few of them is a poor choice for that.
+  const shared = good.filter(({ id }) =>
+    plan.rollouts.some(({ release, only }) => release === id && only === undefined),
+  )
+  const target = latestOf(plan.rule?.keep === undefined ? good : shared) ?? latestOf(good) ?? latestOf(earlier)
   return target && { isRepeated: false, target, undone: latest }
 }
 
@@ -39,6 +45,15 @@ export function earlierOn(record: DeploymentRecord | undefined, { target, undone
   // A release from after the target was undone by this rollback or an earlier one, unless a rollback chose it.
   const older = kept.find((one) => one.origin !== undefined || one.serial < originOf(target))
   return older && { ...older, origin: originOf(older) }
+}
+
+/** The hosts that the target was never meant for, and that have an earlier release of their own to return to. */
+export function hostsApart(deployment: Deployment, rollback: Rollback): HostRef[] {
+  const { plan, up } = deployment
+  if (plan.rule?.keep !== undefined) return []
+  const rollouts = plan.rollouts.filter(({ release }) => release === rollback.target.id)
+  const others = up.filter((host) => !rollouts.some((rollout) => isFor(rollout, host)))
+  return others.filter((host) => earlierOn(statusOn(deployment, host), rollback) !== undefined)
 }
 
 export function isGoodRelease({ rollouts }: Plan, { id }: Release): boolean {

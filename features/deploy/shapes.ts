@@ -105,6 +105,8 @@ const SENT_RELEASE = shape.optional(shape.object({ release, variables }))
 const ACTIVITY = shape.object({
   type: shape.oneOf(...ACTIVITIES),
   version: shape.optional(versionShape),
+  rollout: shape.optional(ROLLOUT),
+  hosts: shape.optional(HOSTS),
   leftMs: shape.optional(shape.count),
   problem: shape.optional(shape.string),
 })

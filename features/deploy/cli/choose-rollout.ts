@@ -7,7 +7,7 @@ import * as option from '../../../node/input/option-types.ts'
 import type { Deployment } from '../merged-deployment.ts'
 import { type Placement, placeRollout } from '../policy/place-rollout.ts'
 import { distinctHosts, includesHost, selects } from '../policy/placement.ts'
-import { type Keep, nextStamp, type Rollout, type Selector } from '../policy/plan.ts'
+import { canonical, type Keep, nextStamp, type Rollout, type Selector } from '../policy/plan.ts'
 import type { DeployOptions } from './declare.ts'
 import { type Hosts, readSelector, selectedHosts } from './hosts.ts'
 
@@ -35,14 +35,17 @@ export function chooseRollout(
   const at = Date.now()
   const when = { stamp: nextStamp(plan, at), serial: deployment.serial + 1 }
   const on = options.on && readSelector(options.on, hosts, deployment)
-  const placed = placeRollout(deployment, when, on, chooseKeep(options, on, plan.rule?.keep))
+  const seen = options.keep === false || agreeOnKeep(deployment) ? deployment : withoutKeep(deployment)
+  const placed = placeRollout(seen, when, on, chooseKeep(options, on, seen.plan.rule?.keep))
   const placement = {
     ...placed,
     targets: distinctHosts([...placed.targets, ...furtherTargets(placed, deployment, hosts, on)]),
   }
   requireTargets(placement, deployment, hosts)
 
-  const before = (latest?.start !== undefined) === isFolder ? latest?.rollout : undefined
+  // These two also stay after a rollout that was reverted.
+  const isSameForm = latest !== undefined && (latest.start !== undefined) === isFolder
+  const before = isSameForm ? plan.rollouts.find((rollout) => rollout.trialMs !== undefined) : undefined
   const trialMs = option.milliseconds(0)(options.trial ?? before?.trialMs ?? DEPLOYED_TRIAL_MS, '--trial')
   const reverts = options.revert ?? before?.reverts ?? isFolder
   const id = randomBytes(8).toString('hex')
@@ -57,6 +60,21 @@ export function chooseRollout(
     outcome: 'on trial',
   }
   return { draft, placement }
+}
+
+/** Under grants, a command must not carry one host's rule to another that would refuse it from that host. */
+function agreeOnKeep({ plan, records }: Deployment): boolean {
+  const running = records.filter(({ status }) => status.current !== undefined && status.plan !== undefined)
+  return running.every(({ status }) => canonical(status.plan!.rule?.keep) === canonical(plan.rule?.keep))
+}
+
+/** The rollout then goes to the hosts that run the deployment, and each keeps its rule. */
+function withoutKeep(deployment: Deployment): Deployment {
+  return {
+    ...deployment,
+    hosts: [],
+    plan: { ...deployment.plan, rule: undefined, hosts: deployment.plan.hosts.filter(({ isRemoved }) => isRemoved) },
+  }
 }
 
 function chooseKeep({ keep: count }: Options, on: Selector | undefined, before: Keep | undefined): Keep | undefined {

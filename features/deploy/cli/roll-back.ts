@@ -12,7 +12,7 @@ import { type Release, releasesOf } from '../deployment.ts'
 import { type Deployment, deploymentOf, statusOn } from '../merged-deployment.ts'
 import { includesHost } from '../policy/placement.ts'
 import type { HostRef } from '../policy/plan.ts'
-import { earlierOn, isGoodRelease, originOf, type Rollback, rollbackOf, targetOn } from '../rollback.ts'
+import { earlierOn, hostsApart, isGoodRelease, originOf, type Rollback, rollbackOf, targetOn } from '../rollback.ts'
 import { chooseRollout } from './choose-rollout.ts'
 import type { DeployOptions } from './declare.ts'
 import { changeTimeout, failureOn, findName, type Hosts, lacksBuiltin, portalTo, readHosts } from './hosts.ts'
@@ -66,9 +66,12 @@ export async function rollBack(given: string | undefined, options: Options): Pro
     await warnOfMigrations(target, context)
     if (options.dryRun === true) return await printTarget(target, context)
 
-    const releases = releasesFor(rollback, await copyToTargets(target, context), context)
+    const apart = options.to === undefined ? hostsApart(deployment, rollback) : []
+    const together = placement.targets.filter((host) => !includesHost(apart, host))
+    const only = together.length < placement.targets.length ? { hosts: together, where: [] } : draft.only
+    const releases = releasesFor(rollback, await copyToTargets(target, { ...context, targets: together }), context)
     const isProven = isGoodRelease(deployment.plan, target) && options.trial === undefined
-    const rollout = { draft: { ...draft, origin: originOf(target), isProven }, placement }
+    const rollout = { draft: { ...draft, only, origin: originOf(target), isProven }, placement }
     await rollOut({ ...rollout, deployment, hosts, target, releaseFor: ({ id }) => releases.get(id) }, meshView, output)
   })
 }
@@ -79,6 +82,7 @@ function chooseRollback({ options, deployment, targets, output }: Context): Roll
     return { isRepeated: false, target: findRelease(options.to, deployment), undone: undefined }
   const rollback = rollbackOf(deployment, targets)
   if (rollback === undefined) throw noPrevious(`${name} has no previous version there: deploy the older source`)
+  if (!isGoodRelease(deployment.plan, rollback.target)) tell(output, `no earlier release of ${name} has passed a trial`)
   if (rollback.isRepeated)
     tell(output, `${name} was rolled back before, and goes no further back or forward without --to`)
   return rollback
@@ -118,19 +122,16 @@ async function printTarget(target: Release, { deployment: { name }, targets, out
   await output.line(`${visible(name)} would return to ${release}, on ${targets.map(showName).join(', ')}`)
 }
 
-/** Has the hosts that lack the release fetch it from their peers. Returns the deployment as it then is. */
+/** Has the hosts that lack the release, or its files, fetch it from their peers. Returns the deployment as it then is. */
 async function copyToTargets(
   target: Release,
   { deployment, hosts, targets, meshView, output }: Context,
 ): Promise<Deployment> {
   const { name, up } = deployment
-  const lacking = targets.filter(
-    (host) => includesHost(up, host) && targetOn(statusOn(deployment, host), target, 0) === undefined,
-  )
-  if (lacking.length === 0) return deployment
+  const present = targets.filter((host) => includesHost(up, host))
   const fetch = async (host: HostRef): Promise<void> =>
     await ask(portalTo(meshView, hosts, host)!, CATCH_UP, name, target.id)
-  for (const { actor, error } of unanswered(await askAll(lacking, fetch, changeTimeout().timeoutMs)))
+  for (const { actor, error } of unanswered(await askAll(present, fetch, changeTimeout().timeoutMs)))
     if (!lacksBuiltin(error)) tell(output, `the release cannot be copied to ${failureOn(actor, error).message}`)
   return deploymentOf(name, (await readHosts(meshView)).answers)
 }

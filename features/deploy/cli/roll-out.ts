@@ -9,7 +9,7 @@ import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { reasonOf } from '../../observer/ask-all.ts'
 import { DEPLOY, DEPLOY_RELEASE } from '../builtins.ts'
-import { type DeployOrder, type DeployOutcome, isPlain, type Variables } from '../deployment.ts'
+import { type DeployOrder, type DeployOutcome, isPlain, LEAVING, type Variables } from '../deployment.ts'
 import { type DeploymentRow, isUnhealthy } from '../deployment-rows.ts'
 import { type Deployment, statusOn } from '../merged-deployment.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
@@ -119,9 +119,11 @@ class RunningRollout {
       return false
     } catch (error) {
       const failure = failureOn(host, error)
-      const isRefusal = error instanceof RemoteActorError
-      const outcome = isRefusal && failure.code !== 'DEPLOY_CONFLICT' ? 'failed' : 'interrupted'
-      this.#failure = { outcome, fault: { host: host.name, why: reasonOf(isRefusal ? error.cause : error) } }
+      const cause = error instanceof RemoteActorError ? error.cause : error
+      const why = reasonOf(cause)
+      // A refusal, a full disk or a lost host says nothing about the release.
+      const hasNotStarted = (cause as { code?: unknown }).code === 'DEPLOY_FAILED' && why !== LEAVING
+      this.#failure = { outcome: hasNotStarted ? 'failed' : 'interrupted', fault: { host: host.name, why } }
       throw failure
     }
   }

@@ -33,7 +33,7 @@ export async function undeploy(given: string, options: DeployOptions['undeploy']
     const deployment = deploymentOf(findName(given, hosts), hosts.answers)
     const { name, records, running } = deployment
     const chosen = chooseHosts(options.on, deployment, hosts)
-    const change = changeOf(deployment, chosen)
+    const change = changeOf(deployment, chosen, options.on !== undefined)
     const undeployed: HostRef[] = []
 
     const order = async (record: HostRecord): Promise<void> => {
@@ -75,10 +75,11 @@ function chooseHosts(on: readonly string[] | undefined, deployment: Deployment, 
   throw new CommandError('NO_SUCH_HOST', EXIT.noActor, `${deployment.name} is only on ${all.map(showName).join(', ')}`)
 }
 
-function changeOf(deployment: Deployment, chosen: readonly HostRef[]): Change {
+function changeOf(deployment: Deployment, chosen: readonly HostRef[], hasOn: boolean): Change {
   const { name, plan, hosts } = deployment
   const serial = deployment.serial + 1
-  const isWhole = chosen.length === allHosts(deployment).length
+  // With --keep, spares may be away without being missed.
+  const isWhole = plan.rule?.keep === undefined ? chosen.length === allHosts(deployment).length : !hasOn
   return {
     name,
     serial,

@@ -9,7 +9,7 @@ import { LoopTimer } from '../../../node/scopes/loop-timer.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { grantsOfActor } from '../../grants/lazy-grants.ts'
 import { Deployer } from '../deployer.ts'
-import type { DeploymentStatus } from '../deployment.ts'
+import { type DeploymentStatus, LEAVING } from '../deployment.ts'
 import { findHost } from '../policy/placement.ts'
 import { MAX_DEPLOYMENTS } from '../shapes.ts'
 import { Orders } from './orders.ts'
@@ -55,6 +55,7 @@ export class Keeper {
     this.orders = new Orders(this.deployer, this.trials)
     this.gossip = new PlanGossip(this.deployer)
     this.transfers = new ReleaseTransfers(this.deployer)
+    this.orders.onOrder = (name) => this.#reconcilers.get(name)?.giveWay()
     this.deployer.records.onChange = (name) => this.#onRecordChange(name)
   }
 
@@ -85,7 +86,7 @@ export class Keeper {
     if (this.deployer.records.get(name) === undefined) return
     const { steps } = this.#reconcilerOf(name)
     await untilCancelled(currentScope(), steps.run())
-    const problem = this.deployer.isLeaving ? 'it is leaving the mesh' : steps.problem
+    const problem = this.deployer.isLeaving ? LEAVING : steps.problem
     if (problem !== undefined) throw new GreenroomError('DEPLOY_FAILED', problem)
   }
 
@@ -166,7 +167,7 @@ export class Keeper {
   }
 
   #reconcile(name: string): void {
-    void this.#reconcilerOf(name).steps.run()
+    this.#reconcilerOf(name).review()
   }
 
   #reconcilerOf(name: string): Reconciler {

@@ -15,6 +15,8 @@ import type { Trials } from './trials.ts'
 
 /** Applies the orders of commands. */
 export class Orders {
+  /** Called before an order waits for its turn. */
+  onOrder: (name: string) => void = () => {}
   readonly #deployer: Deployer
   readonly #trials: Trials
   /** By the deployment's name. */
@@ -32,9 +34,11 @@ export class Orders {
   async deploy(peer: string, given: unknown, as: unknown): Promise<DeployOutcome> {
     const order = readDeployOrder(given)
     const by = requesterOf(this.#deployer.runtime.discovery, peer, as)
+    this.onOrder(order.name)
     let hasStarted = false
     const notes = await this.#deployer.change(order.name, async (caller) => {
-      this.#activities.set(order.name, { type: 'deploying', version: order.release.version })
+      const { version, rollout } = order.release
+      this.#activities.set(order.name, { type: 'deploying', version, rollout, hosts: order.hosts })
       try {
         hasStarted = await this.#deploy(order, by, caller)
       } finally {
@@ -51,6 +55,7 @@ export class Orders {
     const order = readUndeployOrder(given)
     const { name, serial, action } = order
     const by = requesterOf(runtime.discovery, peer, as)
+    this.onOrder(name)
     return await deployer.change(name, async () => {
       const from = records.get(name)?.current
       await records.update(name, (before) => {
@@ -86,7 +91,7 @@ export class Orders {
     const commit = async (running: RunningRelease, hasStarted: boolean): Promise<void> => {
       const to = hasStarted ? release : { ...release, by: from!.by, at: from!.at }
       await records.update(name, (record) => accept(record, to))
-      this.#trials.begin(name, running, hasStarted)
+      this.#trials.begin(order, running, hasStarted)
       if (hasStarted)
         recordChange(runtime, { type: 'deployed', subject: deployer.subject(name, running), by, from, to })
       isNew = hasStarted

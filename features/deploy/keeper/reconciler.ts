@@ -1,6 +1,7 @@
 import type { Semaphore } from '../../../node/async/semaphore.ts'
 import { GreenroomError } from '../../../node/errors/errors.ts'
-import { type CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
+import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
+import { cancelScope } from '../../../node/scopes/timeouts.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { askAll } from '../../observer/ask-all.ts'
 import { DEPLOYMENTS } from '../builtins.ts'
@@ -27,6 +28,8 @@ import { RetriedTask } from './retried-task.ts'
 
 /** Time between two looks of a surplus host at those that should take over. @limit Internal */
 const RETIRE_POLL_MS = 2_000
+/** A host that had to stop its working release for one that did not start waits this long to try again. @limit Shipping */
+const STOP_FIRST_RETRY_MS = 3_600_000
 
 type StepOf<Type extends Step['type']> = Extract<Step, { type: Type }>
 
@@ -50,6 +53,10 @@ export class Reconciler {
   #activity: Activity | undefined
   /** Since when this host could have replaced another. */
   #vacantSince: number | undefined
+  /** The release that it is fetching or starting. */
+  #attempt: { readonly step: Step; cancel(): void } | undefined
+  /** A start that has failed, and that cost an outage. */
+  #heldBack: { readonly rollout: string; readonly error: unknown; readonly until: number } | undefined
 
   /** @param boots limits the starts of all deployments */
   constructor(name: string, deployer: Deployer, transfers: ReleaseTransfers, boots: Semaphore) {
@@ -74,11 +81,23 @@ export class Reconciler {
     return { type: 'copying', version: newest.version, problem: this.copies.problem }
   }
 
+  /** Call it when the plan or the hosts have changed. */
+  review(): void {
+    if (this.#attempt !== undefined && !this.#isStillNext(this.#attempt.step)) this.giveWay()
+    void this.steps.run()
+  }
+
+  /** A start that is stuck must not hold up the change that cures it. */
+  giveWay(): void {
+    this.#attempt?.cancel()
+  }
+
   async #takeSteps(): Promise<void> {
-    for (let step = this.#dueStep(); step !== undefined; step = this.#dueStep()) {
-      this.#activity = activityOf(step)
-      if (step.type === 'retire' && !(await this.#othersServe(step))) return this.steps.runAfter(RETIRE_POLL_MS)
-      await this.#take(step)
+    for (let due = this.#dueStep(); due !== undefined; due = this.#dueStep()) {
+      this.#activity = activityOf(due)
+      const step = due.type === 'retire' && !(await this.#othersServe(due)) ? due.meanwhile : due
+      if (step === undefined) return this.steps.runAfter(RETIRE_POLL_MS)
+      await (step.type === 'run' ? this.#fetchAndTake(step) : this.#take(step))
     }
     this.#activity = undefined
     void this.copies.run()
@@ -98,11 +117,24 @@ export class Reconciler {
     return undefined
   }
 
+  async #fetchAndTake(step: StepOf<'run'>): Promise<void> {
+    const held = this.#heldBack
+    if (held?.rollout === step.rollout.id && performance.now() < held.until) throw held.error
+    await cancelScope(async (scope) => {
+      this.#attempt = { step, cancel: () => scope.cancel('another change has come') }
+      try {
+        await this.#transfers.fetch(this.#name, step.rollout.release)
+        await this.#take(step)
+      } finally {
+        this.#attempt = undefined
+      }
+    })
+  }
+
   async #take(step: Step): Promise<void> {
-    if (step.type === 'run') await this.#transfers.fetch(this.#name, step.rollout.release)
     await this.#deployer.change(this.#name, async (caller) => {
       // A command or a peer may have brought news meanwhile.
-      if (!isSameStep(step, this.#nextStep())) return
+      if (!this.#isStillNext(step)) return
       switch (step.type) {
         case 'run':
           return await this.#run(step, caller)
@@ -125,6 +157,7 @@ export class Reconciler {
     const sent = releaseFor(record, rollout)
     if (sent === undefined) throw new GreenroomError('CODE_MISSING', 'its release is no longer kept: deploy again')
     const commit = async (running: RunningRelease, hasStarted: boolean): Promise<void> => {
+      this.#attempt = undefined
       await this.#update((before, self) => withCurrent(before, sent, self))
       if (!hasStarted) return
       const type = reason === 'revert' ? 'reverted' : 'deployed'
@@ -133,8 +166,18 @@ export class Reconciler {
     }
     // If either version needs the other one gone, as for a locked file, that holds in both directions.
     const stopFirst = sent.release.stopFirst || from?.stopFirst === true
-    await this.#boots.acquire(currentScope())
-    await deployer.run(this.#name, { ...sent, stopFirst, caller, commit }).finally(() => this.#boots.release())
+    const old = deployer.running(this.#name)
+    await this.#boots.acquire(caller)
+    try {
+      await deployer.run(this.#name, { ...sent, stopFirst, caller, commit })
+    } catch (error) {
+      const wasRestarted = deployer.running(this.#name) !== old
+      if (wasRestarted && reason === 'behind' && !caller.cancelled)
+        this.#heldBack = { rollout: rollout.id, error, until: performance.now() + STOP_FIRST_RETRY_MS }
+      throw error
+    } finally {
+      this.#boots.release()
+    }
   }
 
   async #stop(reason: 'undeployed' | 'revert' | 'surplus'): Promise<void> {
@@ -153,8 +196,8 @@ export class Reconciler {
     await this.#update((before) => withPlan(before, change, self))
   }
 
-  /** @throws GreenroomError if that is unknown */
-  async #othersServe({ holders, needed }: StepOf<'retire'>): Promise<boolean> {
+  /** @throws GreenroomError if that is unknown, and there is nothing else to do */
+  async #othersServe({ holders, needed, meanwhile }: StepOf<'retire'>): Promise<boolean> {
     const serves = async ({ id }: Host): Promise<boolean> => {
       const statuses = readDeployments(
         await ask(await portalToPeer(this.#deployer.runtime, id), DEPLOYMENTS, this.#name),
@@ -164,7 +207,8 @@ export class Reconciler {
     const answers = await askAll(holders, serves, PEER_ANSWER_MS)
     if (answers.filter(({ value }) => value === true).length >= needed) return true
     const failed = answers.find((answer) => answer.silent !== undefined)
-    if (failed !== undefined) throw new GreenroomError('DEPLOY_FAILED', describePeerError(failed.actor, failed.error))
+    if (failed !== undefined && meanwhile === undefined)
+      throw new GreenroomError('DEPLOY_FAILED', describePeerError(failed.actor, failed.error))
     return false
   }
 
@@ -180,6 +224,11 @@ export class Reconciler {
   async #update(change: (record: PlannedRecord, self: Host) => PlannedRecord): Promise<void> {
     const { records, runtime } = this.#deployer
     await records.update(this.#name, (record) => change(record as PlannedRecord, ownHost(runtime)))
+  }
+
+  #isStillNext(step: Step): boolean {
+    const next = this.#nextStep()
+    return isSameStep(step, next) || (next?.type === 'retire' && isSameStep(step, next.meanwhile))
   }
 
   #nextStep(): Step | undefined {

@@ -4,7 +4,7 @@ import { describeError } from '../../../node/errors/errors.ts'
 import { LoopTimer } from '../../../node/scopes/loop-timer.ts'
 import type { TrialCheck } from '../builtins.ts'
 import type { Deployer } from '../deployer.ts'
-import type { Activity } from '../deployment.ts'
+import type { Activity, Change } from '../deployment.ts'
 import { rolloutChange } from '../policy/changes.ts'
 import { withPlan } from '../policy/next-record.ts'
 import { MAX_FAULT_TEXT, type Rollout, type Verdict } from '../policy/plan.ts'
@@ -16,6 +16,7 @@ const TRIAL_LEASE_MS = 30_000
 
 interface Trial {
   readonly rollout: Rollout
+  readonly hosts: Change['hosts']
   readonly running: RunningRelease
   /** Both are set once the order has ended. Until then, the command does not ask. */
   since?: number
@@ -38,10 +39,10 @@ export class Trials {
   }
 
   /** @param hasStarted whether the release has just started, so that a crash before this call counts too */
-  begin(name: string, running: RunningRelease, hasStarted: boolean): void {
+  begin({ name, hosts }: Change, running: RunningRelease, hasStarted: boolean): void {
     const rollout = this.#openRollout(name)
     if (rollout === undefined) return
-    const trial = { rollout, running }
+    const trial = { rollout, hosts, running }
     this.#trials.set(name, trial)
     running.onProblem = (why) => void this.#end(name, trial, 'failed', why)
     const { problem } = running.status()
@@ -92,9 +93,9 @@ export class Trials {
   activity(name: string): Activity | undefined {
     const trial = this.#trials.get(name)
     if (trial === undefined) return undefined
-    const { rollout, since = performance.now() } = trial
+    const { rollout, hosts, since = performance.now() } = trial
     const trialMs = rollout.isProven === true ? 0 : (rollout.trialMs ?? 0)
-    return { type: 'on trial', leftMs: Math.max(0, Math.round(since + trialMs - performance.now())) }
+    return { type: 'on trial', rollout, hosts, leftMs: Math.max(0, Math.round(since + trialMs - performance.now())) }
   }
 
   async #end(name: string, trial: Trial, outcome: 'failed' | 'interrupted', why: string): Promise<void> {

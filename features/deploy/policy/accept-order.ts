@@ -1,6 +1,7 @@
 import { GreenroomError } from '../../../node/errors/errors.ts'
 import type { SentRelease, StoredRecord } from '../deployment.ts'
 import { rolloutChange } from './changes.ts'
+import { describeVerdict } from './describe-verdict.ts'
 import { type PlannedRecord, withCurrent, withPlan } from './next-record.ts'
 import { wasUndeployed } from './next-step.ts'
 import type { Host } from './placement.ts'
@@ -10,7 +11,7 @@ import { isBad, mergePlans, newestFirst, type Plan } from './plan.ts'
  * The record after a command has deployed a release.
  *
  * @param change what else the command adds to the plan
- * @throws GreenroomError `DEPLOY_CONFLICT` if a later command came first, `DEPLOY_FAILED` if the trial has ended elsewhere
+ * @throws GreenroomError `DEPLOY_CONFLICT` if a later command came first, or the trial has ended elsewhere
  */
 export function acceptOrder(before: StoredRecord, sent: SentRelease, change: Plan, self: Host): PlannedRecord {
   const rollout = sent.release.rollout!
@@ -20,7 +21,8 @@ export function acceptOrder(before: StoredRecord, sent: SentRelease, change: Pla
   const isOvertaken = running !== undefined && newestFirst(running, rollout) < 0
   if (isOvertaken || wasUndeployed({ self, up: [self], record }, rollout)) throw conflict(before)
   const after = withCurrent(record, sent, self)
-  if (isBad(after.current!.rollout!)) throw new GreenroomError('DEPLOY_FAILED', 'its trial has ended on another host')
+  if (isBad(after.current!.rollout!))
+    throw new GreenroomError('DEPLOY_CONFLICT', describeVerdict(after.current!.rollout!))
   return after
 }
 

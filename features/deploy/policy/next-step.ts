@@ -35,7 +35,12 @@ export type Step =
   | { readonly type: 'join' }
   | { readonly type: 'stop'; readonly reason: 'undeployed' | 'revert' }
   /** Stops as surplus, once that many of the holders are seen to serve. */
-  | { readonly type: 'retire'; readonly holders: readonly Host[]; readonly needed: number }
+  | {
+      readonly type: 'retire'
+      readonly holders: readonly Host[]
+      readonly needed: number
+      readonly meanwhile: Step | undefined
+    }
   /** Drops the releases that it keeps. */
   | { readonly type: 'forget' }
 
@@ -103,11 +108,16 @@ function fillStep(situation: Situation, holders: readonly Host[], vacancies: num
 function leaveStep(situation: Situation, holders: readonly Host[]): Step | undefined {
   const { self, record } = situation
   const isStandby = isEligible(record.plan, self)
-  if (record.current === undefined) return isStandby || releasesOf(record).length === 0 ? undefined : { type: 'forget' }
-  if (mustRevert(record.current.rollout)) return { type: 'stop', reason: 'revert' }
-  // Only an undeploy stops the last copy.
+  // After a move to other hosts, this may be the only copy that a rollback can use.
+  const hasGood = record.plan.rollouts.some((one) => isGood(one) && has(record, one) && !wasUndeployed(situation, one))
+  if (record.current === undefined)
+    return isStandby || hasGood || releasesOf(record).length === 0 ? undefined : { type: 'forget' }
+  // Only an undeploy stops the last host that has a good release.
+  if (mustRevert(record.current.rollout))
+    return holders.length === 0 && hasGood ? updateStep(situation) : { type: 'stop', reason: 'revert' }
   if (holders.length === 0) return undefined
-  return { type: 'retire', holders, needed: isStandby ? holders.length : 1 }
+  if (!isStandby) return { type: 'retire', holders, needed: 1, meanwhile: undefined }
+  return { type: 'retire', holders, needed: holders.length, meanwhile: updateStep(situation) }
 }
 
 function mustRevert(running: Rollout | undefined): boolean {
@@ -126,7 +136,7 @@ function lastGood({ self, record }: Situation): Rollout | undefined {
   return own ?? good.find((rollout) => has(record, rollout))
 }
 
-function isFor({ only }: Rollout, host: Host): boolean {
+export function isFor({ only }: Rollout, host: Host): boolean {
   return only === undefined || selects(only, host)
 }
 

@@ -1,6 +1,7 @@
 // Which hosts a command changes, and what it adds to the plan about them.
 import { assignChange, ruleChange } from './changes.ts'
 import {
+  assignmentOf,
   compareHosts,
   countOf,
   distinctHosts,
@@ -12,10 +13,12 @@ import {
   selects,
 } from './placement.ts'
 import {
+  assignmentsOf,
   canonical,
   emptyPlan,
   type HostRef,
   type Keep,
+  mergePlans,
   type Plan,
   type Rollout,
   type Selector,
@@ -48,7 +51,8 @@ export function placeRollout(seen: Seen, when: Stamped, on: Selector | undefined
 
 function placeOnce({ plan, up, hosts, running }: Seen, when: Stamped, on: Selector | undefined): Placement {
   const wasKept = plan.rule?.keep !== undefined
-  const all = wasKept ? running : [...hosts, ...running]
+  const staying = running.filter((host) => assignmentOf(plan, host, up)?.isRemoved !== true)
+  const all = wasKept ? staying : [...hosts, ...staying]
   const targets = distinctHosts(
     on === undefined ? all : [...on.hosts, ...up.filter((host) => selects({ ...on, hosts: [] }, host))],
   )
@@ -59,7 +63,9 @@ function placeOnce({ plan, up, hosts, running }: Seen, when: Stamped, on: Select
   const chosen = targets.filter((host) => on !== undefined || includesHost(up, host))
   const unlisted = hosts.filter((host) => findHost(plan.hosts, host) === undefined)
   const added = assignChange(plan.name, when, distinctHosts([...chosen, ...unlisted]))
-  return { ...placed, change: added }
+  // Under grants, hosts may know of each other only from commands.
+  const known = assignmentsOf(plan).filter(({ isRemoved }) => !isRemoved)
+  return { ...placed, change: mergePlans(added, { ...added, hosts: known }) }
 }
 
 function placeByRule({ plan, up, running }: Seen, when: Stamped, on: Selector | undefined, keep: Keep): Placement {

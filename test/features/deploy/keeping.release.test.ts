@@ -1,6 +1,9 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
+import { CATCH_UP } from '../../../features/deploy/builtins.ts'
+import { waitForActor } from '../../../index.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { eventually } from '../../support/eventually.ts'
 import { edition, expectEditions, HOST } from './keeping.ts'
 import { Host, useStudio } from './studio.ts'
@@ -62,11 +65,12 @@ test('--keep follows a new count and new conditions, an excluded host, one host 
   await expectEditions(studio, { alpha: 'two', beta: 'two' })
   await deploy(0, file, '--on', 'tag=eu', '--keep', 'all')
   await expectEditions(studio, { beta: 'two', gamma: 'two' })
-  expect(recordOn(alpha)).not.toContain('hunter22')
   await deploy(0, file, '--no-keep')
   await using delta = await up('delta', '--tag', 'eu')
   await eventually('it has the plan', () => recordOn(delta).includes('rollouts'), 30_000)
   expect((await rows()).map(({ host }) => host.name)).toEqual(['beta', 'gamma'])
+  await command(0, 'undeploy', 'shop')
+  expect(recordOn(alpha)).not.toContain('hunter22')
 })
 
 test('a deployment that is stuck in its start holds up no other on a new host, and yields to a fix', async () => {
@@ -97,6 +101,41 @@ test('a host that cannot start the new release serves its old one, says why, and
   await expect.poll(listed, { timeout: 60_000, interval: 500 }).toMatch(/beta .*running.*catching up[^]*no disk/)
   rmSync(flag)
   await expectEditions(studio, { alpha: 'two', beta: 'two' })
+})
+
+test('excluding the spare that stands in for a lost host leaves the deployment on that host', async () => {
+  await using alpha = await up('alpha')
+  await using _beta = await up('beta')
+  await deploy(0, edition(studio, 'one'), '--on', 'tag=web', '--keep', '1')
+  await alpha.stop()
+  await expectEditions(studio, { beta: 'one' })
+  await command(0, 'undeploy', 'shop', '--on', 'beta')
+  await alpha.start()
+  await expectEditions(studio, { alpha: 'one' })
+})
+
+test('a host stops its working release only once for a --stop-first release that it cannot start', async () => {
+  await using _alpha = await up('alpha')
+  await using beta = await up('beta')
+  await deploy(0, edition(studio, 'one'), '--on', 'tag=web', '--stop-first')
+  await beta.stop()
+  await deploy(0, edition(studio, 'two', `if (${HOST} === 'beta') throw new Error('no disk')`), '--on', 'tag=web')
+  await beta.start()
+  await eventually('it has tried while it served', () => startsOn('one on beta').length === 3, 60_000)
+  const starts = startsOn('beta')
+  await expect(ask(await waitForActor('beta'), CATCH_UP, 'shop')).rejects.toThrow('no disk')
+  expect(startsOn('beta')).toEqual(starts)
+})
+
+// Security: Have a command carry a rule of `--keep` to a guarded host
+test("an operator's deploy does not move a guarded host's deployment to a member that has its own --keep", async () => {
+  await using alpha = await up('alpha', '--grants', 'required')
+  await using beta = await up('beta')
+  await alpha.machine.run('deploy', edition(studio, 'one'), '--on', 'alpha', '--trial', '0')
+  await beta.machine.run('deploy', edition(studio, 'other'), '--on', 'beta', '--keep', '1', '--trial', '0')
+  await alpha.machine.run('deploy', edition(studio, 'two'))
+  expect(startsOn('alpha')).toEqual(['one on alpha', 'two on alpha'])
+  expect(recordOn(alpha)).not.toContain('"keep"')
 })
 
 async function grant(at: Host, to: Host, rights: string): Promise<void> {

@@ -38,6 +38,27 @@ test('a file stays on a failed release by default, and one rollback skips all fa
   expect(await versions()).toEqual(good)
 })
 
+test('--revert and --trial outlast the revert that they have caused', async () => {
+  await using alpha = await up('alpha')
+  await deploy(0, edition(studio, 'one'), '--on', 'alpha')
+  const good = await versions()
+  await deploy(1, edition(studio, 'two', crashing()), '--trial', '1m', '--revert')
+  expect(await alpha.machine.fail('deploy', edition(studio, 'three', crashing()))).toContain('on trial for 60 s')
+  expect(await versions()).toEqual(good)
+})
+
+test('a rollback brings no host a release that was meant only for another', async () => {
+  await using _alpha = await up('alpha')
+  await using _beta = await up('beta')
+  await deploy(0, edition(studio, 'one'), '--on', 'alpha', 'beta')
+  await deploy(0, edition(studio, 'canary'), '--on', 'alpha')
+  const before = await versions()
+  await deploy(0, edition(studio, 'three'))
+  for (let round = 0; round < 2; round++) await deploy(0, '--rollback')
+  expect(await versions()).toEqual(before)
+  expect(studio.project.notes()).not.toContain('canary on beta')
+})
+
 test('a folder whose health fails late in its trial is reverted by default, and loses no request', async () => {
   await using _alpha = await up('alpha')
   const site = new Site(studio.folder, await freePort())

@@ -89,6 +89,14 @@ test('any number of deploys to one host leaves another on its own release, and a
   expect(live.step([staging, live])).toMatchObject({ reason: 'revert', rollout: { id: 'r1' } })
 })
 
+test('the last host of a deployment reverts, and does not stop, although it no longer matches --keep', () => {
+  const host = new SimulatedHost(hostNamed('untagged'))
+  deploy(host, rollout(1))
+  host.learn(ruleChange('shop', when(1), { count: 'all', on: WEB }, [host.self]))
+  deploy(host, rollout(2, { outcome: 'failed', reverts: true }))
+  expect(host.step([host])).toMatchObject({ type: 'run', rollout: { id: 'r1' } })
+})
+
 test('as many spares as hosts are lost step in at once, and the others only if those do not', () => {
   const rule = ruleChange('shop', when(1), { count: 2, on: WEB }, ['lost', 'gone'].map(web))
   const record = { name: 'shop', serial: 0, hosts: [], plan: mergePlans(rule, rolloutChange('shop', rollout(1))) }

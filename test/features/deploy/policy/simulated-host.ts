@@ -92,7 +92,7 @@ export class SimulatedHost {
     }
     if (step.type === 'retire') {
       const serving = peers.filter(({ self, record }) => step.holders.includes(self) && record.current !== undefined)
-      if (serving.length < step.needed) return false
+      if (serving.length < step.needed) return step.meanwhile !== undefined && this.#take(step.meanwhile, peers)
     }
     if (step.type === 'join') this.learn(joinChange(this.#planned.plan, this.self))
     else

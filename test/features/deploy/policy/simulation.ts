@@ -106,8 +106,8 @@ class Simulation {
     const step = host.step(this.#upOn(host.side))
     if (step === undefined) return false
     this.#count('reason' in step ? `${step.type}: ${step.reason}` : step.type)
-    if (step.type !== 'run') return true
-    const { release } = step.rollout
+    const release = host.starting?.release.id
+    if (release === undefined) return true
     assert(!this.#failed.has(release), 'a release that failed its trial has spread')
     assert(
       this.#facts.some((fact) => fact.counts && fact.type === 'rollout' && fact.release === release),
