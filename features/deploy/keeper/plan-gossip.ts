@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { PLANS_GROUP } from '../../../discovery/records/plans-group.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
@@ -12,8 +13,6 @@ import { readPlans } from '../shapes.ts'
 import { describePeerError, otherHosts, ownHost, PEER_ANSWER_MS, portalToPeer, shuffled } from './peers.ts'
 import { RetriedTask } from './retried-task.ts'
 
-/** A host with plans is in a group that has this prefix and their digest. */
-export const PLANS_GROUP = 'greenroom:plans:'
 /** Plans in one message. @limit Internal */
 const PLANS_PER_MESSAGE = 8
 /** Peers that a host asks for one thing in one attempt. Each attempt chooses anew. @limit Internal */

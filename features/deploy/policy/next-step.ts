@@ -10,7 +10,7 @@ import {
   isEligible,
   selects,
 } from './placement.ts'
-import { isBad, isGood, keptRollouts, newestFirst, type Plan, type Rollout, spreads } from './plan.ts'
+import { isBad, isGood, keptRollouts, newestFirst, type Plan, type Rollout, spreads, type Stamped } from './plan.ts'
 
 /** With `--keep N`, a host is replaced once it has been gone this long. Each further candidate waits as long again. @limit Shipping */
 const REPLACE_AFTER_MS = 10_000
@@ -71,12 +71,17 @@ export function rolloutsToKeep(record: Situation['record'], self: Host): Rollout
 }
 
 /** Whether an undeploy came after a rollout. */
-export function wasUndeployed({ self, up, record: { plan } }: Situation, { stamp }: Rollout): boolean {
+export function wasUndeployed(situation: Situation, { stamp }: Rollout): boolean {
+  const undeploys = [situation.record.plan.undeployed, removalOf(situation)]
+  return undeploys.some((undeploy) => undeploy !== undefined && undeploy.stamp >= stamp)
+}
+
+/** The `undeploy --on` that has removed this host, if any. */
+function removalOf({ self, up, record: { plan } }: Situation): Stamped | undefined {
   const assignment = assignmentOf(plan, self, up)
   // Under `--keep`, a new host may well take the name of one that was dropped.
   const isOwn = plan.rule?.keep === undefined || assignment?.id === self.id
-  const removal = assignment?.isRemoved === true && isOwn ? assignment : undefined
-  return [plan.undeployed, removal].some((undeploy) => undeploy !== undefined && undeploy.stamp >= stamp)
+  return assignment?.isRemoved === true && isOwn ? assignment : undefined
 }
 
 function updateStep(situation: Situation): Step | undefined {
@@ -109,7 +114,8 @@ function leaveStep(situation: Situation, holders: readonly Host[]): Step | undef
   const { self, record } = situation
   const isStandby = isEligible(record.plan, self)
   // After a move to other hosts, this may be the only copy that a rollback can use.
-  const hasGood = record.plan.rollouts.some((one) => isGood(one) && has(record, one) && !wasUndeployed(situation, one))
+  const hasGood =
+    removalOf(situation) === undefined && record.plan.rollouts.some((one) => isGood(one) && has(record, one))
   if (record.current === undefined)
     return isStandby || hasGood || releasesOf(record).length === 0 ? undefined : { type: 'forget' }
   // Only an undeploy stops the last host that has a good release.

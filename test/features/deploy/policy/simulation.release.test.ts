@@ -8,7 +8,9 @@ test.each([
 ])(
   'in %i runs of %i commands, steps and faults, the right hosts end on the newest good release',
   (seeds, events) => {
-    expect(simulate(seeds, events)['ends running']).toBeGreaterThan(seeds / 3)
+    const counts = simulate(seeds, events)
+    expect(counts['ends running']).toBeGreaterThan(seeds / 3)
+    expect(counts['ends without the last copy, which was undeployed'] ?? 0).toBeLessThan(seeds / 200)
   },
   600_000,
 )

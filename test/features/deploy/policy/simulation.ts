@@ -234,21 +234,31 @@ class Simulation {
   }
 
   #check(): void {
-    const { release, candidates, count } = this.#expected()
+    const { release, candidates, count, isWanted } = this.#expected()
     const running = this.#hosts.filter(({ record }) => record.current !== undefined)
     assert.equal(new Set(this.#hosts.map(({ record }) => canonical(record.plan))).size, 1, 'the plans differ')
+    const isLost = release !== undefined && !this.#hosts.some(({ record }) => keptRelease(record, release))
+    if (isLost) {
+      const added = this.#facts.flatMap((fact) =>
+        fact.type === 'rollout' && fact.release === release ? [fact.added] : [],
+      )
+      const wasRemoved = ({ id }: HostRef): boolean =>
+        this.#facts.some((fact) => fact.type === 'undeploy' && (fact.from?.id ?? id) === id)
+      assert(added.at(-1)!.some(wasRemoved), 'a release is lost, although none of its hosts was undeployed')
+      return this.#count('ends without the last copy, which was undeployed')
+    }
     for (const host of running) {
       assert(candidates.includes(host), `${host.self.name} should not run it`)
       assert.equal(host.record.current!.id, release, `${host.self.name} does not run the newest good release`)
       assert.deepEqual(keptRelease(host.record, release!)?.variables, [['KEY', `key of ${release}`]])
     }
     assert.equal(running.length, Math.min(count, candidates.length), 'too few or too many hosts run it')
-    for (const { record } of this.#hosts.filter((host) => !candidates.includes(host)))
+    for (const { record } of this.#hosts.filter(({ self }) => release === undefined || isWanted.get(self.id) === false))
       assert.deepEqual(record.secrets ?? [], [], 'a host keeps variables that it does not need')
     this.#count(running.length === 0 ? 'ends undeployed' : 'ends running')
   }
 
-  #expected(): { release: string | undefined; candidates: SimulatedHost[]; count: number } {
+  #expected() {
     const isWanted = new Map<string, boolean>()
     let last: Extract<Fact, { type: 'rollout' }> | undefined
     for (const fact of this.#facts.filter(({ counts }) => counts)) {
@@ -264,7 +274,7 @@ class Simulation {
     const candidates = this.#hosts.filter(
       ({ self }) => isWanted.get(self.id) ?? (keep !== undefined && self.tags.includes('web')),
     )
-    return { release, candidates, count: typeof keep?.count === 'number' ? keep.count : Infinity }
+    return { release, isWanted, candidates, count: typeof keep?.count === 'number' ? keep.count : Infinity }
   }
 
   #boot(host: SimulatedHost): void {
