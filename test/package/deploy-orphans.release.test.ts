@@ -35,7 +35,7 @@ test.each([process.versions.node, '22.18.0'])(
     writeFileSync(join(project, 'printer.js'), ACTOR)
     const report = await greenroom('up', '--listen', '127.0.0.1:0', '--allow-code', '--detach', '--json')
     const root = JSON.parse(report) as UpReport
-    await greenroom('deploy', 'printer.js', '--on', root.name, '--main', 'serve')
+    await greenroom('deploy', 'printer.js', '--on', root.name, '--main', 'serve', '--trial', '0')
     const helper = Number(readFileSync(join(project, 'helper.pid'), 'utf8'))
     expect(isAlive(helper)).toBe(true)
 

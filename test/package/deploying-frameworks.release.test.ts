@@ -103,7 +103,7 @@ describe.skipIf(reason !== undefined)(
 
       await build()
       const flags = ['--port', PORT, '--instances', '2', '--health', '/', ...(project.flags ?? [])]
-      await hosts.greenroom('deploy', '.', '--on', 'alpha', ...flags)
+      await hosts.greenroom('deploy', '.', '--on', 'alpha', '--trial', '0', ...flags)
       const load = await startLoad(alpha, Object.keys(project.pages))
       for (const text of Object.values(project.pages)) await load.waitForLine(text)
 

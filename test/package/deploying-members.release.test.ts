@@ -61,7 +61,8 @@ test.skipIf(whyNoNetwork() !== undefined)(
     const get = (path: string): string => hosts.machines.fetch(alpha, `:${PORT}${path}`).trim()
 
     // The rollout times out if it waits this long for the pools' blocks, which never return.
-    await hosts.greenroom('deploy', '.', '--on', 'alpha', '--port', PORT, '--instances', '2', '--drain', '20m')
+    const flags = ['--port', PORT, '--instances', '2', '--drain', '20m', '--trial', '0']
+    await hosts.greenroom('deploy', '.', '--on', 'alpha', ...flags)
     expect(get('/library')).toMatch(/copies\/app-[^/]+\/node_modules\/greenroom\//)
     await writeFiles(workspace, { 'app/node_modules/greenroom/dist/boot/compile-cache/of-a-later-run': '' })
     expect(await hosts.greenroom('deploy', '.')).toContain('already runs')

@@ -63,7 +63,7 @@ describe.skipIf(reason !== undefined)(
       ...on: string[]
     ): Promise<{ code: number | null; output: string }> {
       await writeFiles(workspace, { 'app/shop.ts': shop(edition) })
-      const command = await hosts.start('deploy', 'shop.ts', '--group', 'shops', '--on', ...on)
+      const command = await hosts.start('deploy', 'shop.ts', '--group', 'shops', '--trial', '0', '--on', ...on)
       const { code } = await command.waitForExit(2 * STEP_MS)
       return { code, output: [...command.stdout, ...command.stderr].join('\n') }
     }
@@ -112,7 +112,7 @@ describe.skipIf(reason !== undefined)(
         )
     })
 
-    test('a host that is killed and started again runs its deployment, and is behind if it missed one', async () => {
+    test('a host that is killed and started again runs its deployment, and takes no release that was not meant for it', async () => {
       const hosts = new CodeHosts(['alpha', 'beta'], { workspace, bare })
       for (const name of ['alpha', 'beta']) await hosts.up(name)
       const states = async (): Promise<string> =>

@@ -31,7 +31,7 @@ describe('the package', () => {
 
       await greenroom('up', '--name', 'alpha', '--listen', '/ip4/127.0.0.1/tcp/0', '--allow-code', '--detach')
       try {
-        const flags = [...site.flags, '--instances', '2', '--health', '/', '--drain', '10m']
+        const flags = [...site.flags, '--instances', '2', '--health', '/', '--drain', '10m', '--trial', '0']
         await greenroom('deploy', site.write('one', { listen, routes }), ...flags)
         const long = site.get('/long').catch(String)
         const upgraded = connect(site.port, '127.0.0.1')

@@ -56,9 +56,10 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
       release: ofHost,
     })
 
-    await laptop.greenroom('deploy', 'bank.js', '--on', 'alpha')
+    const noTrial = ofLaptop === '0.3.0' ? [] : ['--trial', '0']
+    await laptop.greenroom('deploy', 'bank.js', '--on', 'alpha', ...noTrial)
     laptop.writeBank('edited')
-    await laptop.greenroom('deploy', 'bank.js')
+    await laptop.greenroom('deploy', 'bank.js', ...noTrial)
     expect(await laptop.call('bank#about')).toEqual({ edition: 'edited', release: ofHost })
     await laptop.greenroom('deploy', 'bank', '--rollback')
     expect(await laptop.call('bank#about')).toEqual({ edition: 'shipped', release: ofHost })
@@ -82,12 +83,12 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
     await using root = await host.up('alpha')
     await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
     const site = new Site(runtime.path, await freePort())
-    await host.greenroom('deploy', site.write('one'), ...site.flags, '--env', 'A=1')
+    await host.greenroom('deploy', site.write('one'), ...site.flags, '--trial', '0', '--env', 'A=1')
     await host.greenroom('deploy', site.write('two'), '--env', 'A=2')
     await laptop.greenroom('deploy', 'site', '--rollback')
     expect(JSON.parse(await site.get('/env'))).toMatchObject({ A: '1' })
 
-    await host.greenroom('deploy', 'bank.js', '--on', 'alpha', '--env', 'B=1')
+    await host.greenroom('deploy', 'bank.js', '--on', 'alpha', '--env', 'B=1', '--trial', '0')
     laptop.writeBank('edited')
     await laptop.greenroom('deploy', 'bank.js')
     expect(await host.deployments()).toMatchObject([{ variables: ['B'] }, { variables: ['A'] }])
@@ -103,7 +104,7 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
     {
       await using root = await host.up('alpha')
       await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
-      await laptop.greenroom('deploy', 'bank.js', '--on', 'alpha')
+      await laptop.greenroom('deploy', 'bank.js', '--on', 'alpha', '--trial', '0')
     }
     host.install(builds.get(GREENROOM_VERSION)!)
     await using _root = await host.up('alpha')
@@ -145,7 +146,7 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
     expect(await host.call('bank#about')).toEqual({ edition: 'two', release: GREENROOM_VERSION })
     await host.greenroom('deploy', 'bank', '--rollback')
     expect(await host.call('bank#about')).toEqual({ edition: 'one', release: GREENROOM_VERSION })
-    await host.greenroom('deploy', 'bank.js')
+    await host.greenroom('deploy', 'bank.js', '--trial', '0')
     expect(await host.call('bank#about')).toEqual({ edition: 'three', release: GREENROOM_VERSION })
     expect(await host.deployments()).toMatchObject([{ groups: ['banks'] }])
     const history = await host.greenroom('history')

@@ -16,6 +16,9 @@ const reason = whyNoNetwork()
 const CALL = `greenroom call --mesh tutorial worker 'words#count' '"one two three"'`
 const TREE = 'greenroom tree --mesh tutorial service'
 const SHIP = 'greenroom run --ship --mesh tutorial cluster.ts'
+const DEPLOY = 'greenroom deploy words.ts --mesh tutorial --on alpha beta --group counters'
+/** Not on the page. It spares CI 20 seconds, and shop.release.test.ts deploys as written. */
+const NO_TRIAL = ' --trial 0'
 const DEPLOYMENTS = 'greenroom deployments --mesh tutorial'
 const CLIENT = 'greenroom run --mesh tutorial client.ts'
 const LEAVE = 'greenroom leave --mesh tutorial'
@@ -43,7 +46,7 @@ describe.skipIf(reason !== undefined)(`the tutorial's service${reason === undefi
     using machines = startMachines(2)
     const [alpha, beta] = machines.hosts as [Host, Host]
     const shell = async (host: Host, line: string, env: NodeJS.ProcessEnv = {}): Promise<string> => {
-      expect(page).toContain(line)
+      expect(page).toContain(line.replace(NO_TRIAL, ''))
       const [command, ...args] = [...host.command, 'sh', '-c', `PATH="${project}/node_modules/.bin:$PATH" ${line}`]
       // Beta has only the command.
       return await execute(command, args, host === beta ? '/' : project, {
@@ -75,7 +78,7 @@ describe.skipIf(reason !== undefined)(`the tutorial's service${reason === undefi
     expect(await shell(beta, 'greenroom members --mesh tutorial')).toMatch(/alpha[^]*beta/)
     expect(await shell(alpha, SHIP)).toBe(shownOutput(SHIP))
 
-    await shell(alpha, 'greenroom deploy words.ts --mesh tutorial --on alpha beta --group counters')
+    await shell(alpha, DEPLOY + NO_TRIAL)
     expect(await shell(alpha, DEPLOYMENTS)).toMatch(/alpha.*running[^]*beta.*running/)
     await shell(beta, LEAVE)
     expect(await shell(alpha, CLIENT)).toBe(shownOutput(CLIENT))

@@ -126,7 +126,9 @@ describe.skipIf(process.platform !== 'linux')('debugging shipped code', { timeou
 
   test("a deployment's stop shows the user's path and the source in its working copy", async () => {
     await using _host = await startHost()
-    expect((await greenroom('deploy', join(project, 'shop.ts'), '--on', 'alpha', '--mesh', MESH)).code).toBe(0)
+    expect(
+      (await greenroom('deploy', join(project, 'shop.ts'), '--on', 'alpha', '--trial', '0', '--mesh', MESH)).code,
+    ).toBe(0)
     writeFileSync(join(project, 'shop.ts'), '// edited\n'.repeat(30))
     using session = new Session(directory.path, [...GREENROOM, 'debug', 'shop', '--mesh', MESH])
     await session.see(/running[^]*shop>$/)

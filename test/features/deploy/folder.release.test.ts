@@ -75,7 +75,7 @@ test.each([
   const root = await machine.start('up', '--name', 'alpha', '--listen', LISTEN, '--allow-code')
   await root.waitForLine('is up', 30_000)
   site.write('one', { routes: "place: () => require.resolve('greenroom/package.json') && __dirname" })
-  await machine.run('deploy', site.folder, ...site.flags, '--persist', 'uploads')
+  await machine.run('deploy', site.folder, ...site.flags, '--trial', '0', '--persist', 'uploads')
   const folder = await site.get('/place')
   expect(folder).toContain(place)
   expect(root.stderr.join().includes('sendFile')).toBe(isBlocked)
@@ -137,7 +137,7 @@ test.each(['folder', 'file'])(
 // Security: Run a script or set a variable with only the right to roll back
 test('without the right to ship code, a member can roll a folder back, but neither change nor call it', async () => {
   await using alpha = await up('alpha', '--grants', 'required')
-  await alpha.machine.run('deploy', writeMember('one'), ...site.flags, '--env', 'A=1')
+  await alpha.machine.run('deploy', writeMember('one'), ...site.flags, '--trial', '0', '--env', 'A=1')
   await alpha.machine.run('deploy', writeMember('two'))
   const [holder] = /12D3\w+/.exec((await command(0, 'can')).stdout)!
   await alpha.machine.run('grant', holder, 'see,deploy')

@@ -51,7 +51,7 @@ test.each([[['alpha']], [['alpha', 'beta']]])(
   },
 )
 
-test('a host that was away is named, is then behind, and catches up with the next deploy', async () => {
+test('a host that was away is named, and catches up with a deploy, a rollback and an undeploy', async () => {
   await using _alpha = await up('alpha', '--tag', 'eu')
   await using beta = await up('beta', '--tag', 'eu')
   await using _gamma = await up('gamma')
@@ -63,15 +63,15 @@ test('a host that was away is named, is then behind, and catches up with the nex
   expect((await deploy(1, studio.project.file)).stderr).toContain('beta is up, but runs without --allow-code')
   await beta.stop()
   await beta.start()
-  await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
-  expect((await deploy(0, studio.project.file)).stdout).toMatch(/alpha: shop already runs.*\nbeta: shop now runs/)
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running' })
+  expect((await deploy(0, studio.project.file)).stdout).toMatch(/alpha: shop already runs.*\nbeta: shop already runs/)
 
-  // A second rollback completes the first, and neither needs the project.
+  // A second rollback goes no further than the first, and neither needs the project.
   rmSync(studio.project.folder, { recursive: true })
   await beta.stop()
   await deploy(1, 'shop', '--rollback')
   await beta.start()
+  await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running' })
   await deploy(0, 'shop', '--rollback')
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running' })
   await eventually('the first edition answers', async () => (await edition()) === 'one')
@@ -79,33 +79,28 @@ test('a host that was away is named, is then behind, and catches up with the nex
   await beta.stop()
   expect((await command(1, 'undeploy', 'shop')).stderr).toContain('beta is away')
   await beta.start()
-  await expectStates({ 'shop@beta': 'running, behind' })
-  await command(0, 'undeploy', 'shop')
   await expectStates({})
+  expect(findActors('shop')).toEqual([])
 })
 
-test('a rollback takes every host off the bad version or changes none, and repeating it changes nothing', async () => {
+test('a rollback takes every host to the previous version, also one that never ran it, and repeating it changes nothing', async () => {
   await using _alpha = await up('alpha')
   await using beta = await up('beta')
   await using _gamma = await up('gamma')
   const versions = async (): Promise<(string | null)[]> => (await rows()).map(({ version }) => version)
   await deploy(0, studio.project.write('seven'), '--on', 'alpha', 'beta')
   await beta.stop()
-  await deploy(1, studio.project.write('eight'))
+  await deploy(0, studio.project.write('eight'), '--on', 'alpha')
   expect(await diagnose()).toEqual(['ok shop on alpha is running', 'warning shop on beta is away'])
   await beta.start()
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
   expect(await diagnose()).toContain('warning shop on beta is running, behind')
-  const good = await versions()
+  const [good] = await versions()
   await deploy(0, studio.project.write('nine'), '--on', 'alpha', 'beta', 'gamma')
-  const bad = await versions()
-  expect((await deploy(1, 'shop', '--rollback')).stderr).toContain('greenroom undeploy shop --on gamma')
-  expect(await versions()).toEqual(bad)
-  await command(0, 'undeploy', 'shop', '--on', 'gamma')
   for (let round = 0; round < 2; round++) {
-    expect((await deploy(0, 'shop', '--rollback')).stderr).toContain('beta lacks the previous version')
-    expect(await versions()).toEqual(good)
-    await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
+    await deploy(0, 'shop', '--rollback')
+    expect(await versions()).toEqual([good, good, good])
+    await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running', 'shop@gamma': 'running' })
   }
 })
 
@@ -372,7 +367,7 @@ test('deploying needs its right, and a deployment outlasts the grant', async () 
   expect((await command(1, 'deployments')).stderr).toContain("'see'")
   await grant('all', 'code')
   expect((await deploy(1, studio.project.write('one'), '--on', 'alpha')).stderr).toContain("'deploy'")
-  await alpha.machine.run('deploy', studio.project.file, '--on', 'alpha')
+  await alpha.machine.run('deploy', studio.project.file, '--on', 'alpha', '--trial', '0')
   expect((await command(1, 'undeploy', 'shop')).stderr).toContain("'deploy'")
   await grant('deploy')
   await deploy(0, studio.project.write('two'))

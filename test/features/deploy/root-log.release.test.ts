@@ -46,7 +46,7 @@ async function deployPrinter(machine: Machine): Promise<(mib: number) => Promise
   const serve = `for (const stream of [process.stdout, process.stderr])
     await new Promise((done) => stream.write(('x'.repeat(1023) + '\\n').repeat(1024 * arguments[0]), done))
     console.error('printed', arguments[0])`
-  await machine.run('deploy', new ShopProject(runtime.path).write('1', { serve }), '--on', 'alpha')
+  await machine.run('deploy', new ShopProject(runtime.path).write('1', { serve }), '--on', 'alpha', '--trial', '0')
   return async (mib) => await machine.run('call', 'shop', 'shop#serve', String(mib))
 }
 

@@ -106,6 +106,13 @@ export class BankMachine {
     return await outputOf(await this.start(this.#build.command, args))
   }
 
+  /** Runs a command that must succeed, and returns its stderr. */
+  async warningsOf(...args: string[]): Promise<string> {
+    const program = await this.start(this.#build.command, args)
+    await outputOf(program)
+    return program.stderr.join('\n')
+  }
+
   /** Runs a command that must fail, and returns its stderr. */
   async failureOf(...args: string[]): Promise<string> {
     const program = await this.start(this.#build.command, args)

@@ -51,7 +51,7 @@ export class WebHost implements AsyncDisposable {
   .listen(process.env.PORT, () => console.log('listening'))
 `
     writeFileSync(join(this.project, 'server.js'), source)
-    const args = [COMMAND, 'deploy', this.project, '--on', 'alpha', '--port', String(port)]
+    const args = [COMMAND, 'deploy', this.project, '--on', 'alpha', '--port', String(port), '--trial', '0']
     await execute(process.execPath, args, this.#installed, { env: this.#env })
   }
 

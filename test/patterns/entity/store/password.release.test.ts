@@ -92,7 +92,16 @@ describe.skipIf(process.platform !== 'linux' || whyNoPostgres())("a store's pass
       await search([0], 'its entities are stored in postgres://greenroom@127', ...UP, '--detach')
       try {
         await search([0], 'debug', 'level', 'debug')
-        await search([isRight ? 0 : 1], isRight ? 'now runs' : REFUSED, 'deploy', project, '--on', 'one')
+        await search(
+          [isRight ? 0 : 1],
+          isRight ? 'now runs' : REFUSED,
+          'deploy',
+          project,
+          '--on',
+          'one',
+          '--trial',
+          '0',
+        )
         await search([isRight ? 0 : 1], isRight ? '[]' : REFUSED, 'entities', '--json')
         await search([0], isRight ? 'entity:account' : REFUSED, 'run', probe)
         if (isRight) {
@@ -137,7 +146,7 @@ describe('the store of a root', () => {
     const store = ['--store', `sqlite:${join(runtime.path, 'my café.db')}`]
     expect(await printed(...UP, ...store, '--detach')).toContain(`its entities are stored in ${store[1]}`)
     try {
-      await printed('deploy', writeProject(), '--on', 'one')
+      await printed('deploy', writeProject(), '--on', 'one', '--trial', '0')
       expect(await printed(...DEPOSIT)).toBe('5')
     } finally {
       expect(await printed('leave')).not.toContain('entities')
@@ -163,7 +172,7 @@ describe('the store of a root', () => {
   test("is by default the mesh's file, which outlasts leave", async () => {
     await printed(...UP, '--detach')
     try {
-      await printed('deploy', writeProject(), '--on', 'one')
+      await printed('deploy', writeProject(), '--on', 'one', '--trial', '0')
       expect(await printed(...DEPOSIT)).toBe('5')
     } finally {
       expect(await printed('leave')).toMatch(/its entities remain in .*shop\.db/)

@@ -237,7 +237,7 @@ export class Bank {
       },
       STEP_MS,
     )
-    await this.#hosts.greenroom('deploy', 'accounts.ts', '--on', ...HOSTS)
+    await this.#hosts.greenroom('deploy', 'accounts.ts', '--trial', '0', '--on', ...HOSTS)
   }
 
   async #startTellers(name: string): Promise<void> {
