@@ -10,7 +10,18 @@ import { refOf } from './ref-of.ts'
 
 /** A row's kind is its type, or its type and main detail. */
 const KINDS: Readonly<Record<Exclude<Tone, 'dim'>, readonly string[]>> = {
-  bad: ['error', 'lost', 'forced', 'restarting', 'breach', 'conflict', 'down dead', 'ended failed', 'act kill'],
+  bad: [
+    'error',
+    'lost',
+    'forced',
+    'restarting',
+    'breach',
+    'conflict',
+    'down dead',
+    'ended failed',
+    'act kill',
+    'reverted',
+  ],
   warn: [
     'act',
     'suspected',

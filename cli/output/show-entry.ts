@@ -34,6 +34,7 @@ export const ENTRY_TYPES: readonly string[] = [
   'code',
   'deployed',
   'undeployed',
+  'reverted',
   'custom',
   'gap',
 ]
@@ -63,7 +64,9 @@ export function showEntry(entry: HistoryEntry): string {
 
 export function describeEntry(entry: HistoryEntry): string {
   const place = entry.type === 'error' && entry.cause === undefined ? entry.data?.['place'] : undefined
-  const why = entry.why ? `: ${visible(entry.why)}` : ''
+  // `greenroom why` prints the stack or the last output that follows.
+  const reason = entry.type === 'reverted' ? entry.why?.split('\n')[0] : entry.why
+  const why = reason ? `: ${visible(reason)}` : ''
   return `${summaryOf(entry)}${why}${typeof place === 'string' ? ` (${visible(place)})` : ''}`
 }
 
@@ -78,6 +81,7 @@ function summaryOf(entry: HistoryEntry): string {
   const data = entry.data === undefined ? '' : ` ${visible(JSON.stringify(entry.data))}`
   const version = (name: string): string => `version ${shortVersion(detail(name).replace('"', ''))}`
   const has = (name: string): boolean => entry.data?.[name] !== undefined
+  const replacing = has('previous') ? `, replacing ${version('previous')}` : ''
   switch (entry.type) {
     case 'started':
       return `${subject} started, process ${detail('pid')}`
@@ -132,9 +136,14 @@ function summaryOf(entry: HistoryEntry): string {
     case 'code':
       return `${by} sent code ${version('version')} to ${actor}, ${showBytes(Number(detail('bytes')))}`
     case 'deployed':
-      return `${by} ${has('rollback') ? `rolled ${subject} back to` : `deployed ${subject} in`} ${version('version')} on ${actor}${has('previous') ? `, replacing ${version('previous')}` : ''}`
+      // Only a host's own change has a reason.
+      if (entry.why) return `${actor} started ${subject} in ${version('version')}${replacing}`
+      return `${by} ${has('rollback') ? `rolled ${subject} back to` : `deployed ${subject} in`} ${version('version')} on ${actor}${replacing}`
     case 'undeployed':
-      return `${by} undeployed ${subject} from ${actor}`
+      return entry.why ? `${actor} stopped ${subject}` : `${by} undeployed ${subject} from ${actor}`
+    case 'reverted':
+      if (has('version')) return `${actor} reverted ${subject} to ${version('version')}`
+      return `${actor} stopped ${subject}, with no release to revert to`
     case 'conflict':
       return `another process has the identity of ${actor}`
     case 'gap':

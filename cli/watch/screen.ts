@@ -25,6 +25,8 @@ const WIDE_COLUMNS = 132
 const ROOMY_ROWS = 12
 /** Maximum lines for the full text of the selected row. */
 const MAX_WHOLE_LINES = 5
+/** Maximum lines for the notes below a feature's table. */
+const MAX_NOTE_LINES = 4
 /** Header and footer lines. */
 const FRAME_ROWS = 3
 
@@ -117,11 +119,12 @@ function drawTab(seen: ScreenData, view: ViewState, tab: Tab, size: Size): Body 
     actor: (value: T) => Row['actor'],
     empty: string,
     whole?: (value: T) => string,
+    notes: readonly Line[] = [],
   ): Body => {
     const all = rows.map(({ key, value }) => ({ key, actor: actor(value) }))
     const chosen = chosenRow(view, { rows: all })?.key
     const text = rows.flatMap(({ key, value }) => (key === chosen && whole !== undefined ? whole(value) : []))
-    const below = size.rows < ROOMY_ROWS ? [] : text.flatMap((one) => wholeText(one, size.columns))
+    const below = size.rows < ROOMY_ROWS ? [] : [...notes, ...text.flatMap((one) => wholeText(one, size.columns))]
     const grid = { columns: size.columns, rows: size.rows - below.length }
     const lines = [...fill(drawGrid(columns, rows, grid, chosen, empty), grid), ...below]
     const shown = rowsThatShow(all, grid.rows, chosen).flatMap((row) => row.actor?.id ?? [])
@@ -161,13 +164,15 @@ function drawTab(seen: ScreenData, view: ViewState, tab: Tab, size: Size): Body 
         ({ name, id, why }) => `${showRef({ name, id })}: ${visible(why)}`,
       )
     default: {
-      const { columns, rows, actorId, whyEmpty, fullText } = FEATURE_TABS.find(({ name }) => name === tab)!
+      const { columns, rows, actorId, whyEmpty, fullText, notes } = FEATURE_TABS.find(({ name }) => name === tab)!
+      const matching = rows(model, view.filter)
       return list(
         columns,
-        rows(model, view.filter),
+        matching,
         (row) => model.actor(actorId(row) ?? '')?.member,
         view.filter === '' ? whyEmpty(model) : none,
         (row) => fullText(row, now),
+        notes?.(matching.map(({ value }) => value)).slice(0, MAX_NOTE_LINES),
       )
     }
   }

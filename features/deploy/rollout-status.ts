@@ -1,4 +1,5 @@
 // How far the newest rollout of a deployment has come. It is pure.
+import { releasesOf } from './deployment.ts'
 import { type Deployment, statusOn } from './merged-deployment.ts'
 import { distinctHosts, includesHost, selects } from './policy/placement.ts'
 import { type HostRef, isBad, type Rollout } from './policy/plan.ts'
@@ -21,7 +22,7 @@ export interface RolloutSummary {
 export interface RolloutStatus extends RolloutSummary {
   /** Null unless a host that has answered works on it. */
   readonly progress: Progress | null
-  /** Whether it has not passed, and `--revert` has left it on no host that has answered. */
+  /** Whether `--revert` has taken it off all hosts that have answered. */
   readonly reverted: boolean
 }
 
@@ -43,8 +44,7 @@ export function rolloutStatus(deployment: Deployment): RolloutStatus | null {
   if (active !== undefined) return { ...summarize(active), progress: progressOf(deployment, active), reverted: false }
   const [newest] = deployment.plan.rollouts
   if (newest === undefined) return null
-  const reverted = isBad(newest) && newest.reverts === true && changedHosts(deployment, newest).length === 0
-  return { ...summarize(newest), progress: null, reverted }
+  return { ...summarize(newest), progress: null, reverted: wasReverted(deployment, newest) }
 }
 
 /** The hosts that the rollout in progress has yet to change. */
@@ -77,6 +77,12 @@ function progressOf(deployment: Deployment, rollout: Rollout): Progress {
   const total = isTotalKnown ? distinctHosts([...changed, ...waitingHosts(deployment)]).length : null
   const trialLeftMs = Math.max(0, ...changed.map((host) => statusOn(deployment, host)?.activity?.leftMs ?? 0))
   return { changed: changed.length, total, trialLeftMs }
+}
+
+/** A release that could not start on its first host is kept nowhere, and left nothing to revert. */
+function wasReverted(deployment: Deployment, rollout: Rollout): boolean {
+  const hasRun = deployment.records.some(({ status }) => releasesOf(status).some(({ id }) => id === rollout.release))
+  return isBad(rollout) && rollout.reverts === true && hasRun && changedHosts(deployment, rollout).length === 0
 }
 
 function changedHosts({ records }: Deployment, { id }: Rollout): HostRef[] {

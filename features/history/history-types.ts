@@ -56,6 +56,8 @@ export interface Explanation {
   readonly cause: HistoryEntry | undefined
   /** False if the chain leads to something that no readable entry explains. */
   readonly complete: boolean
+  /** For a deployment whose latest rollout was reverted: the `reverted` entry of each host, oldest first. */
+  readonly reverts?: readonly HistoryEntry[]
   readonly gaps: readonly HistoryGap[]
 }
 

@@ -54,6 +54,8 @@ function judgeHost(row: DeploymentRow): Finding {
   if (isChanging(row)) return ok(CHECK, what)
   if (row.state === 'missing' && row.keep !== null)
     return warning(CHECK, what + why, 'if this lasts, check the version and the grants of that host')
+  if (row.behind && row.rollout?.outcome === 'failed' && !row.rollout.reverted)
+    return warning(CHECK, what, 'the latest release has failed, so it does not spread: deploy a fix, or roll back')
   if (row.behind) return warning(CHECK, what, 'the host has missed a change: deploy again, or repeat the undeploy')
   return row.problem === null ? ok(CHECK, what) : note(CHECK, `${what}, and has failed before${why}`, logs)
 }

@@ -47,12 +47,12 @@ function fullText(row: DeploymentRow, now: number): string {
   return visible(`${name} on ${host.name}${deployed}${before}${problems && `: ${problems}`}`)
 }
 
-/** Those that need care come first, because the screen has room for only a few. */
+/** The latest rollout comes first, because the screen has room for only a few lines. */
 function notes(rows: readonly DeploymentRow[]): Line[] {
   const oneOfEach = [...new Map(rows.map((row) => [row.name, row])).values()]
   return oneOfEach
-    .flatMap((row) => deploymentNotes(row).map(({ text, tone }) => span(visible(`  ${row.name}: ${text}`), tone)))
-    .map((part) => [part])
+    .toSorted((a, b) => (b.rollout?.at ?? 0) - (a.rollout?.at ?? 0))
+    .flatMap((row) => deploymentNotes(row).map(({ text, tone }) => [span(visible(`  ${row.name}: ${text}`), tone)]))
 }
 
 function showProblems(row: DeploymentRow): string {

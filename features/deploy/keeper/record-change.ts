@@ -18,12 +18,17 @@ interface Changed {
 
 /** Tells the log and the history. */
 export function recordChange({ self, history }: ActorRuntime, changed: Changed): void {
-  const { type, subject, from, to, why, by = { name: self.name, id: self.id, observer: false } } = changed
-  const rollback = to?.origin === undefined ? undefined : true
-  const data =
-    type === 'undeployed' ? { version: from?.version } : { version: to?.version, previous: from?.version, rollback }
+  const { type, subject, why, by = { name: self.name, id: self.id, observer: false } } = changed
   const line = `${showRequester(by)} ${type} ${subject.name}${why === undefined ? '' : `, because ${why}`}`
   areaLog('nursery')[type === 'reverted' ? 'warn' : 'info'](line)
   // Older releases print `what`, but not the subject, of a type that they do not know.
-  history?.record({ type, subject, by, why, what: subject.name, data })
+  history?.record({ type, subject, by, why, what: subject.name, data: dataOf(changed) })
+}
+
+/** `release` is the number of the rollout that came, or was reverted. */
+function dataOf({ type, from, to }: Changed): Record<string, unknown> {
+  if (type === 'undeployed') return { version: from?.version }
+  const versions = { version: to?.version, previous: from?.version }
+  if (type === 'reverted') return { ...versions, release: from?.rollout?.serial }
+  return { ...versions, release: to?.rollout?.serial, rollback: to?.origin === undefined ? undefined : true }
 }

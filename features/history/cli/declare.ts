@@ -35,11 +35,11 @@ function declare(declaration: Declaration) {
       )
       .option(...TIMEOUT),
     why: declaration
-      .ofMesh('why', 'explains from the history why an actor ended, back to the first error, signal or act', [
+      .ofMesh('why', 'explains from the history why an actor ended, or why a deployment was reverted', [
         'greenroom why gretchen',
         'greenroom why GBRWcoNn --json',
       ])
-      .argument('<actor>', 'actor name, id or id suffix; of several, the last that ended')
+      .argument('<actor>', 'name, id or id suffix of an actor, or a deployment; of several, the last that ended')
       .option(...TIMEOUT),
   }
 }

@@ -1,11 +1,11 @@
 import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOptions } from '../../../index.ts'
 import { type MeshCommandOptions, withMeshName } from '../../../cli/mesh/with-mesh.ts'
 import { describeEntry, showActor, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'
-import { shortId } from '../../../cli/output/text.ts'
+import { shortId, visible } from '../../../cli/output/text.ts'
 import { readPrinted } from '../../../node/input/names.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 
-/** Prints why an actor ended. Returns the exit code. */
+/** Prints why an actor ended, or a deployment was reverted. Returns the exit code. */
 export async function why(actor: string, options: MeshCommandOptions): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
     const source = { mesh, timeoutMs: options.timeout }
@@ -16,8 +16,25 @@ export async function why(actor: string, options: MeshCommandOptions): Promise<n
     })
     if (output.json) return await output.document(explanation)
     for (const gap of explanation.gaps) output.note(`missing: ${showHistoryGap(gap)}`)
+    const { reverts, state } = explanation
+    if (reverts !== undefined) {
+      for (const line of revertLines(reverts)) await output.line(line)
+      if (state !== 'ended') return
+      await output.line('\nThe last of its actors to end:')
+    }
     for (const line of await linesOf(explanation, source)) await output.line(line)
   })
+}
+
+/** All hosts give the same reason, so it is printed once. */
+function revertLines(reverts: readonly HistoryEntry[]): string[] {
+  const { subject, why: reason = '' } = reverts.at(-1)!
+  const [first, ...details] = reason.split('\n').map(visible)
+  return [
+    `${visible(subject!.name)} was reverted, because ${first}`,
+    ...details.map((line) => `  ${line}`),
+    ...reverts.map((entry) => `  ${showEntry({ ...entry, why: undefined })}`),
+  ]
 }
 
 /** A reason often quotes that of its cause. It is printed only there. */

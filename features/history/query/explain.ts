@@ -47,7 +47,25 @@ export async function explain(given: string, options: HistorySourceOptions): Pro
   const cause = chain.entries.at(-1)
   const state = end !== undefined ? 'ended' : live.some((member) => member.id === id) ? 'running' : 'unknown'
   const complete = cause === undefined ? state === 'running' : cause.cause === undefined && cause.type !== 'down'
-  return { actor: { name, id }, state, chain: chain.entries, cause, complete, gaps: lookup.gaps }
+  const reverts = latestReverts(entries)
+  const explanation: Explanation = {
+    actor: { name, id },
+    state,
+    chain: chain.entries,
+    cause,
+    complete,
+    gaps: lookup.gaps,
+  }
+  return reverts.length === 0 ? explanation : { ...explanation, reverts }
+}
+
+/** The reverts of a deployment's latest rollout. A host that only catches up or retires does not outdate them. */
+function latestReverts(entries: readonly HistoryEntry[]): HistoryEntry[] {
+  const releaseOf = ({ data }: HistoryEntry): number => Number(data?.['release'] ?? 0)
+  const changes = entries.filter(({ type }) => type === 'deployed' || type === 'reverted')
+  const latest = Math.max(...changes.map(releaseOf))
+  const undeployed = entries.findLast(({ type, why }) => type === 'undeployed' && why === undefined)?.id ?? ''
+  return changes.filter((entry) => entry.type === 'reverted' && releaseOf(entry) === latest && entry.id > undeployed)
 }
 
 /** The entry that best describes the end of one life, if it has ended. */

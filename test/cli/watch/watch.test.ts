@@ -121,6 +121,11 @@ describe('the screen', () => {
       storeFault: null,
       port: null,
       variables: [],
+      health: [],
+      activity: null,
+      failedTrial: false,
+      rollout: null,
+      keep: null,
       instances: 1,
       ready: 0,
     }
