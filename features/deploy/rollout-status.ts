@@ -1,8 +1,8 @@
 // How far the newest rollout of a deployment has come. It is pure.
 import { releasesOf } from './deployment.ts'
 import { type Deployment, statusOn } from './merged-deployment.ts'
-import { distinctHosts, includesHost, selects } from './policy/placement.ts'
-import { type HostRef, isBad, type Rollout } from './policy/plan.ts'
+import { includesHost, selects } from './policy/placement.ts'
+import { type HostRef, isBad, newestFirst, type Rollout } from './policy/plan.ts'
 
 /** A deploy or rollback, as `--json` prints it. */
 export interface RolloutSummary {
@@ -27,10 +27,16 @@ export interface RolloutStatus extends RolloutSummary {
 }
 
 interface Progress {
-  /** The hosts that run the release, and all that should. The total is null if the hosts do not know it. */
+  /** The hosts that run the release, and all that should. */
   readonly changed: number
-  readonly total: number | null
+  readonly total: number
   readonly trialLeftMs: number
+}
+
+interface ActiveRollout {
+  readonly rollout: Rollout
+  /** The hosts of its orders. Its `--on` may leave some of them out. */
+  readonly hosts: readonly HostRef[]
 }
 
 export function summarize({ serial, version, by, at, outcome, fault, origin }: Rollout): RolloutSummary {
@@ -40,7 +46,7 @@ export function summarize({ serial, version, by, at, outcome, fault, origin }: R
 
 /** The rollout in progress, or else the newest. */
 export function rolloutStatus(deployment: Deployment): RolloutStatus | null {
-  const active = activeRollout(deployment)
+  const active = activeRollout(deployment)?.rollout
   if (active !== undefined) return { ...summarize(active), progress: progressOf(deployment, active), reverted: false }
   const [newest] = deployment.plan.rollouts
   if (newest === undefined) return null
@@ -51,30 +57,26 @@ export function rolloutStatus(deployment: Deployment): RolloutStatus | null {
 export function waitingHosts(deployment: Deployment): HostRef[] {
   const active = activeRollout(deployment)
   if (active === undefined) return []
-  const { only } = active
-  const { up, hosts, plan } = deployment
-  const changed = changedHosts(deployment, active)
-  const addsHosts = only !== undefined && plan.rule?.keep === undefined
-  return up
-    .filter((host) => addsHosts || includesHost(hosts, host))
-    .filter((host) => (only === undefined || selects(only, host)) && !includesHost(changed, host))
+  const { only } = active.rollout
+  const changed = changedHosts(deployment, active.rollout)
+  return deployment.up
+    .filter((host) => includesHost(active.hosts, host) && !includesHost(changed, host))
+    .filter((host) => only === undefined || selects(only, host))
 }
 
 /** The plan alone does not tell: a rollout stays `on trial` there if its command and its hosts are gone. */
-function activeRollout(deployment: Deployment): Rollout | undefined {
-  const isTrying = (host: HostRef): boolean => {
-    const type = statusOn(deployment, host)?.activity?.type
-    return type === 'on trial' || type === 'deploying'
-  }
-  return deployment.plan.rollouts.find(
-    (rollout) => rollout.outcome === 'on trial' && changedHosts(deployment, rollout).some(isTrying),
-  )
+function activeRollout({ plan, records }: Deployment): ActiveRollout | undefined {
+  const ended = new Set(plan.rollouts.filter(({ outcome }) => outcome !== 'on trial').map(({ id }) => id))
+  const active = records.flatMap(({ status }) => {
+    const { rollout, hosts = [] } = status.activity ?? {}
+    return rollout === undefined || ended.has(rollout.id) ? [] : { rollout, hosts }
+  })
+  return active.toSorted((a, b) => newestFirst(a.rollout, b.rollout))[0]
 }
 
 function progressOf(deployment: Deployment, rollout: Rollout): Progress {
   const changed = changedHosts(deployment, rollout)
-  const isTotalKnown = rollout.only !== undefined || deployment.hosts.length > 0
-  const total = isTotalKnown ? distinctHosts([...changed, ...waitingHosts(deployment)]).length : null
+  const total = changed.length + waitingHosts(deployment).length
   const trialLeftMs = Math.max(0, ...changed.map((host) => statusOn(deployment, host)?.activity?.leftMs ?? 0))
   return { changed: changed.length, total, trialLeftMs }
 }

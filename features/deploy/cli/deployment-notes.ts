@@ -42,7 +42,7 @@ function rolloutNote({ name, rollout }: DeploymentRow): DeploymentNote | undefin
 }
 
 function describeProgress({ changed, total, trialLeftMs }: NonNullable<RolloutStatus['progress']>): string {
-  const hosts = total === null ? showCount(changed, 'host') : `${changed} of ${showCount(total, 'host')}`
+  const hosts = `${changed} of ${showCount(total, 'host')}`
   return trialLeftMs === 0 ? `on ${hosts}` : `on ${hosts}, ${showMs(trialLeftMs)} of trial left`
 }
 

@@ -49,10 +49,10 @@ function answersOf(plan: Plan | undefined, byHost: ByHost): HostDeployments[] {
 
 const good = rollout(1)
 const trying = rollout(2, { outcome: 'on trial' })
-const first = { ...trying, only: { hosts: [hostNamed('a'), hostNamed('b')], where: [] } }
+const ORDER = { rollout: trying, hosts: [hostNamed('a'), hostNamed('b')] }
 const failed = rollout(2, { outcome: 'failed', fault: { host: 'b', why: 'no \u001b till\n  at shop.ts:2' } })
 const reverted = { ...failed, reverts: true }
-const ON_TRIAL = { type: 'on trial', leftMs: 4_000 } as const
+const ON_TRIAL = { ...ORDER, type: 'on trial', leftMs: 4_000 } as const
 const PROGRESS = 'ok shop: release 2 (v2) by ada is rolling out: on 1 of 2 hosts, 4.0 s of trial left'
 const KEPT = 'ok shop: kept by --keep 1 --on tag=web'
 
@@ -65,16 +65,16 @@ test.each<[string, Plan, ByHost, unknown[]]>([
     [PROGRESS, 'ok shop on a is running, on trial', 'ok shop on b is running, waiting'],
   ],
   [
-    'a first rollout shows the hosts of its --on',
-    planOf([first], []),
-    { a: runs(first, ON_TRIAL), b: {}, c: {} },
+    'a first rollout shows the hosts that it will reach',
+    planOf([trying], []),
+    { a: runs(trying, ON_TRIAL), b: {}, c: {} },
     [PROGRESS, 'ok shop on a is running, on trial', 'ok shop on b is waiting'],
   ],
   [
     'a host that starts its first release has a row',
     planOf([], []),
-    { a: { activity: { type: 'deploying' } } },
-    ['ok shop on a is starting, deploying'],
+    { a: { activity: { ...ORDER, type: 'deploying' } } },
+    [expect.stringMatching(/by ada is rolling out: on 0 of 1 host$/), 'ok shop on a is starting, deploying'],
   ],
   [
     'a trial that no host works on is not in progress',
