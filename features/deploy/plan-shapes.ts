@@ -45,13 +45,14 @@ export const ROLLOUT = shape.object({
   stateVersions: shape.optional(shape.list(stateVersion, 1_024)),
 })
 
+const assignment = shape.object({ ...host, ...stamped, rank: shape.count, isRemoved: shape.boolean })
+const assignments = shape.list(assignment, MAX_DEPLOYMENT_HOSTS)
+
 /** All but the name. */
 export const PLAN_FIELDS = {
   undeployed: shape.optional(shape.object(stamped)),
   rule: shape.optional(shape.object({ ...stamped, keep: shape.optional(shape.object({ count, on: selector })) })),
-  hosts: shape.list(
-    shape.object({ ...host, ...stamped, rank: shape.count, isRemoved: shape.boolean }),
-    MAX_DEPLOYMENT_HOSTS,
-  ),
+  hosts: assignments,
+  joined: shape.optional(assignments),
   rollouts: shape.list(ROLLOUT, MAX_ROLLOUTS),
 }

@@ -2,7 +2,6 @@ import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { Cancelled, GreenroomError } from '../../node/errors/errors.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import type { DeploymentStatus, Release } from './deployment.ts'
-import type { InstanceStatus } from './health/instance-status.ts'
 import { Instance } from './instance.ts'
 import { runBefore } from './process/folder-runner.ts'
 import type { ReleaseContext } from './process/release-context.ts'
@@ -59,9 +58,7 @@ export class RunningRelease {
     return port !== undefined && !this.context.sockets.ports().includes(port)
   }
 
-  status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem'> & {
-    health?: InstanceStatus[]
-  } {
+  status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem' | 'health'> {
     const health = this.#instances.map((instance) => instance.status())
     return {
       state: this.state,

@@ -73,7 +73,12 @@ function withoutKeep(deployment: Deployment): Deployment {
   return {
     ...deployment,
     hosts: [],
-    plan: { ...deployment.plan, rule: undefined, hosts: deployment.plan.hosts.filter(({ isRemoved }) => isRemoved) },
+    plan: {
+      ...deployment.plan,
+      rule: undefined,
+      joined: [],
+      hosts: deployment.plan.hosts.filter(({ isRemoved }) => isRemoved),
+    },
   }
 }
 

@@ -52,7 +52,7 @@ async function askHosts(context: ReleaseContext): Promise<OtherHost[]> {
 /** All hosts choose the lowest ids, so they agree on which host is the first. */
 async function chooseHosts({ runtime, name }: ReleaseContext): Promise<Target[]> {
   const { discovery, rpc, self } = runtime
-  const records = await ask(rpc.portal(self), DEPLOYMENTS)
+  const records = await ask(rpc.portal(self), DEPLOYMENTS, name)
   const listed = records.find((record) => record.name === name)?.hosts ?? []
   return discovery.state.registry
     .members(CODE_GROUP)
@@ -63,7 +63,7 @@ async function chooseHosts({ runtime, name }: ReleaseContext): Promise<Target[]>
 }
 
 async function askHost({ runtime, name, release }: ReleaseContext, host: Target): Promise<OtherHost['health']> {
-  const answer = await ask(runtime.rpc.portal(host), DEPLOYMENTS)
+  const answer = await ask(runtime.rpc.portal(host), DEPLOYMENTS, name)
   const reports = shape.read(REPORTS, answer, (why) => new ProtocolError(why))
   const { current, health } = reports.find((report) => report.name === name) ?? {}
   if (health === undefined || current?.settings?.health !== release.settings?.health) return 'unknown'

@@ -16,10 +16,10 @@ export function ruleChange(name: string, when: Stamped, keep: Keep | undefined, 
   return { ...assignChange(name, when, hosts), rule: { stamp: when.stamp, serial: when.serial, keep } }
 }
 
-/** A host joins under `--keep`. It uses the rule's stamp, so that it never outranks a command that it has not seen. */
-export function joinChange({ name, rule, hosts }: Plan, host: HostRef): Plan {
-  const rank = 1 + Math.max(0, ...hosts.map((one) => one.rank))
-  return { ...emptyPlan(name), hosts: [{ ...assignment(host, rule!), rank }] }
+/** A host joins under `--keep`. It uses the rule's stamp, so that the next rule cancels it. */
+export function joinChange({ name, rule, joined = [] }: Plan, host: HostRef): Plan {
+  const rank = 1 + Math.max(0, ...joined.map((one) => one.rank))
+  return { ...emptyPlan(name), joined: [{ ...assignment(host, rule!), rank }] }
 }
 
 export function undeployChange(name: string, { stamp, serial }: Stamped, hosts: readonly HostRef[] | 'all'): Plan {

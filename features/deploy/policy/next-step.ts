@@ -93,6 +93,8 @@ function updateStep(situation: Situation): Step | undefined {
   }
   const rollout = newestSpreading(situation)
   if (rollout === undefined) return undefined
+  // A rollback by the command of 0.3.0 does not tell its `--on`, so it moves no host that runs.
+  if (rollout.outcome === 'untried' && running !== undefined) return undefined
   // A rollback leaves a host that lacks its release on an earlier one.
   const isLevel =
     running?.id === rollout.id ? current?.id === rollout.release : running && newestFirst(running, rollout) < 0

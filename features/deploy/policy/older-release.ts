@@ -2,7 +2,7 @@
 import { type Change, type DeploymentRecord, readyReleasesOf, type Release, releasesOf } from '../deployment.ts'
 import { assignChange, undeployChange } from './changes.ts'
 import { findHost } from './placement.ts'
-import { changesOf, emptyPlan, mergePlans, nextStamp, type Plan, type Rollout } from './plan.ts'
+import { changesOf, emptyPlan, mergePlans, nextStamp, type Plan, type Rollout, spreads } from './plan.ts'
 
 /** Gives a record a plan, and its releases their rollouts. @param known what other hosts or a command know */
 export function upgradeRecord<T extends DeploymentRecord>(record: T, known: Plan): T & { readonly plan: Plan } {
@@ -20,7 +20,9 @@ export function upgradeRecord<T extends DeploymentRecord>(record: T, known: Plan
 /** Completes a release from the command of 0.3.0, which drops the fields that it does not know. */
 export function upgradeRelease(release: Release, serial: number, before: DeploymentRecord): Release {
   const { trialMs, reverts } = before.current?.rollout ?? {}
-  const rollout = { ...untried({ ...release, serial }, nextStamp(before.plan, release.at)), trialMs, reverts }
+  const hasPassed = before.plan?.rollouts.some((one) => one.release === release.id && spreads(one))
+  const isProven = release.origin !== undefined && hasPassed
+  const rollout = { ...untried({ ...release, serial }, nextStamp(before.plan, release.at)), trialMs, reverts, isProven }
   if (release.settings !== undefined) return { ...release, rollout }
   if (release.origin === undefined)
     return { ...release, root: before.current?.root, settings: before.current?.settings, rollout }

@@ -35,10 +35,9 @@ export function holdersOf(plan: Plan, up: readonly Host[]): Host[] {
 export function missedHostsOf(plan: Plan, up: readonly Host[]): HostRef[] {
   const keep = plan.rule?.keep
   if (keep !== undefined && holdersOf(plan, up).length >= countOf(keep)) return []
-  const isLatestOfName = (host: Assignment): boolean => plan.hosts.find(({ name }) => name === host.name) === host
-  return assignmentsOf(plan).filter(
-    (host) => !host.isRemoved && findHost(up, host) === undefined && isLatestOfName(host),
-  )
+  const assigned = assignmentsOf(plan)
+  const isLatestOfName = (host: Assignment): boolean => assigned.find(({ name }) => name === host.name) === host
+  return assigned.filter((host) => !host.isRemoved && findHost(up, host) === undefined && isLatestOfName(host))
 }
 
 /** A host's own assignment, or else that of an absent host with its name. */

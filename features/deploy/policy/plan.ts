@@ -84,8 +84,10 @@ export interface Plan {
   readonly undeployed?: Stamped | undefined
   /** The last command that set, renewed or cleared `--keep`. It cancels earlier assignments, but no removal. */
   readonly rule?: (Stamped & { readonly keep?: Keep | undefined }) | undefined
-  /** Both lists have the newest first. */
+  /** The assignments by commands. All lists have the newest first. */
   readonly hosts: readonly Assignment[]
+  /** The hosts that have joined under the rule. They are apart, so that none overrides a removal that it has not seen. */
+  readonly joined?: readonly Assignment[] | undefined
   readonly rollouts: readonly Rollout[]
 }
 
@@ -99,13 +101,18 @@ export function mergePlans(a: Plan, b: Plan): Plan {
   const latestRule = later(a.rule, b.rule)
   const rule = latestRule !== undefined && stands(latestRule) ? latestRule : undefined
   const hosts = mergeLists(a.hosts, b.hosts, later).filter(stands).slice(0, MAX_DEPLOYMENT_HOSTS)
+  const joined = mergeLists(a.joined ?? [], b.joined ?? [], later)
+    .filter((host) => stands(host) && host.stamp >= (rule?.stamp ?? 0))
+    .slice(0, MAX_DEPLOYMENT_HOSTS)
   const rollouts = withoutOldRollouts(mergeLists(a.rollouts, b.rollouts, mergeRollouts).filter(stands))
-  return { name: a.name, undeployed, rule, hosts, rollouts }
+  return { name: a.name, undeployed, rule, hosts, joined, rollouts }
 }
 
 /** The assignments that the rule has not cancelled. The plan keeps the others, because each may override a removal. */
-export function assignmentsOf({ hosts, rule }: Plan): Assignment[] {
-  return hosts.filter(({ isRemoved, stamp }) => isRemoved || stamp >= (rule?.stamp ?? 0))
+export function assignmentsOf({ hosts, joined = [], rule }: Plan): Assignment[] {
+  const ordered = hosts.filter(({ isRemoved, stamp }) => isRemoved || stamp >= (rule?.stamp ?? 0))
+  const ids = new Set(ordered.map(({ id }) => id))
+  return [...ordered, ...joined.filter(({ id }) => !ids.has(id))].slice(0, MAX_DEPLOYMENT_HOSTS)
 }
 
 /** Merges two reports of one rollout. */
@@ -117,9 +124,9 @@ export function mergeRollouts(a: Rollout, b: Rollout): Rollout {
   return order > 0 ? a : b
 }
 
-/** Whether hosts take its release from each other. They also complete a rollback whose command was interrupted. */
+/** Whether hosts take its release from each other. A rollback to a good release needs no verdict from its command. */
 export function spreads({ outcome, isProven }: Rollout): boolean {
-  return outcome === 'passed' || (outcome === 'interrupted' && isProven === true)
+  return outcome === 'passed' || (isProven === true && (outcome === 'interrupted' || outcome === 'untried'))
 }
 
 /** Whether a host may stay on its release, or return to it. */

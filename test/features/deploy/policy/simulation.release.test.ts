@@ -10,7 +10,7 @@ test.each([
   (seeds, events) => {
     const counts = simulate(seeds, events)
     expect(counts['ends running']).toBeGreaterThan(seeds / 3)
-    expect(counts['ends without the last copy, which was undeployed'] ?? 0).toBeLessThan(seeds / 200)
+    expect(counts['ends without any copy of its release'] ?? 0).toBeLessThan(seeds / 200)
   },
   600_000,
 )

@@ -44,6 +44,8 @@ class Simulation {
   readonly #facts: Fact[] = []
   readonly #broken = new Set<string>()
   readonly #failed = new Set<string>()
+  /** Releases that a host has stopped, because their verdict came later than its lease allowed. */
+  readonly #givenUp = new Set<string | undefined>()
   #now = 1_000
 
   constructor(seed: number, counts: Record<string, number>) {
@@ -103,7 +105,9 @@ class Simulation {
   }
 
   #step(host: SimulatedHost): boolean {
+    const before = host.record.current?.id
     const step = host.step(this.#upOn(host.side))
+    if (step?.type === 'stop' && step.reason === 'revert') this.#givenUp.add(before)
     if (step === undefined) return false
     this.#count('reason' in step ? `${step.type}: ${step.reason}` : step.type)
     const release = host.starting?.release.id
@@ -244,8 +248,8 @@ class Simulation {
       )
       const wasRemoved = ({ id }: HostRef): boolean =>
         this.#facts.some((fact) => fact.type === 'undeploy' && (fact.from?.id ?? id) === id)
-      assert(added.at(-1)!.some(wasRemoved), 'a release is lost, although none of its hosts was undeployed')
-      return this.#count('ends without the last copy, which was undeployed')
+      assert(added.at(-1)!.some(wasRemoved) || this.#givenUp.has(release), 'a release is lost without a cause')
+      return this.#count('ends without any copy of its release')
     }
     for (const host of running) {
       assert(candidates.includes(host), `${host.self.name} should not run it`)
