@@ -144,10 +144,11 @@ class RunningRollout {
 
   #orderOf(release: Ordered): DeployOrder {
     const { deployment, placement, draft, variables } = this.#request
+    const { hosts } = placement.change.rule === undefined ? deployment : placement.change
     return {
       name: deployment.name,
       serial: draft.serial,
-      hosts: distinctHosts([...deployment.hosts, ...placement.targets]),
+      hosts: distinctHosts([...hosts, ...placement.targets]),
       plan: earlyChange(placement, draft),
       release: { ...release, rollout: this.#rollout },
       variables,

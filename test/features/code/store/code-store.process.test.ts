@@ -168,6 +168,19 @@ describe('a store of its own', () => {
     expect([host.list('trees').length, host.list('files').length]).toEqual([4, 5])
   })
 
+  test('a full store evicts a weakly held version last', async () => {
+    await using host = await StoreHost.start(2.5 * MB)
+    vi.useFakeTimers({ toFake: ['Date'], shouldAdvanceTime: true })
+    const [kept, other, third, fourth] = [1, 2, 3, 4].map(() => versionOf({ data: randomBytes(MB) }))
+    for (const version of [kept, other]) await host.send(version!)
+    host.store.hold(kept!.id, 'weak')
+    vi.setSystemTime(Date.now() + KEEP_OFFERED_MS)
+    await host.send(third!)
+    expect(host.list('trees').toSorted()).toEqual([kept!.id, third!.id].toSorted())
+    await host.send(fourth!)
+    expect(host.list('trees').toSorted()).toEqual([third!.id, fourth!.id].toSorted())
+  })
+
   test('a cancel frees the reservation, and a retry sends only the rest', async () => {
     await using host = await StoreHost.start(5 * MB)
     const version = versionOf({ first: randomBytes(MB), second: randomBytes(3 * MB) })

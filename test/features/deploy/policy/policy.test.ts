@@ -32,7 +32,7 @@ function deploy(host: SimulatedHost, ended: Rollout): void {
   host.learn(rolloutChange('shop', ended))
 }
 
-test('changes give the same plan in any order, and when they are repeated', () => {
+test('changes give the same plan in any order, and when they are repeated', async () => {
   const stamped = fc.integer({ min: 1, max: 6 }).map(when)
   const hosts = fc.subarray(['a', 'b', 'c'].map(web))
   const change = fc
@@ -51,7 +51,7 @@ test('changes give the same plan in any order, and when they are repeated', () =
     )
     expect(canonical(merged[1])).toBe(canonical(merged[0]))
   })
-  fc.assert(commutes, { seed: 56, numRuns: 1_000 })
+  await fc.assert(commutes, { seed: 56, numRuns: 1_000 })
 })
 
 test('a command with a slow clock still comes after all that it has seen', () => {
