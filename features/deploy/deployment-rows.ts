@@ -2,7 +2,8 @@
 import { type Activity, type DeploymentRecord, type DeploymentStatus, releasesOf } from './deployment.ts'
 import type { InstanceStatus } from './health/instance-status.ts'
 import { type Deployment, deploymentOf, type HostDeployments, isSameRelease, statusOn } from './merged-deployment.ts'
-import { distinctHosts, includesHost, isEligible, selects } from './policy/placement.ts'
+import { isFor } from './policy/next-step.ts'
+import { distinctHosts, includesHost, isEligible } from './policy/placement.ts'
 import { type HostRef, spreads } from './policy/plan.ts'
 import { type RolloutStatus, rolloutStatus, waitingHosts } from './rollout-status.ts'
 
@@ -141,7 +142,7 @@ function stateOn(deployment: Deployment, ref: HostRef): DeploymentRow['state'] {
   const { type, problem } = status.activity ?? {}
   if (type === 'retiring') return 'stopping'
   if (type === 'deploying' || type === 'catching up') return problem === undefined ? 'starting' : 'missing'
-  const next = plan.rollouts.find((one) => spreads(one) && (one.only === undefined || selects(one.only, host)))
+  const next = plan.rollouts.find((one) => spreads(one) && isFor(one, host))
   const hasRelease = releasesOf(status).some(({ id }) => id === next?.release)
   return hasRelease && isEligible(plan, host) && !includesHost(hosts, host) ? 'spare' : 'missing'
 }

@@ -1,7 +1,8 @@
 // How far the newest rollout of a deployment has come. It is pure.
 import { releasesOf } from './deployment.ts'
 import { type Deployment, statusOn } from './merged-deployment.ts'
-import { includesHost, selects } from './policy/placement.ts'
+import { isFor } from './policy/next-step.ts'
+import { includesHost } from './policy/placement.ts'
 import { type HostRef, isBad, newestFirst, type Rollout } from './policy/plan.ts'
 
 /** A deploy or rollback, as `--json` prints it. */
@@ -57,11 +58,10 @@ export function rolloutStatus(deployment: Deployment): RolloutStatus | null {
 export function waitingHosts(deployment: Deployment): HostRef[] {
   const active = activeRollout(deployment)
   if (active === undefined) return []
-  const { only } = active.rollout
   const changed = changedHosts(deployment, active.rollout)
   return deployment.up
     .filter((host) => includesHost(active.hosts, host) && !includesHost(changed, host))
-    .filter((host) => only === undefined || selects(only, host))
+    .filter((host) => isFor(active.rollout, host))
 }
 
 /** The plan alone does not tell: a rollout stays `on trial` there if its command and its hosts are gone. */

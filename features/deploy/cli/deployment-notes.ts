@@ -55,7 +55,7 @@ function keepNote({ keep }: DeploymentRow): DeploymentNote | undefined {
 }
 
 function instanceProblems({ health, problem }: DeploymentRow): (string | null)[] {
-  const sick = health.flatMap((one, index) => (one.problem === null ? [] : `instance ${index + 1}: ${one.problem}`))
+  const sick = health.flatMap((one, index) => (one.problem === null ? [] : `instance ${index}: ${one.problem}`))
   return health.length > 1 && sick.length > 0 ? sick : [problem]
 }
 

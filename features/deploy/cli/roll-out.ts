@@ -84,8 +84,9 @@ class RunningRollout {
     await this.#end(verdict)
     if (verdict.outcome === 'passed') return
     const host = this.#request.placement.targets.find(({ name }) => name === verdict.fault?.host)
-    const code = verdict.outcome === 'failed' ? 'TRIAL_FAILED' : 'DEPLOY_FAILED'
-    throw new CommandError(code, EXIT.failed, describeVerdict({ ...this.#rollout!, ...verdict }), { host })
+    const message = describeVerdict({ ...this.#rollout!, ...verdict })
+    if (verdict.outcome === 'failed') throw new CommandError('TRIAL_FAILED', EXIT.failed, message, { host })
+    throw new CommandError('DEPLOY_FAILED', EXIT.failed, message, { host })
   }
 
   /** The first host has its trial alone. The others have theirs together, from when the last one has changed. */

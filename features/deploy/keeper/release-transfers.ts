@@ -22,7 +22,7 @@ import {
 } from './peers.ts'
 import { announcedBy, MAX_PEERS_TRIED } from './plan-gossip.ts'
 
-/** Releases that a host fetches at a time, and those that wait. @limit Internal, with MAX_WAITING_FETCHES */
+/** Releases that a host fetches at a time, and those that wait. @limit Shipping, with MAX_WAITING_FETCHES */
 const MAX_FETCHES = 8
 const MAX_WAITING_FETCHES = 1_024
 /** One release's way from host to host. A stall ends it much sooner. @limit Shipping */

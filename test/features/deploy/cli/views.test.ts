@@ -147,7 +147,7 @@ test.each<[string, Plan, ByHost, unknown[]]>([
         ],
       },
     },
-    ['problem shop on a is unhealthy: instance 2: status 503'],
+    ['problem shop on a is unhealthy: instance 1: status 503'],
   ],
 ])('%s', (_title, plan, byHost, expected) => {
   const findings = judgeRows(deploymentRows(answersOf(plan, byHost)))
