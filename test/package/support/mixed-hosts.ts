@@ -1,0 +1,115 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { expect } from 'vitest'
+import { eventually } from '../../support/eventually.ts'
+import { BankMachine } from './bank-machine.ts'
+import type { Build } from './builds.ts'
+
+const STEP_MS = 40_000
+/** Long enough for a host to hear of a plan and act on it. No condition shows that it will not. */
+const QUIET_MS = 4_000
+
+/** Notes each start in the host's working directory. It crashes on one host, well after it is ready. */
+const till = (edition: string, crashesOn: string): string => `
+import { appendFileSync } from 'node:fs'
+import { expose } from 'greenroom'
+appendFileSync('starts.txt', '${edition} ')
+if (process.env.HOST_NAME === '${crashesOn}') setTimeout(() => { throw new Error('the till is jammed') }, 3000)
+export const edition = () => '${edition}'
+expose(import.meta, { edition }, 'till')
+`
+
+interface Host {
+  readonly machine: BankMachine
+  readonly startsFile: string
+  root?: AsyncDisposable
+}
+
+/** Hosts of any build, and a laptop with two builds' commands and the file `till.js`. The first host must stay up. */
+export class MixedHosts implements AsyncDisposable {
+  readonly laptop: BankMachine
+  readonly olderLaptop: BankMachine
+  readonly #folder: string
+  readonly #hosts = new Map<string, Host>()
+  #invitation: string | undefined
+
+  constructor(folder: string, current: Build, older: Build) {
+    this.#folder = folder
+    this.laptop = new BankMachine(join(folder, 'laptop'), current)
+    this.olderLaptop = new BankMachine(join(folder, 'older'), older)
+  }
+
+  /** Starts each host with its build. One that has run before keeps its files. */
+  async up(builds: Record<string, Build>): Promise<void> {
+    for (const [name, build] of Object.entries(builds)) {
+      const host = this.#hosts.get(name) ?? (await this.#add(name, build))
+      host.machine.install(build)
+      const root = await host.machine.up(name, { HOST_NAME: name })
+      host.root = root
+      if (this.#invitation === undefined) await this.#inviteLaptops(host.machine, root.address)
+    }
+  }
+
+  async stop(name: string): Promise<void> {
+    const host = this.#hosts.get(name)!
+    await host.root?.[Symbol.asyncDispose]()
+    host.root = undefined
+  }
+
+  /** Returns the file's name. */
+  write(edition: string, { crashesOn = '' } = {}): string {
+    for (const laptop of [this.laptop, this.olderLaptop]) laptop.write('till.js', till(edition, crashesOn))
+    return 'till.js'
+  }
+
+  /** Every edition that a host has started, in order. */
+  starts(name: string): string[] {
+    return readFileSync(this.#hosts.get(name)!.startsFile, 'utf8').split(' ').slice(0, -1)
+  }
+
+  /** Waits until exactly these hosts run the deployment, with these editions. */
+  async untilRunning(editions: Record<string, string>): Promise<void> {
+    const check = async (): Promise<true> => {
+      expect(await this.#editions()).toEqual(editions)
+      return true
+    }
+    await eventually('the hosts run the expected editions', check, STEP_MS)
+  }
+
+  /** As {@link untilRunning}, and then no host starts or stops anything. */
+  async expectSteady(editions: Record<string, string>, quietMs: number = QUIET_MS): Promise<void> {
+    const allStarts = (): string[][] => [...this.#hosts.keys()].map((name) => this.starts(name))
+    await this.untilRunning(editions)
+    const before = allStarts()
+    await delay(quietMs)
+    expect(await this.#editions()).toEqual(editions)
+    expect(allStarts()).toEqual(before)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#hosts.keys()].map(async (name) => await this.stop(name)))
+  }
+
+  async #add(name: string, build: Build): Promise<Host> {
+    const machine = new BankMachine(join(this.#folder, name), build)
+    const host = { machine, startsFile: machine.write('starts.txt', '') }
+    this.#hosts.set(name, host)
+    if (this.#invitation !== undefined) await machine.greenroom('join', this.#invitation)
+    return host
+  }
+
+  async #inviteLaptops(first: BankMachine, address: string): Promise<void> {
+    this.#invitation = await first.greenroom('invite', '--address', address)
+    for (const laptop of [this.laptop, this.olderLaptop]) await laptop.greenroom('join', this.#invitation)
+  }
+
+  /** Asks the deployed actors themselves. */
+  async #editions(): Promise<Record<string, unknown>> {
+    const editions: Record<string, unknown> = {}
+    for (const { host, actor } of await this.laptop.deployments())
+      if (actor !== null)
+        editions[host.name] = JSON.parse(await this.laptop.greenroom('call', actor, 'till#edition', '--json'))
+    return editions
+  }
+}
