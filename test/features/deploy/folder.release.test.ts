@@ -146,7 +146,10 @@ test('without the right to ship code, a member can roll a folder back, but neith
   const current = status!.current!
   const script = { ...current, start: { ...current.start!, run: 'node -e 0' } }
   const variable = { ...current, settings: { ...current.settings, variables: { id: 'new', names: ['A'] } } }
-  for (const release of [script, variable]) {
+  const later = { ...current.rollout!, id: 'later', serial: 9, stamp: Date.now() }
+  // The command of 0.3.0 sends no rollout.
+  const releases = [script, variable].flatMap((one) => [later, undefined].map((rollout) => ({ ...one, rollout })))
+  for (const release of releases) {
     const order = { ...status!, serial: 9, release, variables: [['A', '2']] as const }
     await expect(ask(portal, DEPLOY_RELEASE, order)).rejects.toThrow("'code'")
     await expect(ask(portal, DEPLOY, order)).rejects.toThrow("'code'")

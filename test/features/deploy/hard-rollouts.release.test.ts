@@ -108,11 +108,13 @@ test("an operator's drain of a deployed file finishes its requests", async () =>
   expect(answers).toEqual(['one'])
 })
 
-test('a deploy says that its version has crashed while the old one drained', async () => {
+test('a version that crashes while the old one drains fails its trial, and is reverted', async () => {
   await using _alpha = await up()
   const top = `process.on('SIGTERM', () => fetch('http://127.0.0.1:${site.port}/crash').catch(() => setTimeout(process.exit, 1000)))`
   await deploy(0, site.write('one', { top }), ...site.flags)
-  expect(await deploy(0, site.write('two', { routes: 'crash: () => process.exit(3)' }))).toContain('site has crashed')
+  const stderr = await deploy(1, site.write('two', { routes: 'crash: () => process.exit(3)' }))
+  expect(stderr).toContain('failed its trial on alpha: its process exited with code 3')
+  expect(await site.get()).toBe('one')
 })
 
 test('a shell script that uses further descriptors leaves its host alive, and shares its port', async () => {
