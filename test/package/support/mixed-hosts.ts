@@ -1,7 +1,7 @@
+import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { expect } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { BankMachine } from './bank-machine.ts'
 import type { Build } from './builds.ts'
@@ -23,7 +23,7 @@ expose(import.meta, { edition }, 'till')
 interface Host {
   readonly machine: BankMachine
   readonly startsFile: string
-  root?: AsyncDisposable
+  root?: AsyncDisposable | undefined
 }
 
 /** Hosts of any build, and a laptop with two builds' commands and the file `till.js`. The first host must stay up. */
@@ -71,7 +71,7 @@ export class MixedHosts implements AsyncDisposable {
   /** Waits until exactly these hosts run the deployment, with these editions. */
   async untilRunning(editions: Record<string, string>): Promise<void> {
     const check = async (): Promise<true> => {
-      expect(await this.#editions()).toEqual(editions)
+      assert.deepEqual(await this.#editions(), editions)
       return true
     }
     await eventually('the hosts run the expected editions', check, STEP_MS)
@@ -83,8 +83,8 @@ export class MixedHosts implements AsyncDisposable {
     await this.untilRunning(editions)
     const before = allStarts()
     await delay(quietMs)
-    expect(await this.#editions()).toEqual(editions)
-    expect(allStarts()).toEqual(before)
+    assert.deepEqual(await this.#editions(), editions)
+    assert.deepEqual(allStarts(), before)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
