@@ -253,11 +253,13 @@ export class Bank {
     await tellers.waitForLine('working', STEP_MS)
   }
 
-  /** The process of the deployed actor, which is the third on its host. */
+  /** The process of the deployed actor, which is the third on its host, apart from the shell that watches its root. */
   async #actorOn(name: string): Promise<number> {
     const known = [this.#roots.get(name)?.pid, this.#tellers.get(name)?.pid]
     const others = (): number[] =>
-      this.#hosts.machines.network.pidsOn(this.#hosts.host(name)).filter((pid) => !known.includes(pid))
+      this.#hosts.machines.network
+        .pidsOn(this.#hosts.host(name))
+        .filter((pid) => !known.includes(pid) && !isWatcher(pid))
     return (await eventually(
       `one actor runs on ${name}`,
       () => [others()].find(({ length }) => length === 1),
@@ -270,6 +272,11 @@ export class Bank {
 function readRecords<T>(file: string, ending: RegExp): T[] {
   const lines = readFileSync(file, 'utf8').split('\n')
   return lines.filter((line) => ending.test(line)).map((line) => JSON.parse(line) as T)
+}
+
+/** @throws if the process has just ended */
+function isWatcher(pid: number): boolean {
+  return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('greenroom-watcher')
 }
 
 async function freezeFor(pid: number, ms: number): Promise<void> {
