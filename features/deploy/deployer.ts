@@ -123,7 +123,13 @@ export class Deployer {
       await takeover.commit(next, true)
     }
     const unhold = this.store.hold(takeover.release.version)
-    await hosted.replace({ ...takeover, recorded, commit }).finally(unhold)
+    try {
+      await hosted.replace({ ...takeover, recorded, commit })
+    } catch (error) {
+      throw this.#withPortClash(error, name, takeover.release.settings?.port)
+    } finally {
+      unhold()
+    }
   }
 
   /** Drains a deployment whose record has no current release any longer. */
@@ -143,6 +149,17 @@ export class Deployer {
     await this.records.read(name)
     this.records.requireReadable(name)
     await this.#restore(name)
+  }
+
+  /** Express hands EADDRINUSE to a callback that few programs read. */
+  #withPortClash(error: unknown, name: string, port: number | undefined): unknown {
+    if (port === undefined || !(error instanceof GreenroomError) || error.code !== 'DEPLOY_FAILED') return error
+    const other = this.names().find((one) => one !== name && this.records.get(one)?.current?.settings?.port === port)
+    if (other === undefined) return error
+    return new GreenroomError(
+      'DEPLOY_FAILED',
+      `${error.message}\nthe deployment ${other} has port ${port} on this host: give another --port`,
+    )
   }
 
   #requireRoom(): void {

@@ -55,7 +55,7 @@ export class HostedDeployment {
   /** Starts a recorded release, and keeps trying. Resolves after the first attempt. */
   async restore(release: Release, variables: Variables): Promise<void> {
     if (this.#runtime.scope.cancelled || this.#runtime.drain.hasBegun) return
-    this.running = this.#newRelease(release, variables)
+    this.running = this.#newRelease(release, variables, false)
     // Many sick instances must not hold up the deploy that cures them.
     await waitAtMost(this.running.context.startMs, this.running.startWithRetries())
   }
@@ -69,7 +69,7 @@ export class HostedDeployment {
 
     await this.#prepareCode(release, recorded)
     caller.throwIfCancelled()
-    const next = this.#newRelease(release, variables)
+    const next = this.#newRelease(release, variables, needsHealth(release, old))
     try {
       if (stopsFirst) await this.#stopRunning(why)
       await untilCancelled(caller, next.startOnce())
@@ -122,7 +122,7 @@ export class HostedDeployment {
     await this.restore(release, context.variables)
   }
 
-  #newRelease(release: Release, variables: Variables): RunningRelease {
+  #newRelease(release: Release, variables: Variables, mustStartHealthy: boolean): RunningRelease {
     const { folder, copies } = this.#store
     const { version, project, sentWith, settings } = release
     const copy = this.#copyOf(release)
@@ -134,6 +134,7 @@ export class HostedDeployment {
       variables,
       shipped,
       startMs: settings?.startMs ?? DEPLOYED_START_MS,
+      mustStartHealthy,
       output: this.#output,
       sockets: this.#sockets,
       usedSockets: new Set(),
@@ -187,6 +188,12 @@ export class HostedDeployment {
     areaLog('nursery').warn(text)
     this.notes?.add(text)
   }
+}
+
+/** While a database is down, a host must still be able to revert, roll back or join. */
+function needsHealth({ rollout }: Release, old: RunningRelease | undefined): boolean {
+  const isKnownGood = rollout !== undefined && (rollout.outcome === 'passed' || rollout.isProven === true)
+  return !isKnownGood || old?.hasHealthyInstance() === true
 }
 
 function canOverlap(old: RunningRelease, next: Release): boolean {

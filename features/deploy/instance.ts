@@ -244,10 +244,10 @@ export class Instance implements Supervised {
     }
   }
 
-  /** While a database is down, an unhealthy instance is better than none. Only a deploy insists on `--health`. */
+  /** While a database is down, an unhealthy instance is better than none. */
   #waiveHealthLater(readiness: Readiness): LoopTimer | undefined {
-    const isDeploy = this.state === 'starting' && !this.#retriesFirstStart
-    if (this.#monitor === undefined || isDeploy) return undefined
+    const insists = this.state === 'starting' && this.#context.mustStartHealthy
+    if (this.#monitor === undefined || insists) return undefined
     const ms = Math.min(this.#warmUpMs + RESTART_PATIENCE_MS, this.#context.startMs / 2)
     const keepWaiting = (): boolean => this.#owner.hasHealthyInstance()
     return new LoopTimer(ms, () => readiness.waiveHealth(), keepWaiting)

@@ -1,8 +1,17 @@
 // Merges what the hosts say about one deployment. It is pure.
 import { type DeploymentStatus, readyReleasesOf, type Release, releasesOf, runsAlike } from './deployment.ts'
+import { mustRevert } from './policy/next-step.ts'
 import { upgradeRecord } from './policy/older-release.ts'
 import type { Seen } from './policy/place-rollout.ts'
-import { distinctHosts, findHost, holdersOf, type Host, isEligible, missedHostsOf } from './policy/placement.ts'
+import {
+  compareHosts,
+  distinctHosts,
+  findHost,
+  holdersOf,
+  type Host,
+  isEligible,
+  missedHostsOf,
+} from './policy/placement.ts'
 import { emptyPlan, type HostRef, mergePlans, newestFirst, type Plan } from './policy/plan.ts'
 
 /** One host's answer to `deployments`. */
@@ -35,7 +44,7 @@ export function deploymentOf(name: string, answers: readonly HostDeployments[]):
   const rollouts = statuses.flatMap(readyReleasesOf).flatMap(({ rollout }) => rollout ?? [])
   const plan = mergePlans(known, { ...emptyPlan(name), rollouts })
 
-  const up = answers.map(({ host }) => host)
+  const up = byLoad(answers)
   const serial = Math.max(0, ...statuses.map((status) => status.serial))
   const hosts = wantedHosts(
     plan,
@@ -43,7 +52,9 @@ export function deploymentOf(name: string, answers: readonly HostDeployments[]):
     statuses.filter((status) => status.serial === serial),
   )
   const running = records.filter(({ status }) => status.state !== 'undeployed').map(({ host }) => host)
-  const latest = latestOf(statuses.map(({ current }) => current)) ?? latestOf(statuses.flatMap(releasesOf))
+  const currents = statuses.flatMap(({ current }) => current ?? [])
+  const stays = ({ rollout }: Release): boolean => !mustRevert(rollout)
+  const latest = latestOf(currents.filter(stays)) ?? latestOf(currents) ?? latestOf(statuses.flatMap(releasesOf))
   return { name, serial, plan, up, hosts, running, latest, records }
 }
 
@@ -59,6 +70,14 @@ export function latestOf(releases: readonly (Release | undefined)[]): Release | 
 
 export function isSameRelease(a: Release | undefined, b: Release | undefined): boolean {
   return a !== undefined && b !== undefined && (a.id === b.id || runsAlike(a, b))
+}
+
+function byLoad(answers: readonly HostDeployments[]): Host[] {
+  const loads = answers.map(({ host, deployments }) => ({
+    host,
+    load: deployments.filter(({ current }) => current !== undefined).length,
+  }))
+  return loads.toSorted((a, b) => a.load - b.load || compareHosts(a.host, b.host)).map(({ host }) => host)
 }
 
 function withRollouts(status: DeploymentStatus, known: Plan): DeploymentStatus {

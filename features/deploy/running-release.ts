@@ -93,7 +93,8 @@ export class RunningRelease {
       if (this.ownsPort && this.#instances.length > 1)
         throw new GreenroomError('DEPLOY_FAILED', `${whyNotShared(this.release)}, or give --instances 1`)
     })
-    if (this.status().ready !== this.#instances.length) throw this.#failure()
+    const isHealthy = this.status().ready === this.#instances.length
+    if (this.state !== 'running' || (this.context.mustStartHealthy && !isHealthy)) throw this.#failure()
   }
 
   /** Runs before every start of an instance. The script's first part runs once for all, and again only if it failed. */

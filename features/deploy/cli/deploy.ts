@@ -12,7 +12,8 @@ import { progressOf, showLeftOut, showUpload } from '../../code/progress.ts'
 import { upload } from '../../code/transfer/upload.ts'
 import { hasSettings, releasesOf, runsAlike } from '../deployment.ts'
 import { type Deployment, deploymentOf } from '../merged-deployment.ts'
-import type { HostRef } from '../policy/plan.ts'
+import { findHost } from '../policy/placement.ts'
+import { assignmentsOf, type HostRef } from '../policy/plan.ts'
 import { readDeploymentName } from '../shapes.ts'
 import { chooseRollout } from './choose-rollout.ts'
 import { chooseSettings } from './choose-settings.ts'
@@ -92,6 +93,7 @@ async function deployToHosts(request: Request, meshView: MeshView): Promise<void
   requireSameSource(request, deployment)
   const rollout = chooseRollout(options, deployment, hosts, source.isFolder)
 
+  warnOfAbsentHosts(deployment, warn)
   const chosen = chooseSettings(options, source, deployment.latest)
   if (chosen.settings.health !== undefined && chosen.settings.port === undefined)
     throw badOption('--health needs the port to ask: give --port too, or --no-health')
@@ -112,6 +114,15 @@ async function deployToHosts(request: Request, meshView: MeshView): Promise<void
   } finally {
     await code.close()
   }
+}
+
+/** Another command may have reached only those hosts, and this one would then undo its changes. */
+function warnOfAbsentHosts({ plan, up, latest }: Deployment, warn: Request['warn']): void {
+  const absent = assignmentsOf(plan).filter((host) => !host.isRemoved && findHost(up, host) === undefined)
+  if (absent.length === 0 || latest === undefined) return
+  const names = [...new Set(absent.map(({ name }) => name))].toSorted().join(', ')
+  const risk = 'If a later one reached only hosts that are away, give its flags again'
+  warn(`away: ${names}. The settings and variables that stay are those of release ${latest.serial}. ${risk}`)
 }
 
 /** Deploying a kept release again makes no new one, so it pushes none of the others out. */

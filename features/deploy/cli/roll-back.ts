@@ -63,6 +63,7 @@ export async function rollBack(given: string | undefined, options: Options): Pro
     const context = { options, deployment, hosts, targets: placement.targets, meshView, output }
     const rollback = chooseRollback(context)
     const { target } = rollback
+    warnOfTarget(target, context)
     await warnOfMigrations(target, context)
     if (options.dryRun === true) return await printTarget(target, context)
 
@@ -82,7 +83,6 @@ function chooseRollback({ options, deployment, targets, output }: Context): Roll
     return { isRepeated: false, target: findRelease(options.to, deployment), undone: undefined }
   const rollback = rollbackOf(deployment, targets)
   if (rollback === undefined) throw noPrevious(`${name} has no previous version there: deploy the older source`)
-  if (!isGoodRelease(deployment.plan, rollback.target)) tell(output, `no earlier release of ${name} has passed a trial`)
   if (rollback.isRepeated)
     tell(output, `${name} was rolled back before, and goes no further back or forward without --to`)
   return rollback
@@ -101,6 +101,16 @@ function findRelease(given: string, { name, plan, records }: Deployment): Releas
   if (others.every(({ id }) => id === found.id)) return found
   const cure = `give the ${numbered.length > 0 ? 'version' : 'number'} of one; ${list}`
   throw new CommandError('AMBIGUOUS', EXIT.noActor, `'${given}' fits several releases of ${name}: ${cure}`)
+}
+
+function warnOfTarget(target: Release, { deployment: { plan, latest }, output }: Context): void {
+  const release = `release ${originOf(target)}`
+  if (!isGoodRelease(plan, target)) output.note(`warning: ${release} has not passed its trial, so it gets another`)
+  const dropped = latest?.settings?.persist?.filter((path) => target.settings?.persist?.includes(path) !== true) ?? []
+  if (dropped.length > 0)
+    output.note(
+      visible(`warning: ${release} does not persist ${dropped.join(', ')}: give --persist again with the next deploy`),
+    )
 }
 
 async function warnOfMigrations(target: Release, { deployment, meshView, output }: Context): Promise<void> {

@@ -44,6 +44,8 @@ export class Trials {
     if (rollout === undefined) return
     const trial = { rollout, hosts, running }
     this.#trials.set(name, trial)
+    // A rollback in an outage is no worse than what it replaces.
+    if (hasStarted && !running.context.mustStartHealthy && !running.hasHealthyInstance()) return
     running.onProblem = (why) => void this.#end(name, trial, 'failed', why)
     const { problem } = running.status()
     if (hasStarted && problem !== undefined) running.onProblem(problem)

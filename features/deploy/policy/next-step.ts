@@ -128,7 +128,7 @@ function leaveStep(situation: Situation, holders: readonly Host[]): Step | undef
   return { type: 'retire', holders, needed: holders.length, meanwhile: updateStep(situation) }
 }
 
-function mustRevert(running: Rollout | undefined): boolean {
+export function mustRevert(running: Rollout | undefined): boolean {
   return running !== undefined && isBad(running) && running.reverts === true
 }
 

@@ -2,7 +2,6 @@
 import { assignChange, ruleChange } from './changes.ts'
 import {
   assignmentOf,
-  compareHosts,
   countOf,
   distinctHosts,
   findHost,
@@ -28,7 +27,7 @@ import {
 /** What a command sees of a deployment. */
 export interface Seen {
   readonly plan: Plan
-  /** The hosts that have answered. */
+  /** The hosts that have answered, first those that run the fewest deployments. */
   readonly up: readonly Host[]
   /** Those that should run it, and those that do. */
   readonly hosts: readonly HostRef[]
@@ -74,7 +73,7 @@ function placeByRule({ plan, up, running }: Seen, when: Stamped, on: Selector | 
   const isCandidate = (host: Host): boolean =>
     (on !== undefined && selects(on, host) && selects(keep.on, host)) ||
     (includesHost(running, host) && isEligible(ruled, host))
-  const candidates = up.filter(isCandidate).toSorted(compareHosts)
+  const candidates = up.filter(isCandidate)
   const byPreference = new Set([
     ...holdersOf(plan, up).filter(isCandidate),
     ...candidates.filter((host) => includesHost(running, host)),

@@ -14,6 +14,8 @@ export interface ReleaseContext {
   readonly shipped: Shipped & { readonly copy: string }
   /** The value of `--start-timeout`. */
   readonly startMs: number
+  /** Whether its first start must pass `--health`. */
+  readonly mustStartHealthy: boolean
   readonly output: KeptOutput
   readonly sockets: SharedSockets
   /** The keys of the sockets that any of its processes has used. */

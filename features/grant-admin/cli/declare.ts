@@ -22,7 +22,7 @@ function declare(declaration: Declaration) {
       .argument('[holder]', "the id that 'greenroom can' prints on a machine, or an actor's peer id or name")
       .argument(
         '[rights...]',
-        "'call FUNCTION', 'publish TOPIC', 'subscribe TOPIC', see, logs, level, end, spawn, debug, chaos, observe or all; a target may end in *",
+        "'call FUNCTION', 'publish TOPIC', 'subscribe TOPIC', see, logs, level, end, spawn, debug, chaos, code, deploy, observe or all; a target may end in *",
       )
       .option('--at <name>', 'the root that honours the grant; default all on this machine')
       .option('--expires <time>', 'how long the grant is valid, such as 7d, or until when; default 30d', readExpiry)

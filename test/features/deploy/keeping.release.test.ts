@@ -103,6 +103,16 @@ test('a host that cannot start the new release serves its old one, says why, and
   await expectEditions(studio, { alpha: 'two', beta: 'two' })
 })
 
+test('--keep N prefers the hosts with the fewest deployments, and a deploy names those that are away', async () => {
+  await using _alpha = await up('alpha')
+  await using beta = await up('beta')
+  const flags = [edition(studio, 'one'), '--on', 'tag=web', '--keep', '1']
+  for (const name of ['a', 'b']) await deploy(0, ...flags, '--name', name)
+  expect(studio.project.notes()).toEqual(['one on alpha', 'one on beta'])
+  await beta.stop()
+  expect((await deploy(0, ...flags, '--name', 'b')).stderr).toMatch(/away: beta\. .*release 1/)
+})
+
 test('excluding the spare that stands in for a lost host leaves the deployment on that host', async () => {
   await using alpha = await up('alpha')
   await using _beta = await up('beta')

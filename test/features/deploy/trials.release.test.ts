@@ -1,4 +1,5 @@
-import { rmSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { service } from '../../../index.ts'
 import { startInProcess } from '../../cli/support/greenroom.ts'
@@ -69,6 +70,32 @@ test('a folder whose health fails late in its trial is reverted by default, and 
   })
   expect(answers).toEqual(['one', 'two'])
   expect(await site.get()).toBe('one')
+})
+
+test('a revert and a rollback work while the health check fails for all releases, and a deploy does not', async () => {
+  await using _alpha = await up('alpha')
+  const site = new Site(studio.folder, await freePort())
+  const outage = join(studio.folder, 'outage')
+  const routes = `healthz: (response) => { if (fs.existsSync(${JSON.stringify(outage)})) response.statusCode = 503 }`
+  await deploy(0, site.write('one', { routes }), ...site.flags, '--health', '/healthz', '--start-timeout', '12s')
+  await deploy(0, site.write('two', { routes }), '--persist', 'uploads')
+  const running = startInProcess('deploy', site.write('three', { routes }), '--trial', '1h', '--mesh', 'studio')
+  await running.waitForLine('now runs', 60_000)
+  writeFileSync(outage, '')
+  expect((await running.waitForExit(90_000)).code).toBe(1)
+  expect(await site.get()).toBe('two')
+  expect((await deploy(0, '--rollback')).stderr).toContain('release 1 does not persist uploads')
+  await deploy(1, site.write('four', { routes }))
+  expect(await site.get()).toBe('one')
+})
+
+test('a start that fails beside another deployment with its port names that one', async () => {
+  await using _alpha = await up('alpha')
+  const site = new Site(studio.folder, await freePort())
+  await deploy(0, site.write('one'), ...site.flags)
+  expect((await deploy(1, site.folder, ...site.flags, '--name', 'twin')).stderr).toContain(
+    'the deployment site has port',
+  )
 })
 
 test('a first release that fails its trial is stopped, and its output stays', async () => {
