@@ -83,7 +83,7 @@ test('a host that was away is named, and catches up with a deploy, a rollback an
   expect(findActors('shop')).toEqual([])
 })
 
-test('a rollback takes every host to the previous version, also one that never ran it, and repeating it changes nothing', async () => {
+test('a rollback takes each host to its own earlier version, or else to the latest of those, also when repeated', async () => {
   await using _alpha = await up('alpha')
   await using beta = await up('beta')
   await using _gamma = await up('gamma')
@@ -95,12 +95,12 @@ test('a rollback takes every host to the previous version, also one that never r
   await beta.start()
   await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind' })
   expect(await diagnose()).toContain('warning shop on beta is running, behind')
-  const [good] = await versions()
+  const [eight, seven] = await versions()
   await deploy(0, studio.project.write('nine'), '--on', 'alpha', 'beta', 'gamma')
   for (let round = 0; round < 2; round++) {
     await deploy(0, 'shop', '--rollback')
-    expect(await versions()).toEqual([good, good, good])
-    await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running', 'shop@gamma': 'running' })
+    expect(await versions()).toEqual([eight, seven, eight])
+    await expectStates({ 'shop@alpha': 'running', 'shop@beta': 'running, behind', 'shop@gamma': 'running' })
   }
 })
 
@@ -111,7 +111,9 @@ test('a failure on one host ends the rollout, and a rollback evens the hosts out
   const top = "if (process.env.XDG_STATE_HOME!.includes('beta')) throw new Error('not on beta')"
   const { stdout, stderr } = await deploy(1, studio.project.write('two', { top }), '--group', 'stalls')
   expect(stderr).toMatch(/greenroom: beta: .*not on beta.*\n +at .*caf%C3%A9\/shop\.ts:2/)
-  expect(stdout).toMatch(/alpha .* running .*\n.* beta .* running, behind .*\n.* gamma .* running, behind/)
+  expect(stdout).toMatch(
+    /alpha .* running, failed trial .*\n.* beta .* running, behind .*\n.* gamma .* running, behind/,
+  )
   await deploy(0, '--rollback')
   await command(0, 'undeploy', 'shop', '--on', 'beta')
   await expectStates({ 'shop@alpha': 'running', 'shop@gamma': 'running' })
