@@ -1,4 +1,5 @@
 // Whether a restart can cure an unhealthy instance. It cannot if the cause is outside, such as a database that is down.
+import { backoffMs } from '../../../node/async/backoff.ts'
 
 /** An instance whose event loop runs must fail `--health` for this long before a restart. @limit Shipping */
 // Other instances take up to 14 s to show the same failure.
@@ -33,7 +34,8 @@ export type Decision = 'restart' | 'observe' | 'hold' | 'back off'
 
 export function decideRestart(evidence: Evidence): Decision {
   const { symptom, failingMs, unhealthyStarts, othersHealthyMs } = evidence
-  if (failingMs < backoffMs(unhealthyStarts)) return 'back off'
+  const waitMs = unhealthyStarts === 0 ? 0 : backoffMs(unhealthyStarts - 1, HEALTH_BACKOFF_MS, HEALTH_BACKOFF_MAX_MS)
+  if (failingMs < waitMs) return 'back off'
   if (symptom === 'blocked') return 'restart'
   if (othersHealthyMs === undefined) return decideWhenAllFail(evidence)
   return failingMs >= HEALTH_PATIENCE_MS && othersHealthyMs >= HEALTH_RECOVERY_MS ? 'restart' : 'observe'
@@ -44,9 +46,4 @@ function decideWhenAllFail({ symptom, failingMs, unhealthyStarts, rank }: Eviden
   if (symptom === 'status' || unhealthyStarts > 0 || rank === 'later') return 'hold'
   if (rank === 'only') return failingMs >= HEALTH_PATIENCE_MS ? 'restart' : 'observe'
   return failingMs >= HEALTH_CANARY_MS ? 'restart' : 'hold'
-}
-
-function backoffMs(unhealthyStarts: number): number {
-  if (unhealthyStarts === 0) return 0
-  return Math.min(HEALTH_BACKOFF_MAX_MS, HEALTH_BACKOFF_MS * 2 ** (unhealthyStarts - 1))
 }

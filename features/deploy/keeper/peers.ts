@@ -43,12 +43,6 @@ export function requireRight(runtime: ActorRuntime, peer: string, right: 'code' 
   if (denial !== undefined) throw denial
 }
 
-/** So that many hosts do not all ask the same one. */
-export function shuffled<T>(items: readonly T[]): T[] {
-  const keyed = items.map((item) => ({ item, key: Math.random() }))
-  return keyed.toSorted((a, b) => a.key - b.key).map(({ item }) => item)
-}
-
 export function describePeerError({ name }: Host, error: unknown): string {
   return `${name}: ${reasonOf(error instanceof RemoteActorError ? error.cause : error)}`
 }

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { shuffled } from '../../../node/async/shuffled.ts'
 import { PLANS_GROUP } from '../../../discovery/records/plans-group.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
@@ -10,7 +11,7 @@ import { withPlan } from '../policy/next-record.ts'
 import type { Host } from '../policy/placement.ts'
 import { canonical, type Plan } from '../policy/plan.ts'
 import { readPlans } from '../shapes.ts'
-import { describePeerError, otherHosts, ownHost, PEER_ANSWER_MS, portalToPeer, shuffled } from './peers.ts'
+import { describePeerError, otherHosts, ownHost, PEER_ANSWER_MS, portalToPeer } from './peers.ts'
 import { RetriedTask } from './retried-task.ts'
 
 /** Plans in one message. @limit Internal */

@@ -1,3 +1,4 @@
+import { shuffled } from '../../../node/async/shuffled.ts'
 import { Semaphore } from '../../../node/async/semaphore.ts'
 import { GreenroomError, LimitExceeded } from '../../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
@@ -11,15 +12,7 @@ import { KeyedQueue } from '../keyed-queue.ts'
 import { keptRelease, type PlannedRecord, withCopy } from '../policy/next-record.ts'
 import { type Host, includesHost } from '../policy/placement.ts'
 import { readDeployments, readSentRelease } from '../shapes.ts'
-import {
-  describePeerError,
-  otherHosts,
-  ownHost,
-  PEER_ANSWER_MS,
-  portalToPeer,
-  requireRight,
-  shuffled,
-} from './peers.ts'
+import { describePeerError, otherHosts, ownHost, PEER_ANSWER_MS, portalToPeer, requireRight } from './peers.ts'
 import { announcedBy, MAX_PEERS_TRIED } from './plan-gossip.ts'
 
 /** Releases that a host fetches at a time, and those that wait. @limit Shipping, with MAX_WAITING_FETCHES */

@@ -1,5 +1,5 @@
 // The policy by which a host keeps a deployment. It is pure: it reads no clock, and asks no peer.
-import { type DeploymentRecord, releasesOf } from '../deployment.ts'
+import { type DeploymentRecord, type Release, releasesOf } from '../deployment.ts'
 import {
   assignmentOf,
   compareHosts,
@@ -86,19 +86,22 @@ function removalOf({ self, up, record: { plan } }: Situation): Stamped | undefin
 
 function updateStep(situation: Situation): Step | undefined {
   const { current } = situation.record
-  const running = current?.rollout
-  if (mustRevert(running)) {
+  if (mustRevert(current?.rollout)) {
     const rollout = lastGood(situation)
     return rollout && { type: 'run', reason: 'revert', rollout, afterMs: 0 }
   }
   const rollout = newestSpreading(situation)
-  if (rollout === undefined) return undefined
-  // A rollback by the command of 0.3.0 does not tell its `--on`, so it moves no host that runs.
-  if (rollout.outcome === 'untried' && running !== undefined) return undefined
-  // A rollback leaves a host that lacks its release on an earlier one.
-  const isLevel =
-    running?.id === rollout.id ? current?.id === rollout.release : running && newestFirst(running, rollout) < 0
-  return isLevel === true ? undefined : { type: 'run', reason: 'behind', rollout, afterMs: 0 }
+  if (rollout === undefined || !isBehind(current, rollout)) return undefined
+  return { type: 'run', reason: 'behind', rollout, afterMs: 0 }
+}
+
+function isBehind(current: Release | undefined, rollout: Rollout): boolean {
+  if (current?.rollout === undefined) return true
+  // The command of 0.3.0 does not say which hosts its rollback is for, so a running host stays as it is.
+  if (rollout.outcome === 'untried') return false
+  // A host that lacked the release of a rollback was given an earlier one.
+  if (current.rollout.id === rollout.id) return current.id !== rollout.release
+  return newestFirst(rollout, current.rollout) < 0
 }
 
 /** A host joins only when it runs. So one that cannot, as for lack of a grant, only delays the next candidate. */

@@ -3,6 +3,7 @@ import { lookup } from 'node:dns/promises'
 import { existsSync } from 'node:fs'
 import { TLSSocket } from 'node:tls'
 import type Pg from 'pg'
+import { shuffled } from '../../../node/async/shuffled.ts'
 import { withLoopTimeout } from '../../../node/scopes/loop-timer.ts'
 import { Connection } from './postgres-connection.ts'
 import { newClient } from './postgres-driver.ts'
@@ -200,9 +201,4 @@ function isTransient(fault: Fault): boolean {
 
 function withFirst<T>(items: readonly T[], isFirst: (item: T) => boolean): T[] {
   return [...items.filter(isFirst), ...items.filter((item) => !isFirst(item))]
-}
-
-function shuffled<T>(items: readonly T[]): T[] {
-  const drawn = items.map((item) => ({ item, rank: Math.random() }))
-  return drawn.toSorted((a, b) => a.rank - b.rank).map(({ item }) => item)
 }
