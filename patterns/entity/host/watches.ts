@@ -6,16 +6,23 @@ import { type Loads, storeRefusal } from './batches.ts'
 import { type Row, rowOf } from './cache.ts'
 import { refuseNewer, stateOf } from './transaction.ts'
 
-/** One key and its watchers. */
+/** Receives the committed rows of one key. */
+export interface RowListener {
+  /** The first row is not older than the start of listening. */
+  onRow(row: Row): void
+  /** The last call. @param refusal null after a move or a drain */
+  onEnd(refusal: Refusal | null): void
+}
+
+/** One key and its listeners. */
 class Watched {
-  readonly changed = new Condition()
-  watchers = 0
+  readonly listeners = new Set<RowListener>()
+  /** The listeners that wait for the next load to begin. */
+  readonly joining = new Set<RowListener>()
   row: Row | undefined
-  /** Set when the streams must end: null after a move or a drain. */
-  end: Refusal | null | undefined
-  /** Loads that were asked for, and the last of those that has been answered. */
-  asked = 0
-  answered = 0
+  needsLoad = false
+  isLoading = false
+  hasEnded = false
 }
 
 /** Streams committed states. They come only from the store, and from one load at a time, so they never go back. */
@@ -28,28 +35,43 @@ export class Watches {
     this.#loads = loads
   }
 
-  async *watch(kind: Kind, path: string): AsyncGenerator<Reply, void> {
-    const scope = currentScope()
+  /** Returns a function that stops listening. */
+  listen(path: string, listener: RowListener): () => void {
     const watched = this.#watched.get(path) ?? new Watched()
     this.#watched.set(path, watched)
-    watched.watchers += 1
+    watched.listeners.add(listener)
+    watched.joining.add(listener)
     this.#poll ??= setInterval(() => this.#watched.keys().forEach((one) => this.refresh(one)), ENTITY_POLL_MS).unref()
     this.refresh(path)
-    // The first state is not older than the watch.
-    const first = watched.asked
+    return () => {
+      watched.listeners.delete(listener)
+      watched.joining.delete(listener)
+      if (watched.listeners.size === 0) this.#end(path, watched, null)
+    }
+  }
+
+  async *watch(kind: Kind, path: string): AsyncGenerator<Reply, void> {
+    const scope = currentScope()
+    const changed = new Condition()
+    const unsent: (Row | Refusal | null)[] = []
+    const keepNewest = (news: Row | Refusal | null): void => {
+      unsent[0] = news
+      changed.notify()
+    }
+    const hasNews = (): boolean => unsent.length > 0
+    const stop = this.listen(path, { onRow: keepNewest, onEnd: keepNewest })
     try {
-      for (let sent: Row | undefined; ;) {
-        const hasNews = (): boolean => watched.end !== undefined || (watched.answered >= first && watched.row !== sent)
-        await untilCancelled(scope, watched.changed.until(hasNews))
-        if (watched.end === null) return
-        const refusal = watched.end ?? refuseNewer(kind, path, watched.row!.version)
+      for (;;) {
+        await untilCancelled(scope, changed.until(hasNews))
+        const news = unsent.pop() ?? null
+        if (news === null) return
+        if ('code' in news) return yield news
+        const refusal = refuseNewer(kind, path, news.version)
         if (refusal !== undefined) return yield refusal
-        sent = watched.row!
-        yield [stateOf(kind, sent)]
+        yield [stateOf(kind, news)]
       }
     } finally {
-      watched.watchers -= 1
-      if (watched.watchers === 0) this.#end(path, watched, null)
+      stop()
     }
   }
 
@@ -57,9 +79,8 @@ export class Watches {
   refresh(path: string): void {
     const watched = this.#watched.get(path)
     if (watched === undefined) return
-    const isLoading = watched.asked !== watched.answered
-    watched.asked += 1
-    if (!isLoading) void this.#load(path, watched)
+    watched.needsLoad = true
+    if (!watched.isLoading) void this.#keepLoading(path, watched)
   }
 
   /** Ends streams, which their callers then open elsewhere. */
@@ -67,24 +88,33 @@ export class Watches {
     for (const [path, watched] of this.#watched) if (hasMoved(path)) this.#end(path, watched, null)
   }
 
-  async #load(path: string, watched: Watched): Promise<void> {
+  async #keepLoading(path: string, watched: Watched): Promise<void> {
+    watched.isLoading = true
     try {
-      while (watched.answered < watched.asked && watched.end === undefined) {
-        const { asked, row } = watched
-        const loaded = await this.#loads.load({ path, knownRev: row?.rev })
-        if (loaded.rev !== row?.rev) watched.row = rowOf(loaded)
-        watched.answered = asked
-        watched.changed.notify()
-      }
+      while (watched.needsLoad && !watched.hasEnded) await this.#load(path, watched)
     } catch (error) {
       this.#end(path, watched, storeRefusal(error))
     }
+    watched.isLoading = false
   }
 
-  #end(path: string, watched: Watched, end: Refusal | null): void {
-    if (watched.end !== undefined) return
-    watched.end = end
-    watched.changed.notify()
+  async #load(path: string, watched: Watched): Promise<void> {
+    const { listeners, joining, row: known } = watched
+    const joined = [...joining]
+    joining.clear()
+    watched.needsLoad = false
+    const loaded = await this.#loads.load({ path, knownRev: known?.rev })
+    const row = loaded.rev === known?.rev ? known : rowOf(loaded)
+    watched.row = row
+    for (const listener of row === known ? joined : listeners)
+      if (listeners.has(listener) && !joining.has(listener)) listener.onRow(row)
+  }
+
+  #end(path: string, watched: Watched, refusal: Refusal | null): void {
+    if (watched.hasEnded) return
+    watched.hasEnded = true
+    for (const listener of watched.listeners) listener.onEnd(refusal)
+    watched.listeners.clear()
     this.#watched.delete(path)
     if (this.#watched.size > 0) return
     clearInterval(this.#poll)
