@@ -96,6 +96,7 @@ export type {
   EntityKind,
   EntityListOptions,
   EntityOptions,
+  EntityRequest,
   EntityRetryOptions,
   EntityScheduleOptions,
   Self,
@@ -111,6 +112,12 @@ export {
   type StoreWrite,
   type TimerEntry,
 } from './patterns/entity/store/store.ts'
+
+// # Users
+// See docs/guides/users.md.
+export { acceptPages, endSessions } from './features/pages/accept-pages.ts'
+export type { AcceptedPages, AcceptPagesOptions, PageLogin } from './features/pages/page-options.ts'
+export { currentUser } from './rpc/callee/current-user.ts'
 
 // # Topics
 // See docs/guides/topics.md.

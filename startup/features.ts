@@ -11,6 +11,7 @@ import { hosting, type HostingFeatureOptions } from '../features/hosting/feature
 import { meters, type MetricsFeatureOptions, prometheus } from '../features/metrics/feature.ts'
 import * as network from '../features/network/feature.ts'
 import type { MdnsFeatureOptions, RelayFeatureOptions } from '../features/network/feature.ts'
+import { pages } from '../features/pages/feature.ts'
 import { staleCode, type StaleCodeFeatureOptions } from '../features/hosting/stale-code/feature.ts'
 import { entityStore, type StoreFeatureOptions } from '../patterns/entity/store/feature.ts'
 import { core } from '../nursery/inspect/core-builtins.ts'
@@ -56,6 +57,7 @@ export const FEATURES: readonly Feature[] = [
   deploy,
   staleCode,
   gateway,
+  pages,
   debug,
   chaos,
   entityStore,

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import type { ActorRecord } from '../discovery/records/record.ts'
 import { permanentLogLevel, setLogLevel } from '../node/actor/log.ts'
 import { checkActorName } from '../node/input/actor-name.ts'
-import { outsideScopes } from '../node/scopes/cancel-scope.ts'
+import { currentScope, outsideScopes } from '../node/scopes/cancel-scope.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded } from '../node/errors/errors.ts'
 import { addTransport } from '../node/network/transports/direct-transports.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
@@ -13,6 +13,7 @@ import { ignoreUnhandledCancellations } from '../startup/root/process-signals.ts
 import { startRoot } from '../startup/root/start-root.ts'
 import { callSetup, setupFailure } from '../nursery/spawn/run-setup.ts'
 import { type AnyArguments, readSetup, type Setup } from '../nursery/process/setup-options.ts'
+import { UserScope, userType } from '../rpc/access/users.ts'
 import { isGuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import { eventually } from './eventually.ts'
 import { InProcessCarriers } from './in-process-carriers.ts'
@@ -54,6 +55,17 @@ export interface TestMesh extends AsyncDisposable {
   startActor<Args extends unknown[] = AnyArguments>(name: string, options?: TestActorOptions<Args>): Promise<TestActor>
   /** Runs a function as the test's own actor, a root named `test`. */
   act<T>(body: () => T | Promise<T>): Promise<T>
+  /**
+   * Like {@link act}, but calls are those of a page's user who has every right: `allow`, `view`, presence, `self.user` and
+   * `currentUser()` apply.
+   *
+   * @throws InvalidArgument unless `user` has 1 to 256 characters
+   * @example
+   * ```ts
+   * await mesh.actAs('ada', () => rooms.get('lobby').run(post, 'hello'))
+   * ```
+   */
+  actAs<T>(user: string, body: () => T | Promise<T>): Promise<T>
 }
 
 /**
@@ -134,6 +146,11 @@ class InProcessMesh implements TestMesh {
   async act<T>(body: () => T | Promise<T>): Promise<T> {
     if (this.#test === undefined) throw closed()
     return await this.#test.act(body)
+  }
+
+  async actAs<T>(user: string, body: () => T | Promise<T>): Promise<T> {
+    // The scope stays open, so that a watch which outlives the body still ends with the mesh.
+    return await this.act(() => new UserScope(currentScope(), userType(user, 'user')).run(body))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

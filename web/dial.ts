@@ -3,32 +3,36 @@ import { type OptionType, showGiven } from '../node/input/read-options.ts'
 import { webSocketEndpoint } from '../node/network/transports/transport-addresses.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
-import type { GuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import { isRefusal } from '../rpc/guest/guest-protocol.ts'
 import { Connection } from './connection.ts'
+import type { Handshake } from './handshake.ts'
 
 /** One attempt to connect. @limit Pages */
 const PAGE_DIAL_MS = 20_000
 /** Milliseconds by which each address starts after the previous one (RFC 8305). */
 const STAGGER_MS = 250
 
+/** Where and how a page joins. */
+export interface Destination {
+  readonly urls: readonly string[]
+  readonly handshake: Handshake
+  /** Its name, and what to check, for the error that it cannot be reached. */
+  readonly what: string
+  readonly advice: string
+}
+
 /**
  * Races a gateway's URLs, and returns the first connection.
  *
- * @throws GreenroomError `INVITATION_REFUSED`, `GATEWAY_BUSY` or `GATEWAY_UNREACHABLE`
+ * @throws GreenroomError `INVITATION_REFUSED`, `LOGIN_REFUSED`, `GATEWAY_BUSY` or `GATEWAY_UNREACHABLE`
  */
-export async function dial(
-  urls: readonly string[],
-  invitation: GuestInvitation,
-  name: string,
-  parent: CancelScope,
-): Promise<Connection> {
+export async function dial({ urls, handshake, what, advice }: Destination, parent: CancelScope): Promise<Connection> {
   const scope = new CancelScope(parent)
   const timer = setTimeout(() => scope.cancel(), PAGE_DIAL_MS)
   const attempts = urls.map(async (url, index) => {
     try {
       if (index > 0) await scope.run(sleep, index * STAGGER_MS)
-      const connection = await Connection.open(url, invitation, name, scope)
+      const connection = await Connection.open(url, handshake, scope)
       if (scope.cancelled) connection.close('the connection is not needed')
       if (!connection.isOpen) throw new Error('the connection was lost')
       scope.cancel()
@@ -44,9 +48,7 @@ export async function dial(
   } catch (cause) {
     const errors: unknown[] = (cause as AggregateError).errors
     const tried = urls.map((url, index) => `${url} (${describeError(errors[index])})`).join(', ')
-    const message =
-      `cannot reach the gateway of mesh '${invitation.mesh}' at ${tried}: ` +
-      'check that it runs there, and use wss on an HTTPS page'
+    const message = `cannot reach ${what} at ${tried}: ${advice}, and use wss on an HTTPS page`
     throw errors.find(isRefusal) ?? new GreenroomError('GATEWAY_UNREACHABLE', message, { cause })
   } finally {
     clearTimeout(timer)

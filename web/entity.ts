@@ -1,17 +1,15 @@
-import { ActorDied, type ActorRef, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
+import { ActorDied, InvalidArgument, NotExposed } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
-import { CancelScope } from '../node/scopes/cancel-scope.ts'
-import { sleep } from '../node/scopes/timeouts.ts'
-import { ENTITY_CALL_MS, READ } from '../patterns/entity/protocol.ts'
-import { isMemberLost, PAGE_MEMBER_WAIT_MS, pagePauseMs } from '../patterns/entity/retry-policy.ts'
+import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
+import { ENTITY_CALL_MS, PRESENCE, READ, WATCH } from '../patterns/entity/protocol.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
-import { refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
 import { copyValue } from '../rpc/codec/codec.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
 import { Subscriber } from '../rpc/streams/subscriber.ts'
 import type { Directory } from './directory.ts'
+import { EntityAttempts } from './entity-attempts.ts'
 import { idOf, PagePortal } from './portal.ts'
 import type { Session } from './session.ts'
 import type { Named, WebEntity, WebEntityOptions, WebPortal } from './types.ts'
@@ -22,12 +20,13 @@ const OPTIONS: OptionTypes<WebEntityOptions> = {
   id: option.string(),
 }
 
-/** Calls any member of a kind, which routes the call to the key's own member. */
+/** A key's handle. The gateway routes watches, and a user's calls. An invited page calls any member, which routes. */
 export class PageEntity<State> implements WebEntity<State> {
   readonly kind: string
   readonly key: string
   readonly #session: Session
   readonly #directory: Directory
+  readonly #attempts: EntityAttempts
   readonly #options: Layered<WebEntityOptions>
 
   constructor(session: Session, directory: Directory, kind: string, key: string, options = NO_OPTIONS) {
@@ -39,6 +38,7 @@ export class PageEntity<State> implements WebEntity<State> {
     this.key = key
     this.#session = session
     this.#directory = directory
+    this.#attempts = new EntityAttempts(session, directory, kind)
     this.#options = options
   }
 
@@ -56,26 +56,11 @@ export class PageEntity<State> implements WebEntity<State> {
   }
 
   watch(): Subscription<State> {
-    const functionId = `${this.kind}#$watch`
-    const reading = new CancelScope()
-    const scope = new CallScope(this.#session.scope, reading, this.#options, `watching ${functionId}`)
-    // Only the newest state waits for the reader.
-    const unread: IteratorResult<State, undefined>[] = []
-    const feed = { take: () => unread.pop(), wait() {}, unwait() {}, leave: async () => reading.cancel() }
-    const reader = new Subscriber(feed, 0, false)
-    const follow = async (member: WebPortal, onProgress: () => void): Promise<never> => {
-      for await (const state of member.stream(functionId, this.key)) {
-        onProgress()
-        unread[0] = { done: false, value: state as State }
-        reader.wake()
-      }
-      throw new ActorDied({ name: member.name, id: '' }, 'it is draining')
-    }
-    scope.translate(this.#repeat(functionId, scope, follow)).catch(async (error: Error) => {
-      if (this.#session.scope.cancelled || reading.cancelled) await reader.return()
-      else reader.fail(error)
-    })
-    return reader
+    return this.#subscribe(`${this.kind}#${WATCH}`) as Subscription<State>
+  }
+
+  presence(): Subscription<string[]> {
+    return this.#subscribe(`${this.kind}#${PRESENCE}`) as Subscription<string[]>
   }
 
   with(options: WebEntityOptions): WebEntity<State> {
@@ -86,67 +71,62 @@ export class PageEntity<State> implements WebEntity<State> {
   async #call(functionId: string, args: readonly unknown[]): Promise<unknown> {
     const { timeoutMs = ENTITY_CALL_MS, signals } = this.#options
     const scope = new CallScope(this.#session.scope, new CancelScope(), { signals, timeoutMs }, `calling ${functionId}`)
-    return await scope.translate(this.#repeat(functionId, scope, (member) => member.call(functionId, ...args)))
+    const call = (portal: WebPortal): Promise<unknown> => portal.call(functionId, ...args)
+    if (this.#session.welcome.user === undefined)
+      return await scope.translate(this.#attempts.atMembers(functionId, scope, call))
+    const gateway = new PagePortal(this.#session, undefined, { signals: [scope.signal] })
+    return await scope.translate(this.#attempts.atGateway(scope, () => call(gateway)))
   }
 
-  /** Tries members until one answers. Ends with the scope, or with an error that another attempt would meet too. */
-  async #repeat(
-    functionId: string,
-    scope: CallScope,
-    attempt: (member: WebPortal, onProgress: () => void) => Promise<unknown>,
-  ): Promise<unknown> {
-    const refusals = new Map<string, unknown>()
-    let pauses = 0
-    let mayHaveRun = false
-    let waitsUntil: number | undefined
-    const onProgress = (): void => {
-      pauses = 0
+  #subscribe(functionId: string): Subscription<unknown> {
+    const reading = new CancelScope()
+    const scope = new CallScope(this.#session.scope, reading, this.#options, `watching ${functionId}`)
+    // Only the newest value waits for the reader.
+    const unread: IteratorResult<unknown, undefined>[] = []
+    const feed = { take: () => unread.pop(), wait() {}, unwait() {}, leave: async () => reading.cancel() }
+    const reader = new Subscriber(feed, 0, false)
+    const keepNewest = (value: unknown): void => {
+      unread[0] = { done: false, value }
+      reader.wake()
     }
-    for (;;) {
-      let member: ActorRef | undefined
-      try {
-        const members = await this.#directory.members(this.kind, scope)
-        member = members.find(({ id }) => !refusals.has(id))
-        if (member !== undefined)
-          return await this.#whileAnswering(member, scope, (portal) => attempt(portal, onProgress))
-        if (members[0] !== undefined) throw refusals.get(members[0].id)
-        waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS
-        // NO_MEMBER says that the call has not run.
-        if (!mayHaveRun && performance.now() > waitsUntil)
-          throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${this.kind}': start one that has it`)
-        // A missing right hides the members too. The gateway checks the right first, and then finds no such actor.
-        await this.#portalOf({ name: this.kind, id: '' }, scope).call(functionId)
-      } catch (error) {
-        // Also after a timeout, which may mean a frozen member.
-        if (isMemberLost(error) || scope.cancelled || member === undefined) this.#directory.forget(this.kind, member)
-        scope.throwIfCancelled()
-        // During a deploy, only some members have a new function.
-        if (member !== undefined && refusesFunction(error)) refusals.set(member.id, error)
-        else if (!isMemberLost(error)) throw error
-        mayHaveRun ||= member !== undefined && !wasRefused(error)
+    const follow = async (): Promise<void> => {
+      await this.#followShared(functionId, scope, keepNewest)
+      await this.#followMembers(functionId, scope, keepNewest)
+    }
+    scope.translate(follow()).catch(async (error: Error) => {
+      if (this.#session.scope.cancelled || reading.cancelled) await reader.return()
+      else reader.fail(error)
+    })
+    return reader
+  }
+
+  /** Returns only for an invited page whose gateway, or all members, are too old to share watches. */
+  async #followShared(functionId: string, scope: CallScope, onValue: (value: unknown) => void): Promise<void> {
+    const session = this.#session
+    // The encoding would turn half of a surrogate pair into another key.
+    if (!this.key.isWellFormed()) throw new InvalidArgument('the key has half of a surrogate pair: use toWellFormed()')
+    const attempt = async (onProgress: () => void): Promise<void> => {
+      const connection = await session.whenConnected(scope, async (connected) => connected, Infinity)
+      if (connection.welcome.sharesWatches !== true) return
+      const watches = await untilCancelled(scope, connection.watches())
+      await watches.follow(functionId, this.key, scope, (value) => {
+        onProgress()
+        onValue(value)
+      })
+    }
+    await this.#attempts.atGateway(scope, attempt).catch((error: Error) => {
+      if (session.welcome.user !== undefined || !(error.cause instanceof NotExposed)) throw error
+    })
+  }
+
+  async #followMembers(functionId: string, scope: CallScope, onValue: (value: unknown) => void): Promise<void> {
+    await this.#attempts.atMembers(functionId, scope, async (member, onProgress) => {
+      for await (const value of member.stream(functionId, this.key)) {
+        onProgress()
+        onValue(value)
       }
-      const ms = pagePauseMs(pauses)
-      pauses += 1
-      await scope.run(sleep, ms)
-    }
-  }
-
-  /** Settles like `work`, or cancels it and throws ActorDied if the member falls silent. */
-  async #whileAnswering<T>(member: ActorRef, parent: CancelScope, work: (member: WebPortal) => Promise<T>): Promise<T> {
-    const scope = new CancelScope(parent)
-    try {
-      return await Promise.race([
-        work(this.#portalOf(member, scope)),
-        this.#directory.untilSilent(this.kind, member, scope),
-      ])
-    } finally {
-      scope.cancel('the attempt has ended')
-      scope.close()
-    }
-  }
-
-  #portalOf(actor: ActorRef, { signal }: CancelScope): WebPortal {
-    return new PagePortal(this.#session, actor, { signals: [signal] })
+      throw new ActorDied({ name: member.name, id: '' }, 'it is draining')
+    })
   }
 }
 

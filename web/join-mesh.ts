@@ -5,12 +5,12 @@ import { type OptionTypes, readOptions, showGiven } from '../node/input/read-opt
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { readTopicName } from '../patterns/topic/topic-name.ts'
 import { readGuestInvitation } from '../rpc/guest/guest-invitation.ts'
-import type { Welcome } from '../rpc/guest/guest-protocol.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
-import { type Connection, gatewayOf } from './connection.ts'
-import { dial, gatewayUrls, urlType } from './dial.ts'
+import type { Connection } from './connection.ts'
+import { type Destination, dial, gatewayUrls, urlType } from './dial.ts'
 import { Directory } from './directory.ts'
 import { PageEntity } from './entity.ts'
+import { asGuest, asUser } from './handshake.ts'
 import { PagePortal } from './portal.ts'
 import { Publisher } from './publisher.ts'
 import { PAGE_OFFLINE_WAIT_MS, Session } from './session.ts'
@@ -25,33 +25,40 @@ const OPTIONS: OptionTypes<WebJoinOptions> = {
 }
 
 /**
- * Joins a mesh as a guest of its gateway. Once joined, the page reconnects by itself.
+ * Joins a mesh: as the logged-in user of a service that calls `acceptPages`, or as a guest with an invitation. Once
+ * joined, the page reconnects by itself.
  *
- * @param invitation the line from `greenroom invite --can …`
+ * @param to the options with the service's `url`, or the line from `greenroom invite --can …`
+ * @param options for a guest
  * @throws InvalidArgument naming the invalid option
- * @throws GreenroomError `BAD_INVITATION`, `INVITATION_REFUSED`, `GATEWAY_BUSY` or `GATEWAY_UNREACHABLE`
+ * @throws GreenroomError `LOGIN_REFUSED`, `BAD_INVITATION`, `INVITATION_REFUSED`, `GATEWAY_BUSY` or `GATEWAY_UNREACHABLE`
  * @example
  * ```ts
- * const mesh = await joinMesh(invitation)
+ * const mesh = await joinMesh({ url: '/mesh' })
  * console.log(await mesh.portal('shop').call('shop#price', 14))
  * ```
  */
-export async function joinMesh(invitation: string, options: WebJoinOptions = {}): Promise<WebMesh> {
-  const { name = 'page', url, offlineWaitMs = PAGE_OFFLINE_WAIT_MS, signal } = readOptions('joinMesh', options, OPTIONS)
-  if (typeof invitation !== 'string')
-    throw new InvalidArgument(`joinMesh takes the text of an invitation first, got ${showGiven(invitation)}`)
-  const guest = readGuestInvitation(invitation)
-  const urls = url === undefined ? gatewayUrls(guest.addresses) : [String(url)]
-  const redial = async (scope: CancelScope): Promise<Connection> => await dial(urls, guest, name, scope)
+export async function joinMesh(
+  to: string | (WebJoinOptions & { readonly url: string | URL }),
+  options: WebJoinOptions = {},
+): Promise<WebMesh> {
+  if (typeof to !== 'string' && !to?.url)
+    throw new InvalidArgument(
+      `joinMesh takes the text of an invitation first, or { url: '/mesh' }, got ${showGiven(to)}`,
+    )
+  const given = typeof to === 'string' ? options : { ...options, ...to }
+  const { name = 'page', url, offlineWaitMs = PAGE_OFFLINE_WAIT_MS, signal } = readOptions('joinMesh', given, OPTIONS)
+  const destination = typeof to === 'string' ? gatewayOf(to, url, name) : serviceAt(String(url), name)
+  const redial = async (scope: CancelScope): Promise<Connection> => await dial(destination, scope)
   signal?.throwIfAborted()
   const scope = new CancelScope()
   const leave = (): void => scope.cancel()
   signal?.addEventListener('abort', leave, { signal: scope.signal })
   try {
     const connection = await redial(scope)
-    const session = new Session(connection, { gateway: gatewayOf(guest), offlineWaitMs, redial })
+    const session = new Session(connection, { offlineWaitMs, redial })
     scope.onCancel(() => session.close())
-    return meshOf(session, guest.mesh, connection.welcome, leave)
+    return meshOf(session, leave)
   } catch (error) {
     leave()
     signal?.throwIfAborted()
@@ -59,14 +66,36 @@ export async function joinMesh(invitation: string, options: WebJoinOptions = {})
   }
 }
 
-function meshOf(session: Session, mesh: string, { can, expires }: Welcome, close: () => void): WebMesh {
+function gatewayOf(text: string, url: WebJoinOptions['url'], name: string): Destination {
+  if (/^(?:\/|wss?:)\S*$/.test(text) && !text.includes('greenroom:'))
+    throw new InvalidArgument("joinMesh takes a URL as an option, as in joinMesh({ url: '/mesh' })")
+  const invitation = readGuestInvitation(text)
+  return {
+    urls: url === undefined ? gatewayUrls(invitation.addresses) : [String(url)],
+    handshake: asGuest(invitation, name),
+    what: `the gateway of mesh '${invitation.mesh}'`,
+    advice: 'check that it runs there',
+  }
+}
+
+function serviceAt(url: string, name: string): Destination {
+  const advice = "check that acceptPages has this path and this page's origin, and that any proxy forwards WebSockets"
+  return { urls: [url], handshake: asUser(name), what: 'the service', advice }
+}
+
+function meshOf(session: Session, close: () => void): WebMesh {
   const gateway = new PagePortal(session)
   const publisher = new Publisher(gateway)
   const directory = new Directory(session)
   return {
-    name: mesh,
-    can,
-    expires,
+    name: session.welcome.mesh,
+    user: session.welcome.user,
+    get can() {
+      return session.welcome.can
+    },
+    get expires() {
+      return session.welcome.expires
+    },
     get status() {
       return session.status
     },

@@ -4,6 +4,7 @@ import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { MAX_CALLS_WAITING } from '../rpc/caller/call-queue.ts'
 import type { Target } from '../rpc/caller/target.ts'
 import type { Connection } from './connection.ts'
+import type { PageWelcome } from './handshake.ts'
 import type { WebStatus, WebStatusListener } from './types.ts'
 
 /** Default `offlineWaitMs`. @limit Option */
@@ -18,12 +19,11 @@ const page = globalThis as Partial<EventTarget>
 const WAKE_EVENTS = ['online', 'pageshow', 'visibilitychange']
 
 interface SessionOptions {
-  readonly gateway: Target
   readonly offlineWaitMs: number
   readonly redial: (scope: CancelScope) => Promise<Connection>
 }
 
-/** Keeps a page connected until it leaves or its invitation is refused, and holds calls back in between. */
+/** Keeps a page connected until it leaves or its invitation or login is refused, and holds calls back in between. */
 export class Session {
   readonly gateway: Target
   /** Cancelled when the page leaves the mesh. */
@@ -40,12 +40,17 @@ export class Session {
   #retryTimer: ReturnType<typeof setTimeout> | undefined
 
   constructor(connection: Connection, options: SessionOptions) {
-    this.gateway = options.gateway
+    this.gateway = connection.gateway
     this.#options = options
     this.#connection = connection
     this.#adopt(connection)
     page.addEventListener?.('pagehide', this.#onPageHide)
     for (const event of WAKE_EVENTS) page.addEventListener?.(event, this.#retry)
+  }
+
+  /** That of the latest connection. */
+  get welcome(): PageWelcome {
+    return this.#connection.welcome
   }
 
   get status(): WebStatus {
@@ -133,7 +138,8 @@ export class Session {
         this.#setStatus('connected', undefined)
       },
       (error: GreenroomError) => {
-        if (this.scope.cancelled || error.code === 'INVITATION_REFUSED') return this.#end(error)
+        const isFinal = error.code === 'INVITATION_REFUSED' || error.code === 'LOGIN_REFUSED'
+        if (this.scope.cancelled || isFinal) return this.#end(error)
         this.#error = error
         this.#retryLater()
       },

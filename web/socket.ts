@@ -19,6 +19,7 @@ export class Socket extends AbstractMessageStream {
   /** Counts received messages. */
   received = 0
   readonly #socket: WebSocket
+  #onText: ((text: string) => void) | undefined
   #drainTimer: ReturnType<typeof setTimeout> | undefined
 
   constructor(url: string, log: Logger) {
@@ -28,13 +29,23 @@ export class Socket extends AbstractMessageStream {
     socket.binaryType = 'arraybuffer'
     socket.addEventListener('message', ({ data }) => {
       this.received += 1
-      this.onData(new Uint8Array(data as ArrayBuffer))
+      if (typeof data === 'string') this.#onText?.(data)
+      else this.onData(new Uint8Array(data as ArrayBuffer))
     })
     // Browsers do not tell a page why.
     socket.addEventListener('error', () => this.abort(new Error('the WebSocket failed')))
     socket.addEventListener('close', ({ code }) => this.abort(new Error(`the WebSocket closed with code ${code}`)))
     this.opened = new Promise((resolve, reject) => {
       socket.addEventListener('open', () => resolve())
+      this.addEventListener('close', ({ error }) => reject(error))
+    })
+  }
+
+  /** Call it before the socket opens. Rejects if the socket closes first. */
+  async firstText(): Promise<string> {
+    return await new Promise((resolve, reject) => {
+      this.#onText = resolve
+      this.opened.catch(reject)
       this.addEventListener('close', ({ error }) => reject(error))
     })
   }

@@ -22,7 +22,7 @@ export interface Named<F> {
 export interface WebJoinOptions {
   /** The page's name in the gateway's log and history. Default: `page`. */
   readonly name?: string
-  /** The gateway's URL, which may be relative to the page. Default: the invitation's WebSocket addresses. */
+  /** The URL of the service or gateway, which may be relative to the page. Default: the invitation's WebSocket addresses. */
   readonly url?: string | URL
   /** Milliseconds that a call waits for a reconnect before it rejects with `ActorDied`. Default: 30,000. */
   readonly offlineWaitMs?: number
@@ -30,19 +30,21 @@ export interface WebJoinOptions {
   readonly signal?: AbortSignal
 }
 
-/** `closed` is final: the page has left, or its invitation has expired or was revoked. */
+/** `closed` is final: the page has left, or its login or invitation has ended. */
 export type WebStatus = 'connected' | 'reconnecting' | 'closed'
 
 /** `error` says why the page is not connected, unless it left by itself. */
 export type WebStatusListener = (status: WebStatus, error: Error | undefined) => void
 
-/** A page's membership as a guest. Disposing it is the same as `close()`. */
+/** A page's membership as a user or a guest. Disposing it is the same as `close()`. */
 export interface WebMesh extends Disposable {
   /** The name of the mesh. */
   readonly name: string
-  /** The invitation's rights, such as `call shop#price`. */
+  /** The user whom the service has authenticated. Undefined with an invitation. */
+  readonly user: string | undefined
+  /** The rights of the login or invitation, such as `call shop#price`. A user's may change at a reconnect. */
   readonly can: readonly string[]
-  /** When the invitation expires, in milliseconds since the epoch. */
+  /** When the session or invitation expires, in milliseconds since the epoch, or Infinity. */
   readonly expires: number
   readonly status: WebStatus
   /** Calls back after each change of `status`. Returns a function that unsubscribes. */
@@ -54,7 +56,7 @@ export interface WebMesh extends Disposable {
    *   outlives restarts.
    */
   portal(actor: string | ActorRef): WebPortal
-  /** The actors that the invitation lets this page see. */
+  /** The actors that this page may see. */
   actors(): Promise<ActorRef[]>
   /**
    * Returns a handle to a topic.
@@ -84,10 +86,10 @@ export interface WebPortal extends AsyncDisposable {
   /**
    * Calls a function. Returns a promise, or a stream for an `async function*`.
    *
-   * @throws NotGranted if the invitation does not allow the call
+   * @throws NotGranted if the right is missing
    * @throws RemoteActorError if the function threw; `cause` is its error
    * @throws ActorDied if the actor or the connection was lost; see `mayHaveRun`
-   * @throws GreenroomError `NO_SUCH_ACTOR`, or `INVITATION_REFUSED` once the invitation has ended
+   * @throws GreenroomError `NO_SUCH_ACTOR`, or `LOGIN_REFUSED` or `INVITATION_REFUSED` once the status is `closed`
    */
   run<F extends AnyFunction>(fn: Named<F>, ...args: Parameters<F>): RunResult<F>
   /** Calls a function by `namespace#name`, untyped. */
@@ -126,10 +128,10 @@ export interface WebEntity<State> {
    * Calls a function as one transaction. If the connection or the member is lost, the call is repeated and commits once.
    * After a timeout or a cancel it has committed once or not at all; give an `id` to repeat it safely.
    *
-   * @throws NotGranted if the invitation does not allow the call
+   * @throws NotGranted if the right is missing, or the entity's `allow` refuses
    * @throws RemoteActorError if the function threw or the store failed; `cause` is the error
    * @throws DeadlineExceeded after `timeoutMs`
-   * @throws GreenroomError `NO_MEMBER`, or `INVITATION_REFUSED` once the invitation has ended
+   * @throws GreenroomError `NO_MEMBER`, or `LOGIN_REFUSED` or `INVITATION_REFUSED` once the status is `closed`
    */
   run<Args extends unknown[], Result>(
     fn: Named<(self: never, ...args: Args) => Result>,
@@ -142,6 +144,16 @@ export interface WebEntity<State> {
    * change of member, it continues with the current state. Reads reject with the errors of {@link run}.
    */
   watch(): Subscription<State>
+  /**
+   * Yields the sorted names of the users who watch this key, and again when they change. It needs `call KIND#$presence`,
+   * and skips, continues and fails as {@link watch} does.
+   *
+   * @example
+   * ```ts
+   * for await (const users of mesh.entity('room', 'lobby').presence()) console.log(users)
+   * ```
+   */
+  presence(): Subscription<string[]>
   /** Returns a handle with these options in place of its own. Earlier signals still apply. */
   with(options: WebEntityOptions): WebEntity<State>
 }
@@ -163,7 +175,7 @@ export interface WebTopic<T> {
   /**
    * Sends a copy of a message, and resolves when the gateway has it. Messages that are not awaited travel in batches.
    *
-   * @throws NotGranted if the invitation does not allow it
+   * @throws NotGranted if the right is missing
    * @throws LimitExceeded if the message has more than 1 MiB, or 64 MiB are unsent
    * @throws ActorDied if the connection was lost; the message is not sent again
    */
@@ -171,7 +183,7 @@ export interface WebTopic<T> {
   /**
    * Subscribes, and resolves once the mesh knows. The subscription continues after a reconnect.
    *
-   * @throws NotGranted if the invitation does not allow it
+   * @throws NotGranted if the right is missing
    */
   subscribe(options?: WebSubscribeOptions): Promise<Subscription<T>>
 }

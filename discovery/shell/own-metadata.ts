@@ -6,6 +6,8 @@ import { sameStrings } from '../core/registry/version.ts'
 export class OwnMetadata {
   /** Reference count per group. */
   readonly #memberships = new Map<string, number>()
+  /** The groups that {@link leaveAll} keeps. */
+  readonly #lasting = new Set<string>()
   #value: Metadata
   #hasLeftAll = false
   #check: (next: Metadata) => void = () => {}
@@ -40,8 +42,9 @@ export class OwnMetadata {
   }
 
   /** Joins a group and returns an idempotent leave function. @throws LimitExceeded above `MAX_GROUPS` groups */
-  join(group: string): () => void {
+  join(group: string, { outlastsDrain = false } = {}): () => void {
     checkGroup(group)
+    if (outlastsDrain) this.#lasting.add(group)
     const others = this.#memberships.get(group) ?? 0
     if (others === 0) {
       if (this.#memberships.size >= MAX_GROUPS)
@@ -57,9 +60,10 @@ export class OwnMetadata {
     }
   }
 
-  /** Leaves all groups for good. Later memberships are not announced. */
+  /** Leaves all groups for good, except those that outlast a drain. Later memberships are not announced. */
   leaveAll(): void {
-    if (this.#memberships.size > 0) this.#setGroups([])
+    if (this.#memberships.size > 0)
+      this.#setGroups([...this.#memberships.keys()].filter((one) => this.#lasting.has(one)))
     this.#hasLeftAll = true
   }
 

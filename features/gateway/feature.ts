@@ -16,7 +16,7 @@ export interface GatewayOptions {
 
 /** Limits that all holders of one guest invitation share. */
 export interface GuestLimits {
-  /** Connections at a time, 1 to 3,072; default 256. Each actor, command or page has one. */
+  /** Connections at a time, 1 to 16,384; default 256. Each actor, command or page has one. */
   readonly maxConnections?: number | undefined
   /** Calls, streams and subscriptions at a time, 1 to 65,536; default 1,024. Further ones throw `LimitExceeded`. */
   readonly maxCalls?: number | undefined

@@ -9,11 +9,11 @@ import { WindowBudget } from '../../rpc/flow/window-budget.ts'
 import { GUEST_PROTOCOL, isRefusal, type Welcome } from '../../rpc/guest/guest-protocol.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { FrameStream } from '../../rpc/wire/frame-stream.ts'
-import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../../rpc/wire/protocol.ts'
+import { Stats } from '../../rpc/stats/stats.ts'
 import { libp2pWire } from '../../rpc/wire/wire.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { GuestAccounts } from './guest-accounts.ts'
-import { GuestConnection } from './guest-connection.ts'
+import { GUEST_STREAMS, GuestConnection, type SharedByGuests } from './guest-connection.ts'
 import { GuestView } from './guest-view.ts'
 import { MAX_GATEWAY_CONNECTIONS, MAX_UNADMITTED_GUESTS } from './limits.ts'
 import { Upstreams } from './upstream.ts'
@@ -28,7 +28,7 @@ export class Gateway {
   readonly #node: Libp2p
   readonly #accounts: GuestAccounts
   readonly #upstreams: Upstreams
-  readonly #budget = new WindowBudget()
+  readonly #shared: SharedByGuests = { budget: new WindowBudget(), stats: new Stats() }
   readonly #unadmitted = new Map<Connection, LoopTimer>()
   readonly #greeted = new WeakSet<Connection>()
   readonly #admitted = new Map<Connection, GuestConnection>()
@@ -42,7 +42,7 @@ export class Gateway {
       calls: {
         label: 'calls of guests',
         running: () => [...this.#admitted.values()].flatMap((guest) => guest.forwardedCalls()),
-        callers: () => [...this.#admitted.values()].flatMap((guest) => guest.asCaller ?? []),
+        callers: () => [...this.#admitted].flatMap(([connection, guest]) => guest.asCaller(connection) ?? []),
         refuse: () => this.#upstreams.refuseCalls(),
       },
     })
@@ -56,7 +56,7 @@ export class Gateway {
     node.addEventListener('connection:open', ({ detail }) => this.#onOpen(detail))
     node.addEventListener('connection:close', ({ detail }) => this.#forget(detail))
     for (const connection of node.getConnections()) this.#onOpen(connection)
-    for (const protocol of [LANE_PROTOCOL, STREAM_PROTOCOL]) {
+    for (const protocol of GUEST_STREAMS) {
       const accept = (stream: Stream, connection: Connection): void => {
         const guest = this.#admitted.get(connection)
         if (guest === undefined) connection.abort(new ProtocolError('a guest called before it was admitted'))
@@ -122,12 +122,21 @@ export class Gateway {
     const guest = { name, id: connection.remotePeer.toString() }
     const gateway = { name: 'gateway', id: this.#node.peerId.toString() }
     const view = new GuestView(runtime.discovery, account)
-    const session = { runtime, gateway, guest, account, view, upstreams: this.#upstreams, services: new WeakSet() }
+    const session = {
+      runtime,
+      scope: runtime.scope,
+      gateway,
+      guest,
+      account,
+      view,
+      upstreams: this.#upstreams,
+      services: new WeakSet(),
+    }
     this.#forget(connection)
     if (connection.status === 'open')
-      this.#admitted.set(connection, new GuestConnection(session, connection, this.#budget))
+      this.#admitted.set(connection, new GuestConnection(session, connection, this.#shared))
     account.record(guest, 'connected')
-    return { can: account.invitation.can, expires: account.invitation.expires }
+    return { can: account.can, expires: account.expires, sharesWatches: true }
   }
 }
 

@@ -1,22 +1,18 @@
 import type { Connection } from '@libp2p/interface'
-import { type ActorRef, Cancelled, LimitExceeded, NotGranted } from '../../node/errors/errors.ts'
+import { type ActorRef, Cancelled, NotGranted } from '../../node/errors/errors.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
-import type { GuestLoad } from '../../rpc/callee/dispatcher.ts'
-import { MAX_TASKS_PER_PEER } from '../../rpc/callee/served-lane.ts'
-import type { Task } from '../../rpc/callee/task.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { decide, type Principal, refusal } from '../../rpc/access/decide.ts'
 import type { Need } from '../../rpc/access/needs.ts'
+import type { Right } from '../../rpc/access/rights.ts'
 import { CANCEL_ACK_MS } from '../../rpc/caller/pending-call.ts'
-import { HeapBudget, strangersBudget } from '../../rpc/codec/heap-budget.ts'
-import { TransientMap } from '../../node/async/transient-map.ts'
 import { recordRefusal } from '../grants/record-access.ts'
-import { ByteLimiter } from './byte-limiter.ts'
 import type { StoredInvitation } from './gateway-files.ts'
+import type { GuestAccess } from './guest-access.ts'
+import { GuestQuota } from './guest-quota.ts'
 
 /** History entries of each kind per invitation. @limit Guests */
 const GUEST_ENTRIES_PER_MINUTE = 20
-/** A cancelled call counts until its function stops, or for this long. @limit Guests */
-const GUEST_CANCEL_MS = 60_000
 /** The time from the end of an invitation until its connections are closed. @limit Other */
 const GUEST_DISCONNECT_MS = 5_000
 /** Of the gateway's heap, for one invitation's values. @limit Guests */
@@ -24,16 +20,13 @@ const GUEST_DISCONNECT_MS = 5_000
 const INVITATION_HEAP_SHARE = 0.2
 
 /** The rights and resources that all connections of one invitation share. */
-export class GuestAccount implements GuestLoad {
+export class GuestAccount implements GuestAccess {
   readonly invitation: StoredInvitation
-  readonly connections = new Set<Connection>()
-  readonly bytes: ByteLimiter
-  /** Open libp2p streams. */
-  streams = 0
-  readonly heap: HeapBudget = new HeapBudget(INVITATION_HEAP_SHARE, strangersBudget, true)
-  unanswered = 0
+  readonly can: readonly Right[]
+  readonly expires: number
+  readonly quota: GuestQuota<Connection>
   readonly #history: HistoryWriter | undefined
-  readonly #calls = new TransientMap<Task, Task>()
+  readonly #life = new CancelScope()
   readonly #recorded = new Map<string, { readonly since: number; count: number }>()
   readonly #principal: Principal
   #ended: string | undefined
@@ -43,7 +36,10 @@ export class GuestAccount implements GuestLoad {
     this.invitation = invitation
     this.#history = history
     this.#principal = { role: 'guest', permits: [invitation] }
-    this.bytes = new ByteLimiter(invitation.maxBytesPerSecond)
+    this.can = invitation.can
+    this.expires = invitation.expires
+    const advice = 'under this invitation: await some first, or ask for a higher --max-calls'
+    this.quota = new GuestQuota(invitation.id, { ...invitation, heapShare: INVITATION_HEAP_SHARE, advice })
   }
 
   /** Why the invitation has expired or was revoked, if so. */
@@ -51,15 +47,10 @@ export class GuestAccount implements GuestLoad {
     return this.#ended
   }
 
-  /** All connections together may queue as many calls as one member, beside their running calls and directories. */
-  get maxUnanswered(): number {
-    return MAX_TASKS_PER_PEER + this.invitation.maxCalls + this.connections.size
-  }
-
   /** Whether forgetting this account would reset none of its limits. */
   get isIdle(): boolean {
     const isOld = ({ since }: { readonly since: number }): boolean => performance.now() - since >= 60_000
-    return this.connections.size + this.unanswered === 0 && this.bytes.isFull && this.#recorded.values().every(isOld)
+    return this.quota.isIdle && this.#recorded.values().every(isOld)
   }
 
   allows(need: Need): boolean {
@@ -83,15 +74,8 @@ export class GuestAccount implements GuestLoad {
     throw new NotGranted(undefined, `invitation ${this.invitation.id} ${this.#ended}: ${advice}`)
   }
 
-  /** Counts a call until its reply has been sent, so that unread results cannot pile up. @throws LimitExceeded */
-  beginCall(call: Task): void {
-    if (this.#calls.size >= this.invitation.maxCalls)
-      throw new LimitExceeded(
-        'GUEST_CALLS',
-        `${this.#calls.size} calls run under this invitation: await some first, or ask for a higher --max-calls`,
-      )
-    call.countedIn = this.#calls.set(call, call)
-    call.ackMs = GUEST_CANCEL_MS
+  onEnd(listener: () => void): () => void {
+    return this.#life.onCancel(listener)
   }
 
   /** Records what a guest did. Members see only the gateway's root as the caller. */
@@ -110,19 +94,20 @@ export class GuestAccount implements GuestLoad {
     if (this.#ended !== undefined) return
     this.#ended = why
     const reason = new Cancelled('the gateway', `the guest's invitation ${this.invitation.id} ${why}`)
-    for (const call of this.#calls.values()) {
+    this.#life.cancel(reason)
+    for (const call of this.quota.calls.values()) {
       call.ackMs = CANCEL_ACK_MS
       call.cancel(reason)
     }
     const disconnect = (): void => {
-      for (const connection of this.connections) connection.abort(reason)
+      for (const connection of this.quota.connections) connection.abort(reason)
     }
     this.#closing = setTimeout(disconnect, GUEST_DISCONNECT_MS)
   }
 
   close(): void {
     clearTimeout(this.#closing)
-    this.bytes.close()
+    this.quota.bytes.close()
   }
 }
 

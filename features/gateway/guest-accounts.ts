@@ -33,13 +33,13 @@ export class GuestAccounts implements GuestList {
     const ended = invitation.ended ?? expiryOf(invitation) ?? this.#accounts.get(invitation.id)?.ended
     if (ended !== undefined) throw new GreenroomError('INVITATION_REFUSED', `it ${ended}: ask for a new one`)
     const account = this.#accountOf(invitation)
-    if (account.connections.size >= invitation.maxConnections)
+    if (account.quota.connections.size >= invitation.maxConnections)
       throw new GreenroomError(
         'GATEWAY_BUSY',
         `this invitation has its ${invitation.maxConnections} connections: close one, or ask for a higher --max-connections`,
       )
-    if (connection.status === 'open') account.connections.add(connection)
-    connection.addEventListener('close', () => account.connections.delete(connection), { once: true })
+    if (connection.status === 'open') account.quota.connections.add(connection)
+    connection.addEventListener('close', () => account.quota.connections.delete(connection), { once: true })
     return account
   }
 
@@ -80,7 +80,9 @@ export class GuestAccounts implements GuestList {
   }
 
   #peersOf(id: string): string[] {
-    return [...new Set(Array.from(this.#accounts.get(id)?.connections ?? [], ({ remotePeer }) => String(remotePeer)))]
+    return [
+      ...new Set(Array.from(this.#accounts.get(id)?.quota.connections ?? [], ({ remotePeer }) => String(remotePeer))),
+    ]
   }
 
   #sweep(): void {

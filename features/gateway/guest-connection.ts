@@ -1,20 +1,35 @@
 import { randomBytes } from 'node:crypto'
 import type { Connection, Stream } from '@libp2p/interface'
-import { type Cancelled, LimitExceeded } from '../../node/errors/errors.ts'
+import { type Cancelled, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { BroadcastRelay } from '../../rpc/callee/broadcast-relay.ts'
 import { Callee } from '../../rpc/callee/callee.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { FlowLink } from '../../rpc/flow/link.ts'
 import type { WindowBudget } from '../../rpc/flow/window-budget.ts'
-import { Stats } from '../../rpc/stats/stats.ts'
-import { MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
-import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
+import { WATCHES_PROTOCOL } from '../../rpc/guest/guest-protocol.ts'
+import type { Stats } from '../../rpc/stats/stats.ts'
+import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import { TREE_KEY_BYTES, TreeAuth } from '../../rpc/wire/tree-auth.ts'
 import { Violations } from '../../rpc/wire/violations.ts'
 import { libp2pWire, type WireOwner } from '../../rpc/wire/wire.ts'
 import type { ServedCaller } from '../../nursery/runtime/drain-participant.ts'
 import { GuestFunctions } from './guest-functions.ts'
+import { GuestWatches } from './guest-watches.ts'
 import type { GuestSession } from './plan-request.ts'
+
+/** The protocols of an admitted connection. */
+export const GUEST_STREAMS: string[] = [LANE_PROTOCOL, STREAM_PROTOCOL, WATCHES_PROTOCOL]
+
+/** What all connections of a gateway share. */
+export interface SharedByGuests {
+  readonly budget: WindowBudget
+  readonly stats: Stats
+}
+
+interface Transport {
+  abort(reason: Error): void
+  addEventListener(type: 'close', listener: () => void): void
+}
 
 /**
  * Serves one admitted connection with a callee of its own. That callee has no functions, descendants or tree, so frames
@@ -22,63 +37,58 @@ import type { GuestSession } from './plan-request.ts'
  */
 export class GuestConnection {
   readonly #session: GuestSession
-  readonly #connection: Connection
   readonly #callee: Callee
   readonly #owner: WireOwner
   readonly #link: FlowLink
+  #watches: GuestWatches | undefined
 
-  constructor(session: GuestSession, connection: Connection, budget: WindowBudget) {
-    const { runtime, gateway: self, guest, account } = session
-    const stats = new Stats()
+  constructor(session: GuestSession, connection: Transport, { budget, stats }: SharedByGuests) {
+    const { scope, gateway: self, guest, account } = session
     const violations = new Violations((_peer, reason) => connection.abort(reason), stats)
     this.#session = session
-    this.#connection = connection
     this.#link = new FlowLink(budget)
     this.#owner = {
       blame: (error) => violations.report(guest.id, error),
       stats,
       traffic: { calls: 0, bytesSent: 0, bytesReceived: 0 },
       // A stream that waits for the byte limit has not stalled.
-      isPeerAlive: () => account.bytes.refilled !== undefined,
+      isPeerAlive: () => account.quota.bytes.refilled !== undefined,
     }
     const functions = new GuestFunctions(session)
     this.#callee = new Callee({
       self,
-      scope: runtime.scope,
+      scope,
       violations,
       stats,
       treeAuth: new TreeAuth(self.id, randomBytes(TREE_KEY_BYTES), 'none'),
       relays: new BroadcastRelay({ self, call: () => undefined, refused: () => {} }),
       builtins: functions,
-      guests: { load: account, screen: (id) => functions.screen(id) },
+      guests: { load: account.quota, screen: (id) => functions.screen(id) },
       onCancelActor: () => {},
     })
     // When the root stops, the guest sees a lost gateway, and not a cancel of its own calls.
-    const unlink = runtime.scope.onCancel((reason) => this.#callee.silence(reason))
-    connection.addEventListener('close', unlink, { once: true })
+    const unlink = scope.onCancel((reason) => this.#callee.silence(reason))
+    connection.addEventListener('close', unlink)
   }
 
-  /** Takes a lane or a call's stream. */
+  /** Takes a stream of one of {@link GUEST_STREAMS}. */
   accept(stream: Stream, protocol: string): void {
-    const { account } = this.#session
-    // The invitation stands for the peer, because limits per peer id mean nothing when anyone can make a new key.
-    const { id, maxCalls } = account.invitation
-    if (account.streams >= 2 * (maxCalls + account.connections.size) + MAX_UNCLAIMED_STREAMS)
-      return stream.abort(new LimitExceeded('GUEST_CALLS', 'too many streams are open under this invitation'))
+    const { quota } = this.#session.account
+    if (quota.streams >= quota.maxStreams)
+      return stream.abort(new LimitExceeded('GUEST_CALLS', 'too many streams are open under this invitation or login'))
     if (stream.status !== 'open') return
-    account.streams += 1
-    stream.addEventListener(
-      'close',
-      () => {
-        account.streams -= 1
-      },
-      { once: true },
-    )
+    quota.streams += 1
+    const uncount = (): void => {
+      quota.streams -= 1
+    }
+    stream.addEventListener('close', uncount, { once: true })
+    const owner = protocol === STREAM_PROTOCOL ? { ...this.#owner, link: this.#link } : this.#owner
     // A lane is not paced, so that cancels stay quick. Its calls wait before they start.
-    if (protocol === LANE_PROTOCOL)
-      this.#callee.acceptLane(account.bytes.meter(libp2pWire(stream, this.#owner), false), id)
-    else
-      this.#callee.acceptStream(account.bytes.meter(libp2pWire(stream, { ...this.#owner, link: this.#link }), true), id)
+    const wire = quota.bytes.meter(libp2pWire(stream, owner), protocol !== LANE_PROTOCOL)
+    if (protocol === LANE_PROTOCOL) this.#callee.acceptLane(wire, quota.id)
+    else if (protocol === STREAM_PROTOCOL) this.#callee.acceptStream(wire, quota.id)
+    else if (this.#watches === undefined) this.#watches = new GuestWatches(this.#session, stream, wire)
+    else wire.abort(new ProtocolError('a connection has one stream of watches'))
   }
 
   /** The unanswered calls of exposed functions. */
@@ -87,10 +97,10 @@ export class GuestConnection {
   }
 
   /** Undefined if the guest has called no exposed function. */
-  get asCaller(): ServedCaller | undefined {
+  asCaller(connection: Connection): ServedCaller | undefined {
     const { guest, account } = this.#session
-    if (!this.#callee.hasServed(account.invitation.id)) return undefined
-    return { name: guest.name, connection: this.#connection, paced: account.bytes.refilled }
+    if (!this.#callee.hasServed(account.quota.id)) return undefined
+    return { name: guest.name, connection, paced: account.quota.bytes.refilled }
   }
 
   /** The calls that this cancel ends get no reply. The guest sees a lost connection, which it may retry. */

@@ -1,13 +1,5 @@
-import {
-  ActorDied,
-  Cancelled,
-  InvalidArgument,
-  NotExposed,
-  NotGranted,
-  RemoteActorError,
-} from '../../node/errors/errors.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { shellQuote } from '../../rpc/access/decide.ts'
 import type { Task } from '../../rpc/callee/task.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { Builtins } from '../../rpc/functions/builtins.ts'
@@ -15,6 +7,7 @@ import { isBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction } from '../../rpc/functions/exposed.ts'
 import { GATEWAY_FUNCTIONS, readRouted } from '../../rpc/guest/guest-protocol.ts'
 import type { CallKind } from '../../rpc/wire/protocol.ts'
+import { explainFailure } from './explain-failure.ts'
 import { type GuestRequest, type GuestSession, offHeap, type Plan, planRequest, screenRequest } from './plan-request.ts'
 import type { Usage } from './upstream.ts'
 
@@ -70,7 +63,7 @@ export class GuestFunctions extends Builtins {
     const plan = this.#plan(request, args)
     const usage = this.#begin(task, plan)
     try {
-      const { refilled } = this.#session.account.bytes
+      const { refilled } = this.#session.account.quota.bytes
       if (refilled !== undefined) await untilCancelled(task, refilled)
       return offHeap(await plan.run(args))
     } catch (error) {
@@ -88,22 +81,22 @@ export class GuestFunctions extends Builtins {
     if (request.functionId === GATEWAY_FUNCTIONS.directory) this.#directory ??= task
     const usage = this.#begin(task, plan)
     try {
-      if (account.bytes.refilled !== undefined) await untilCancelled(task, account.bytes.refilled)
+      if (account.quota.bytes.refilled !== undefined) await untilCancelled(task, account.quota.bytes.refilled)
       yield* plan.run(args) as AsyncIterable<unknown>
     } catch (error) {
       throw this.#explain(task, error)
     } finally {
       this.#end(task, plan, usage)
       // A cancel between two items closes this generator without an error.
-      account.throwIfEnded()
+      account.throwIfEnded?.()
     }
   }
 
   /** The plan for an exposed function does not depend on the arguments, so it is reused. */
   #plan(request: CachedRequest, args: readonly unknown[]): Plan {
     const { account, upstreams } = this.#session
-    account.throwIfEnded()
-    if (request.version === upstreams.version && Date.now() < account.invitation.expires) return request.plan!
+    account.throwIfEnded?.()
+    if (request.version === upstreams.version && Date.now() < account.expires) return request.plan!
     const plan = planRequest(this.#session, request, args)
     if (!isBuiltin(request.functionId)) Object.assign(request, { plan, version: upstreams.version })
     return plan
@@ -113,7 +106,7 @@ export class GuestFunctions extends Builtins {
     const { account, services } = this.#session
     const { upstream } = plan
     const usage = plan.isBuiltin ? 'builtin' : upstream !== undefined && services.has(upstream) ? 'service' : 'plain'
-    if (task !== this.#directory) account.beginCall(task)
+    if (task !== this.#directory) account.quota.beginCall(task)
     upstream?.begin(usage)
     return usage
   }
@@ -123,44 +116,15 @@ export class GuestFunctions extends Builtins {
     upstream?.end(usage)
   }
 
-  /** Rewrites the errors whose text or cause would show addresses, hidden actors, or what else an actor serves. */
   #explain(task: Task, error: unknown): unknown {
-    this.#session.account.throwIfEnded()
+    this.#session.account.throwIfEnded?.()
     // The guest's services may then try another member.
     if (wasRefused(error)) task.started = false
-    if (error instanceof ActorDied) {
-      const { actor, mayHaveRun, lost } = error
-      const how = `the gateway has lost it; the call ${mayHaveRun ? 'may have run' : 'was not sent'}`
-      return new ActorDied(actor, how, { mayHaveRun, lost })
-    }
-    if (error instanceof RemoteActorError && wasRefused(error) && error.cause instanceof NotGranted)
-      return gatewayLacks(error.cause, error.origin.name)
-    // The gateway's grant ended during the call.
-    if (
-      error instanceof RemoteActorError &&
-      error.cause instanceof Cancelled &&
-      error.cause.cause instanceof NotGranted
-    )
-      return gatewayLacks(error.cause.cause, error.origin.name)
-    if (!(error instanceof RemoteActorError && error.cause instanceof NotExposed)) return error
-    const { functionName } = error.cause
-    const cause = new NotExposed(functionName, `${error.origin.name} does not expose ${functionName}`)
-    return new RemoteActorError(error.origin, error.path, cause, '')
+    return explainFailure(error)
   }
 }
 
 function readRoutedId(id: string): ReturnType<typeof readRouted> {
   if (id.length > MAX_ROUTED_ID) throw new InvalidArgument(`a function id has ${id.length} characters`)
   return readRouted(id)
-}
-
-/** The guest has the right, but the actor's tree has not granted it to the gateway. */
-function gatewayLacks(refusal: NotGranted, actor: string): NotGranted {
-  if (refusal.right === undefined) return refusal
-  const right = shellQuote(refusal.right)
-  return new NotGranted(
-    refusal.right,
-    `the gateway lacks the right ${right}: ask the operator of ${actor} to run: greenroom grant ID ${right} ` +
-      "(ID is the id that 'greenroom can' prints on the gateway's machine)",
-  )
 }

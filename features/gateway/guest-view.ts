@@ -15,7 +15,7 @@ import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { ActorDied, type ActorRef, GreenroomError } from '../../node/errors/errors.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import type { Route } from '../../rpc/guest/guest-protocol.ts'
-import type { GuestAccount } from './guest-account.ts'
+import type { GuestAccess } from './guest-access.ts'
 
 /** A change in the actors that a guest sees. */
 export interface DirectoryChange {
@@ -27,9 +27,9 @@ export interface DirectoryChange {
 /** The mesh as one guest sees it. Without the right `see`, that is only the actors that it may call. */
 export class GuestView {
   readonly #discovery: Discovery
-  readonly #account: GuestAccount
+  readonly #account: GuestAccess
 
-  constructor(discovery: Discovery, account: GuestAccount) {
+  constructor(discovery: Discovery, account: GuestAccess) {
     this.#discovery = discovery
     this.#account = account
   }
@@ -91,7 +91,9 @@ export class GuestView {
   }
 
   #redact(record: ActorRecord): ActorRecord | undefined {
-    const { mesh, peerId, name, parent, root, inc, rev, seq, status, meta } = record
+    const { mesh, peerId, name, parent, root, inc, rev, seq, status } = record
+    // Anyone may be able to sign up, and a user's page needs no tags or groups.
+    const meta = this.#account.user === undefined ? record.meta : {}
     const common = { mesh, peerId, name, inc, rev, seq, status, meta, addrs: [] }
     if (this.#account.allows('see'))
       return { ...common, root, modules: record.modules, ...(parent === undefined ? {} : { parent }) }
@@ -101,7 +103,7 @@ export class GuestView {
 
   #mayCallInto(namespace: string): boolean {
     const prefix = `call ${namespace}#` as const
-    const inside = this.#account.invitation.can.find((right) => right.startsWith(prefix))
+    const inside = this.#account.can.find((right) => right.startsWith(prefix))
     return this.#account.allows(inside ?? prefix)
   }
 }

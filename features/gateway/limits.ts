@@ -1,5 +1,5 @@
 /** Admitted connections per gateway. @limit Guests */
-export const MAX_GATEWAY_CONNECTIONS = 3_072
+export const MAX_GATEWAY_CONNECTIONS = 16_384
 /** Connections that have yet to show an invitation, within 10 s. One more closes the oldest. @limit Guests */
 export const MAX_UNADMITTED_GUESTS = 512
 /**

@@ -16,6 +16,7 @@ import { GatewayFiles } from './gateway-files.ts'
 import type { GatewayConfig } from './feature.ts'
 import { Gateway } from './gateway.ts'
 import { GuestAccounts } from './guest-accounts.ts'
+import { MAX_GATEWAY_CONNECTIONS, MAX_UNADMITTED_GUESTS } from './limits.ts'
 
 /** Gives a root a second libp2p node, which accepts guests and never holds the mesh secret. */
 export function openGateway({ listen, announce }: GatewayConfig, meshFiles: MeshFiles): FeatureHooks {
@@ -32,7 +33,12 @@ export function openGateway({ listen, announce }: GatewayConfig, meshFiles: Mesh
 
     const floods: Floods = new EventEmitter()
     const node = await startNode(
-      { identity, secret: new MeshSecrets(key), announce },
+      {
+        identity,
+        secret: new MeshSecrets(key),
+        announce,
+        maxConnections: MAX_GATEWAY_CONNECTIONS + 2 * MAX_UNADMITTED_GUESTS,
+      },
       listen,
       new BlockedPeers(),
       floods,

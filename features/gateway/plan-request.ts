@@ -1,5 +1,6 @@
 import type { SnapshotOptions } from '../../discovery/shell/snapshot.ts'
-import { ActorDied, type ActorRef, InvalidArgument } from '../../node/errors/errors.ts'
+import { ActorDied, type ActorRef, InvalidArgument, NotGranted } from '../../node/errors/errors.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { FRAME_NEEDS, type Need } from '../../rpc/access/needs.ts'
 import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
@@ -19,16 +20,19 @@ import { type Context, forwardContext } from '../../rpc/streams/context.ts'
 import { type CallKind, CANCEL_ACTOR, DESCRIBE, STATS } from '../../rpc/wire/protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { readReason } from '../../nursery/runtime/requester.ts'
-import type { GuestAccount } from './guest-account.ts'
+import type { GuestAccess } from './guest-access.ts'
+import { guestEntities } from './guest-entities.ts'
 import type { GuestView } from './guest-view.ts'
 import type { Upstream, Upstreams } from './upstream.ts'
 
 /** One admitted connection. */
 export interface GuestSession {
   readonly runtime: ActorRuntime
+  /** Its calls and watches run in it. */
+  readonly scope: CancelScope
   readonly gateway: ActorRef
   readonly guest: ActorRef
-  readonly account: GuestAccount
+  readonly account: GuestAccess
   readonly view: GuestView
   readonly upstreams: Upstreams
   /** The actors that this guest calls through a service. */
@@ -54,6 +58,14 @@ export interface Plan {
 /** The built-ins that the gateway's root serves for a guest. Their declarations are in the layer above. */
 const TOPICS = { publish: 'greenroom#publish', subscribe: 'greenroom#subscribe' } as const
 
+/** The only built-ins for a user. Others could run a function without naming the user, as a pool's batch does. */
+const USERS_BUILTINS: ReadonlySet<string> = new Set([
+  PING.id,
+  GATEWAY_FUNCTIONS.directory,
+  GATEWAY_FUNCTIONS.describe,
+  ...Object.values(TOPICS),
+])
+
 /** Rights that change the mesh, so their use is recorded. */
 const ACTS: ReadonlySet<Need> = new Set(['end', 'level', 'chaos'])
 
@@ -68,7 +80,7 @@ const GATEWAY_NEEDS: Readonly<Record<(typeof GATEWAY_FUNCTIONS)[keyof typeof GAT
 
 /** Checks what can be checked without the arguments, and returns the heap bytes that they may take. @throws NotGranted */
 export function screenRequest({ runtime, account, guest }: GuestSession, functionId: string): number {
-  refusePortals(functionId)
+  checkFunction(account, functionId)
   if (!runtime.rpc.builtins.needsArguments(functionId))
     for (const need of needsOf(runtime, functionId, [])) account.require(need, guest)
   const callsActor = !isBuiltin(functionId) || (isInvoke(functionId) && account.allows('any call'))
@@ -79,7 +91,7 @@ export function screenRequest({ runtime, account, guest }: GuestSession, functio
 export function planRequest(session: GuestSession, request: GuestRequest, args: readonly unknown[]): Plan {
   const { runtime, account, guest, view, upstreams } = session
   const { functionId, kind, to } = request
-  refusePortals(functionId)
+  checkFunction(account, functionId)
   // A context's arguments are shifted by one, so the wrong ones would be checked.
   if (kind === 'context' && isBuiltin(functionId)) throw new InvalidArgument('a built-in function is not a context')
   const needs = needsOf(runtime, functionId, args)
@@ -89,17 +101,38 @@ export function planRequest(session: GuestSession, request: GuestRequest, args: 
   if (local !== undefined) return { run: local }
   if (upstreams.isRefusing && !isBuiltin(functionId))
     throw new ActorDied(session.gateway, 'it is draining; the call was not sent', { mayHaveRun: false, lost: true })
+  if (account.user !== undefined && isForEntity(runtime, request)) return { run: entityCall(runtime, request) }
   const record = view.find(to ?? { id: runtime.self.id })
   const upstream = upstreams.of(record)
-  if (needs.some((need) => ACTS.has(need))) account.record(guest, functionId, { name: record.name, id: record.peerId })
+  if (needs.some((need) => ACTS.has(need)))
+    account.record?.(guest, functionId, { name: record.name, id: record.peerId })
   if (functionId === USE_SERVICE.id) session.services.add(upstream)
   const isBrief = needs.every((need) => need === 'nothing' || need === 'any call')
   return { upstream, isBuiltin: isBuiltin(functionId) && !isBrief, run: forwarded(session, request, upstream) }
 }
 
-/** A third part would lend or use a portal with the gateway's authority. */
-function refusePortals(functionId: string): void {
+function checkFunction({ user }: GuestAccess, functionId: string): void {
+  // A third part would name a user, or lend or use a portal with the gateway's authority.
   if (functionId.split('#', 3).length > 2) throw new InvalidArgument('a guest cannot pass portals: send a name instead')
+  if (user !== undefined && isBuiltin(functionId) && !USERS_BUILTINS.has(functionId))
+    throw new NotGranted(undefined, "a user's page cannot call built-in functions")
+}
+
+function isForEntity({ discovery }: ActorRuntime, { functionId, to }: GuestRequest): boolean {
+  if (isBuiltin(functionId)) return false
+  if (to === undefined) return true
+  const [kind = ''] = functionId.split('#')
+  return discovery.directory.members(`entity:${kind}`).some(({ modules }) => modules.includes(kind))
+}
+
+/** The gateway chooses the member for a user, whichever the page has named. */
+function entityCall(runtime: ActorRuntime, { functionId, kind }: GuestRequest): Plan['run'] {
+  const load = guestEntities.of(runtime)!
+  if (kind === 'value') return async (args) => await (await load()).call(functionId, args)
+  if (kind !== 'stream') throw new InvalidArgument(`a function of an entity is not a ${kind}`)
+  return async function* (args) {
+    yield* offHeapItems((await load()).stream(functionId, args))
+  }
 }
 
 function needsOf({ rpc }: ActorRuntime, functionId: string, args: readonly unknown[]): Need[] {
@@ -114,7 +147,7 @@ function planInvoke(session: GuestSession, request: GuestRequest, [functionId]: 
   if (typeof functionId !== 'string' || isBuiltin(functionId))
     throw new InvalidArgument('a guest can invoke only exposed functions')
   const plan = planRequest(session, { ...request, functionId }, [])
-  session.account.record(session.guest, request.functionId, plan.upstream?.portal)
+  session.account.record?.(session.guest, request.functionId, plan.upstream?.portal)
   return { ...plan, run: (args) => plan.run(args.slice(2)) }
 }
 
@@ -128,7 +161,7 @@ function localAnswer(session: GuestSession, { functionId, kind, to }: GuestReque
     case TOPICS.publish:
       return ofKind(kind, 'value', async ([publications, flush]) => {
         // Roots pass batches on unread, and a malformed or huge one would fail in the subscribers.
-        for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch, account.heap.meter())
+        for (const [, batch] of publications as [string, Uint8Array][]) checkBatch(batch, account.quota.heap.meter())
         await runtime.rpc.builtins.run(functionId, runtime.self.id, [publications, flush])
       })
     case LOOK.id:

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
-import { yamux } from '@libp2p/yamux'
+import { yamux, type YamuxMuxerInit } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { GreenroomError } from '../errors/errors.ts'
 import type { BlockedPeers } from './connections/blocked-peers.ts'
@@ -42,6 +42,19 @@ export const MAX_STREAM_WINDOW = 16 * 1024 * 1024
 const MAX_READ_BUFFER = 2 * MAX_STREAM_WINDOW
 const DAY_MS = 24 * 60 * 60 * 1_000
 
+export const MUXER_OPTIONS: YamuxMuxerInit = {
+  // The outbound limit is lower, because exceeding it throws, while the inbound limit resets silently.
+  maxInboundStreams: MAX_STREAMS_PER_PEER + 2 * OTHER_STREAMS,
+  maxOutboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS,
+  // Streams that come before this side has finished its handshake; one more ends the connection.
+  maxEarlyStreams: OTHER_STREAMS,
+  streamOptions: {
+    maxStreamWindowSize: MAX_STREAM_WINDOW,
+    maxReadBufferLength: MAX_READ_BUFFER,
+    inactivityTimeout: DAY_MS,
+  },
+}
+
 /** Reports peers that open streams too fast. */
 export type Floods = EventEmitter<{ flood: [peer: string] }>
 
@@ -54,7 +67,7 @@ type ServiceMakers = NonNullable<Libp2pOptions['services']>
  * are replaced by the limits above.
  */
 export async function startNode(
-  options: NetworkOptions & { readonly secret: MeshSecrets },
+  options: NetworkOptions & { readonly secret: MeshSecrets; readonly maxConnections?: number },
   listen: readonly string[],
   blocked: BlockedPeers,
   floods: Floods,
@@ -64,18 +77,7 @@ export async function startNode(
   const encrypter = secretNoise(options.secret, (prologueBytes) =>
     fast ? fastEncrypter(({ crypto }) => noise({ prologueBytes, crypto })) : noise({ prologueBytes }),
   )
-  const muxer = yamux({
-    // The outbound limit is lower, because exceeding it throws, while the inbound limit resets silently.
-    maxInboundStreams: MAX_STREAMS_PER_PEER + 2 * OTHER_STREAMS,
-    maxOutboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS,
-    // Streams that come before this side has finished its handshake; one more ends the connection.
-    maxEarlyStreams: OTHER_STREAMS,
-    streamOptions: {
-      maxStreamWindowSize: MAX_STREAM_WINDOW,
-      maxReadBufferLength: MAX_READ_BUFFER,
-      inactivityTimeout: DAY_MS,
-    },
-  })
+  const muxer = yamux(MUXER_OPTIONS)
   const onFlood = (flooded: object): void => {
     const isFlooded = (connection: Connection): boolean => muxerOf(connection) === flooded
     const peer = node.getConnections().find(isFlooded)?.remotePeer
@@ -96,7 +98,7 @@ export async function startNode(
     ],
     streamMuxers: [guardOpens(dropLateFrames(fast ? fastMuxer(muxer) : muxer), onFlood)],
     connectionManager: {
-      maxConnections: MAX_CONNECTIONS,
+      maxConnections: options.maxConnections ?? MAX_CONNECTIONS,
       inboundConnectionThreshold: Number.POSITIVE_INFINITY,
       maxIncomingPendingConnections: MAX_CONNECTIONS,
       dialTimeout: DIAL_TIMEOUT_MS,

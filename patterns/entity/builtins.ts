@@ -1,5 +1,23 @@
 import * as option from '../../node/input/option-types.ts'
-import { defineBuiltin, returns, unchecked } from '../../rpc/functions/define-builtin.ts'
+import { defineBuiltin, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
+import type { FeedChange, FeedNews } from './protocol.ts'
+
+/**
+ * Serves many watches of `KIND#$watch` or `KIND#$presence` on one stream; see [Feeds](#feeds).
+ *
+ * @needs membership, and `call` of that function
+ */
+export const ENTITY_FEED = defineBuiltin({
+  name: 'entityFeed',
+  kind: 'stream',
+  // A guest must not name users.
+  needs: ([id]) => ['membership', rightTo('call', id)],
+  args: [
+    ['function', option.string()],
+    ['changes', unchecked<AsyncIterable<readonly FeedChange[]>>()],
+  ],
+  result: returns<FeedNews>(),
+})
 
 /** Returns the paths of the entities that the running call of an entity is calling. Release 0.3.0 finds call cycles with it. */
 export const ENTITY_WAITS = defineBuiltin({

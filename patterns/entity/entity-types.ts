@@ -10,9 +10,17 @@ export type EntityFunction<State, Args extends unknown[] = any[], Result = unkno
 /** What a function sees of its entity. All its changes commit together when it returns, and none if it throws. */
 export interface Self<State> {
   readonly key: string
+  /**
+   * The user whose page has called, as `authenticate` of `acceptPages` named them. It is undefined in calls of actors and
+   * invited guests, and in timers, sends and nested calls.
+   */
+  readonly user?: string | undefined
   /** A fresh copy for each call. Change it or replace it. It holds whatever a call can send, up to 1 MiB. */
   state: State
-  /** The same in each run of one call or timer, and the caller's `id` if it gave one. Use it as an idempotency key. */
+  /**
+   * The same in each run of one call or timer. It is the caller's `id` if it gave one, or for a user a hash of that and
+   * their name. Use it as an idempotency key.
+   */
   readonly callId: string
   /** The number of this attempt of a timer or send, from 1. It is always 1 in a call. */
   readonly attempt: number
@@ -71,6 +79,26 @@ export interface EntityOptions<State> {
   readonly retries?: Readonly<Record<string, EntityRetryOptions<State> | undefined>>
   /** By function name, the times at which it runs, once in the whole mesh and without arguments. Default: none. */
   readonly schedules?: Readonly<Record<string, EntityScheduleOptions | undefined>>
+  /**
+   * Whether a page's user may make a request. It is asked inside each call's transaction, and at each change of a watched
+   * key. It must be synchronous, and only `true` allows. Actors and invited guests are not asked about. Default: no user may.
+   */
+  readonly allow?: (request: EntityRequest<State>) => boolean
+  /**
+   * What a user gets in place of the state from a read, a watch or a list. It must be synchronous, and leave the state as
+   * it is. It does not filter the results of functions. Default: the whole state.
+   */
+  readonly view?: (state: State, user: string) => unknown
+}
+
+/** What an entity's `allow` decides on. */
+export interface EntityRequest<State> {
+  readonly user: string
+  readonly key: string
+  /** The state before the call. Do not change it. */
+  readonly state: State
+  /** Such as `post`, or one of `$read`, `$watch`, `$list` and `$presence`. */
+  readonly functionName: string
 }
 
 /** An entry of an entity's `retries`. It applies to timers, sends and schedules, and not to calls. */
@@ -155,6 +183,16 @@ export interface Entity<State> {
    * member when its own drains or dies.
    */
   watch(): AsyncGenerator<State, void>
+  /**
+   * Yields the sorted names of the users whose pages watch this key, on all hosts, and again when they change. It skips,
+   * moves and fails as {@link watch} does.
+   *
+   * @example
+   * ```ts
+   * for await (const users of rooms.get('lobby').presence()) console.log(users)
+   * ```
+   */
+  presence(): AsyncGenerator<string[], void>
   /** Returns a handle with these options in place of its own. A signal applies beside those that this handle has. */
   with(options: EntityCallOptions): Entity<State>
 }

@@ -4,11 +4,13 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { currentUser } from '../../rpc/callee/current-user.ts'
 import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { copyArguments } from '../../rpc/caller/request.ts'
 import { isPlain } from '../../rpc/codec/transferable.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type AnyFunction, expose } from '../../rpc/functions/exposed.ts'
+import { idType, LIST_OPTIONS, readAddress } from './address.ts'
 import type {
   Entity,
   EntityCallOptions,
@@ -21,7 +23,7 @@ import { entityClients, entityHosts } from './feature.ts'
 import type { EntityClient } from './client/client.ts'
 import type { EntityHost } from './host/host.ts'
 import { Kind, KIND, kinds } from './kind.ts'
-import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, READ, WATCH } from './protocol.ts'
+import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, PRESENCE, READ, WATCH } from './protocol.ts'
 import { retriesOf, schedulesOf } from './timer-options.ts'
 
 const timeoutMs = option.milliseconds(0, IDEMPOTENT_MS)
@@ -29,13 +31,8 @@ const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
   timeoutMs,
   timeout: renamedTo('timeoutMs', timeoutMs),
   signal: option.signal,
-  id: (id, path) => {
-    // An empty id is usually a missing one, and would give all calls the first one's result.
-    if (storedText(id, path, MAX_ENTITY_ID_BYTES) === '') throw new InvalidArgument(`${path} is empty: leave it out`)
-    return id as string
-  },
+  id: idType,
 }
-const LIST_OPTIONS: OptionTypes<EntityListOptions> = { prefix: option.string(), after: option.string() }
 
 /**
  * Declares a kind of entity: durable state under each key, with functions that run on it as transactions.
@@ -96,10 +93,18 @@ function declare(meta: Kind['meta'], name: string, functions: object, given: Ent
     migrations: option.list(option.callback<(old: unknown) => unknown>),
     retries: retriesOf(byName),
     schedules: schedulesOf(name, byName),
+    allow: synchronous,
+    view: synchronous,
   })
   if (options.initial === undefined)
     throw new InvalidArgument(`entity needs the option 'initial', as in { initial: () => ({ cents: 0 }) }`)
   return new Kind(meta, name, byName, options)
+}
+
+function synchronous<F extends (...args: never[]) => unknown>(given: unknown, path: string): F {
+  if (types.isAsyncFunction(given))
+    throw new InvalidArgument(`${path} cannot be async: keep what it needs in the state, or decide in authenticate`)
+  return option.callback<F>(given, path)
 }
 
 class Handle<State> implements Entity<State> {
@@ -143,8 +148,16 @@ class Handle<State> implements Entity<State> {
     return (await (await loadClient()).read(this.kind, this.key, this.#options)) as State
   }
 
-  async *watch(isForwarded = false): AsyncGenerator<State, void> {
-    yield* (await loadClient()).watch(this.kind, this.key, this.#options, isForwarded) as AsyncGenerator<State, void>
+  watch(): AsyncGenerator<State, void> {
+    return this.follow(WATCH, false) as AsyncGenerator<State, void>
+  }
+
+  presence(): AsyncGenerator<string[], void> {
+    return this.follow(PRESENCE, false) as AsyncGenerator<string[], void>
+  }
+
+  async *follow(name: typeof WATCH | typeof PRESENCE, isForwarded: boolean): AsyncGenerator<unknown, void> {
+    yield* (await loadClient()).watch({ kind: this.kind, name, key: this.key }, this.#options, isForwarded)
   }
 
   with(options: EntityCallOptions): Handle<State> {
@@ -177,7 +190,13 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
       return await (Array.isArray(to) ? hostHere().read(kind, to[0]) : handleOf(kind, to).read())
     },
     async *[WATCH](to: unknown) {
-      yield* Array.isArray(to) ? hostHere().watch(kind, to[0]) : handleOf(kind, to).watch(true)
+      refuseUser()
+      yield* Array.isArray(to) ? hostHere().watch(kind, to[0]) : handleOf(kind, to).follow(WATCH, true)
+    },
+    async *[PRESENCE](to: unknown) {
+      const isRouted = Array.isArray(to)
+      for await (const users of handleOf(kind, isRouted ? to[0] : to).follow(PRESENCE, true))
+        yield isRouted ? [users] : users
     },
     async *[LIST](range: unknown = {}) {
       const checked = readOptions<EntityListOptions>(
@@ -185,21 +204,24 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
         (Array.isArray(range) ? range[0] : range) as {},
         LIST_OPTIONS,
       )
-      yield* Array.isArray(range) ? hostHere().list(kind, checked) : list(kind, checked)
+      if (Array.isArray(range)) return yield* hostHere().list(kind, checked)
+      refuseUser()
+      yield* list(kind, checked)
     },
   }
 }
 
 /** @param to a key, or `{ key, id }` */
 function handleOf(kind: Kind, to: unknown): Handle<unknown> {
-  const given = (typeof to === 'object' && to !== null ? to : { key: to }) as { key?: string; id?: string }
-  // A misspelt id would let a repeated call run again.
-  const other = Object.keys(given).find((name) => name !== 'key' && name !== 'id')
-  if (other !== undefined)
-    throw new InvalidArgument(`the first argument must be a key or { key, id }, but it has ${showGiven(other)}`)
-  const { key, id } = given
-  const handle = new Handle(kind, Number.isSafeInteger(key) ? String(key) : key!, NO_OPTIONS)
-  return id === undefined ? handle : handle.with({ id })
+  refuseUser()
+  const { key, ...options } = readAddress(to)
+  return new Handle(kind, key, { ...NO_OPTIONS, ...options })
+}
+
+/** Guards the forms of a request that do not ask `allow`. A gateway sends none of them for a user. */
+function refuseUser(): void {
+  if (currentUser() !== undefined)
+    throw new InvalidArgument("a user reaches an entity through its handle, and not through a member's portal")
 }
 
 function hostHere(): EntityHost {

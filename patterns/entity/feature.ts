@@ -1,12 +1,16 @@
 // Every actor loads this file, so it imports only the types of the implementation.
+import { guestEntities } from '../../features/gateway/guest-entities.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { LazyState, RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
-import { ENTITY_MARK, ENTITY_PROBE, ENTITY_TIMERS, ENTITY_WAITS } from './builtins.ts'
+import { ENTITY_FEED, ENTITY_MARK, ENTITY_PROBE, ENTITY_TIMERS, ENTITY_WAITS } from './builtins.ts'
 import type { EntityClient } from './client/client.ts'
+import type { GatewayEntities } from './client/gateway-entities.ts'
 import type { EntityHost } from './host/host.ts'
 import { kinds } from './kind.ts'
+import type { FeedChange, FeedNews } from './protocol.ts'
 
 /** Set in an actor that serves entities. */
 export const entityHosts: RuntimeState<EntityHost> = new RuntimeState()
@@ -15,17 +19,37 @@ export const entityClients: LazyState<EntityClient> = new LazyState(
   async () => (await import('./client/client.ts')).EntityClient,
 )
 
+const gatewayEntities = new LazyState<GatewayEntities, [EntityClient]>(
+  async () => (await import('./client/gateway-entities.ts')).GatewayEntities,
+)
+
 /** Serves the kinds of entities that are among an actor's modules. */
 export const entities: Feature = {
   builtins: [
     serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => entityHosts.of(runtime)?.waitsOf(path) ?? []),
+    serve(ENTITY_FEED, serveFeed),
     serve(ENTITY_PROBE, serveProbe),
     serve(ENTITY_MARK, (runtime: ActorRuntime, peer, id) => entityHosts.of(runtime)?.hasMark(peer, id) ?? null),
     serve(ENTITY_TIMERS, (runtime: ActorRuntime, peer, news) => entityHosts.of(runtime)?.takeNews(peer, news) ?? false),
   ],
-  start: () => ({ afterSync: serveKinds }),
+  start: () => ({ attach: offerToGateways, afterSync: serveKinds }),
   afterSetup: (runtime) => entityHosts.of(runtime)?.join(),
   vitals: (runtime) => entityHosts.of(runtime)?.vitals(),
+}
+
+function offerToGateways(runtime: ActorRuntime): void {
+  guestEntities.set(runtime, async () => await gatewayEntities.load(runtime, await entityClients.load(runtime)))
+}
+
+function serveFeed(
+  runtime: ActorRuntime,
+  _peer: string,
+  functionId: string,
+  changes: unknown,
+): AsyncIterable<FeedNews> {
+  const host = entityHosts.of(runtime)
+  if (host === undefined) throw new InvalidArgument(`${runtime.self.name} serves no entities`)
+  return host.feed(functionId, changes as AsyncIterable<readonly FeedChange[]>)
 }
 
 async function serveProbe(runtime: ActorRuntime, _peer: string, probe: unknown): Promise<void> {

@@ -34,6 +34,8 @@ export class Kind {
   readonly initial: () => unknown
   readonly migrations: readonly ((old: unknown) => unknown)[]
   readonly schedules: readonly Schedule[]
+  readonly allow: EntityOptions<unknown>['allow']
+  readonly view: EntityOptions<unknown>['view']
   /** By function, so that they also apply under its old name. */
   readonly #retries: ReadonlyMap<unknown, EntityRetryOptions<unknown> | undefined>
   readonly #names: ReadonlyMap<unknown, string>
@@ -45,6 +47,8 @@ export class Kind {
     this.functions = functions
     this.initial = options.initial
     this.migrations = options.migrations ?? []
+    this.allow = options.allow
+    this.view = options.view
     this.#names = new Map([...functions].map(([key, fn]) => [fn, key]))
     this.#retries = new Map(Object.entries(options.retries ?? {}).map(([key, retry]) => [functions.get(key), retry]))
     this.schedules = Object.entries(options.schedules ?? {}).map(([functionName, schedule]) => {

@@ -11,10 +11,15 @@ export const MAX_ENTITY_ID_BYTES = 256
 export const MAX_NESTED_CALLS = 32
 /** How often the store is polled for timers, and for changes of watched keys. @limit Entities */
 export const ENTITY_POLL_MS = 1_000
+/** How often a gateway tells a member that its watches are still wanted. @limit Pages */
+export const FEED_BEAT_MS = 5_000
+/** One gateway's watches of one kind at one member. @limit Pages */
+export const MAX_FEED_WATCHES = 1_000_000
 
 export const READ = '$read'
 export const WATCH = '$watch'
 export const LIST = '$list'
+export const PRESENCE = '$presence'
 
 /** The first argument of a call that its caller has routed. */
 export type Envelope = readonly [
@@ -41,15 +46,39 @@ export interface Refusal {
    * - `EXPIRED`: the store has purged receipts up to `purged`, which is past this round's.
    * - `UNAVAILABLE`: the store failed for now, and the attempt may have committed.
    * - `STORE_FAILED`: the same, but it will not pass by itself.
+   * - `CLOSED`: this member's code has no `allow`, and so serves no user.
+   * - `NOT_ALLOWED`: `allow` has refused the user.
+   * - `UNREADABLE`: `view` has failed, or a migration in a feed.
    * - The others are codes of errors.
    */
-  readonly code: 'STALE' | 'SPENT' | 'EXPIRED' | 'UNAVAILABLE' | 'STORE_FAILED' | 'STORE_MISMATCH' | 'STATE_TOO_NEW'
+  readonly code:
+    | 'STALE'
+    | 'SPENT'
+    | 'EXPIRED'
+    | 'UNAVAILABLE'
+    | 'STORE_FAILED'
+    | 'CLOSED'
+    | 'NOT_ALLOWED'
+    | 'UNREADABLE'
+    | 'STORE_MISMATCH'
+    | 'STATE_TOO_NEW'
   readonly message: string
   readonly purged?: number
 }
 
 /** A result, or an item of a stream. */
 export type Reply<T = unknown> = readonly [T] | Refusal
+
+/** Opens a watch of a feed. Without a key, it closes one. */
+export type FeedChange = readonly [id: number, key?: string, user?: string | undefined]
+
+/** An item of a feed. */
+export interface FeedNews {
+  /** Each encoded value, with the watches that get it. */
+  readonly values: readonly (readonly [bytes: Uint8Array, ids: readonly number[]])[]
+  /** The watches that have ended. After null, the caller opens one again. */
+  readonly ends: readonly (readonly [id: number, why: Refusal | null])[]
+}
 
 export function isAnswer<T>(reply: Reply<T>): reply is readonly [T] {
   return Array.isArray(reply)

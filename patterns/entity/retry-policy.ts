@@ -1,8 +1,8 @@
 // When callers of entities try again, and for how long. Pages load this too, so it imports nothing from Node.
 //
-// An actor (client/attempts.ts) follows the members by gossip, and routes each call itself. A page (web/entity.ts) asks
-// its gateway for the members and calls any of them, which then repeats the call as an actor does. So a page repeats
-// only what is lost on the way to that member. It pauses longer, because each of its attempts loads the gateway.
+// An actor (client/attempts.ts) follows the members by gossip, and routes each call itself. A page
+// (web/entity-attempts.ts) leaves that to its gateway or to any member, which repeats the call as an actor does. So a
+// page repeats only what is lost on the way there. It pauses longer, because each of its attempts loads the gateway.
 import { backoffMs, equalJitter, jitter } from '../../node/async/backoff.ts'
 import { ActorDied } from '../../node/errors/errors.ts'
 import { isStopping } from '../../rpc/caller/refusals.ts'

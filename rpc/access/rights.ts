@@ -4,7 +4,7 @@ import { unquote } from '../../node/input/unquote.ts'
 import { BUILTIN_NAMESPACE, MAX_FUNCTION_ID } from '../functions/exposed.ts'
 
 /** Rights in one grant. @limit Grants */
-const MAX_RIGHTS = 256
+export const MAX_RIGHTS = 256
 
 const ORDINARY_VERBS = ['see', 'logs', 'level', 'end', 'spawn', 'debug', 'chaos'] as const
 /** Each is as good as a login on the machine, so no role includes them. Older releases refuse a grant that has one. */
@@ -80,7 +80,8 @@ function isRight(value: unknown): boolean {
   }
 }
 
-function parseRight(text: string): readonly Right[] {
+/** Reads one right, or the name of a set of them. @throws InvalidArgument */
+export function parseRight(text: string): readonly Right[] {
   const [word = ''] = text.split(/\s/, 1)
   const verb = word.toLowerCase()
   const target = text.slice(word.length).trim()

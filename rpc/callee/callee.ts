@@ -33,7 +33,7 @@ import { ServedLane } from './served-lane.ts'
 import type { Dispatcher, GuestLoad } from './dispatcher.ts'
 import { heldUntil, Task } from './task.ts'
 import { RecentErrors } from '../stats/recent-errors.ts'
-import type { CallServed, CallCounter, CallOutcome, BatchTime, Stats } from '../stats/stats.ts'
+import { type CallServed, type CallCounter, type CallOutcome, type BatchTime, Stats } from '../stats/stats.ts'
 import { StreamArrivals } from '../streams/stream-arrivals.ts'
 import { LatestCalls } from './time-slice.ts'
 import type { Wire } from '../wire/wire.ts'
@@ -258,8 +258,11 @@ export class Callee {
 
   /** Reading the counters is slow, so requests in one batch share a snapshot. */
   #readStats(): ActorStats {
-    const now = this.#options.stats.now()
-    if (this.#lastStats?.at !== now) this.#lastStats = { at: now, stats: this.#options.stats.read() }
+    const { stats, guests } = this.#options
+    const now = stats.now()
+    // A gateway's counters are those of all its guests, so a guest gets empty ones.
+    if (this.#lastStats?.at !== now)
+      this.#lastStats = { at: now, stats: (guests === undefined ? stats : new Stats()).read() }
     return this.#lastStats.stats
   }
 

@@ -45,11 +45,11 @@ export async function untilSent(connection: Connection): Promise<void> {
   await pollUntil(() => connection.status !== 'open' || isSent(), 1)
 }
 
-function carriesReplies({ direction, protocol }: Stream): boolean {
+export function carriesReplies({ direction, protocol }: Stream): boolean {
   return direction === 'inbound' && (protocol === LANE_PROTOCOL || protocol === STREAM_PROTOCOL)
 }
 
 /** An open stream that asks its sender to wait also has frames queued in that sender. */
-function hasUnsentBytes({ writeStatus, writeBufferLength, writableNeedsDrain }: Stream): boolean {
+export function hasUnsentBytes({ writeStatus, writeBufferLength, writableNeedsDrain }: Stream): boolean {
   return writeStatus !== 'closed' && (writeBufferLength > 0 || writableNeedsDrain)
 }

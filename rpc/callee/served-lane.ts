@@ -3,6 +3,7 @@ import { isTrace, type TraceSpan, tracing } from '../../node/scopes/tracing.ts'
 import { LENDS_PORTALS } from '../access/loan-ids.ts'
 import { borrowPortals, LOAN_OVER } from '../access/loans.ts'
 import { FRAME_NEEDS, type Need } from '../access/needs.ts'
+import { readUserCall } from '../access/users.ts'
 import { encodeFailure } from '../codec/error-codec.ts'
 import { HeapAccount, type HeapMeter, SMALL_VALUE_BYTES, tooLarge } from '../codec/heap-budget.ts'
 import { type CallFrame, decodeCallFrame, isCallFrame, MAX_FIELDS_BYTES } from '../wire/call-frame.ts'
@@ -65,8 +66,12 @@ export class ServedLane {
   readonly #waiting = new Fifo<WaitingTask>()
   readonly #replies: Replies
   readonly #slice: TimeSlice
-  readonly #meterFor = (functionId: string): HeapMeter =>
-    this.#dispatcher.budget.meter(this.#dispatcher.screen(this.#borrowerOf(functionId) ?? functionId, this.#peer))
+  readonly #meterFor = (sentId: string): HeapMeter => {
+    const functionId = this.#userCallOf(sentId)?.functionId ?? sentId
+    return this.#dispatcher.budget.meter(
+      this.#dispatcher.screen(this.#borrowerOf(functionId) ?? functionId, this.#peer),
+    )
+  }
   /** The grants that the peer has shown, not yet verified. */
   #grants: unknown
   /** The highest id of a call that has arrived. */
@@ -152,6 +157,7 @@ export class ServedLane {
     // These arguments are flat, and take no more heap than bytes.
     const fits = size <= SMALL_VALUE_BYTES || size <= this.#dispatcher.budget.free
     if (!fits || !reader.readCall(bytes, start, end)) return this.#decodeCall(bytes, start, end)
+    if (this.#userCallOf(reader.functionId) !== undefined) return this.#decodeCall(bytes, start, end)
     const task = this.#begin(reader.id, reader.functionId, reader.timeoutMs, 'value', reader.trace)
     if (size > SMALL_VALUE_BYTES) this.#accountOf(task).hold(size)
     this.#perform(task, reader.args)
@@ -167,11 +173,14 @@ export class ServedLane {
 
   #onCall({ fields, fieldBytes, heapBytes, refusal }: CallFrame): void {
     const sent = parseRequest(fields) as CallRequest
-    const borrower = sent.kind === 'relay' ? undefined : this.#borrowerOf(sent.functionId)
-    const request = borrower === undefined ? sent : { ...sent, functionId: borrower }
+    const userCall = sent.kind === 'relay' ? undefined : this.#userCallOf(sent.functionId)
+    const borrower = sent.kind === 'relay' ? undefined : this.#borrowerOf(userCall?.functionId ?? sent.functionId)
+    const functionId = borrower ?? userCall?.functionId
+    const request = functionId === undefined ? sent : { ...sent, functionId }
     // A relayed call counts towards its function only in the actors that run it.
     const what = request.kind === 'relay' ? `a relay of ${request.functionId}` : request.functionId
     const task = this.#begin(request.id, what, request.timeoutMs, request.kind, request.trace)
+    task.user = userCall?.user
     // A call keeps its fields while it waits for its streams, even a refused one.
     const { free } = this.#dispatcher.budget
     if (fieldBytes > Math.max(free, SMALL_VALUE_BYTES))
@@ -228,6 +237,11 @@ export class ServedLane {
       this.#frames.send([FAILURE, id, encodeFailure(error, this.#dispatcher.self, false), null, true])
       return true
     }
+  }
+
+  /** Only a member may name a user. A guest's id stays whole, and its gateway refuses it. */
+  #userCallOf(sentId: string): ReturnType<typeof readUserCall> {
+    return this.#dispatcher.guests === undefined ? readUserCall(sentId) : undefined
   }
 
   /** The function that a call lends portals to. Undefined for an ordinary call, as of a function named `portals`. */
@@ -400,7 +414,7 @@ export class ServedLane {
     this.#dispatcher.stats.callsRefused += 1
     const load = this.#tasks.size
     if (load < MAX_TASKS_PER_PEER)
-      throw new LimitExceeded('GUEST_CALLS', 'too many calls wait under this invitation: await some first')
+      throw new LimitExceeded('GUEST_CALLS', 'too many calls wait under this invitation or login: await some first')
     throw new LimitExceeded('MAX_TASKS_PER_PEER', `${load} calls of one caller run in ${this.#dispatcher.self.name}`)
   }
 }

@@ -16,6 +16,8 @@ export class Task extends CancelScope {
   /** The caller's peer id. */
   readonly peer: string
   readonly span: TraceSpan | undefined
+  /** The user for whom the peer has called. */
+  user: string | undefined
   /** `counter` and `began` are unset for built-ins. */
   counter: CallCounter | undefined
   began: BatchTime | undefined

@@ -1,5 +1,6 @@
 import { now } from '../../node/scopes/clock.ts'
 import { isPortal } from '../access/loans.ts'
+import { withUser } from '../access/users.ts'
 import { decode, encode } from '../codec/codec.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
 import { encodeAhead, isLarge, laneLimit, sendCall } from '../wire/lane-frames.ts'
@@ -30,12 +31,13 @@ export function copyArguments(args: readonly unknown[]): unknown[] {
  */
 export function sendRequest(frames: FrameStream, id: number, call: PendingCall): Uint8Array | undefined {
   const { functionId, args, kind, streams, trace } = call
+  const sentId = withUser(functionId, call.scope)
   const timeoutMs = remaining(call.deadline)
   const limit = laneLimit(frames)
   const encoded = encodeAhead(args, limit)
   if (!isLarge(encoded, limit)) {
     try {
-      sendCall(frames, id, functionId, encoded, timeoutMs, kind!, streams, limit, trace)
+      sendCall(frames, id, sentId, encoded, timeoutMs, kind!, streams, limit, trace)
       return undefined
     } catch (error) {
       if (!isTooLargeForLane(error)) throw error
@@ -43,7 +45,7 @@ export function sendRequest(frames: FrameStream, id: number, call: PendingCall):
   }
   const large = encodeArguments(isLarge(encoded, limit) ? encoded : args, functionId)
   const rest = trace === undefined ? [] : [trace]
-  frames.send([CALL, id, functionId, null, timeoutMs, kind, streams ?? [], ...rest])
+  frames.send([CALL, id, sentId, null, timeoutMs, kind, streams ?? [], ...rest])
   return large
 }
 

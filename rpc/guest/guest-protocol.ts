@@ -1,10 +1,20 @@
 // What a guest and its gateway add to the call protocol; see docs/internals/protocol.md. Browsers run this file too.
-import { Cancelled, GreenroomError, ProtocolError, type RemoteActorError } from '../../node/errors/errors.ts'
+import {
+  type ActorRef,
+  Cancelled,
+  GreenroomError,
+  ProtocolError,
+  type RemoteActorError,
+} from '../../node/errors/errors.ts'
 import { FrameStream } from '../wire/frame-stream.ts'
 import type { Wire } from '../wire/wire.ts'
 import type { GuestInvitation } from './guest-invitation.ts'
 
 export const GUEST_PROTOCOL = '/greenroom/guest/1'
+export const WATCHES_PROTOCOL = '/greenroom/watches/1'
+
+/** The origin of a gateway's own errors on a user's connection, which has no peer ids. */
+export const USERS_GATEWAY: ActorRef = { name: 'gateway', id: 'gateway' }
 
 /** Functions that only a gateway serves. */
 export const GATEWAY_FUNCTIONS = {
@@ -22,7 +32,14 @@ export interface Welcome {
   readonly can: readonly string[]
   /** Milliseconds since the epoch. */
   readonly expires: number
+  /** Whether it serves {@link WATCHES_PROTOCOL}. */
+  readonly sharesWatches?: boolean
 }
+
+/** The first message to a user's page, as JSON. That turns an `expires` of Infinity into null. */
+export type UserGreeting =
+  | readonly ['welcome', { mesh: string; user: string; can: readonly string[]; expires: number | null }]
+  | readonly ['refused', code: string, message: string]
 
 /** An actor by its peer id, or the oldest actor of a name. */
 export type Route = { readonly id: string } | { readonly name: string }
@@ -73,5 +90,5 @@ export async function greet(wire: Wire, { mesh, id, token }: GuestInvitation, na
 
 /** Whether the gateway was reached, and did not admit the guest. */
 export function isRefusal(error: unknown): error is GreenroomError {
-  return error instanceof GreenroomError && (error.code === 'INVITATION_REFUSED' || error.code === 'GATEWAY_BUSY')
+  return error instanceof GreenroomError && ['INVITATION_REFUSED', 'LOGIN_REFUSED', 'GATEWAY_BUSY'].includes(error.code)
 }

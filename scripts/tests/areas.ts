@@ -18,7 +18,7 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
   nursery: ['test/nursery/', 'test/startup/', 'hosts/placement'],
   discovery: ['test/discovery/', 'test/simulator/', 'features/joining/', 'package/many-programs'],
   hosts: ['test/hosts/', 'node/network/', 'package/transports'],
-  guests: ['guest', 'grant', 'features/gateway/', 'test/web/', 'package/web', 'package/shop'],
+  guests: ['guest', 'grant', 'features/gateway/', 'features/pages/', 'test/web/', 'package/web', 'package/shop'],
   observing: ['observer', 'history', 'debug', 'chaos', 'telemetry', 'metrics', 'dashboard', 'watch'],
   command: ['test/cli/', 'command'],
   package: ['test/package/', 'startup/bundle/', 'released', 'test/deprecated'],

@@ -4,18 +4,30 @@ import {
   ActorDied,
   DeadlineExceeded,
   GreenroomError,
+  NotGranted,
   ProtocolError,
   RemoteActorError,
 } from '../../../node/errors/errors.ts'
-import { untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import { type CancelScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { now } from '../../../node/scopes/clock.ts'
 import { withNamedWait } from '../../../node/scopes/waits.ts'
+import { actingUser } from '../../../rpc/access/users.ts'
 import type { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
 import type { Member } from '../../service/member.ts'
 import { ENTITY_CALL_MS, type Refusal } from '../protocol.ts'
 import { actorPauseMs, isMemberLost, NEWER_MEMBER_MS } from '../retry-policy.ts'
 import type { KindMembers } from './kind-members.ts'
+
+/** An older member refuses users and feeds, but serves the same function to actors. So its refusals are kept apart. */
+export function forPages(functionId: string): string {
+  return `${functionId} for pages`
+}
+
+/** The name under which the refusals of a call in this scope are kept. */
+export function purposeOf(functionId: string, scope: CancelScope): string {
+  return actingUser(scope) === undefined ? functionId : forPages(functionId)
+}
 
 /** Decides for one call or stream which member is tried next, and when to give up. */
 export class Attempts {
@@ -80,11 +92,7 @@ export class Attempts {
     if (error instanceof ActorDied) this.#scope.throwIfCancelled()
     if (this.#scope.cancelled || !(isMemberLost(error) || wasRefused(error))) throw error
     this.#pass(member, error as Error)
-    if (!refusesFunction(error)) return
-    member.refused(this.#functionId)
-    // A member that has refused an earlier call may have granted the right since.
-    const hasRefused = (one: Member): boolean => one.lacks(this.#functionId) && this.#passed!.has(one)
-    if (this.#members.candidates(this.#functionId).every(hasRefused)) throw error
+    if (refusesFunction(error)) this.#noteLack(member, error)
   }
 
   /** Passes over a member whose store or code is at fault. Throws if another will not do better. */
@@ -94,6 +102,13 @@ export class Attempts {
     if (code === 'UNAVAILABLE') return this.#pass(member, new StoreFailed(message, { isTransient: true }))
     if (code === 'STORE_FAILED') return this.#passOrThrow(member, new StoreFailed(message))
     if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
+    if (code === 'NOT_ALLOWED') throw new NotGranted(undefined, message)
+    if (code === 'UNREADABLE') throw new Error(message)
+    if (code === 'CLOSED') {
+      const closed = new NotGranted(undefined, message)
+      this.#pass(member, closed)
+      return this.#noteLack(member, closed)
+    }
     if (code !== 'STATE_TOO_NEW')
       throw new ProtocolError(`${member.portal.name} does not serve ${this.#functionId} as an entity`)
     const error = new GreenroomError('STATE_TOO_NEW', message)
@@ -143,6 +158,14 @@ export class Attempts {
   #pass(member: Member, error: Error): void {
     this.#passed = (this.#passed ?? new Set()).add(member)
     this.#last = error
+  }
+
+  /** Remembers that a member does not serve this call. Throws once none does. */
+  #noteLack(member: Member, error: unknown): void {
+    member.refused(this.#functionId)
+    // A member that has refused an earlier call may have granted the right since.
+    const hasRefused = (one: Member): boolean => one.lacks(this.#functionId) && this.#passed!.has(one)
+    if (this.#members.candidates(this.#functionId).every(hasRefused)) throw error
   }
 
   /** A lasting fault may be this member's own, such as a wrong password. So each member is tried once. */

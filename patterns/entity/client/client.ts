@@ -1,15 +1,19 @@
-import { pack } from '../store/format.ts'
+import { gatewayLinkOf } from '../../../features/guest/feature.ts'
+import { pack, pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
 import { Condition } from '../../../node/async/condition.ts'
 import { NotExposed } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { LazyState } from '../../../nursery/runtime/runtime-state.ts'
+import { actingUser } from '../../../rpc/access/users.ts'
 import { type Layered, NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
 import { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { CALL_BY_ID } from '../../../rpc/caller/portal.ts'
 import { refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
 import { atCallSite } from '../../../rpc/codec/call-site.ts'
+import { decode } from '../../../rpc/codec/codec.ts'
 import type { Member } from '../../service/member.ts'
 import { Routers } from '../../service/routers.ts'
 import type { EntityCallOptions, EntityListOptions } from '../entity-types.ts'
@@ -19,15 +23,17 @@ import {
   IDEMPOTENT_MS,
   isAnswer,
   LIST,
+  PRESENCE,
   READ,
   type Refusal,
   type Reply,
   WATCH,
 } from '../protocol.ts'
 import { newId, Turn } from '../turn.ts'
-import { Attempts } from './attempts.ts'
+import { Attempts, purposeOf } from './attempts.ts'
 import { CallWindow } from './call-window.ts'
 import { KindMembers } from './kind-members.ts'
+import type { SharedWatches } from './shared-watches.ts'
 
 type Options = Layered<EntityCallOptions>
 
@@ -36,6 +42,14 @@ interface Target {
   readonly key: string
   readonly path: string
 }
+
+interface Watched {
+  readonly kind: string
+  readonly name: typeof WATCH | typeof PRESENCE
+  readonly key: string
+}
+
+const sharedWatches = new LazyState<SharedWatches>(async () => (await import('./shared-watches.ts')).SharedWatches)
 
 /** Stands in for the scope of a portal, which an entity's handle does not have. */
 const NEVER = new CancelScope()
@@ -73,7 +87,7 @@ export class EntityClient {
     const callId = newId()
     const members = this.membersOf(kind)
     const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `calling ${functionId}`)
-    const attempts = new Attempts(members, functionId, key, scope)
+    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope)
     // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.
     let round = 0
     let expires = 0
@@ -134,7 +148,8 @@ export class EntityClient {
     } catch (error) {
       // Members of release 0.3.0 cannot read, but the first state of a watch is the same.
       const isUnknown = refusesFunction(error) && (error as Error).cause instanceof NotExposed
-      if (isUnknown) for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) return state
+      if (isUnknown && actingUser(scope) === undefined)
+        for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) return state
       throw atCallSite(error)
     } finally {
       scope.close()
@@ -142,8 +157,8 @@ export class EntityClient {
   }
 
   /** @param endsAtDrain set for another actor's watch, which would hold up this actor's drain */
-  async *watch(kind: string, key: string, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
-    const scope = new CallScope(currentScope(), NEVER, options, `watching an entity '${kind}'`)
+  async *watch(watched: Watched, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
+    const scope = new CallScope(currentScope(), NEVER, options, `watching an entity '${watched.kind}'`)
     const changed = new Condition()
     let newest: readonly [unknown] | undefined
     let last: string | undefined
@@ -157,15 +172,13 @@ export class EntityClient {
     if (endsAtDrain && drain.hasBegun) finish({})
     if (endsAtDrain) drain.participants.add(participant)
     // It reads ahead, so that the stream's buffer holds no old states for a slow reader.
-    const follow = async (): Promise<void> => {
-      for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) {
-        const packed = pack(state, 'state')
-        if (packed !== last) newest = [state]
-        last = packed
-        changed.notify()
-      }
+    const keepNewest = (state: unknown): void => {
+      const packed = pack(state, 'state')
+      if (packed !== last) newest = [state]
+      last = packed
+      changed.notify()
     }
-    const following = follow().catch((error: unknown) => finish({ error }))
+    const following = this.#follow(watched, scope, keepNewest).catch((error: unknown) => finish({ error }))
     try {
       for (;;) {
         await changed.until(() => newest !== undefined || end !== undefined)
@@ -187,6 +200,18 @@ export class EntityClient {
     }
   }
 
+  /** Follows a key on a stream that it shares with other watches. `onValue` receives encoded values. */
+  async followShared(
+    { kind, name, key }: Watched,
+    scope: CallScope,
+    onValue: (bytes: Uint8Array) => void,
+  ): Promise<never> {
+    // At the member, an invalid key would fail the whole stream.
+    pathOf(kind, key)
+    const shared = await sharedWatches.load(this.#runtime)
+    return await shared.follow({ members: this.membersOf(kind), functionId: `${kind}#${name}`, key, onValue }, scope)
+  }
+
   async *list(kind: string, range: EntityListOptions): AsyncGenerator<{ key: string; state: unknown }, void> {
     const scope = new CallScope(currentScope(), NEVER, NO_OPTIONS, `listing the entities '${kind}'`)
     let rest = range
@@ -202,6 +227,15 @@ export class EntityClient {
     }
   }
 
+  /** Only a feed serves users and presence. A guest cannot open one, so a member does that for it. */
+  async #follow(watched: Watched, scope: CallScope, onValue: (value: unknown) => void): Promise<void> {
+    const { kind, name, key } = watched
+    const needsFeed = name === PRESENCE || actingUser(scope) !== undefined
+    if (needsFeed && gatewayLinkOf(this.#runtime) === undefined)
+      await scope.translate(this.followShared(watched, scope, (bytes) => onValue(decode(bytes))))
+    else for await (const value of this.#stream(kind, name, key, scope, () => key)) onValue(value)
+  }
+
   #windowOf({ record: { peerId } }: Member): CallWindow {
     if (!this.#windows.has(peerId)) this.#windows.set(peerId, new CallWindow())
     return this.#windows.get(peerId)!
@@ -210,7 +244,7 @@ export class EntityClient {
   async #read(kind: string, key: string, scope: CallScope): Promise<unknown> {
     const functionId = `${kind}#${READ}`
     const members = this.membersOf(kind)
-    const attempts = new Attempts(members, functionId, key, scope)
+    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope)
     try {
       for (;;) {
         const member = await attempts.next()
@@ -229,7 +263,7 @@ export class EntityClient {
     const { router } = members
     const outcome = scope.run(() => member.portal[CALL_BY_ID](functionId, args))
     return router.follow(member, members.whileAnswering(member, outcome), async (error) => {
-      await scope.run(async () => await router.fail(member, functionId, error))
+      await scope.run(async () => await router.fail(member, purposeOf(functionId, scope), error))
       throw error
     }) as Promise<Reply>
   }
@@ -244,7 +278,7 @@ export class EntityClient {
   ): AsyncGenerator<unknown, never> {
     const functionId = `${kind}#${name}`
     const members = this.membersOf(kind)
-    const attempts = new Attempts(members, functionId, key, scope, true)
+    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope, true)
     try {
       for (;;) {
         const member = await attempts.next()

@@ -2,14 +2,15 @@
 import { pause } from '../../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import type { Kind } from '../kind.ts'
-import type { Refusal, Reply } from '../protocol.ts'
+import { isAnswer, type Refusal, type Reply } from '../protocol.ts'
 import type { Store, StoreResult, StoreWrite } from '../store/store.ts'
 import { Activation, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, rowOf } from './cache.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
-import { refuseNewer, type TransactionHost } from './transaction.ts'
+import { refuseNewer, stateOf, type TransactionHost } from './transaction.ts'
+import { refuseUser } from './user-access.ts'
 
 export interface Outcome {
   readonly reply?: Reply | undefined
@@ -108,11 +109,17 @@ export class Calls {
 
     const needsLoad = activation.row === undefined || needsLookUp(call)
     const reply = needsLoad ? await this.#load(activation, call, scope) : undefined
-    if (reply !== undefined) return { reply }
+    // A stored result is no longer for a user who has lost the key since.
+    if (reply !== undefined) return { reply: isAnswer(reply) ? (refuseCaller(activation, call) ?? reply) : reply }
     scope.throwIfCancelled()
 
     const refusal = refuseNewerRow(activation, call.kind)
     if (refusal !== undefined) return { reply: refusal }
+
+    const denial = refuseCaller(activation, call)
+    // Like an error, it holds only if the store confirms the row.
+    if (denial !== undefined)
+      return { reply: denial, settled: this.commits.add(activation, undefined, receiptsToWrite(call, undefined)) }
     return await this.runFunction(activation, call, scope)
   }
 
@@ -192,6 +199,12 @@ function needsLookUp({ isRepeat, idReceipt }: Call): boolean {
 /** A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes. */
 function needsDurableState(call: Call): boolean {
   return needsLookUp(call) || isAsync(call.kind.functions.get(call.name)!)
+}
+
+/** Asks `allow` about a user's call, on the row that its function would see. */
+function refuseCaller(activation: Activation, { kind, key, name, user }: Call): Refusal | undefined {
+  if (user === undefined) return undefined
+  return refuseNewerRow(activation, kind) ?? refuseUser({ kind, key, name, user }, () => stateOf(kind, activation.row!))
 }
 
 /** Refuses a row that newer code has migrated. */

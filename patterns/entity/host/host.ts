@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { MAX_GROUPS } from '../../../discovery/records/metadata.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
 import type { Store, StoredRow } from '../store/store.ts'
@@ -6,31 +7,49 @@ import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { currentUser } from '../../../rpc/callee/current-user.ts'
 import type { EntityStats } from '../../../telemetry/entity-stats.ts'
 import type { EntityClient } from '../client/client.ts'
 import type { EntityListOptions } from '../entity-types.ts'
-import { groupOf, type Kind } from '../kind.ts'
-import { checkEnvelope, IDEMPOTENT_MS, isAnswer, MAX_ENTITY_ID_BYTES, type Refusal, type Reply } from '../protocol.ts'
+import { groupOf, type Kind, kinds } from '../kind.ts'
+import {
+  checkEnvelope,
+  type FeedChange,
+  type FeedNews,
+  IDEMPOTENT_MS,
+  isAnswer,
+  MAX_ENTITY_ID_BYTES,
+  PRESENCE,
+  READ,
+  type Refusal,
+  type Reply,
+  WATCH,
+} from '../protocol.ts'
 import { hasStore, storeGroupOf, storeIdOf } from '../store-group.ts'
 import { storeRefusal } from './batches.ts'
 import { rowOf } from './cache.ts'
+import { callOf } from './call.ts'
 import { Calls } from './calls.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
+import type { Presence } from './feed/presence.ts'
 import { KindCounts } from './kind-counts.ts'
-import { listPage } from './list-page.ts'
+import { listPage, listPageFor } from './list-page.ts'
 import { hasMark } from './marks.ts'
 import { MemberStore } from './member-store.ts'
 import { readNews } from './timers/notices.ts'
 import type { Scheduler } from './timers/scheduler.ts'
 import { Timers } from './timers/timers.ts'
 import { refuseNewer, stateOf } from './transaction.ts'
+import { readAsUser, refuseClosed } from './user-access.ts'
 import { Watches } from './watches.ts'
 
 /** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
 /** A stopping member's wait for its last commit, and for the records of its last attempts. */
 const LAST_COMMIT_MS = 500
+/** The refusals that a repeat would meet too. */
+const FAILURES: ReadonlySet<Refusal['code']> = new Set(['STORE_FAILED', 'CLOSED', 'NOT_ALLOWED'])
 
 interface Served {
   readonly stateVersion: number
@@ -53,6 +72,7 @@ export class EntityHost {
   readonly #schedulers: readonly Scheduler[]
   readonly #watches: Watches
   readonly #failing: FailingTimers
+  #presence: Presence | undefined
 
   /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store or a schedule is invalid */
   static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<EntityHost> {
@@ -138,37 +158,18 @@ export class EntityHost {
   /** Serves a call that its caller has routed here. */
   async call(kind: Kind, name: string, envelope: readonly unknown[], args: readonly unknown[]): Promise<Reply> {
     checkEnvelope(envelope)
-    const [key, callId, round, expires, isRepeat, withId, chain] = envelope
-    const path = pathOf(kind.name, key)
-    const lastRun = Math.max(expires, withId?.[1] ?? 0)
+    const call = callOf(kind, name, envelope, args, currentUser())
+    const { key, user, lastRun, isRepeat, receipt } = call
     const { purger } = this.#memberStore
     if (lastRun > purger.now() + MAX_EXPIRY_MS)
       throw new InvalidArgument(`the caller's clock is days ahead of that of ${this.#runtime.self.name}: correct one`)
-    // A receipt belongs to one key and function, so a caller can read only results that it could have asked for.
-    const receipt = { id: `c${callId}.${round}#${name}`, expires }
-    const idReceipt = withId
-      ? { id: `i${storedText(withId[0], 'id', MAX_ENTITY_ID_BYTES)}#${name}`, expires: lastRun }
-      : undefined
-    const call = {
-      kind,
-      key,
-      path,
-      name,
-      args,
-      callId: withId?.[0] ?? callId,
-      lastRun,
-      chain,
-      receipt,
-      idReceipt,
-      isRepeat,
-    }
     const { counts, mismatch } = this.#served.get(kind.name)!
     counts.called(key)
     try {
-      const refusal = this.#refuse(kind) ?? (isRepeat ? undefined : purger.refuseEarly(expires))
+      const refusal = this.#refuse(kind, user) ?? (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
       const reply = refusal ?? (await this.#calls.serve(call))
       if (isAnswer(reply)) counts.succeeded += 1
-      else if (reply.code === 'STORE_FAILED' || reply === mismatch) counts.failed += 1
+      else if (FAILURES.has(reply.code) || reply === mismatch) counts.failed += 1
       else counts.repeated += 1
       return reply
     } catch (error) {
@@ -179,12 +180,15 @@ export class EntityHost {
 
   /** Returns the committed state. It does not wait for the key's running call. */
   async read(kind: Kind, key: unknown): Promise<Reply> {
-    const refusal = this.#refuse(kind)
+    const user = currentUser()
+    const refusal = this.#refuse(kind, user)
     if (refusal !== undefined) return refusal
     const path = pathOf(kind.name, key)
     const row = await untilCancelled(currentScope(), this.#calls.loads.load({ path }).then(rowOf, storeRefusal))
     if ('code' in row) return row
-    return refuseNewer(kind, path, row.version) ?? [stateOf(kind, row)]
+    const tooNew = refuseNewer(kind, path, row.version)
+    if (tooNew !== undefined) return tooNew
+    return user === undefined ? [stateOf(kind, row)] : readAsUser({ kind, key: key as string, name: READ, user }, row)
   }
 
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
@@ -193,14 +197,38 @@ export class EntityHost {
     else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
   }
 
+  /** Serves `entityFeed`. */
+  async *feed(functionId: string, changes: AsyncIterable<readonly FeedChange[]>): AsyncGenerator<FeedNews, void> {
+    const [kindName = '', name] = functionId.split('#')
+    const kind = this.#served.has(kindName) ? kinds.get(kindName) : undefined
+    if (kind === undefined || (name !== WATCH && name !== PRESENCE))
+      throw new InvalidArgument(`${this.#runtime.self.name} has no such feed`)
+    const [{ ServedFeed }, { Presence }] = await Promise.all([
+      import('./feed/served-feed.ts'),
+      import('./feed/presence.ts'),
+    ])
+    this.#presence ??= new Presence()
+    const refuse = (user: string | undefined): Refusal | null | undefined =>
+      this.#runtime.drain.hasBegun ? null : this.#refuse(kind, user)
+    yield* new ServedFeed({ kind, name, watches: this.#watches, presence: this.#presence, refuse }).serve(changes)
+  }
+
   /** Yields one page, which is empty at the end. The caller asks for the next, so a slow reader holds nothing here. */
   async *list(kind: Kind, { prefix = '', after }: EntityListOptions): AsyncGenerator<Reply, void> {
-    const refusal = this.#refuse(kind)
-    if (refusal !== undefined) return yield refusal
+    const user = currentUser()
     const start = pathOf(kind.name, prefix)
-    const listing = this.#store.list(start, after === undefined ? undefined : `${kind.name}/${escapeText(after)}`)
-    const rows: StoredRow[] | Refusal = await untilCancelled(currentScope(), listing.catch(storeRefusal))
-    yield Array.isArray(rows) ? listPage(kind, rows) : rows
+    let last = after === undefined ? undefined : `${kind.name}/${escapeText(after)}`
+    let page: Reply | undefined = this.#refuse(kind, user)
+    // The caller continues after the last key that it got, so rows that a user may not list are passed here.
+    while (page === undefined) {
+      const listing = this.#store.list(start, last).catch(storeRefusal)
+      const rows: StoredRow[] | Refusal = await untilCancelled(currentScope(), listing)
+      if (!Array.isArray(rows)) return yield rows
+      page = user === undefined || rows.length === 0 ? listPage(kind, rows) : listPageFor(user, kind, rows)
+      last = rows.at(-1)?.path
+      if (page === undefined) await nextTurn()
+    }
+    yield page
   }
 
   /** Whether the store has the mark that another member has written. @throws StoreFailed */
@@ -273,8 +301,12 @@ export class EntityHost {
     }
   }
 
+  #refuse(kind: Kind, user?: string): Refusal | undefined {
+    return (user === undefined ? undefined : refuseClosed(kind)) ?? this.#refuseForStore(kind)
+  }
+
   /** Callers of release 0.3.0 do not pass over a member without its store, so it sends them on at once. */
-  #refuse(kind: Kind): Refusal | undefined {
+  #refuseForStore(kind: Kind): Refusal | undefined {
     const { mismatch } = this.#served.get(kind.name)!
     const { problem } = this.#memberStore
     if (mismatch !== undefined || problem === undefined) return mismatch

@@ -51,6 +51,7 @@ export interface Changes {
 /** The `self` of one run of a function. It changes nothing but itself. */
 export class Transaction implements Self<unknown> {
   readonly key: string
+  readonly user: string | undefined
   readonly callId: string
   readonly attempt: number
   readonly lastError: string | undefined
@@ -68,8 +69,9 @@ export class Transaction implements Self<unknown> {
   #count = 0
   #bytes = 0
 
-  constructor({ kind, key, timer }: Call, row: Row, turn: Turn, host: TransactionHost) {
+  constructor({ kind, key, user, timer }: Call, row: Row, turn: Turn, host: TransactionHost) {
     this.key = key
+    this.user = user
     this.callId = turn.of.callId
     this.attempt = (timer?.attempts ?? 0) + 1
     this.lastError = (timer && lastErrorOf(timer)) || undefined

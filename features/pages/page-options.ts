@@ -1,0 +1,88 @@
+import type { IncomingMessage } from 'node:http'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { readOptions, showGiven } from '../../node/input/read-options.ts'
+import { GUEST_LIMITS } from '../gateway/feature.ts'
+
+/** A user's defaults at each instance. @limit Pages, with USER_CALLS USER_BYTES_PER_SECOND */
+const USER_CONNECTIONS = 64
+const USER_CALLS = 256
+const USER_BYTES_PER_SECOND = 16 * 1024 * 1024
+
+/** What `authenticate` returns for a request that is logged in. It holds for one connection. */
+export interface PageLogin {
+  /** A lasting name or id, of 1 to 256 characters. Presence shows it to other users. */
+  readonly user: string
+  /** One right in each entry: `call NAMESPACE#NAME`, `publish TOPIC` or `subscribe TOPIC`. A final `*` matches any ending. */
+  readonly can: readonly string[]
+  /** When the page must authenticate again: a `Date`, or milliseconds since 1970. Default: only at a reconnect. */
+  readonly expires?: Date | number | undefined
+}
+
+/** Options for `acceptPages`. */
+export interface AcceptPagesOptions {
+  /** The path of the WebSocket, without a query. Default: `/mesh`. */
+  readonly path?: string | undefined
+  /**
+   * Reads the login from Node's own request, at each connect and reconnect. No middleware has run on it. Returning
+   * undefined closes the page's mesh. If it throws or takes over 10 s, a reconnecting page tries again. Required.
+   */
+  readonly authenticate: (
+    request: IncomingMessage,
+  ) => PageLogin | undefined | null | Promise<PageLogin | undefined | null>
+  /** Further origins whose pages may connect, such as `https://app.example`. Default: only that of the request's host. */
+  readonly origins?: readonly string[] | undefined
+  /** One user's pages at this instance, 1 to 16,384. Default: 64. */
+  readonly maxConnections?: number | undefined
+  /** One user's calls, streams, subscriptions and watches at this instance, 1 to 65,536. Default: 256. */
+  readonly maxCalls?: number | undefined
+  /** One user's bytes a second at this instance, at least 65,536. Faster traffic is slowed. Default: 16 MiB. */
+  readonly maxBytesPerSecond?: number | undefined
+}
+
+/** The result of `acceptPages`. Disposing it is the same as `close()`. */
+export interface AcceptedPages extends AsyncDisposable {
+  /** The number of pages that are connected. */
+  readonly connections: number
+  /** Stops accepting, gives running calls 5 s, and disconnects the pages, which then reconnect to another instance. */
+  close(): Promise<void>
+}
+
+export type PageSettings = { readonly [Name in keyof AcceptPagesOptions]-?: NonNullable<AcceptPagesOptions[Name]> }
+
+/** @throws InvalidArgument */
+export function readPageOptions(given: AcceptPagesOptions): PageSettings {
+  const {
+    path = '/mesh',
+    authenticate,
+    origins = [],
+    maxConnections = USER_CONNECTIONS,
+    maxCalls = USER_CALLS,
+    maxBytesPerSecond = USER_BYTES_PER_SECOND,
+  } = readOptions<AcceptPagesOptions>('acceptPages', given ?? {}, {
+    path: pathType,
+    authenticate: option.callback,
+    origins: option.list(originType),
+    ...GUEST_LIMITS,
+  })
+  if (authenticate === undefined)
+    throw new InvalidArgument("acceptPages needs the option 'authenticate', which returns { user, can } or undefined")
+  return { path, authenticate, origins, maxConnections, maxCalls, maxBytesPerSecond }
+}
+
+/** Returns the path as a browser sends it. */
+function pathType(given: unknown, name: string): string {
+  if (typeof given === 'string' && /^\/[^?#*]*$/.test(given)) return new URL(`http://host${given}`).pathname
+  throw new InvalidArgument(
+    `${name} must begin with '/' and have no query or wildcard, as '/mesh', got ${showGiven(given)}`,
+  )
+}
+
+/** Returns the origin as a browser sends it. An app's own scheme, such as `capacitor:`, counts too. */
+function originType(given: unknown, name: string): string {
+  const url = typeof given === 'string' && !given.includes('*') ? URL.parse(given) : null
+  if (url !== null && url.host !== '' && url.pathname.length <= 1) return `${url.protocol}//${url.host}`
+  throw new InvalidArgument(
+    `${name} must be an origin without a path or wildcard, such as 'https://app.example', got ${showGiven(given)}`,
+  )
+}

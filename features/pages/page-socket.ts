@@ -1,0 +1,62 @@
+import type { Socket } from 'node:net'
+import { AbstractMessageStream, type SendResult } from '@libp2p/utils'
+import type { WebSocket } from 'ws'
+import { silentLogger } from '../../node/network/libp2p-logger.ts'
+
+/** The parts of a smaller write are joined into one message. Those of a larger one may be shared by many pages. */
+const JOINED_BYTES = 32 * 1024
+/** A page notices only whole messages, and must not take a slow download for silence. */
+const MESSAGE_BYTES = 64 * 1024
+const GOING_AWAY = 1001
+
+/** The server's side of a page's WebSocket, as a libp2p byte stream. */
+export class PageSocket extends AbstractMessageStream {
+  /** Set by each sign of life. The owner clears it. */
+  wasHeard = true
+  readonly #websocket: WebSocket
+  readonly #socket: Socket
+
+  constructor(websocket: WebSocket, socket: Socket) {
+    super({ log: silentLogger, direction: 'inbound', maxMessageSize: MESSAGE_BYTES })
+    this.#websocket = websocket
+    this.#socket = socket
+    websocket.on('message', (bytes: Buffer) => this.onData(bytes))
+    websocket.on('error', (error) => this.abort(error))
+    websocket.on('close', () => this.onTransportClosed())
+    socket.on('data', () => {
+      this.wasHeard = true
+      // Pings are answered without flow control, so a page that does not read is not read either.
+      if (socket.writableNeedDrain) websocket.pause()
+    })
+    socket.on('drain', () => {
+      this.wasHeard ||= websocket.isPaused
+      websocket.resume()
+      this.safeDispatchEvent('drain')
+    })
+  }
+
+  /** A browser answers by itself, even for a hidden tab whose timers wait. */
+  ping(): void {
+    this.#websocket.ping()
+  }
+
+  sendData(data: Parameters<AbstractMessageStream['sendData']>[0]): SendResult {
+    if (data.byteLength <= JOINED_BYTES) this.#websocket.send(data.subarray())
+    else for (const part of data) this.#websocket.send(part)
+    return { sentBytes: data.byteLength, canSendMore: !this.#socket.writableNeedDrain }
+  }
+
+  sendReset(): void {
+    this.#websocket.terminate()
+  }
+
+  // The multiplexer never pauses. Stream credit bounds what a page sends.
+  sendPause(): void {}
+
+  sendResume(): void {}
+
+  /** Begins to close, after all that was written. */
+  async close(): Promise<void> {
+    this.#websocket.close(GOING_AWAY)
+  }
+}

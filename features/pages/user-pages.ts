@@ -1,0 +1,95 @@
+import { GreenroomError } from '../../node/errors/errors.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { UserScope } from '../../rpc/access/users.ts'
+import { WindowBudget } from '../../rpc/flow/window-budget.ts'
+import { USERS_GATEWAY } from '../../rpc/guest/guest-protocol.ts'
+import { Stats } from '../../rpc/stats/stats.ts'
+import type { SharedByGuests } from '../gateway/guest-connection.ts'
+import { GuestQuota, type QuotaLimits } from '../gateway/guest-quota.ts'
+import { GuestView } from '../gateway/guest-view.ts'
+import { MAX_GATEWAY_CONNECTIONS } from '../gateway/limits.ts'
+import type { GuestSession } from '../gateway/plan-request.ts'
+import { Upstreams } from '../gateway/upstream.ts'
+import { type Login, LoginAccess } from './login.ts'
+import type { PageSettings } from './page-options.ts'
+import type { PageSocket } from './page-socket.ts'
+import { UserPage } from './user-page.ts'
+
+/** Of an instance's heap, for one user's values. @limit Pages */
+const USER_HEAP_SHARE = 0.05
+
+/** The pages of one gateway, and the limits of their users. */
+export class UserPages {
+  readonly all = new Set<UserPage>()
+  readonly #runtime: ActorRuntime
+  readonly #maxConnections: number
+  readonly #limits: QuotaLimits
+  readonly #upstreams: Upstreams
+  readonly #shared: SharedByGuests = { budget: new WindowBudget(), stats: new Stats() }
+  /** By user. */
+  readonly #quotas = new Map<string, GuestQuota<UserPage>>()
+  /** The users whose last page has gone. A reconnect must not reset their limits. */
+  readonly #absent = new Set<string>()
+
+  constructor(runtime: ActorRuntime, { maxConnections, maxCalls, maxBytesPerSecond }: PageSettings) {
+    const advice = "for this user, with watches: end some first, or raise 'maxCalls' of acceptPages"
+    this.#runtime = runtime
+    this.#maxConnections = maxConnections
+    this.#limits = { maxCalls, maxBytesPerSecond, heapShare: USER_HEAP_SHARE, advice }
+    this.#upstreams = new Upstreams(runtime)
+  }
+
+  of(user: string): UserPage[] {
+    return [...(this.#quotas.get(user)?.connections ?? [])]
+  }
+
+  /** @throws GreenroomError `GATEWAY_BUSY` */
+  requireRoom(user: string): void {
+    if (this.all.size >= MAX_GATEWAY_CONNECTIONS)
+      throw new GreenroomError('GATEWAY_BUSY', `the service's instance has ${MAX_GATEWAY_CONNECTIONS} pages: try later`)
+    if ((this.#quotas.get(user)?.connections.size ?? 0) >= this.#maxConnections)
+      throw new GreenroomError(
+        'GATEWAY_BUSY',
+        `this user has ${this.#maxConnections} pages open: close one, or raise 'maxConnections' of acceptPages`,
+      )
+  }
+
+  add(socket: PageSocket, login: Login): void {
+    const { user } = login
+    const quota = this.#quotas.get(user) ?? new GuestQuota<UserPage>(`user ${user}`, this.#limits)
+    const page = new UserPage(socket, this.#sessionOf(login, quota), this.#shared, login.expires)
+    this.#quotas.set(user, quota)
+    this.#absent.delete(user)
+    this.all.add(page)
+    quota.connections.add(page)
+    socket.addEventListener('close', () => {
+      this.all.delete(page)
+      quota.connections.delete(page)
+      if (quota.connections.size === 0) this.#absent.add(user)
+    })
+  }
+
+  forgetAbsentUsers(): void {
+    for (const user of this.#absent) {
+      if (!this.#quotas.get(user)!.isIdle) continue
+      this.#quotas.delete(user)
+      this.#absent.delete(user)
+    }
+  }
+
+  #sessionOf(login: Login, quota: GuestQuota): GuestSession {
+    const runtime = this.#runtime
+    const account = new LoginAccess(login, quota)
+    return {
+      runtime,
+      // All that the page asks for runs in this scope, so no call can leave without its user.
+      scope: new UserScope(runtime.scope, login.user),
+      gateway: USERS_GATEWAY,
+      guest: { name: quota.id, id: quota.id },
+      account,
+      view: new GuestView(runtime.discovery, account),
+      upstreams: this.#upstreams,
+      services: new WeakSet(),
+    }
+  }
+}

@@ -1,0 +1,74 @@
+import { pack } from '../../store/format.ts'
+
+/** Arrivals and departures of this time are announced together. @limit Pages */
+const PRESENCE_BATCH_MS = 100
+
+class KeyPresence {
+  /** The number of watches of each user. */
+  readonly watches = new Map<string, number>()
+  readonly followers = new Set<() => void>()
+  packed: string | undefined
+  timer: NodeJS.Timeout | undefined
+}
+
+/**
+ * Who watches the keys of this member. All gateways send a key's watches to the same member, so it sees them all. Nothing
+ * is stored or gossiped: the next member learns it from the watches that move there.
+ */
+export class Presence {
+  readonly #keys = new Map<string, KeyPresence>()
+
+  /** Counts a user's watch, until the returned function is called. */
+  enter(path: string, user: string): () => void {
+    this.#count(path, user, 1)
+    return () => this.#count(path, user, -1)
+  }
+
+  /** Returns a function that stops following. */
+  follow(path: string, onChange: () => void): () => void {
+    const key = this.#keyOf(path)
+    key.followers.add(onChange)
+    return () => {
+      key.followers.delete(onChange)
+      this.#forgetIfUnused(path, key)
+    }
+  }
+
+  /** The sorted users of a followed key. */
+  packedUsers(path: string): string {
+    const key = this.#keys.get(path)!
+    key.packed ??= pack([...key.watches.keys()].sort(), 'presence')
+    return key.packed
+  }
+
+  #count(path: string, user: string, step: 1 | -1): void {
+    const key = this.#keyOf(path)
+    const usersBefore = key.watches.size
+    const count = (key.watches.get(user) ?? 0) + step
+    if (count === 0) key.watches.delete(user)
+    else key.watches.set(user, count)
+    if (key.watches.size !== usersBefore) announceSoon(key)
+    this.#forgetIfUnused(path, key)
+  }
+
+  #keyOf(path: string): KeyPresence {
+    const key = this.#keys.get(path) ?? new KeyPresence()
+    this.#keys.set(path, key)
+    return key
+  }
+
+  #forgetIfUnused(path: string, key: KeyPresence): void {
+    if (key.watches.size + key.followers.size > 0) return
+    clearTimeout(key.timer)
+    this.#keys.delete(path)
+  }
+}
+
+function announceSoon(key: KeyPresence): void {
+  key.packed = undefined
+  if (key.followers.size === 0) return
+  key.timer ??= setTimeout(() => {
+    key.timer = undefined
+    for (const onChange of key.followers) onChange()
+  }, PRESENCE_BATCH_MS).unref()
+}

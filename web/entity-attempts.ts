@@ -1,0 +1,108 @@
+import { type ActorRef, GreenroomError } from '../node/errors/errors.ts'
+import { CancelScope } from '../node/scopes/cancel-scope.ts'
+import { sleep } from '../node/scopes/timeouts.ts'
+import { isMemberLost, PAGE_MEMBER_WAIT_MS, pagePauseMs } from '../patterns/entity/retry-policy.ts'
+import type { CallScope } from '../rpc/caller/call-scope.ts'
+import { refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
+import type { Directory } from './directory.ts'
+import { PagePortal } from './portal.ts'
+import type { Session } from './session.ts'
+import type { WebPortal } from './types.ts'
+
+/** Repeats a page's requests to one kind of entity. */
+export class EntityAttempts {
+  readonly #session: Session
+  readonly #directory: Directory
+  readonly #kind: string
+
+  constructor(session: Session, directory: Directory, kind: string) {
+    this.#session = session
+    this.#directory = directory
+    this.#kind = kind
+  }
+
+  /** Repeats a request for which the gateway chooses the member. Ends like {@link atMembers}. */
+  async atGateway(scope: CallScope, attempt: (onProgress: () => void) => Promise<unknown>): Promise<unknown> {
+    let pauses = 0
+    let mayHaveRun = false
+    let waitsUntil: number | undefined
+    const onProgress = (): void => {
+      pauses = 0
+      mayHaveRun = true
+    }
+    for (;;) {
+      try {
+        return await attempt(onProgress)
+      } catch (error) {
+        scope.throwIfCancelled()
+        if (error instanceof GreenroomError && error.code === 'NO_MEMBER') {
+          waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS
+          if (!mayHaveRun && performance.now() > waitsUntil) throw error
+        } else if (isMemberLost(error)) mayHaveRun ||= !wasRefused(error)
+        else throw error
+      }
+      await scope.run(sleep, pagePauseMs(pauses))
+      pauses += 1
+    }
+  }
+
+  /** Tries members until one answers. Ends with the scope, or with an error that another attempt would meet too. */
+  async atMembers(
+    functionId: string,
+    scope: CallScope,
+    attempt: (member: WebPortal, onProgress: () => void) => Promise<unknown>,
+  ): Promise<unknown> {
+    const refusals = new Map<string, unknown>()
+    let pauses = 0
+    let mayHaveRun = false
+    let waitsUntil: number | undefined
+    const onProgress = (): void => {
+      pauses = 0
+    }
+    for (;;) {
+      let member: ActorRef | undefined
+      try {
+        const members = await this.#directory.members(this.#kind, scope)
+        member = members.find(({ id }) => !refusals.has(id))
+        if (member !== undefined)
+          return await this.#whileAnswering(member, scope, (portal) => attempt(portal, onProgress))
+        if (members[0] !== undefined) throw refusals.get(members[0].id)
+        waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS
+        // NO_MEMBER says that the call has not run.
+        if (!mayHaveRun && performance.now() > waitsUntil)
+          throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${this.#kind}': start one that has it`)
+        // A missing right hides the members too. The gateway checks the right first, and then finds no such actor.
+        await this.#portalOf({ name: this.#kind, id: '' }, scope).call(functionId)
+      } catch (error) {
+        // Also after a timeout, which may mean a frozen member.
+        if (isMemberLost(error) || scope.cancelled || member === undefined) this.#directory.forget(this.#kind, member)
+        scope.throwIfCancelled()
+        // During a deploy, only some members have a new function.
+        if (member !== undefined && refusesFunction(error)) refusals.set(member.id, error)
+        else if (!isMemberLost(error)) throw error
+        mayHaveRun ||= member !== undefined && !wasRefused(error)
+      }
+      const ms = pagePauseMs(pauses)
+      pauses += 1
+      await scope.run(sleep, ms)
+    }
+  }
+
+  /** Settles like `work`, or cancels it and throws ActorDied if the member falls silent. */
+  async #whileAnswering<T>(member: ActorRef, parent: CancelScope, work: (member: WebPortal) => Promise<T>): Promise<T> {
+    const scope = new CancelScope(parent)
+    try {
+      return await Promise.race([
+        work(this.#portalOf(member, scope)),
+        this.#directory.untilSilent(this.#kind, member, scope),
+      ])
+    } finally {
+      scope.cancel('the attempt has ended')
+      scope.close()
+    }
+  }
+
+  #portalOf(actor: ActorRef, { signal }: CancelScope): WebPortal {
+    return new PagePortal(this.#session, actor, { signals: [signal] })
+  }
+}
