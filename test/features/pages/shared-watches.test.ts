@@ -1,0 +1,114 @@
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
+import { joinMesh } from '../../../web/index.ts'
+import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { desk, draft, hanging, post, rooms, setMembers } from './fixtures/rooms.ts'
+import { collect, openService, patiently } from './support.ts'
+
+let mesh: TestMesh, north: TestActor, expectNothingLeft: () => Promise<void>
+
+beforeEach(async () => {
+  expectNothingLeft = watchLeftovers()
+  mesh = await openTestMesh()
+  north = await mesh.startActor('north', { modules: [rooms, desk] })
+  await mesh.act(() => rooms.get('lobby').run(setMembers, ['ada', 'bob']))
+})
+afterEach(async () => {
+  await mesh[Symbol.asyncDispose]()
+  await expectNothingLeft()
+})
+
+/** Forwards one page to a port, and can stop reading what the service sends. */
+async function openValve(port: number) {
+  let service: Socket
+  const server = createServer((page) => {
+    service = connect(port, '127.0.0.1')
+    page.pipe(service).on('data', (bytes) => page.write(bytes))
+    page.on('error', () => {}).on('close', () => service.destroy())
+    service.on('error', () => {}).on('close', () => page.destroy())
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return {
+    url: `ws://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`,
+    shut: () => service.pause(),
+    open: () => service.resume(),
+    [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
+  }
+}
+
+test('more watches than a connection has streams share one, on which a change travels once', async () => {
+  await using service = await openService(mesh, { maxCalls: 3_000, maxBytesPerSecond: 2 ** 30 })
+  using ada = await service.join('ada')
+  const watches = Array.from({ length: 2_500 }, () => ada.entity('room', 'lobby').watch())
+  await Promise.all(watches.map((watch) => watch.next()))
+  const before = await north.portal.stats()
+  const line = await mesh.actAs('bob', () => rooms.get('lobby').run(post, 'x'.repeat(2_000)))
+  for (const watch of watches) expect((await watch.next()).value).toEqual({ lines: [line] })
+  const after = await north.portal.stats()
+  // One in each direction.
+  expect(after.streams.open).toBe(2)
+  expect(after.bytes.sent - before.bytes.sent).toBeLessThan(100 * line.length)
+})
+
+test('a page that does not read holds back nobody, and then skips to the newest view', async () => {
+  await using service = await openService(mesh)
+  await using valve = await openValve(service.port)
+  using stuck = await joinMesh({ url: `${valve.url}?user=ada` })
+  using quick = await service.join('ada')
+  const [ofStuck, ofQuick] = [collect(stuck.entity('room', 'lobby').watch()), quick.entity('room', 'lobby').watch()]
+  await Promise.all([ofStuck.until({ lines: [] }), ofQuick.next()])
+  valve.shut()
+  const drafts = Array.from({ length: 40 }, (_, n) => String(n).padEnd(200_000))
+  for (const text of drafts) {
+    await mesh.actAs('ada', () => rooms.get('lobby').run(draft, text))
+    expect((await ofQuick.next()).value).toEqual({ lines: [], draft: text })
+  }
+  valve.open()
+  await ofStuck.until({ lines: [], draft: drafts.at(-1) })
+  expect(ofStuck.seen.length).toBeLessThan(10)
+})
+
+test('a gateway that does not read its feed holds back no other, and the member queues little for it', async () => {
+  const changes = new ReadableStream({ start: (controller) => controller.enqueue([[1, 'lobby', 'ada']]) })
+  await using unread = north.portal.stream('greenroom#entityFeed', 'room#$watch', changes)
+  await unread[Symbol.asyncIterator]().next()
+  const before = await north.portal.stats()
+  const ofBob = await mesh.actAs('bob', () => collect(rooms.get('lobby').watch()))
+  for (let n = 0; n < 60; n++) await mesh.actAs('ada', () => rooms.get('lobby').run(draft, String(n).padEnd(500_000)))
+  await mesh.actAs('ada', () => rooms.get('lobby').run(post, 'done'))
+  await ofBob.until({ lines: ['ada: done'] })
+  expect((await north.portal.stats()).streams.itemsSent - before.streams.itemsSent).toBeLessThan(30)
+})
+
+test.each(['leave', 'die'] as const)('a watch and presence continue when their member has to %s', async (end) => {
+  await using service = await openService(mesh)
+  using ada = await service.join('ada')
+  const lobby = ada.entity('room', 'lobby')
+  const [states, users] = [collect(lobby.watch()), collect(lobby.presence())]
+  await users.until(['ada'])
+  await north[end]()
+  await mesh.startActor('south', { modules: [rooms] })
+  await mesh.actAs('bob', () => collect(rooms.get('lobby').watch()))
+  await mesh.actAs('bob', () => rooms.get('lobby').run(post, 'back'))
+  await states.until({ lines: ['bob: back'] })
+  await users.until(['ada', 'bob'])
+  expect(ada.status).toBe('connected')
+})
+
+test('an instance that leaves sends idle pages away at once, and others when their calls have ended', async () => {
+  const web = await mesh.startActor('web')
+  await using service = await openService(web)
+  using ada = await service.join('ada')
+  using bob = await service.join('bob')
+  await bob.entity('room', 'lobby').watch().next()
+  const call = ada.portal('north').call('desk#hang', 'ada')
+  await expect.poll(() => hanging.size, patiently).toBe(1)
+  const leaving = web.leave()
+  await expect.poll(() => [ada.status, bob.status], patiently).toEqual(['connected', 'reconnecting'])
+  hanging.clear()
+  await expect(call).resolves.toBeUndefined()
+  await leaving
+  expect(service.pages.connections).toBe(0)
+})
