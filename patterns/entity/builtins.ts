@@ -81,3 +81,13 @@ export const ENTITY_TIMERS = defineBuiltin({
   args: [['news', unchecked<TimerNews>()]],
   result: returns<boolean>(),
 })
+
+/** Paths in one `entityChanged`. @limit Internal */
+export const MAX_CHANGED_PATHS = 256
+
+/** Returns nothing. Has this member read those of these entities again that are watched there. */
+export const ENTITY_CHANGED = defineBuiltin({
+  name: 'entityChanged',
+  needs: 'membership',
+  args: [['paths', option.list(option.string(), MAX_CHANGED_PATHS)]],
+})

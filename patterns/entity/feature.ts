@@ -5,7 +5,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { LazyState, RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
-import { ENTITY_FEED, ENTITY_MARK, ENTITY_PROBE, ENTITY_TIMERS, ENTITY_WAITS } from './builtins.ts'
+import { ENTITY_CHANGED, ENTITY_FEED, ENTITY_MARK, ENTITY_PROBE, ENTITY_TIMERS, ENTITY_WAITS } from './builtins.ts'
 import type { EntityClient } from './client/client.ts'
 import type { GatewayEntities } from './client/gateway-entities.ts'
 import type { EntityHost } from './host/host.ts'
@@ -31,6 +31,7 @@ export const entities: Feature = {
     serve(ENTITY_PROBE, serveProbe),
     serve(ENTITY_MARK, (runtime: ActorRuntime, peer, id) => entityHosts.of(runtime)?.hasMark(peer, id) ?? null),
     serve(ENTITY_TIMERS, (runtime: ActorRuntime, peer, news) => entityHosts.of(runtime)?.takeNews(peer, news) ?? false),
+    serve(ENTITY_CHANGED, (runtime: ActorRuntime, _peer, paths) => entityHosts.of(runtime)?.takeChanges(paths)),
   ],
   start: () => ({ attach: offerToGateways, afterSync: serveKinds }),
   afterSetup: (runtime) => entityHosts.of(runtime)?.join(),

@@ -30,6 +30,7 @@ import { storeRefusal } from './batches.ts'
 import { rowOf } from './cache.ts'
 import { callOf } from './call.ts'
 import { Calls } from './calls.ts'
+import { ChangeNotices } from './change-notices.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
 import type { Presence } from './feed/presence.ts'
@@ -103,14 +104,14 @@ export class EntityHost {
     this.#calls = new Calls({
       store,
       committed: (write) => {
-        if (write.rev !== write.base) this.#watches.refresh(write.path)
+        if (write.rev !== write.base) this.#watches.noteCommit(write.path)
         this.#timers.followCommit(write)
       },
       checkTarget: (kind) => this.#requireSameStore(kind),
       findCycle: async (call) => await findCycle(client, call),
     })
     this.#failing = new FailingTimers(store, [...this.#served.keys()])
-    this.#watches = new Watches(this.#calls.loads)
+    this.#watches = new Watches(store, this.#calls.loads, new ChangeNotices(runtime, client))
     this.#timers = new Timers({
       runtime,
       client,
@@ -168,6 +169,8 @@ export class EntityHost {
     try {
       const refusal = this.#refuse(kind, user) ?? (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
       const reply = refusal ?? (await this.#calls.serve(call))
+      // An earlier attempt may have committed unnoticed, if the store's answer was lost.
+      if (isRepeat) this.#watches.noteCommit(call.path)
       if (isAnswer(reply)) counts.succeeded += 1
       else if (FAILURES.has(reply.code) || reply === mismatch) counts.failed += 1
       else counts.repeated += 1
@@ -245,6 +248,11 @@ export class EntityHost {
     return true
   }
 
+  /** Serves `entityChanged`. */
+  takeChanges(paths: readonly string[]): void {
+    for (const path of paths) this.#watches.refresh(path)
+  }
+
   waitsOf(path: string): string[] {
     return [...new Set(this.#calls.active.get(path)?.turn?.waits)]
   }
@@ -297,6 +305,7 @@ export class EntityHost {
         if (watched.kind !== kind) return false
         return message !== undefined || this.#client.membersOf(kind).choose(watched.key)?.record.peerId !== self.id
       })
+      this.#watches.noteMembersChanged()
       this.#timers.wake()
     }
   }

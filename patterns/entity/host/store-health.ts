@@ -17,6 +17,7 @@ const WARNING_MS = 60_000
 const PURPOSES = {
   load: 'load entities',
   commit: 'commit',
+  changeStamp: 'look for changes of watched entities',
   due: 'look for due timers',
   failing: 'list failing timers',
   postpone: "record a timer's failure",
@@ -68,6 +69,8 @@ export class StoreHealth {
       purge: (before) => this.#watch('purge', () => store.purge(before)),
       [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
     }
+    if (store.changeStamp !== undefined)
+      this.store.changeStamp = () => this.#watch('changeStamp', () => store.changeStamp!())
     if (store.timersOf !== undefined)
       this.store.timersOf = (path) => this.#watch('timersOf', () => store.timersOf!(path))
     if (store.swapTimers !== undefined)

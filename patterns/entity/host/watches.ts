@@ -1,10 +1,13 @@
 import { Condition } from '../../../node/async/condition.ts'
 import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import type { Kind } from '../kind.ts'
-import { ENTITY_POLL_MS, type Refusal, type Reply } from '../protocol.ts'
+import type { Refusal, Reply } from '../protocol.ts'
+import type { Store } from '../store/store.ts'
 import { type Loads, storeRefusal } from './batches.ts'
 import { type Row, rowOf } from './cache.ts'
+import type { ChangeNotices } from './change-notices.ts'
 import { refuseNewer, stateOf } from './transaction.ts'
+import { WatchPoll } from './watch-poll.ts'
 
 /** Receives the committed rows of one key. */
 export interface RowListener {
@@ -29,10 +32,18 @@ class Watched {
 export class Watches {
   readonly #loads: Loads
   readonly #watched = new Map<string, Watched>()
-  #poll: NodeJS.Timeout | undefined
+  readonly #notices: ChangeNotices
+  readonly #poll: WatchPoll
 
-  constructor(loads: Loads) {
+  constructor(store: Store, loads: Loads, notices: ChangeNotices) {
     this.#loads = loads
+    this.#notices = notices
+    this.#poll = new WatchPoll(store, {
+      paths: () => this.#watched.keys(),
+      isElsewhere: (path) => notices.otherOwnerOf(path) !== undefined,
+      refresh: (path) => this.refresh(path),
+      fail: (error) => this.#endAll(storeRefusal(error)),
+    })
   }
 
   /** Returns a function that stops listening. */
@@ -41,7 +52,7 @@ export class Watches {
     this.#watched.set(path, watched)
     watched.listeners.add(listener)
     watched.joining.add(listener)
-    this.#poll ??= setInterval(() => this.#watched.keys().forEach((one) => this.refresh(one)), ENTITY_POLL_MS).unref()
+    this.#poll.start()
     this.refresh(path)
     return () => {
       watched.listeners.delete(listener)
@@ -83,6 +94,16 @@ export class Watches {
     if (!watched.isLoading) void this.#keepLoading(path, watched)
   }
 
+  /** Shows a commit of this member to the key's watchers, here and at its usual member. */
+  noteCommit(path: string): void {
+    this.refresh(path)
+    this.#notices.tell(path)
+  }
+
+  noteMembersChanged(): void {
+    this.#poll.noteMembersChanged()
+  }
+
   /** Ends streams, which their callers then open elsewhere. */
   end(hasMoved: (path: string) => boolean): void {
     for (const [path, watched] of this.#watched) if (hasMoved(path)) this.#end(path, watched, null)
@@ -110,14 +131,17 @@ export class Watches {
       if (listeners.has(listener) && !joining.has(listener)) listener.onRow(row)
   }
 
+  #endAll(refusal: Refusal): void {
+    for (const [path, watched] of this.#watched) this.#end(path, watched, refusal)
+  }
+
   #end(path: string, watched: Watched, refusal: Refusal | null): void {
     if (watched.hasEnded) return
     watched.hasEnded = true
     for (const listener of watched.listeners) listener.onEnd(refusal)
     watched.listeners.clear()
     this.#watched.delete(path)
-    if (this.#watched.size > 0) return
-    clearInterval(this.#poll)
-    this.#poll = undefined
+    this.#poll.forget(path)
+    if (this.#watched.size === 0) this.#poll.stop()
   }
 }

@@ -22,11 +22,13 @@ class Data {
   sorted: string[] | undefined
   purged = 0
   handles = 0
+  rowChanges = 0
 
   /** Copies the bytes, which may be a view of memory that its owner uses again. */
   put(entry: DumpEntry): void {
     const { path } = entry
     if (entry.type === 'entity') {
+      this.rowChanges += 1
       if (!this.rows.has(path)) this.sorted = undefined
       this.rows.set(path, { path, rev: entry.rev, version: entry.version, state: new Uint8Array(entry.state) })
     } else if (entry.type === 'timer') {
@@ -44,8 +46,10 @@ class Data {
     if (fired !== undefined && this.timers.get(path)?.get(fired.name)?.id !== fired.id) return false
     if ((this.rows.get(path)?.rev ?? 0) !== base) return false
     if (receipts.some(({ id, expires }) => expires <= this.purged || this.receipts.has(keyOf(path, id)))) return false
-    if (rev === 0 && this.rows.delete(path)) this.sorted = undefined
-    else if (rev !== base) this.put({ type: 'entity', path, rev, version, state: state! })
+    if (rev === 0 && this.rows.delete(path)) {
+      this.rowChanges += 1
+      this.sorted = undefined
+    } else if (rev !== base) this.put({ type: 'entity', path, rev, version, state: state! })
     for (const receipt of receipts) this.put({ ...receipt, type: 'receipt', path })
     const own = this.timers.get(path)
     for (const name of deleteTimers) own?.delete(name)
@@ -102,6 +106,7 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
         }
       }),
     commit: async (writes) => writes.filter((write) => data().apply(write)).map(({ path }) => path),
+    changeStamp: async () => String(data().rowChanges),
     due: async (kinds, until, after) =>
       firstTimers(kinds, (timer) => timer.due <= until && (after === undefined || compareTimers(timer, after) > 0)),
     failing: async (kinds) => firstTimers(kinds, ({ attempts }) => attempts > 0),

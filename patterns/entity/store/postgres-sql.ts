@@ -26,6 +26,7 @@ export type Statements = Readonly<
     | 'commitFired'
     | 'commitCall'
     | 'commitTimer'
+    | 'changeStamp'
     | 'due'
     | 'failing'
     | 'postpone'
@@ -66,6 +67,9 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
       `'{}', '{}', '{}', '{}', '{}'`,
       `$10 = (select id from ${schema}.timers where path = $2 and name = $9)`,
     ),
+    // Each write on the server changes the snapshot. A promoted standby may repeat one, but has another start time.
+    changeStamp: `select concat(pg_current_snapshot(), ' ', extract(epoch from pg_postmaster_start_time())) stamp
+      where ${isStore}`,
     due: `select ${TIMER} from ${schema}.timers where ${isStore} and ${OF_KINDS} and due <= $3 and (due, id) > ($4, $5)
       order by due, id ${FIRST_PAGE}`,
     failing: `select ${TIMER} from ${schema}.timers where ${isStore} and ${OF_KINDS} and attempts > 0

@@ -87,6 +87,7 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
       }
       return applied
     },
+    changeStamp: async () => (await ask<{ stamp: string }>(sql.changeStamp))[0]!.stamp,
     due: async (kinds, until, after) =>
       await ask(sql.due, kinds, whole(until), after?.due ?? Number.MIN_SAFE_INTEGER, after?.id ?? ''),
     failing: async (kinds) => await ask(sql.failing, kinds),

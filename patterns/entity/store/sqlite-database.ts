@@ -60,6 +60,7 @@ export class SqliteDatabase {
   /** Before 3.51.3, a checkpoint beside another connection's commit can corrupt a file in WAL mode. */
   #hasWalBug = true
   #commits = 0
+  #rowChanges = 0
   #dump: Iterator<DumpEntry> | undefined
 
   constructor(settings: SqliteSettings) {
@@ -136,6 +137,15 @@ export class SqliteDatabase {
     return this.#within(changes ? 'begin immediate' : 'begin', () => {
       const { purged } = this.#meta()
       return writes.filter((write) => this.#apply(write, purged)).map(({ path }) => path)
+    })
+  }
+
+  changeStamp(): string {
+    return this.#within('begin', () => {
+      this.#meta()
+      // SQLite counts only the commits of other connections.
+      const others = this.#get<{ data_version: number }>('pragma data_version')!.data_version
+      return `${others} ${this.#rowChanges}`
     })
   }
 
@@ -256,6 +266,7 @@ export class SqliteDatabase {
     if ((this.#get<StoredRow>('select rev from entities where path = ?', path)?.rev ?? 0) !== base) return false
     for (const { id, expires } of receipts)
       if (expires <= purged || this.#get('select 1 from receipts where id = ? and path = ?', id, path)) return false
+    if (rev !== base) this.#rowChanges += 1
     if (rev !== base && rev === 0) this.#run('delete from entities where path = ?', path)
     else if (rev !== base)
       this.#putRow(

@@ -45,6 +45,7 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
     [SCHEMA]: schemaIn(thread, location),
     load: (wanted) => thread.run('load', wanted),
     commit: (writes) => thread.run('commit', writes),
+    changeStamp: () => thread.run('changeStamp'),
     due: (kinds, until, after) => thread.run('due', kinds, until, after),
     failing: (kinds) => thread.run('failing', kinds),
     postpone: (timer) => thread.run('postpone', timer),

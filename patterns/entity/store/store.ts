@@ -20,6 +20,11 @@ export interface Store extends AsyncDisposable {
    * A path occurs at most once. After a rejection, any of them may have been applied.
    */
   commit(writes: readonly StoreWrite[]): Promise<string[]>
+  /**
+   * Optional. Returns a text that is new whenever anybody has written or deleted a row since the last call. It may also
+   * change for other reasons. A member with watches asks each second, and polls no rows while the text stays the same.
+   */
+  changeStamp?(): Promise<string>
   /** Returns the first 1,000 timers of these kinds with `due <= until`, ordered by `due` and `id`. */
   due(kinds: readonly string[], until: number, after?: Pick<StoredTimer, 'due' | 'id'>): Promise<TimerEntry[]>
   /** Returns up to 1,000 timers of these kinds with `attempts > 0`. */

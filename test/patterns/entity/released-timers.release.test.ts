@@ -86,6 +86,18 @@ describe('beside a member of release 0.3.0', { timeout: INSTALL_MS }, () => {
     })
   })
 
+  test('a watch at the old member shows the timers that the new one runs, although it takes no notices', async () => {
+    await inMesh(async (start) => {
+      await start('old')
+      await start('new')
+      const job = jobs.get(await keyAt('old'))
+      await using states = job.watch()
+      await states.next()
+      await job.run(plan, 'added')
+      await eventually('the note is shown', async () => (await states.next()).value!.length === 1, STEP_MS)
+    })
+  })
+
   test.each([
     ['migration', ['migration'], ['note', 'noteOnce']],
     ['function', [], ['added', 'addedOnce']],

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import type { BulkStore, DumpEntry } from '../../../../patterns/entity/store/format.ts'
 import { openStore } from '../../../../patterns/entity/store/open-store.ts'
+import { eventually } from '../../../support/eventually.ts'
 import { bytes, opened, receipt, textOf, timer, write } from './support.ts'
 
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at)
@@ -38,6 +39,36 @@ export function storeContract(name: string, newUrl: () => string | Promise<strin
       await a[Symbol.asyncDispose]()
       await expect(a.load([{ path: 'a/1' }])).rejects.toMatchObject({ code: 'STORE_FAILED' })
       expect(await b.commit([write('a/1')])).toEqual(['a/1'])
+    })
+
+    it('has a new change stamp after each change of a row, by any handle', async () => {
+      const url = await newUrl()
+      const [store, other] = [await opened(url), await opened(url)]
+      const stamps = [await store.changeStamp!()]
+      for (const [index, writer] of [store, other].entries()) {
+        for (const change of [{ rev: 1 }, { base: 1, rev: 2 }, { base: 2, rev: 0, state: undefined }]) {
+          await writer.commit([write('a/1', change)])
+          stamps.push(await store.changeStamp!())
+        }
+        await writer.restore(pagesOf([{ type: 'entity', path: `b/${index}`, rev: 1, version: 0, state: bytes('') }]))
+        stamps.push(await store.changeStamp!())
+      }
+      expect([...new Set(stamps)]).toEqual(stamps)
+    })
+
+    it('keeps its change stamp while it is only read, and has none once it is closed', async () => {
+      const store = await open()
+      await store.commit([write('a/1')])
+      // PostgreSQL's own upkeep may write at any time.
+      await eventually('reads leave the stamp', async () => {
+        const before = await store.changeStamp!()
+        await store.load([{ path: 'a/1' }])
+        await store.due(['a'], 1)
+        await store.purge(1)
+        return (await store.changeStamp!()) === before
+      })
+      await store[Symbol.asyncDispose]()
+      await expect(store.changeStamp!()).rejects.toMatchObject({ code: 'STORE_FAILED' })
     })
 
     it('loads what was committed, in order, without a state that is known', async () => {
