@@ -16,7 +16,14 @@ import { TreeAuth, type StackPolicy } from './wire/tree-auth.ts'
 import { Violations } from './wire/violations.ts'
 import { Portal } from './caller/portal.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from './wire/protocol.ts'
-import { type ActiveCalls, type CountedStream, type FunctionError, Stats, type StreamOf } from './stats/stats.ts'
+import {
+  type ActiveCalls,
+  type CallCounter,
+  type CountedStream,
+  type FunctionError,
+  Stats,
+  type StreamOf,
+} from './stats/stats.ts'
 import { libp2pWire, type PeerTraffic, type Wire, WireOwners } from './wire/wire.ts'
 
 export interface RpcOptions {
@@ -96,6 +103,8 @@ export interface Rpc
   activeCalls(): ActiveCalls
   /** Reads the counters. `brief` omits the per-function counts. */
   stats(brief: boolean): ActorStats
+  /** The counter of a served stream function, for calls of it that travel inside a built-in. */
+  streamCounter(functionId: string): CallCounter
   /** The latest errors of the functions that it serves, the newest first. */
   errors(): FunctionError[]
   /** The counters of each peer, by its id. */
@@ -166,6 +175,7 @@ export async function startRpc(options: RpcOptions): Promise<Rpc> {
     },
     activeCalls: () => ({ made: caller.lanes.activeCalls(), served: callee.activeCalls() }),
     stats: (brief) => stats.read(brief),
+    streamCounter: (functionId) => stats.served(functionId, 'stream'),
     errors: () => stats.readErrors(),
     traffic: owners.traffic,
     openStreams: () => stats.openStreams().flatMap(openStreamOf),

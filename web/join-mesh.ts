@@ -38,13 +38,14 @@ const OPTIONS: OptionTypes<WebJoinOptions> = {
  * console.log(await mesh.portal('shop').call('shop#price', 14))
  * ```
  */
-export async function joinMesh(
-  to: string | (WebJoinOptions & { readonly url: string | URL }),
-  options: WebJoinOptions = {},
-): Promise<WebMesh> {
+export function joinMesh(
+  to: WebJoinOptions & { readonly url: string | URL },
+): Promise<WebMesh & { readonly user: string }>
+export function joinMesh(to: string, options?: WebJoinOptions): Promise<WebMesh>
+export async function joinMesh(to: string | WebJoinOptions, options: WebJoinOptions = {}): Promise<WebMesh> {
   if (typeof to !== 'string' && !to?.url)
     throw new InvalidArgument(
-      `joinMesh takes the text of an invitation first, or { url: '/mesh' }, got ${showGiven(to)}`,
+      `joinMesh takes the text of an invitation first, or { url: '/mesh' }, got ${to?.constructor === Object ? 'no url' : showGiven(to)}`,
     )
   const given = typeof to === 'string' ? options : { ...options, ...to }
   const { name = 'page', url, offlineWaitMs = PAGE_OFFLINE_WAIT_MS, signal } = readOptions('joinMesh', given, OPTIONS)
@@ -79,7 +80,8 @@ function gatewayOf(text: string, url: WebJoinOptions['url'], name: string): Dest
 }
 
 function serviceAt(url: string, name: string): Destination {
-  const advice = "check that acceptPages has this path and this page's origin, and that any proxy forwards WebSockets"
+  const advice =
+    "check that acceptPages has this path and this page's origin, and that any proxy forwards WebSockets (Vite: ws: true)"
   return { urls: [url], handshake: asUser(name), what: 'the service', advice }
 }
 

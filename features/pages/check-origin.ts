@@ -15,7 +15,7 @@ export function refuseOrigin({ headers, socket }: IncomingMessage, listed: reado
   if (schemes.some((scheme) => URL.parse(`${scheme}://${host}`)?.origin === origin)) return undefined
   return (
     `a page of ${showGiven(origin)} was refused at the host ${showGiven(host)}. If the page is yours, add it to the ` +
-    "'origins' of acceptPages, or have your proxy pass the Host header on (nginx: proxy_set_header Host $http_host)"
+    "'origins' of acceptPages, or have your proxy pass the Host header on (nginx: proxy_set_header Host $http_host; Vite: no changeOrigin)"
   )
 }
 

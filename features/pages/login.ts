@@ -1,7 +1,6 @@
 import type { IncomingMessage } from 'node:http'
-import { areaLog } from '../../node/actor/log.ts'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
-import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
@@ -36,8 +35,8 @@ export async function logIn(authenticate: PageSettings['authenticate'], request:
     const returned = await failAfterLoopTime(AUTHENTICATE_MS, ask)
     if (returned) login = readLogin(returned)
   } catch (error) {
-    const message = `a page was not accepted, because 'authenticate' has failed: ${describeError(error)}`
-    if (!currentScope().cancelled) warnRarely(authenticate, areaLog('nursery'), message)
+    const message = "a page was not accepted, because 'authenticate' has failed"
+    if (!currentScope().cancelled) warnRarely(authenticate, 'pages', message, error)
     throw new GreenroomError('GATEWAY_BUSY', 'the service could not check the login: try later, or read its log')
   }
   if (login !== undefined && Date.now() < login.expires) return login
@@ -74,7 +73,8 @@ export class LoginAccess implements GuestAccess {
 
 function readLogin(returned: object): Login {
   const types = { user: userType, can: option.list(rightType, MAX_RIGHTS), expires: expiryType }
-  const { user, can, expires = Infinity } = readOptions<Partial<Login>>('its result', returned, types)
+  const given = typeof returned === 'object' ? returned : {}
+  const { user, can, expires = Infinity } = readOptions<Partial<Login>>('its result', given, types)
   if (user === undefined || can === undefined)
     throw new InvalidArgument("it must return undefined, or both parts of { user: 'ada', can: ['call room#post'] }")
   if (user.endsWith('*') && can.some((right) => right.endsWith(user)))
@@ -84,12 +84,13 @@ function readLogin(returned: object): Login {
 
 /** A right may be built from a user's name. So it is neither split, trimmed nor normalised into that of another user. */
 function rightType(given: unknown, path: string): Right {
-  const [right] = parseRight(option.string()(given, path))
-  if (!/^(?:call|publish|subscribe) /.test(given as string))
+  const text = option.string()(given, path)
+  if (!/^(?:call|publish|subscribe) /.test(text))
     throw new InvalidArgument(
-      `${path} is ${showGiven(given)}, but a user's right begins with call, publish or subscribe`,
+      `${path} is ${showGiven(text)}, but a user's right begins with call, publish or subscribe, as in 'call room#$watch'`,
     )
-  if (right === given) return right!
+  const [right] = parseRight(text)
+  if (right === text) return right
   throw new InvalidArgument(`${path} is ${showGiven(given)}: remove its extra spaces, and normalize() its text`)
 }
 

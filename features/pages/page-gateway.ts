@@ -1,7 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import { WebSocketServer } from 'ws'
-import { areaLog } from '../../node/actor/log.ts'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
@@ -124,7 +123,7 @@ export class PageGateway implements AcceptedPages {
     this.#hasListened ||= this.#server.listening
     const wrongOrigin = refuseOrigin(request, origins)
     if (wrongOrigin !== undefined) {
-      warnRarely(origins, areaLog('nursery'), wrongOrigin)
+      warnRarely(origins, 'pages', wrongOrigin)
       return refuseUpgrade(socket, '403 Forbidden')
     }
     socket.on('error', ignoreError)

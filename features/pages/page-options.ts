@@ -16,7 +16,7 @@ export interface PageLogin {
   /** One right in each entry: `call NAMESPACE#NAME`, `publish TOPIC` or `subscribe TOPIC`. A final `*` matches any ending. */
   readonly can: readonly string[]
   /** When the page must authenticate again: a `Date`, or milliseconds since 1970. Default: only at a reconnect. */
-  readonly expires?: Date | number | undefined
+  readonly expires?: Date | number | null | undefined
 }
 
 /** Options for `acceptPages`. */

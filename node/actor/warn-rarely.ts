@@ -1,15 +1,40 @@
-/** The shortest time between two warnings of one kind that pages can cause. @limit Pages */
-const PAGE_WARNING_MS = 5_000
+import { describeError, GreenroomError } from '../errors/errors.ts'
+import { areaLog } from './log.ts'
 
-const warned = new WeakMap<object, { readonly at: number; skipped: number }>()
+/** Pages can cause this many different warnings of one source in this time. Others are counted. @limit Pages, with PAGE_WARNING_MS */
+const PAGE_WARNINGS = 10
+const PAGE_WARNING_MS = 10_000
+
+interface Period {
+  readonly since: number
+  readonly logged: Set<string>
+  skipped: number
+}
+
+const periods = new WeakMap<object, Period>()
 
 /** Logs a warning that strangers can cause at any rate. @param source what the similar warnings have in common */
-export function warnRarely(source: object, log: { warn(message: string): void }, message: string): void {
-  const last = warned.get(source) ?? { at: -Infinity, skipped: 0 }
-  if (performance.now() - last.at < PAGE_WARNING_MS) {
-    last.skipped += 1
+export function warnRarely(source: object, area: string, what: string, error?: unknown): void {
+  const message = error === undefined ? what : `${what}: ${describeError(error)}`
+  const period = periodOf(source)
+  if (period.logged.has(message) || period.logged.size >= PAGE_WARNINGS) {
+    period.skipped += 1
     return
   }
-  warned.set(source, { at: performance.now(), skipped: 0 })
-  log.warn(last.skipped === 0 ? message : `${message} (${last.skipped} similar warnings were left out)`)
+  // The stack of the program's own error has its file and line.
+  const details = error instanceof Error && !(error instanceof GreenroomError) ? [error] : []
+  areaLog(area).warn(
+    period.skipped === 0 ? message : `${message} (${period.skipped} similar warnings were left out)`,
+    ...details,
+  )
+  period.logged.add(message)
+  period.skipped = 0
+}
+
+function periodOf(source: object): Period {
+  const last = periods.get(source)
+  if (last !== undefined && performance.now() - last.since < PAGE_WARNING_MS) return last
+  const period = { since: performance.now(), logged: new Set<string>(), skipped: last?.skipped ?? 0 }
+  periods.set(source, period)
+  return period
 }

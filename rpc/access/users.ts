@@ -44,5 +44,7 @@ export function readUserCall(sentId: string): { readonly functionId: string; rea
 export const userType: OptionType<string> = (user, path) => {
   if (typeof user === 'string' && user !== '' && user.length <= MAX_USER_NAME && user.isWellFormed()) return user
   const cure = typeof user === 'number' ? ': convert it with String()' : ''
-  throw new InvalidArgument(`${path} must be a text of 1 to ${MAX_USER_NAME} characters, got ${showGiven(user)}${cure}`)
+  // An object may be the user's whole record, with their password's hash.
+  const shown = typeof user === 'object' && user !== null ? 'an object: give its id' : showGiven(user)
+  throw new InvalidArgument(`${path} must be a text of 1 to ${MAX_USER_NAME} characters, got ${shown}${cure}`)
 }

@@ -1,5 +1,4 @@
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { UserScope } from '../access/users.ts'
 import { Task } from './task.ts'
 
 /**
@@ -15,5 +14,5 @@ import { Task } from './task.ts'
  */
 export function currentUser(): string | undefined {
   const scopes = currentScope().lineage()
-  return scopes.find((scope) => scope instanceof Task || scope instanceof UserScope)?.user
+  return scopes.find((scope) => scope instanceof Task)?.user
 }

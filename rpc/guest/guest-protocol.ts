@@ -14,7 +14,7 @@ export const GUEST_PROTOCOL = '/greenroom/guest/1'
 export const WATCHES_PROTOCOL = '/greenroom/watches/1'
 
 /** The origin of a gateway's own errors on a user's connection, which has no peer ids. */
-export const USERS_GATEWAY: ActorRef = { name: 'gateway', id: 'gateway' }
+export const USERS_GATEWAY: ActorRef = { name: 'the service', id: 'gateway' }
 
 /** Functions that only a gateway serves. */
 export const GATEWAY_FUNCTIONS = {

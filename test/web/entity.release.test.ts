@@ -267,8 +267,8 @@ describe.skipIf(!hasChromium)('entities in a page (needs chromium)', () => {
         return [await failure(aborted.next()), await failure(Array.fromAsync(cart.with({ timeoutMs: 200 }).watch()))]
       })
       expect(ends).toMatchObject([{ message: 'enough' }, { name: 'DeadlineExceeded' }])
-      // The gateway closes its feed once that has no watch.
-      const served = async (): Promise<number> => (await a.portal.stats()).streams.open
+      const served = async (): Promise<number> =>
+        (await a.portal.stats()).functions.find(({ id }) => id === 'cart#$watch')!.inFlight
       await expect.poll(served, patiently).toBe(0)
       await watch()
       await untilEvents('')

@@ -76,7 +76,7 @@ export class GatewayEntities implements GuestEntities {
   #requireServed(functionId: string): { readonly kind: string; readonly name: string } {
     const [kind = '', name = ''] = functionId.split('#')
     if (this.#runtime.discovery.directory.members(groupOf(kind)).length > 0) return { kind, name }
-    throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${kind}': start one that has it`)
+    throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${kind}': start one that has it in its modules`)
   }
 
   /** Gives an error the form that it has when a member forwards a page's call. */

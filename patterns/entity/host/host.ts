@@ -213,7 +213,10 @@ export class EntityHost {
     this.#presence ??= new Presence()
     const refuse = (user: string | undefined): Refusal | null | undefined =>
       this.#runtime.drain.hasBegun ? null : this.#refuse(kind, user)
-    yield* new ServedFeed({ kind, name, watches: this.#watches, presence: this.#presence, refuse }).serve(changes)
+    const counter = this.#runtime.rpc.streamCounter(`${kind.name}#${name}`)
+    yield* new ServedFeed({ kind, name, counter, watches: this.#watches, presence: this.#presence, refuse }).serve(
+      changes,
+    )
   }
 
   /** Yields one page, which is empty at the end. The caller asks for the next, so a slow reader holds nothing here. */

@@ -1,6 +1,5 @@
 // Applies a kind's `allow` and `view`. Their errors may quote the state, so they go to the log and never to the user.
-import { areaLog } from '../../../node/actor/log.ts'
-import { describeError, InvalidArgument } from '../../../node/errors/errors.ts'
+import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { warnRarely } from '../../../node/actor/warn-rarely.ts'
 import { copyValue } from '../../../rpc/codec/codec.ts'
 import type { Kind } from '../kind.ts'
@@ -69,5 +68,5 @@ function requireSynchronous(returned: unknown): void {
 
 function logFailure(option: 'allow' | 'view', kind: Kind, key: string, error: unknown): void {
   const what = `'${option}' of ${kind.name} ${JSON.stringify(key)}`
-  warnRarely(kind[option]!, areaLog('store'), `a user got nothing, because ${what} has failed: ${describeError(error)}`)
+  warnRarely(kind[option]!, 'pages', `a user got nothing, because ${what} has failed`, error)
 }

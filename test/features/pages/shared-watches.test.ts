@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { endSessions } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { joinMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -47,6 +48,7 @@ test('more watches than a connection has streams share one, on which a change tr
   const line = await mesh.actAs('bob', () => rooms.get('lobby').run(post, 'x'.repeat(2_000)))
   for (const watch of watches) expect((await watch.next()).value).toEqual({ lines: [line] })
   const after = await north.portal.stats()
+  expect(after.functions.find(({ id }) => id === 'room#$watch')).toMatchObject({ inFlight: 2_500 })
   // One in each direction.
   expect(after.streams.open).toBe(2)
   expect(after.bytes.sent - before.bytes.sent).toBeLessThan(100 * line.length)
@@ -95,6 +97,18 @@ test.each(['leave', 'die'] as const)('a watch and presence continue when their m
   await states.until({ lines: ['bob: back'] })
   await users.until(['ada', 'bob'])
   expect(ada.status).toBe('connected')
+})
+
+test('a user who reconnects does not vanish from presence meanwhile', async () => {
+  await using service = await openService(mesh)
+  using ada = await service.join('ada')
+  const states = collect(ada.entity('room', 'lobby').watch())
+  await states.until({ lines: [] })
+  const users = await mesh.act(() => collect(rooms.get('lobby').presence()))
+  await users.until(['ada'])
+  await mesh.act(() => endSessions('ada'))
+  await expect.poll(() => states.seen, patiently).toHaveLength(2)
+  expect(users.seen).toEqual([['ada']])
 })
 
 test('an instance that leaves sends idle pages away at once, and others when their calls have ended', async () => {

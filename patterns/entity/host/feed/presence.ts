@@ -2,11 +2,16 @@ import { pack } from '../../store/format.ts'
 
 /** Arrivals and departures of this time are announced together. @limit Pages */
 const PRESENCE_BATCH_MS = 100
+/** A key's first list waits this long for watches that arrive with its follower, as after a move. @limit Pages */
+const PRESENCE_SETTLE_MS = 300
+/** A user stays listed this long after a watch has ended, so that a reconnect or a reload does not show. @limit Pages */
+const PRESENCE_LINGER_MS = 1_000
 
 class KeyPresence {
   /** The number of watches of each user. */
   readonly watches = new Map<string, number>()
   readonly followers = new Set<() => void>()
+  isSettled = false
   packed: string | undefined
   timer: NodeJS.Timeout | undefined
 }
@@ -21,17 +26,24 @@ export class Presence {
   /** Counts a user's watch, until the returned function is called. */
   enter(path: string, user: string): () => void {
     this.#count(path, user, 1)
-    return () => this.#count(path, user, -1)
+    const leave = (): void => this.#count(path, user, -1)
+    return () => void setTimeout(leave, PRESENCE_LINGER_MS).unref()
   }
 
   /** Returns a function that stops following. */
   follow(path: string, onChange: () => void): () => void {
     const key = this.#keyOf(path)
     key.followers.add(onChange)
+    if (!key.isSettled) announceSoon(key)
     return () => {
       key.followers.delete(onChange)
       this.#forgetIfUnused(path, key)
     }
+  }
+
+  /** Whether a followed key's list may be sent. Its followers are called when that begins. */
+  isSettled(path: string): boolean {
+    return this.#keys.get(path)!.isSettled
   }
 
   /** The sorted users of a followed key. */
@@ -67,8 +79,10 @@ export class Presence {
 function announceSoon(key: KeyPresence): void {
   key.packed = undefined
   if (key.followers.size === 0) return
+  const delayMs = key.isSettled ? PRESENCE_BATCH_MS : PRESENCE_SETTLE_MS
   key.timer ??= setTimeout(() => {
     key.timer = undefined
+    key.isSettled = true
     for (const onChange of key.followers) onChange()
-  }, PRESENCE_BATCH_MS).unref()
+  }, delayMs).unref()
 }

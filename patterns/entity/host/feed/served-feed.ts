@@ -3,6 +3,7 @@ import { Condition } from '../../../../node/async/condition.ts'
 import { describeError, LimitExceeded, ProtocolError } from '../../../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../../../node/scopes/cancel-scope.ts'
 import { userType } from '../../../../rpc/access/users.ts'
+import type { CallCounter, CallOutcome } from '../../../../rpc/stats/stats.ts'
 import type { Kind } from '../../kind.ts'
 import {
   FEED_BEAT_MS,
@@ -33,6 +34,8 @@ export interface FeedOptions {
   readonly kind: Kind
   /** `$watch` or `$presence`. */
   readonly name: string
+  /** Each watch counts as a call of that function. */
+  readonly counter: CallCounter
   readonly watches: Watches
   readonly presence: Presence
   /** Why the member takes no such watch now: null in a drain. */
@@ -114,7 +117,7 @@ export class ServedFeed {
   }
 
   #add(id: number, key: string, user: string | undefined): void {
-    const { kind, name, watches, presence, refuse } = this.#options
+    const { kind, name, counter, watches, presence, refuse } = this.#options
     if (!Number.isSafeInteger(id)) throw new ProtocolError("a watch's id must be an integer")
     if (this.#watchers.size + this.#ends.size >= MAX_FEED_WATCHES)
       throw new LimitExceeded('MAX_FEED_WATCHES', 'one gateway has too many watches here: start more members')
@@ -122,6 +125,7 @@ export class ServedFeed {
     if (refusal !== undefined) return this.#end(id, refusal)
     const watcher: Watcher = { id, key, path: pathOf(kind.name, key), user }
     this.#watchers.set(id, watcher)
+    counter.begin()
     watcher.stopListening = watches.listen(watcher.path, {
       onRow: (row) => {
         watcher.row = row
@@ -133,23 +137,25 @@ export class ServedFeed {
   }
 
   #markDue(watcher: Watcher): void {
-    if (watcher.row === undefined) return
+    const { name, presence } = this.#options
+    if (watcher.row === undefined || (name === PRESENCE && !presence.isSettled(watcher.path))) return
     const due = this.#due.get(watcher.path) ?? new Set()
     this.#due.set(watcher.path, due.add(watcher))
     this.#changed.notify()
   }
 
   #end(id: number, refusal: Refusal | null): void {
-    this.#remove(id)
+    this.#remove(id, refusal === null ? 'succeeded' : 'failed')
     this.#ends.set(id, refusal)
     this.#changed.notify()
   }
 
-  #remove(id: number): void {
+  #remove(id: number, outcome: CallOutcome = 'cancelled'): void {
     const watcher = this.#watchers.get(id)
     this.#ends.delete(id)
     if (watcher === undefined) return
     this.#watchers.delete(id)
+    this.#options.counter.end(outcome)
     const due = this.#due.get(watcher.path)
     due?.delete(watcher)
     if (due?.size === 0) this.#due.delete(watcher.path)
