@@ -48,7 +48,7 @@ export function showLeftOut({ leftOut, buildOutput, manifests }: ProjectVersion)
   const addPackage = "To send one, add 'node_modules/<name>' to greenroom.include"
   return [
     ...note('sent although git ignores them, because the start needs them', buildOutput),
-    ...note('not sent, because git ignores them', pathsOf('ignored')),
+    ...note('not sent, because git ignores them', pathsOf('ignored'), 'To send one, add it to greenroom.include'),
     ...note('not sent, because they may hold secrets', pathsOf('secret')),
     ...note(
       'not sent, although a new URL() names them',

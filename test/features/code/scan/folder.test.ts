@@ -46,7 +46,9 @@ describe('files', () => {
     )
     expect(version.entries).toEqual(['package.json'])
     expect(sentOf(version)).toEqual(['.swcrc', 'v/a.pug'])
-    expect(showLeftOut(version)).toEqual(['not sent, because git ignores them: logs, v/é.db'])
+    expect(showLeftOut(version)).toEqual([
+      'not sent, because git ignores them: logs, v/é.db. To send one, add it to greenroom.include',
+    ])
   })
 
   test('a folder in a repository follows its rules and its index, and a submodule its own', async () => {
