@@ -38,6 +38,7 @@ export type Command =
   | { readonly type: 'entity'; readonly what: 'many' | 'one' | 'sqlite' | 'postgres'; readonly windowMs: number }
   | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
+  | { readonly type: 'pages'; readonly what: 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }
   | { readonly type: 'deploy'; readonly windowMs: number }
   | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
@@ -108,6 +109,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair keeps no history')
     case 'entity':
     case 'sends':
+    case 'pages':
       throw new Error('this pair has no entities')
     case 'ship':
     case 'deploy':

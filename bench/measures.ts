@@ -1,6 +1,7 @@
 import { CPU_MEASURES } from './cpu-measures.ts'
 import { ENTITY_MEASURES } from './entity/entity-measures.ts'
 import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
+import { PAGE_MEASURES } from './pages/page-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
 import { PROGRAM_MEASURES } from './programs/program-measures.ts'
 import { TOPIC_MEASURES } from './topic/topic-measures.ts'
@@ -158,6 +159,7 @@ export const MEASURES: readonly Measure[] = [
   DEPLOY_MEASURE,
   ...START_MEASURES,
   ...ENTITY_MEASURES,
+  ...PAGE_MEASURES,
   {
     id: 'allocation',
     pairs: ['greenroom', ...FLOORS],

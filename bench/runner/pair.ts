@@ -25,6 +25,7 @@ export const PAIRS = {
   start: { file: '../start/start.ts', env: {} },
   entity: { file: '../entity/entity.ts', env: {} },
   sends: { file: '../entity/sends.ts', env: {} },
+  pages: { file: '../pages/pages.ts', env: {} },
   'roots-tcp': { file: '../transport/roots.ts', env: { GREENROOM_BENCH_SCHEME: 'tcp' } },
   'bare-tcp': { file: '../floors/tcp.ts', env: {} },
   'roots-ws': {
