@@ -13,6 +13,7 @@ import { type PartWire, startCall } from '../rpc/streams/argument-pumps.ts'
 import { LANE_PROTOCOL, STREAM_PROTOCOL } from '../rpc/wire/protocol.ts'
 import { TREE_KEY_BYTES, TreeAuth } from '../rpc/wire/tree-auth.ts'
 import { libp2pWire, type Wire, type WireOwner } from '../rpc/wire/wire.ts'
+import { batchWindowUpdates } from './batch-window-updates.ts'
 import { type Admitted, type Handshake, type Muxer, newStream, type PageWelcome } from './handshake.ts'
 import { Socket } from './socket.ts'
 import { Watches } from './watches.ts'
@@ -110,9 +111,10 @@ export class Connection implements CallOpener {
   /** Opens the stream of watches at its first use. A connection has only one, and so ends with it. */
   async watches(): Promise<Watches> {
     const close = (): void => this.close('the connection was lost')
-    this.#watches ??= this.openWire(this.gateway, WATCHES_PROTOCOL).then(
-      (wire) => new Watches(wire, this.gateway, close),
-    )
+    this.#watches ??= newStream(this.#muxer, WATCHES_PROTOCOL, this.#life.signal).then((stream) => {
+      batchWindowUpdates(stream)
+      return new Watches(libp2pWire(stream, this.#owner), this.gateway, close)
+    })
     try {
       return await this.#watches
     } catch (cause) {
