@@ -21,6 +21,8 @@ const OVERDUE_CHECKS = 2
 const UNACKNOWLEDGED_CHECKS = 4
 /** A single timeout is ordinary packet loss. */
 const MIN_TCP_TIMEOUTS = 2
+/** An abort without a reason would capture a stack for each answered ping. */
+const SILENCE_ENDED = new DOMException('the connection has answered or closed', 'AbortError')
 
 /** Opens another direct connection to a connection's peer, within some milliseconds. */
 type DialAgain = (connection: Connection, ms: number, signal: AbortSignal) => Promise<unknown>
@@ -106,7 +108,7 @@ export class ConnectionMonitor implements Startable {
   }
 
   #forget(connection: Connection): void {
-    this.#watched.get(connection)?.silence?.ended.abort()
+    this.#watched.get(connection)?.silence?.ended.abort(SILENCE_ENDED)
     this.#watched.delete(connection)
     if (this.#watched.size > 0) return
     clearInterval(this.#timer)
@@ -133,10 +135,10 @@ export class ConnectionMonitor implements Startable {
       watched.silence.checks += 1
       const { ended, checks } = watched.silence
       // A peer that was only busy needs no second connection.
-      if (checks === 1) void ping(connection).then(() => ended.abort(), ignore)
+      if (checks === 1) void ping(connection).then(() => ended.abort(SILENCE_ENDED), ignore)
       return
     }
-    watched.silence?.ended.abort()
+    watched.silence?.ended.abort(SILENCE_ENDED)
     watched.silence = undefined
     // On a slow link the peer's pings and answers are queued behind its data, so it must hear from us unasked.
     if (watched.written === written) void answers(connection, this.#checkMs)
