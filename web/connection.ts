@@ -38,6 +38,7 @@ export class Connection implements CallOpener {
   readonly #link = new FlowLink(new WindowBudget())
   // The pings detect a dead gateway, so streams need no timeouts of their own.
   readonly #owner: WireOwner = { traffic: { calls: 0, bytesSent: 0, bytesReceived: 0 }, isPeerAlive: () => this.isOpen }
+  #isLaneUsed = false
   #watches: Promise<Watches> | undefined
   #pingTimer: ReturnType<typeof setTimeout> | undefined
 
@@ -48,9 +49,9 @@ export class Connection implements CallOpener {
     const unlink = scope.onCancel((reason) => socket.abort(reason))
     try {
       const admitted = await handshake(socket, signal)
-      const stream = await newStream(admitted.muxer, LANE_PROTOCOL, signal)
+      if (socket.status !== 'open') throw new Error('the connection was lost')
       const connection = new Connection(socket, admitted)
-      connection.#lane.open(libp2pWire(stream, connection.#owner))
+      socket.addEventListener('close', () => connection.close('the connection was lost'))
       connection.#ping(0)
       return connection
     } catch (error) {
@@ -88,6 +89,10 @@ export class Connection implements CallOpener {
     return !this.#life.cancelled
   }
 
+  get hasLane(): boolean {
+    return this.#lane.live
+  }
+
   /** The gateway then cancels this connection's calls. */
   close(why: string): void {
     if (!this.isOpen) return
@@ -102,7 +107,7 @@ export class Connection implements CallOpener {
     const call = await startCall(args, {
       self: this.self,
       scope,
-      start: async (values, streams) => await this.#lane.start(functionId, values, 'value', scope, streams),
+      start: async (values, streams) => await this.#useLane().start(functionId, values, 'value', scope, streams),
       openPart: async () => await this.openPart(this.gateway, scope),
     })
     return await awaitOutcome(call, scope)
@@ -128,7 +133,24 @@ export class Connection implements CallOpener {
   }
 
   async laneTo(): Promise<Lane> {
+    return this.#useLane()
+  }
+
+  /** Opens the lane's stream at the first call, so a page that only watches costs its gateway less memory. */
+  #useLane(): Lane {
+    if (!this.#isLaneUsed) void this.#openLane()
+    this.#isLaneUsed = true
     return this.#lane
+  }
+
+  async #openLane(): Promise<void> {
+    try {
+      const stream = await newStream(this.#muxer, LANE_PROTOCOL, this.#life.signal)
+      this.#lane.open(libp2pWire(stream, this.#owner))
+    } catch (cause) {
+      this.close('the connection was lost')
+      this.#lane.fail(new ActorDied(this.gateway, 'the connection was lost', { cause, mayHaveRun: false, lost: true }))
+    }
   }
 
   /** Opens the data stream of a stream or context call, which cannot start without it. */

@@ -16,7 +16,7 @@ import { openRemoteContext, type RemoteContext } from '../rpc/caller/remote-cont
 import { RemoteStream } from '../rpc/caller/remote-stream.ts'
 import { retrying } from '../rpc/caller/retry.ts'
 import { atCallSite } from '../rpc/codec/call-site.ts'
-import { copyValue } from '../rpc/codec/codec.ts'
+import { copyArguments } from '../rpc/caller/request.ts'
 import { UNSENDABLE } from '../rpc/codec/unsupported-values.ts'
 import { type AnyFunction, checkFunctionId } from '../rpc/functions/exposed.ts'
 import { GATEWAY_FUNCTIONS, routed } from '../rpc/guest/guest-protocol.ts'
@@ -125,7 +125,7 @@ export class PagePortal implements WebPortal {
 
   async #start<T>(functionId: string, args: readonly unknown[], scope: CallScope, start: Start<T>): Promise<T> {
     const id = this.#actor === undefined ? functionId : routed(functionId, this.#actor)
-    const sent = this.#session.status === 'connected' ? args : snapshot(args)
+    const sent = this.#session.sendsAtOnce ? args : snapshot(args)
     let hasStarted = false
     try {
       return await this.#session.whenConnected(scope, (connection) => {
@@ -146,5 +146,5 @@ export function idOf(fn: Named<unknown>): string {
 /** Copies arguments that are sent later, because the caller may change them meanwhile. */
 function snapshot(args: readonly unknown[]): unknown[] {
   const values = args.map((arg) => (isStream(arg) ? null : arg))
-  return copyValue(values, 'args').map((copy, index) => (isStream(args[index]) ? args[index] : copy))
+  return copyArguments(values).map((copy, index) => (isStream(args[index]) ? args[index] : copy))
 }

@@ -37,15 +37,21 @@ interface Transport {
  */
 export class GuestConnection {
   readonly #session: GuestSession
-  readonly #callee: Callee
+  readonly #stats: Stats
+  readonly #violations: Violations
   readonly #owner: WireOwner
   readonly #link: FlowLink
+  /** A page that only watches needs none. */
+  #callee: Callee | undefined
+  #silenced: Cancelled | undefined
   #watches: GuestWatches | undefined
 
   constructor(session: GuestSession, connection: Transport, { budget, stats }: SharedByGuests) {
-    const { scope, gateway: self, guest, account } = session
+    const { scope, guest, account } = session
     const violations = new Violations((_peer, reason) => connection.abort(reason), stats)
     this.#session = session
+    this.#stats = stats
+    this.#violations = violations
     this.#link = new FlowLink(budget)
     this.#owner = {
       blame: (error) => violations.report(guest.id, error),
@@ -54,20 +60,8 @@ export class GuestConnection {
       // A stream that waits for the byte limit has not stalled.
       isPeerAlive: () => account.quota.bytes.refilled !== undefined,
     }
-    const functions = new GuestFunctions(session)
-    this.#callee = new Callee({
-      self,
-      scope,
-      violations,
-      stats,
-      treeAuth: new TreeAuth(self.id, randomBytes(TREE_KEY_BYTES), 'none'),
-      relays: new BroadcastRelay({ self, call: () => undefined, refused: () => {} }),
-      builtins: functions,
-      guests: { load: account.quota, screen: (id) => functions.screen(id) },
-      onCancelActor: () => {},
-    })
     // When the root stops, the guest sees a lost gateway, and not a cancel of its own calls.
-    const unlink = scope.onCancel((reason) => this.#callee.silence(reason))
+    const unlink = scope.onCancel((reason) => this.silence(reason))
     connection.addEventListener('close', unlink)
   }
 
@@ -85,31 +79,51 @@ export class GuestConnection {
     const owner = protocol === STREAM_PROTOCOL ? { ...this.#owner, link: this.#link } : this.#owner
     // A lane is not paced, so that cancels stay quick. Its calls wait before they start.
     const wire = quota.bytes.meter(libp2pWire(stream, owner), protocol !== LANE_PROTOCOL)
-    if (protocol === LANE_PROTOCOL) this.#callee.acceptLane(wire, quota.id)
-    else if (protocol === STREAM_PROTOCOL) this.#callee.acceptStream(wire, quota.id)
+    if (protocol === LANE_PROTOCOL) this.#ensureCallee().acceptLane(wire, quota.id)
+    else if (protocol === STREAM_PROTOCOL) this.#ensureCallee().acceptStream(wire, quota.id)
     else if (this.#watches === undefined) this.#watches = new GuestWatches(this.#session, stream, wire)
     else wire.abort(new ProtocolError('a connection has one stream of watches'))
   }
 
   /** The unanswered calls of exposed functions. */
   forwardedCalls(): Task[] {
-    return [...this.#callee.userCalls()]
+    return [...(this.#callee?.userCalls() ?? [])]
   }
 
   /** Undefined if the guest has called no exposed function. */
   asCaller(connection: Connection): ServedCaller | undefined {
     const { guest, account } = this.#session
-    if (!this.#callee.hasServed(account.quota.id)) return undefined
+    if (this.#callee?.hasServed(account.quota.id) !== true) return undefined
     return { name: guest.name, connection, paced: account.quota.bytes.refilled }
   }
 
   /** The calls that this cancel ends get no reply. The guest sees a lost connection, which it may retry. */
   silence(reason: Cancelled): void {
-    this.#callee.silence(reason)
+    this.#silenced = reason
+    this.#callee?.silence(reason)
   }
 
   /** Waits for the cancelled calls to end. */
   async close(): Promise<void> {
-    await this.#callee.close()
+    await this.#callee?.close()
+  }
+
+  #ensureCallee(): Callee {
+    if (this.#callee !== undefined) return this.#callee
+    const { scope, gateway: self, account } = this.#session
+    const functions = new GuestFunctions(this.#session)
+    this.#callee = new Callee({
+      self,
+      scope,
+      violations: this.#violations,
+      stats: this.#stats,
+      treeAuth: new TreeAuth(self.id, randomBytes(TREE_KEY_BYTES), 'none'),
+      relays: new BroadcastRelay({ self, call: () => undefined, refused: () => {} }),
+      builtins: functions,
+      guests: { load: account.quota, screen: (id) => functions.screen(id) },
+      onCancelActor: () => {},
+    })
+    if (this.#silenced !== undefined) this.#callee.silence(this.#silenced)
+    return this.#callee
   }
 }
