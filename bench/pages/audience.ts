@@ -4,7 +4,7 @@ import type { Crowd, Site } from './site.ts'
 export const IS_BRIEF = process.env['GREENROOM_BENCH_BRIEF'] !== undefined
 export const KEYS = ['final']
 
-/** Socket.IO's heartbeat interval, which is a multiple of a page's. */
+/** Socket.IO's heartbeat interval. Two of them hold every kind of heartbeat of a page. */
 const HEARTBEAT_MS = IS_BRIEF ? 250 : 25_000
 /** V8 returns freed memory to the system in the background. */
 const RELEASE_MS = 500
@@ -36,7 +36,7 @@ export class Audience {
 
   /** Percent of one core. */
   async idleCpu(): Promise<number> {
-    const { cpuUs, ms } = await this.#timed(() => delay(HEARTBEAT_MS))
+    const { cpuUs, ms } = await this.#timed(() => delay(2 * HEARTBEAT_MS))
     return (100 * cpuUs) / (1_000 * ms)
   }
 
