@@ -1,4 +1,4 @@
-import { type ActorRef, GreenroomError } from '../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, LimitExceeded } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
 import { isMemberLost, PAGE_MEMBER_WAIT_MS, pagePauseMs } from '../patterns/entity/retry-policy.ts'
@@ -25,10 +25,12 @@ export class EntityAttempts {
   async atGateway(scope: CallScope, attempt: (onProgress: () => void) => Promise<unknown>): Promise<unknown> {
     let pauses = 0
     let mayHaveRun = false
+    let hasBegun = false
     let waitsUntil: number | undefined
     const onProgress = (): void => {
       pauses = 0
       mayHaveRun = true
+      hasBegun = true
     }
     for (;;) {
       try {
@@ -39,7 +41,8 @@ export class EntityAttempts {
           waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS
           if (!mayHaveRun && performance.now() > waitsUntil) throw error
         } else if (isMemberLost(error)) mayHaveRun ||= !wasRefused(error)
-        else throw error
+        // After a reconnect, the lost connection's watches count until the gateway notices.
+        else if (!(hasBegun && error instanceof LimitExceeded)) throw error
       }
       await scope.run(sleep, pagePauseMs(pauses))
       pauses += 1

@@ -6,10 +6,10 @@ import { Builtins } from '../../rpc/functions/builtins.ts'
 import { isBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction } from '../../rpc/functions/exposed.ts'
 import { GATEWAY_FUNCTIONS, readRouted } from '../../rpc/guest/guest-protocol.ts'
+import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { CallKind } from '../../rpc/wire/protocol.ts'
 import { explainFailure } from './explain-failure.ts'
 import { type GuestRequest, type GuestSession, offHeap, type Plan, planRequest, screenRequest } from './plan-request.ts'
-import type { Usage } from './upstream.ts'
 
 /** Fits the longest function id and the longest escaped actor name. */
 const MAX_ROUTED_ID = 2_048
@@ -61,7 +61,7 @@ export class GuestFunctions extends Builtins {
   async #call(request: CachedRequest, args: unknown[]): Promise<unknown> {
     const task = currentScope() as Task
     const plan = this.#plan(request, args)
-    const usage = this.#begin(task, plan)
+    const end = this.#begin(task, plan, request.kind, args)
     try {
       const { refilled } = this.#session.account.quota.bytes
       if (refilled !== undefined) await untilCancelled(task, refilled)
@@ -69,7 +69,7 @@ export class GuestFunctions extends Builtins {
     } catch (error) {
       throw this.#explain(task, error)
     } finally {
-      this.#end(task, plan, usage)
+      end()
     }
   }
 
@@ -79,14 +79,14 @@ export class GuestFunctions extends Builtins {
     const plan = this.#plan(request, args)
     // Every guest program follows the directory, so one such stream is not counted as a call.
     if (request.functionId === GATEWAY_FUNCTIONS.directory) this.#directory ??= task
-    const usage = this.#begin(task, plan)
+    const end = this.#begin(task, plan, request.kind, args)
     try {
       if (account.quota.bytes.refilled !== undefined) await untilCancelled(task, account.quota.bytes.refilled)
       yield* plan.run(args) as AsyncIterable<unknown>
     } catch (error) {
       throw this.#explain(task, error)
     } finally {
-      this.#end(task, plan, usage)
+      end()
       // A cancel between two items closes this generator without an error.
       account.throwIfEnded?.()
     }
@@ -102,18 +102,18 @@ export class GuestFunctions extends Builtins {
     return plan
   }
 
-  #begin(task: Task, plan: Plan): Usage {
+  /** Counts a call against the limits, until the returned function is called. */
+  #begin(task: Task, plan: Plan, kind: CallKind, args: readonly unknown[]): () => void {
     const { account, services } = this.#session
     const { upstream } = plan
     const usage = plan.isBuiltin ? 'builtin' : upstream !== undefined && services.has(upstream) ? 'service' : 'plain'
     if (task !== this.#directory) account.quota.beginCall(task)
-    upstream?.begin(usage)
-    return usage
-  }
-
-  #end(task: Task, { upstream }: Plan, usage: Usage): void {
-    if (task === this.#directory) this.#directory = undefined
-    upstream?.end(usage)
+    const usersStreams = account.user === undefined ? 0 : args.filter(isStream).length + (kind === 'value' ? 0 : 1)
+    upstream?.begin(usage, usersStreams)
+    return () => {
+      if (task === this.#directory) this.#directory = undefined
+      upstream?.end(usage, usersStreams)
+    }
   }
 
   #explain(task: Task, error: unknown): unknown {

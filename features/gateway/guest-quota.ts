@@ -1,3 +1,4 @@
+import { Semaphore } from '../../node/async/semaphore.ts'
 import { TransientMap } from '../../node/async/transient-map.ts'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import type { GuestLoad } from '../../rpc/callee/dispatcher.ts'
@@ -9,6 +10,9 @@ import { ByteLimiter } from './byte-limiter.ts'
 
 /** A cancelled call counts until its function stops, or for this long. @limit Guests */
 const GUEST_CANCEL_MS = 60_000
+/** One user's lists of entities that run at a time. Others wait. @limit Pages */
+// Each reads all keys of its kind, and holds a page of them.
+const USER_LISTS = 2
 
 export interface QuotaLimits {
   readonly maxCalls: number
@@ -33,6 +37,7 @@ export class GuestQuota<Connection = unknown> implements GuestLoad {
   watches = 0
   unanswered = 0
   readonly #limits: QuotaLimits
+  #lists: Semaphore | undefined
 
   constructor(id: string, limits: QuotaLimits) {
     this.id = id
@@ -51,6 +56,11 @@ export class GuestQuota<Connection = unknown> implements GuestLoad {
     return 2 * this.#limits.maxCalls + 3 * this.connections.size + MAX_UNCLAIMED_STREAMS
   }
 
+  get lists(): Semaphore {
+    this.#lists ??= new Semaphore(USER_LISTS, this.#limits.maxCalls, () => this.#tooManyCalls())
+    return this.#lists
+  }
+
   /** Whether forgetting it would reset none of its limits. */
   get isIdle(): boolean {
     return this.connections.size + this.unanswered === 0 && this.bytes.isFull
@@ -65,8 +75,10 @@ export class GuestQuota<Connection = unknown> implements GuestLoad {
 
   /** @throws LimitExceeded unless another call or watch may begin */
   requireRoom(): void {
-    const running = this.calls.size + this.watches
-    if (running >= this.#limits.maxCalls)
-      throw new LimitExceeded('GUEST_CALLS', `${running} calls run ${this.#limits.advice}`)
+    if (this.calls.size + this.watches >= this.#limits.maxCalls) throw this.#tooManyCalls()
+  }
+
+  #tooManyCalls(): LimitExceeded {
+    return new LimitExceeded('GUEST_CALLS', `${this.#limits.maxCalls} calls run ${this.#limits.advice}`)
   }
 }

@@ -1,6 +1,6 @@
 import type { Stream } from '@libp2p/interface'
-import { LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
-import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { Cancelled, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { encodeFailure } from '../../rpc/codec/error-codec.ts'
@@ -14,6 +14,8 @@ import { WatchOutbox } from './watch-outbox.ts'
 /** Heap bytes of a request, which has a function's id and a key. */
 const MAX_REQUEST_BYTES = 16 * 1024
 const WATCH_ID = /^[\w.-]{1,64}#\$(?:watch|presence)$/
+/** Shared, because a stack for each would be most of the cost of closing a watch. */
+const WATCH_ENDED = new Cancelled('the gateway', 'the watch has ended')
 
 /** Serves all watches of one page on one stream. */
 export class GuestWatches {
@@ -80,7 +82,6 @@ export class GuestWatches {
       quota.watches -= 1
     })
     try {
-      if (quota.bytes.refilled !== undefined) await untilCancelled(scope, quota.bytes.refilled)
       const entities = await guestEntities.of(runtime)!()
       return await entities.follow(functionId, key, scope, (bytes) => {
         if (!scope.cancelled) this.#outbox.put(id, bytes)
@@ -97,7 +98,7 @@ export class GuestWatches {
     this.#watches.delete(id)
     this.#outbox.drop(id)
     this.#session.account.quota.unanswered -= 1
-    scope.cancel('the watch has ended')
+    scope.cancel(WATCH_ENDED)
     scope.close()
   }
 }

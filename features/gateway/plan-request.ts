@@ -1,6 +1,6 @@
 import type { SnapshotOptions } from '../../discovery/shell/snapshot.ts'
 import { ActorDied, type ActorRef, InvalidArgument, NotGranted } from '../../node/errors/errors.ts'
-import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { FRAME_NEEDS, type Need } from '../../rpc/access/needs.ts'
 import { CALL_BY_ID, OPEN_CONTEXT, type Portal } from '../../rpc/caller/portal.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
@@ -101,7 +101,7 @@ export function planRequest(session: GuestSession, request: GuestRequest, args: 
   if (local !== undefined) return { run: local }
   if (upstreams.isRefusing && !isBuiltin(functionId))
     throw new ActorDied(session.gateway, 'it is draining; the call was not sent', { mayHaveRun: false, lost: true })
-  if (account.user !== undefined && isForEntity(runtime, request)) return { run: entityCall(runtime, request) }
+  if (account.user !== undefined && isForEntity(runtime, request)) return { run: entityCall(session, request) }
   const record = view.find(to ?? { id: runtime.self.id })
   const upstream = upstreams.of(record)
   if (needs.some((need) => ACTS.has(need)))
@@ -126,12 +126,19 @@ function isForEntity({ discovery }: ActorRuntime, { functionId, to }: GuestReque
 }
 
 /** The gateway chooses the member for a user, whichever the page has named. */
-function entityCall(runtime: ActorRuntime, { functionId, kind }: GuestRequest): Plan['run'] {
+function entityCall({ runtime, account }: GuestSession, { functionId, kind }: GuestRequest): Plan['run'] {
   const load = guestEntities.of(runtime)!
   if (kind === 'value') return async (args) => await (await load()).call(functionId, args)
-  if (kind !== 'stream') throw new InvalidArgument(`a function of an entity is not a ${kind}`)
+  if (kind !== 'stream' || !functionId.endsWith('#$list'))
+    throw new InvalidArgument(`a user cannot open ${functionId} as a ${kind}: use mesh.entity(kind, key)`)
   return async function* (args) {
-    yield* offHeapItems((await load()).stream(functionId, args))
+    const { lists } = account.quota
+    await lists.acquire(currentScope())
+    try {
+      yield* offHeapItems((await load()).list(functionId, args))
+    } finally {
+      lists.release()
+    }
   }
 }
 

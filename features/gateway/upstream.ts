@@ -2,6 +2,7 @@ import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
 import { ActorDied, LimitExceeded } from '../../node/errors/errors.ts'
+import { MAX_STREAMS_PER_PEER } from '../../node/network/libp2p-node.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { MAX_BUILTIN_CALLS } from '../../rpc/functions/builtins.ts'
@@ -12,6 +13,9 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 /** Inspections of one actor by all guests at a time. @limit Guests */
 // The gateway's root needs the rest of its allowance for itself.
 export const MAX_GUEST_BUILTIN_CALLS = (3 * MAX_BUILTIN_CALLS) / 4
+/** Streams, contexts and streaming arguments of all users, from one instance to one actor. @limit Pages */
+// Watches and the service's own calls need the rest.
+const MAX_USERS_STREAMS = (3 * MAX_STREAMS_PER_PEER) / 4
 
 /** How a call counts at its actor: as a built-in, as that of a guest who uses the actor as a service, or not at all. */
 export type Usage = 'builtin' | 'service' | 'plain'
@@ -20,6 +24,7 @@ export type Usage = 'builtin' | 'service' | 'plain'
 export class Upstream {
   readonly portal: Portal
   readonly #running: Record<Usage, number> = { builtin: 0, service: 0, plain: 0 }
+  #usersStreams = 0
   #isDraining = false
   #registering: Promise<unknown> | undefined
 
@@ -28,15 +33,19 @@ export class Upstream {
   }
 
   /** @throws LimitExceeded, or ActorDied to send a service's call to another member */
-  begin(usage: Usage): void {
+  begin(usage: Usage, usersStreams: number): void {
     const { portal } = this
     if (usage === 'service' && this.#isDraining) throw new ActorDied(portal, 'it is draining', { mayHaveRun: false })
     if (usage === 'builtin' && this.#running.builtin >= MAX_GUEST_BUILTIN_CALLS)
       throw new LimitExceeded('MAX_GUEST_BUILTIN_CALLS', `too many guests are inspecting ${portal.name}: try later`)
+    if (this.#usersStreams + usersStreams > MAX_USERS_STREAMS)
+      throw new LimitExceeded('MAX_USERS_STREAMS', `too many users stream with ${portal.name}: try later`)
     this.#running[usage] += 1
+    this.#usersStreams += usersStreams
   }
 
-  end(usage: Usage): void {
+  end(usage: Usage, usersStreams: number): void {
+    this.#usersStreams -= usersStreams
     this.#running[usage] -= 1
   }
 

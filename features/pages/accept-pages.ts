@@ -1,7 +1,7 @@
 import { Server } from 'node:net'
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import { GreenroomError, InvalidArgument, showActor } from '../../node/errors/errors.ts'
-import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { userType } from '../../rpc/access/users.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
@@ -45,6 +45,7 @@ export async function acceptPages(server: Server, options: AcceptPagesOptions): 
 /**
  * Disconnects a user's pages on all hosts, cancels their calls, and returns the number of pages. Each page then
  * authenticates again. So first end the login in your own records, or change the rights that `authenticate` returns.
+ * A cancel does not interrupt it.
  *
  * @throws GreenroomError `SESSIONS_NOT_ENDED` naming the instances that refused, or did not answer within 5 s
  * @example
@@ -55,7 +56,12 @@ export async function acceptPages(server: Server, options: AcceptPagesOptions): 
  */
 export async function endSessions(user: string): Promise<number> {
   userType(user, 'user')
-  const { discovery, rpc } = memberRuntime('endSessions')
+  const runtime = memberRuntime('endSessions')
+  // It may cancel the call that it runs in, and must still reach the other instances.
+  return await CancelScope.beside(runtime.scope).run(askInstances, runtime, user)
+}
+
+async function askInstances({ discovery, rpc }: ActorRuntime, user: string): Promise<number> {
   const { allValues, askAll, unanswered } = await import('../observer/ask-all.ts')
   const instances = discovery.directory.members(PAGES_GROUP).map(targetOf)
   const answers = await askAll(

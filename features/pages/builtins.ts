@@ -7,5 +7,6 @@ export const END_SESSIONS = defineBuiltin({
   needs: 'end',
   args: [['user', userType]],
   result: returns<number>(),
+  isUnlimited: true,
   whileStopping: 'everyone',
 })

@@ -11,7 +11,6 @@ import { refuseOrigin } from './check-origin.ts'
 import { pageGateways, PAGES_GROUP } from './feature.ts'
 import { type Login, logIn } from './login.ts'
 import { type AcceptedPages, type AcceptPagesOptions, type PageSettings, readPageOptions } from './page-options.ts'
-import { PageSocket } from './page-socket.ts'
 import { refuseUpgrade, routeUpgrades } from './upgrade-routes.ts'
 import { UserPages } from './user-pages.ts'
 
@@ -31,7 +30,13 @@ export class PageGateway implements AcceptedPages {
   readonly #server: Server
   readonly #settings: PageSettings
   readonly #pages: UserPages
-  readonly #websockets = new WebSocketServer({ noServer: true, clientTracking: false, maxPayload: MAX_MESSAGE_BYTES })
+  readonly #websockets = new WebSocketServer({
+    noServer: true,
+    clientTracking: false,
+    maxPayload: MAX_MESSAGE_BYTES,
+    // One read can hold thousands of messages or pings.
+    allowSynchronousEvents: false,
+  })
   /** Cancelled when no more pages are accepted. */
   readonly #accepting: CancelScope
   /** For each running `authenticate`, the users whose sessions have ended since it began. */
@@ -156,7 +161,7 @@ export class PageGateway implements AcceptedPages {
     const greeting: UserGreeting = ['welcome', { mesh: this.#runtime.discovery.mesh, user, can, expires }]
     this.#websockets.handleUpgrade(request, socket, head, (websocket) => {
       websocket.send(JSON.stringify(greeting))
-      this.#pages.add(new PageSocket(websocket, socket), login)
+      this.#pages.add(websocket, socket, login)
     })
   }
 

@@ -2,6 +2,8 @@ import type { Socket } from 'node:net'
 import { AbstractMessageStream, type SendResult } from '@libp2p/utils'
 import type { WebSocket } from 'ws'
 import { silentLogger } from '../../node/network/libp2p-logger.ts'
+import { FrameSplitter } from './frame-splitter.ts'
+import type { InputTurns } from './input-turns.ts'
 
 /** The parts of a smaller write are joined into one message. Those of a larger one may be shared by many pages. */
 const JOINED_BYTES = 32 * 1024
@@ -15,24 +17,39 @@ export class PageSocket extends AbstractMessageStream {
   wasHeard = true
   readonly #websocket: WebSocket
   readonly #socket: Socket
+  readonly #splitter = new FrameSplitter()
+  /** The frames of each message that waits for its user's turn. */
+  readonly #unread: Iterator<Buffer, undefined>[] = []
 
-  constructor(websocket: WebSocket, socket: Socket) {
+  constructor(websocket: WebSocket, socket: Socket, turns: InputTurns) {
     super({ log: silentLogger, direction: 'inbound', maxMessageSize: MESSAGE_BYTES })
     this.#websocket = websocket
     this.#socket = socket
-    websocket.on('message', (bytes: Buffer) => this.onData(bytes))
+    websocket.on('message', (message: Buffer) => {
+      this.#unread.push(this.#splitter.split(message))
+      turns.read(this)
+      this.#controlFlow()
+    })
     websocket.on('error', (error) => this.abort(error))
     websocket.on('close', () => this.onTransportClosed())
     socket.on('data', () => {
       this.wasHeard = true
-      // Pings are answered without flow control, so a page that does not read is not read either.
-      if (socket.writableNeedDrain) websocket.pause()
+      this.#controlFlow()
     })
     socket.on('drain', () => {
       this.wasHeard ||= websocket.isPaused
-      websocket.resume()
+      this.#controlFlow()
       this.safeDispatchEvent('drain')
     })
+  }
+
+  readFrame(): boolean {
+    if (this.#unread.length === 0 || this.status !== 'open') return false
+    const { value: frame } = this.#unread[0]!.next()
+    if (frame !== undefined) this.onData(frame)
+    else this.#unread.shift()
+    if (this.#unread.length === 0) this.#controlFlow()
+    return true
   }
 
   /** A browser answers by itself, even for a hidden tab whose timers wait. */
@@ -50,7 +67,7 @@ export class PageSocket extends AbstractMessageStream {
     this.#websocket.terminate()
   }
 
-  // The multiplexer never pauses. Stream credit bounds what a page sends.
+  // The multiplexer never pauses.
   sendPause(): void {}
 
   sendResume(): void {}
@@ -58,5 +75,11 @@ export class PageSocket extends AbstractMessageStream {
   /** Begins to close, after all that was written. */
   async close(): Promise<void> {
     this.#websocket.close(GOING_AWAY)
+  }
+
+  /** Pings are answered without flow control, so a page that does not read is not read either. */
+  #controlFlow(): void {
+    if (this.#unread.length > 0 || this.#socket.writableNeedDrain) this.#websocket.pause()
+    else if (this.#websocket.isPaused) this.#websocket.resume()
   }
 }

@@ -17,6 +17,8 @@ import type { PageSocket } from './page-socket.ts'
 /** A user's page that is silent for the first time is pinged, and after the second disconnected. @limit Pages, with PAGE_LOST_MS */
 const PAGE_QUIET_MS = 20_000
 const PAGE_LOST_MS = 35_000
+/** A closing gateway's wait for a silent page that has no call. @limit Pages */
+const PAGE_GOODBYE_MS = 2_000
 /** Far more than a page sends to name a stream's protocol. */
 const MAX_SELECTION_BYTES = 1024
 
@@ -31,6 +33,8 @@ export class UserPage {
   readonly #scope: CancelScope
   readonly #expires: number
   #silentMs = 0
+  /** Set while the gateway is closing and the page has no call. */
+  #idleSince: number | undefined
   /** Streams that have not named their protocol. */
   #selecting = 0
 
@@ -60,7 +64,14 @@ export class UserPage {
 
   /** Begins to close, unless a call is running or its answer is unsent. */
   closeIfIdle(): void {
-    if (this.#scope.cancelled || this.#guest.forwardedCalls().length > 0) return
+    if (this.#guest.forwardedCalls().length > 0) {
+      this.#idleSince = undefined
+      return
+    }
+    this.#idleSince ??= performance.now()
+    const waitedMs = Math.min(this.#silentMs, performance.now() - this.#idleSince)
+    if (waitedMs >= PAGE_GOODBYE_MS) return this.disconnect('the gateway is closing')
+    if (this.#scope.cancelled) return
     if (this.#socket.writeBufferLength > 0 || this.#muxer.streams.filter(carriesReplies).some(hasUnsentBytes)) return
     // The lane now tells the page that the calls on their way will not start.
     this.#cancel('the gateway is closing')

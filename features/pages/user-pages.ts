@@ -1,3 +1,5 @@
+import type { Socket } from 'node:net'
+import type { WebSocket } from 'ws'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { UserScope } from '../../rpc/access/users.ts'
@@ -10,13 +12,18 @@ import { GuestView } from '../gateway/guest-view.ts'
 import { MAX_GATEWAY_CONNECTIONS } from '../gateway/limits.ts'
 import type { GuestSession } from '../gateway/plan-request.ts'
 import { Upstreams } from '../gateway/upstream.ts'
+import { InputTurns } from './input-turns.ts'
 import { type Login, LoginAccess } from './login.ts'
 import type { PageSettings } from './page-options.ts'
-import type { PageSocket } from './page-socket.ts'
+import { PageSocket } from './page-socket.ts'
 import { UserPage } from './user-page.ts'
 
 /** Of an instance's heap, for one user's values. @limit Pages */
 const USER_HEAP_SHARE = 0.05
+
+class UserQuota extends GuestQuota<UserPage> {
+  readonly input = new InputTurns()
+}
 
 /** The pages of one gateway, and the limits of their users. */
 export class UserPages {
@@ -27,7 +34,7 @@ export class UserPages {
   readonly #upstreams: Upstreams
   readonly #shared: SharedByGuests = { budget: new WindowBudget(), stats: new Stats() }
   /** By user. */
-  readonly #quotas = new Map<string, GuestQuota<UserPage>>()
+  readonly #quotas = new Map<string, UserQuota>()
   /** The users whose last page has gone. A reconnect must not reset their limits. */
   readonly #absent = new Set<string>()
 
@@ -54,9 +61,10 @@ export class UserPages {
       )
   }
 
-  add(socket: PageSocket, login: Login): void {
+  add(websocket: WebSocket, tcpSocket: Socket, login: Login): void {
     const { user } = login
-    const quota = this.#quotas.get(user) ?? new GuestQuota<UserPage>(`user ${user}`, this.#limits)
+    const quota = this.#quotas.get(user) ?? new UserQuota(`user ${user}`, this.#limits)
+    const socket = new PageSocket(websocket, tcpSocket, quota.input)
     const page = new UserPage(socket, this.#sessionOf(login, quota), this.#shared, login.expires)
     this.#quotas.set(user, quota)
     this.#absent.delete(user)

@@ -16,6 +16,8 @@ import { readTopicName } from './topic-name.ts'
 
 /** Open subscriptions per actor. @limit Topics */
 export const MAX_TOPIC_SUBSCRIPTIONS = 10_000
+/** Further ones that an actor holds for pages, guests and the command. @limit Topics */
+const MAX_RELAYED_SUBSCRIPTIONS = 65_536
 
 /** One actor's publishing and subscribing. */
 export class Endpoint {
@@ -25,7 +27,7 @@ export class Endpoint {
   readonly #scope: CancelScope
   readonly #topics: LocalTopics
   readonly #outbox: Outbox
-  #subscriptions = 0
+  readonly #subscriptions = { own: 0, relayed: 0 }
 
   /** @param scope the scope of background work, which is cancelled after the actor's clean-up */
   constructor(runtime: ActorRuntime, scope: CancelScope) {
@@ -79,18 +81,24 @@ export class Endpoint {
     await untilCancelled(scope, this.#outbox.sent())
     scope.throwIfCancelled()
     this.#scope.throwIfCancelled()
-    if (this.#subscriptions >= MAX_TOPIC_SUBSCRIPTIONS)
+    const holder = relay === undefined ? 'own' : 'relayed'
+    if (holder === 'relayed' && this.#subscriptions.relayed >= MAX_RELAYED_SUBSCRIPTIONS)
+      throw new LimitExceeded(
+        'MAX_RELAYED_SUBSCRIPTIONS',
+        `cannot subscribe to '${name}': the gateway has too many subscriptions; try later`,
+      )
+    if (holder === 'own' && this.#subscriptions.own >= MAX_TOPIC_SUBSCRIPTIONS)
       throw new LimitExceeded(
         'MAX_TOPIC_SUBSCRIPTIONS',
         `cannot subscribe to '${name}': this actor already has ${MAX_TOPIC_SUBSCRIPTIONS} subscriptions; close some first`,
       )
     const { inbound } = this.router
     const release = (): void => {
-      this.#subscriptions -= 1
+      this.#subscriptions[holder] -= 1
       inbound.release(name)
     }
     const subscription = this.#topics.subscribe(name, options, [scope, this.#scope], release, relay)
-    this.#subscriptions += 1
+    this.#subscriptions[holder] += 1
     try {
       inbound.acquire(name)
       await untilCancelled(scope, inbound.announced(name))

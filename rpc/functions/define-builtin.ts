@@ -35,7 +35,7 @@ export interface Builtin<
   readonly whileStopping?: 'everyone' | 'own tree'
   /** Whether it runs exposed functions. A drain then waits for it, and the debugger holds its timeout. */
   readonly runsUserCode?: boolean
-  /** Whether it is exempt from `MAX_BUILTIN_CALLS`. Its handler must refuse all but one trusted peer. */
+  /** Whether it is exempt from `MAX_BUILTIN_CALLS`. Its handler must return at once, or refuse all but one trusted peer. */
   readonly isUnlimited?: boolean
 }
 

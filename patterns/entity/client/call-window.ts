@@ -9,6 +9,8 @@ const MAX_HELD_CALLS = 1_500_000
 const KEY_SHARE = 1 / 8
 /** A function may be in flight to this many keys for each free place in the lane: at most 3,072. */
 const FUNCTION_SHARE = 3
+/** Further functions share one place, because a page can invent names. */
+const MAX_FUNCTIONS = 1_024
 
 /** The calls to one key. */
 interface KeyCalls {
@@ -51,8 +53,9 @@ export class CallWindow {
    * @throws Cancelled, or LimitExceeded
    */
   acquire(path: string, functionId: string, isNested: boolean, scope: CancelScope): Promise<void> | undefined {
-    const fn = this.#functions.get(functionId) ?? { inFlight: 0, held: new Fifo() }
-    this.#functions.set(functionId, fn)
+    const name = this.#functions.size < MAX_FUNCTIONS || this.#functions.has(functionId) ? functionId : '*'
+    const fn = this.#functions.get(name) ?? { inFlight: 0, held: new Fifo() }
+    this.#functions.set(name, fn)
     const key = this.#keys.get(path) ?? this.#addKey(path, fn)
     key.hasNested ||= isNested
     if (isNested && key.inFlight === 0 && hasHeld(key)) this.#sendHeld(key)

@@ -220,7 +220,8 @@ export class EntityClient {
         const rows = page as { key: string; state: unknown }[]
         if (rows.length === 0) return
         rest = { ...range, after: rows.at(-1)!.key }
-        yield* rows
+        if (actingUser(scope) === undefined) yield* rows
+        else for (const { key, state } of rows) yield { key, state: decode(state as Uint8Array) }
       }
     } finally {
       scope.close()

@@ -14,10 +14,11 @@ import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { actingUser } from '../../../rpc/access/users.ts'
 import { NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
 import type { CallScope } from '../../../rpc/caller/call-scope.ts'
+import { isStream } from '../../../rpc/streams/stream-sources.ts'
 import { LIST_OPTIONS, readAddress } from '../address.ts'
 import type { EntityListOptions } from '../entity-types.ts'
 import { groupOf } from '../kind.ts'
-import { LIST, PRESENCE, READ, WATCH } from '../protocol.ts'
+import { PRESENCE, READ, WATCH } from '../protocol.ts'
 import { pathOf } from '../store/format.ts'
 import type { EntityClient } from './client.ts'
 
@@ -40,19 +41,18 @@ export class GatewayEntities implements GuestEntities {
       const { key, ...options } = readAddress(to)
       const path = pathOf(kind, key)
       if (name === READ) return await this.#client.read(kind, key, NO_OPTIONS)
-      if (name.startsWith('$')) throw new InvalidArgument(`${functionId} does not return a value: call it as a stream`)
+      if (name.startsWith('$')) throw new InvalidArgument(`${functionId} does not return a value`)
+      if (args.some(isStream)) throw new InvalidArgument('a function of an entity takes no streams: pass a value')
       return await this.#client.run({ kind, key, path }, name, args, { ...NO_OPTIONS, ...options })
     } catch (error) {
       throw this.#explain(error)
     }
   }
 
-  async *stream(functionId: string, [first]: readonly unknown[]): AsyncGenerator<unknown, void> {
+  async *list(functionId: string, [range]: readonly unknown[]): AsyncGenerator<unknown, void> {
     try {
-      const { kind, name } = this.#requireServed(functionId)
-      if (name === LIST)
-        yield* this.#client.list(kind, readOptions<EntityListOptions>('list', first ?? {}, LIST_OPTIONS))
-      else yield* this.#client.watch({ kind, name: watchName(name), key: readAddress(first).key }, NO_OPTIONS, true)
+      const { kind } = this.#requireServed(functionId)
+      yield* this.#client.list(kind, readOptions<EntityListOptions>('list', range ?? {}, LIST_OPTIONS))
     } catch (error) {
       throw this.#explain(error)
     }
@@ -66,7 +66,7 @@ export class GatewayEntities implements GuestEntities {
   ): Promise<never> {
     try {
       const { kind, name } = this.#requireServed(functionId)
-      return await this.#client.followShared({ kind, name: watchName(name), key }, scope, onValue)
+      return await this.#client.followShared({ kind, name: name === PRESENCE ? PRESENCE : WATCH, key }, scope, onValue)
     } catch (error) {
       throw this.#explain(error)
     }
@@ -92,9 +92,4 @@ export class GatewayEntities implements GuestEntities {
       : error
     return new RemoteActorError(this.#runtime.self, [], cause, '')
   }
-}
-
-function watchName(name: string): typeof WATCH | typeof PRESENCE {
-  if (name === WATCH || name === PRESENCE) return name
-  throw new InvalidArgument(`${name} is not a stream: call it as a function`)
 }

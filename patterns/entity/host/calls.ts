@@ -191,9 +191,9 @@ export class Calls {
   }
 }
 
-/** Whether the store may hold a receipt for the call. */
-function needsLookUp({ isRepeat, idReceipt }: Call): boolean {
-  return isRepeat === true || idReceipt !== undefined
+/** Whether the store may hold a receipt for the call, or a change that must keep its user's function from starting. */
+function needsLookUp({ isRepeat, idReceipt, user }: Call): boolean {
+  return isRepeat === true || idReceipt !== undefined || user !== undefined
 }
 
 /** A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes. */

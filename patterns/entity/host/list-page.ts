@@ -1,10 +1,10 @@
 import { describeError } from '../../../node/errors/errors.ts'
 import type { Kind } from '../kind.ts'
 import { isAnswer, LIST, type Reply } from '../protocol.ts'
-import { fromBytes, splitPath } from '../store/format.ts'
+import { fromBytes, pack, splitPath, toBytes } from '../store/format.ts'
 import type { StoredRow } from '../store/store.ts'
 import { refuseNewer, stateOf } from './transaction.ts'
-import { readAsUser } from './user-access.ts'
+import { showUser } from './user-access.ts'
 
 /**
  * Turns stored rows into a page of `list`. It ends before a state that cannot be migrated, so that the caller gets all
@@ -30,14 +30,18 @@ export function listPage(kind: Kind, rows: readonly StoredRow[]): Reply {
   return [page]
 }
 
-/** Like {@link listPage}, with the views of the keys that a user may list. Returns undefined if there are none. */
+/**
+ * Like {@link listPage}, with the views of the keys that a user may list. Returns undefined if there are none. The views
+ * are encoded, so that those which a page has not read take none of its gateway's heap.
+ */
 export function listPageFor(user: string, kind: Kind, rows: readonly StoredRow[]): Reply | undefined {
   const page: { key: string; state: unknown }[] = []
   for (const { path, version, state } of rows) {
     const { key } = splitPath(path)
     // The user may not know this key.
     const tooNew = refuseNewer(kind, `${kind.name}/…`, version)
-    const reply = tooNew ?? readAsUser({ kind, key, name: LIST, user }, { version, state: fromBytes(state) })
+    const readState = (): unknown => stateOf(kind, { version, state: fromBytes(state) })
+    const reply = tooNew ?? showUser({ kind, key, name: LIST, user }, readState, (view) => toBytes(pack(view, 'view')))
     if (isAnswer(reply)) page.push({ key, state: reply[0] })
     else if (reply.code !== 'NOT_ALLOWED') return page.length > 0 ? [page] : reply
   }

@@ -6,7 +6,7 @@ import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/in
 import { joinMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { desk, draft, hanging, post, rooms, setMembers } from './fixtures/rooms.ts'
-import { collect, openService, patiently } from './support.ts'
+import { CAN, collect, openService, patiently } from './support.ts'
 
 let mesh: TestMesh, north: TestActor, expectNothingLeft: () => Promise<void>
 
@@ -97,6 +97,38 @@ test.each(['leave', 'die'] as const)('a watch and presence continue when their m
   await states.until({ lines: ['bob: back'] })
   await users.until(['ada', 'bob'])
   expect(ada.status).toBe('connected')
+})
+
+test('a page that does not answer does not use up a drain', async () => {
+  const web = await mesh.startActor('web')
+  await using service = await openService(web)
+  await using valve = await openValve(service.port)
+  using _ada = await joinMesh({ url: `${valve.url}?user=ada` })
+  valve.shut()
+  expect(await web.portal.drainActor({ drainMs: 12_000 })).toMatchObject({ complete: true })
+  valve.open()
+})
+
+test("a watch outlasts a reconnect at which its user's limit is taken", async () => {
+  const reconnect = Promise.withResolvers<void>()
+  let logins = 0
+  const authenticate = async () => {
+    logins += 1
+    if (logins === 2) await reconnect.promise
+    return { user: 'ada', can: CAN }
+  }
+  await using service = await openService(mesh, { authenticate, maxCalls: 1 })
+  using ada = await service.join('ada')
+  const states = collect(ada.entity('room', 'lobby').watch())
+  await states.until({ lines: [] })
+  await mesh.act(() => endSessions('ada'))
+  await expect.poll(() => logins, patiently).toBe(2)
+  using other = await service.join('ada')
+  await other.entity('room', 'lobby').watch().next()
+  reconnect.resolve()
+  await expect(ada.entity('room', 'lobby').watch().next()).rejects.toMatchObject({ limit: 'GUEST_CALLS' })
+  other.close()
+  await expect.poll(() => states.seen, patiently).toHaveLength(2)
 })
 
 test('a user who reconnects does not vanish from presence meanwhile', async () => {

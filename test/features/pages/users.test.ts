@@ -125,6 +125,22 @@ test('endSessions cancels the calls of one user at every instance, whose pages t
   expect(await bob.portal('north').call('desk#whoAmI')).toBe('bob')
 })
 
+test("endSessions reaches every instance from the user's own call, and for many users at once", async () => {
+  const west = await mesh.startActor('west')
+  await using one = await openService(north)
+  await using other = await openService(west)
+  await expect
+    .poll(() => north.act(() => groupMembers('greenroom:pages').map(({ name }) => name)), patiently)
+    .toContain('west')
+  using phone = await one.join('ada')
+  using laptop = await other.join('ada')
+  const disconnected = new Promise((resolve) => laptop.onStatus(resolve))
+  await expect(phone.portal('north').call('desk#logOut')).rejects.toMatchObject({ name: 'ActorDied' })
+  expect(await disconnected).toBe('reconnecting')
+  const team = Array.from({ length: 300 }, (_, n) => `user ${n}`)
+  expect(await north.act(() => Promise.all(team.map(endSessions)))).toEqual(team.map(() => 0))
+})
+
 test('topics are granted by name', async () => {
   await using service = await openService(mesh, { authenticate: () => ({ user: 'ada', can: ['subscribe inbox.ada'] }) })
   using ada = await service.join('ada')

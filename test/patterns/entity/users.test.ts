@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import { currentUser, entity, type EntityOptions, type EntityRequest, NotGranted, type Self } from '../../../index.ts'
+import { currentUser, entity, type EntityRequest, NotGranted, type Self } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { desk, whoAmI } from '../../features/pages/fixtures/rooms.ts'
 import { collect } from '../../features/pages/support.ts'
@@ -19,7 +19,7 @@ function whoCalls({ user, callId }: Self<Table>) {
 }
 
 /** Each test may replace them. */
-let rules: Required<Pick<EntityOptions<Table>, 'allow' | 'view'>>
+let rules: { allow: (request: EntityRequest<Table>) => boolean; view: (state: Table, user: string) => unknown }
 const initial = (): Table => ({ players: [], hands: {} })
 const declare = (kind: string) =>
   entity(
@@ -103,7 +103,7 @@ test("allow learns the user, key, state and function's name of each request", as
   expect(asked.map(({ functionName }) => functionName)).toEqual(['deal', '$read', '$list', '$watch', '$presence'])
 })
 
-test('allow sees the changes of the call before it, which have not committed yet', async () => {
+test('of several users who call at once, allow sees each after the one before', async () => {
   rules.allow = ({ state }) => state.players.length === 0
   const claims = ['ada', 'bob', 'eve'].map((user) =>
     mesh.actAs(user, () => tables.get('race').run(deal, { [user]: '' })),

@@ -137,8 +137,7 @@ export class ServedFeed {
   }
 
   #markDue(watcher: Watcher): void {
-    const { name, presence } = this.#options
-    if (watcher.row === undefined || (name === PRESENCE && !presence.isSettled(watcher.path))) return
+    if (watcher.row === undefined) return
     const due = this.#due.get(watcher.path) ?? new Set()
     this.#due.set(watcher.path, due.add(watcher))
     this.#changed.notify()
@@ -219,6 +218,7 @@ export class ServedFeed {
     const { name, presence } = this.#options
     const { id, path, user } = watcher
     if (!isAnswer(reply)) return this.#end(id, reply)
+    if (name === PRESENCE && !presence.isSettled(path)) return
     if (name !== PRESENCE && user !== undefined) watcher.leavePresence ??= presence.enter(path, user)
     const [{ digest, ids }] = reply
     if (digest !== watcher.digest) ids.push(id)
