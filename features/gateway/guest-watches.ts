@@ -28,7 +28,7 @@ export class GuestWatches {
 
   constructor(session: GuestSession, stream: Stream, wire: Wire) {
     this.#session = session
-    this.#outbox = new WatchOutbox(stream, wire, (id) => this.#close(id))
+    this.#outbox = new WatchOutbox(stream, wire, session.account.quota.bytes.refilled, (id) => this.#close(id))
     const reader = new FrameReader({ maxHeapBytes: MAX_REQUEST_BYTES, onFrame: (frame) => this.#onRequest(frame) })
     const unlink = session.account.onEnd?.(() => this.#permitted.cancel('the invitation has ended'))
     wire.onData = (bytes) => {

@@ -21,16 +21,19 @@ export class WatchOutbox {
   readonly #wire: Wire
   readonly #onEndSent: (id: number) => void
   readonly #unsent = new Map<number, Uint8Array | EncodedFailure>()
-  #isBlocked = false
+  #isBlocked: boolean
 
-  constructor(stream: Stream, wire: Wire, onEndSent: (id: number) => void) {
+  /** @param refilled set if the byte limit is overdrawn. The wire would say so only after a first value. */
+  constructor(stream: Stream, wire: Wire, refilled: Promise<void> | undefined, onEndSent: (id: number) => void) {
     this.#stream = stream
     this.#wire = wire
     this.#onEndSent = onEndSent
+    this.#isBlocked = refilled !== undefined
     wire.onDrain = () => {
       this.#isBlocked = false
       this.#queue()
     }
+    void refilled?.then(wire.onDrain)
   }
 
   /** Replaces what is unsent of a watch with an encoded value, or with its end. */
