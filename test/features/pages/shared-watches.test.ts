@@ -1,12 +1,10 @@
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { endSessions } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { joinMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { desk, draft, hanging, post, rooms, setMembers } from './fixtures/rooms.ts'
-import { CAN, collect, openService, patiently } from './support.ts'
+import { CAN, collect, openService, openValve, patiently } from './support.ts'
 
 let mesh: TestMesh, north: TestActor, expectNothingLeft: () => Promise<void>
 
@@ -20,24 +18,6 @@ afterEach(async () => {
   await mesh[Symbol.asyncDispose]()
   await expectNothingLeft()
 })
-
-/** Forwards one page to a port, and can stop reading what the service sends. */
-async function openValve(port: number) {
-  let service: Socket
-  const server = createServer((page) => {
-    service = connect(port, '127.0.0.1')
-    page.pipe(service).on('data', (bytes) => page.write(bytes))
-    page.on('error', () => {}).on('close', () => service.destroy())
-    service.on('error', () => {}).on('close', () => page.destroy())
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  return {
-    url: `ws://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`,
-    shut: () => service.pause(),
-    open: () => service.resume(),
-    [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
-  }
-}
 
 test('more watches than a connection has streams share one, on which a change travels once', async () => {
   await using service = await openService(mesh, { maxCalls: 3_000, maxBytesPerSecond: 2 ** 30 })

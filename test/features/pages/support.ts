@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net'
 import { expect } from 'vitest'
 import { acceptPages, type AcceptPagesOptions } from '../../../index.ts'
 import type { TestActor } from '../../../testing/index.ts'
@@ -36,6 +36,35 @@ export async function openService(actor: Pick<TestActor, 'act'>, options: Partia
       await pages.close()
       server.closeAllConnections()
       if (server.listening) await server[Symbol.asyncDispose]()
+    },
+  }
+}
+
+/** Forwards pages to a port. It records what the service sends them, and can stop reading that. */
+export async function openValve(port: number) {
+  const received: Buffer[] = []
+  const services = new Set<Socket>()
+  const server = createTcpServer({ noDelay: true }, (page) => {
+    const service = connect({ port, host: '127.0.0.1', noDelay: true })
+    services.add(service)
+    page.pipe(service).on('data', (bytes: Buffer) => {
+      received.push(bytes)
+      page.write(bytes)
+    })
+    page.on('error', () => {}).on('close', () => service.destroy())
+    service.on('error', () => {}).on('close', () => page.destroy())
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const cut = () => services.forEach((service) => service.destroy())
+  return {
+    url: `ws://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`,
+    received: () => Buffer.concat(received).toString('latin1'),
+    shut: () => services.forEach((service) => service.pause()),
+    open: () => services.forEach((service) => service.resume()),
+    cut,
+    async [Symbol.asyncDispose]() {
+      cut()
+      await server[Symbol.asyncDispose]()
     },
   }
 }

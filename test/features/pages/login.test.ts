@@ -1,0 +1,199 @@
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { acceptPages, endSessions, type PageLogin } from '../../../index.ts'
+import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
+import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { desk, hanging, post, rooms, setMembers } from './fixtures/rooms.ts'
+import { CAN, collect, openService, patiently } from './support.ts'
+
+let mesh: TestMesh, expectNothingLeft: () => Promise<void>
+
+beforeAll(async () => {
+  expectNothingLeft = watchLeftovers()
+  mesh = await openTestMesh({ modules: [rooms, desk] })
+  await mesh.act(() => rooms.get('lobby').run(setMembers, ['ada', 'bob']))
+})
+afterAll(async () => {
+  await mesh[Symbol.asyncDispose]()
+  await expectNothingLeft()
+})
+
+function captureLog() {
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  return {
+    text: () => write.mock.calls.map(([line]) => String(line)).join(''),
+    [Symbol.dispose]: () => write.mockRestore(),
+  }
+}
+
+/** The first message of a WebSocket, or why it was not opened. */
+async function greetingOf(url: string, headers: Record<string, string> = {}): Promise<string> {
+  const socket = new WebSocket(url, { headers })
+  try {
+    return String((await once(socket, 'message'))[0])
+  } catch (error) {
+    return (error as Error).message
+  } finally {
+    socket.terminate()
+  }
+}
+
+// Security: Use a user's cookie from another site
+test.each([
+  [{ origin: 'https://other.example' }],
+  [{ origin: 'https://chat.example.other.example' }],
+  [{ origin: 'https://blog.chat.example' }],
+  [{ origin: 'https://chat.example:8443' }],
+  [{ origin: 'null' }],
+  [{ origin: 'http://localhost:5174' }],
+  [{ origin: 'http://chat.example', 'x-forwarded-proto': 'https' }],
+])('a page with %o is refused before authenticate is asked', async (headers) => {
+  using log = captureLog()
+  const authenticate = vi.fn<() => PageLogin>()
+  await using service = await openService(mesh, { authenticate, origins: ['http://localhost:5173'] })
+  expect(await greetingOf(service.url, { host: 'chat.example', ...headers })).toContain('403')
+  expect(authenticate).not.toHaveBeenCalled()
+  expect(log.text()).toContain("add it to the 'origins' of acceptPages")
+})
+
+test.each([
+  [{ origin: 'https://chat.example', host: 'chat.example' }],
+  [{ origin: 'https://chat.example', host: 'Chat.Example:443' }],
+  [{ origin: 'http://[::1]:3000', host: '[::1]:3000' }],
+  [{ origin: 'https://chat.example', 'x-forwarded-host': 'chat.example, inner', 'x-forwarded-proto': 'https' }],
+  [{ origin: 'https://app.example' }],
+  [{ origin: 'capacitor://localhost' }],
+])('a page with %o is accepted', async (headers) => {
+  await using service = await openService(mesh, { origins: ['https://App.example:443/', 'capacitor://localhost'] })
+  expect(await greetingOf(`${service.url}?user=ada`, headers)).toContain('welcome')
+})
+
+// Security: Go on after a session has expired
+test('an expiry cancels the calls of a page, which then needs a login', async () => {
+  const expires = Date.now() + 3_600_000
+  await using service = await openService(mesh, { authenticate: () => ({ user: 'ada', can: CAN, expires }) })
+  using ada = await service.join('ada')
+  expect(ada.expires).toBe(expires)
+  const watch = collect(ada.entity('room', 'lobby').watch())
+  const call = ada.portal('test').call('desk#hang', 'expiring')
+  await expect.poll(() => [hanging.size, watch.seen.length], patiently).toEqual([1, 1])
+
+  using _clock = vi.spyOn(Date, 'now').mockReturnValue(expires)
+  await expect(call).rejects.toMatchObject({ name: 'ActorDied' })
+  expect(await watch.ended).toMatchObject({ code: 'LOGIN_REFUSED' })
+  expect([ada.status, hanging.size]).toEqual(['closed', 0])
+})
+
+test('a page whose login was renewed lives through the expiry, and takes its new rights', async () => {
+  const logins: PageLogin[] = [
+    { user: 'ada', can: ['call room#$watch'], expires: new Date(Date.now() + 1_000) },
+    { user: 'ada', can: CAN },
+  ]
+  await mesh.act(() => rooms.get('renewed').run(setMembers, ['ada']))
+  await using service = await openService(mesh, { authenticate: () => logins.shift() })
+  using ada = await service.join('ada')
+  const watch = collect(ada.entity('room', 'renewed').watch())
+  await expect.poll(() => ada.can, patiently).toEqual(CAN)
+  await mesh.actAs('ada', () => rooms.get('renewed').run(post, 'still here'))
+  await watch.until({ lines: ['ada: still here'] })
+  expect(await ada.portal('test').call('desk#whoAmI')).toBe('ada')
+})
+
+test("a page's waiting calls are not made for another user who has logged in since", async () => {
+  let user = 'ada'
+  await using service = await openService(mesh, { authenticate: () => ({ user, can: CAN }) })
+  using page = await service.join('ada')
+  user = 'bob'
+  const disconnected = new Promise((resolve) => page.onStatus(resolve))
+  await mesh.act(() => endSessions('ada'))
+  await disconnected
+  await expect(page.portal('test').call('desk#whoAmI')).rejects.toMatchObject({ code: 'LOGIN_REFUSED' })
+})
+
+test('a login that ends while authenticate reads it is not accepted', async () => {
+  const [hasRead, mayReturn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  let login: PageLogin | undefined = { user: 'ada', can: CAN }
+  const authenticate = async () => {
+    const found = login
+    hasRead.resolve()
+    await mayReturn.promise
+    return found
+  }
+  await using service = await openService(mesh, { authenticate })
+  const joining = service.join('ada')
+  await hasRead.promise
+  login = undefined
+  await mesh.act(() => endSessions('ada'))
+  mayReturn.resolve()
+  await expect(joining).rejects.toMatchObject({ code: 'LOGIN_REFUSED' })
+})
+
+test('a page tries again while authenticate fails', async () => {
+  using _log = captureLog()
+  const authenticate = vi.fn<() => PageLogin>().mockReturnValue({ user: 'ada', can: CAN })
+  await using service = await openService(mesh, { authenticate })
+  using ada = await service.join('ada')
+  authenticate.mockRejectedValueOnce(new Error('the database is down'))
+  await mesh.act(() => endSessions('ada'))
+  await expect.poll(() => authenticate.mock.calls, patiently).toHaveLength(3)
+  expect(await ada.portal('test').call('desk#whoAmI')).toBe('ada')
+})
+
+test.each<[string, () => unknown]>([
+  ['secret-host refused', () => Promise.reject(new Error('secret-host refused'))],
+  ['both parts of { user', () => true],
+  ['convert it with String()', () => ({ user: 17, can: CAN })],
+  ['an object: give its id', () => ({ user: { password: 'x' }, can: CAN })],
+  ['begins with call, publish or subscribe', () => ({ user: 'ada', can: ['all'] })],
+  ['makes a right a wildcard', () => ({ user: '*', can: ['subscribe inbox.*'] })],
+  ["a token's exp * 1000", () => ({ user: 'ada', can: CAN, expires: Math.round(Date.now() / 1_000) })],
+])('a faulty authenticate refuses the page, and only the log says: %s', async (cause, authenticate) => {
+  using log = captureLog()
+  await using service = await openService(mesh, { authenticate: authenticate as () => undefined })
+  await expect(service.join('ada')).rejects.toMatchObject({
+    code: 'GATEWAY_BUSY',
+    message: expect.not.stringContaining(cause),
+  })
+  expect(log.text()).toContain(cause)
+})
+
+// Security: Evade limits with more pages
+test("limits count all pages of a user together, and leave other users' alone", async () => {
+  await using service = await openService(mesh, { maxConnections: 2, maxCalls: 2 })
+  using phone = await service.join('ada')
+  using laptop = await service.join('ada')
+  await expect(service.join('ada')).rejects.toThrow('this user has 2 pages open')
+  for (const page of [phone, laptop]) await page.entity('room', 'lobby').watch().next()
+  await expect(phone.entity('room', 'lobby').read()).rejects.toMatchObject({ limit: 'GUEST_CALLS' })
+
+  using bob = await service.join('bob')
+  expect(await bob.entity('room', 'lobby').read()).toEqual({ lines: [] })
+  laptop.close()
+  await expect.poll(() => phone.entity('room', 'lobby').read(), patiently).toEqual({ lines: [] })
+})
+
+test("a server's own WebSockets and requests are left alone, and its path is free again after close", async () => {
+  await using service = await openService(mesh)
+  expect(await greetingOf(service.url.replace('/mesh', '/own'))).toBe('Unexpected server response: 200')
+  const offer = { connection: 'upgrade', upgrade: 'h2c' }
+  const [response] = await once(get(`http://127.0.0.1:${service.port}/`, { headers: offer }), 'response')
+  expect((response as IncomingMessage).resume().statusCode).toBe(200)
+
+  new WebSocketServer({ server: service.server }).on('connection', (socket) => socket.send('own'))
+  expect(await greetingOf(service.url.replace('/mesh', '/own'))).toBe('own')
+  expect(await greetingOf(`${service.url}?user=ada`)).toContain('welcome')
+  const again = mesh.act(() => acceptPages(service.server, { authenticate: () => undefined }))
+  await expect(again).rejects.toThrow('accepts pages at /mesh already')
+  await service.pages.close()
+  expect(await greetingOf(service.url)).toBe('own')
+})
+
+test("a server's close does not wait for ever for its pages", async () => {
+  await using service = await openService(mesh)
+  using ada = await service.join('ada')
+  await ada.entity('room', 'lobby').watch().next()
+  await service.server[Symbol.asyncDispose]()
+  await expect.poll(() => ada.status, patiently).toBe('reconnecting')
+})
