@@ -1,4 +1,3 @@
-import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, describe, expect, test, vi } from 'vitest'
@@ -7,8 +6,9 @@ import { hasLibnng, startForwarder } from '../node/network/transports/support/fo
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { execute, INSTALL_MS } from '../support/installed.ts'
+import { nginxExample, startNginx } from '../support/nginx.ts'
 import { releasedBuild } from '../support/released.ts'
-import { hasTools, startTool, type Tool } from '../support/tool.ts'
+import { hasTools, type Tool } from '../support/tool.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, GRACE_MS, mesh, PORT, startRoot, startUp } from './support/routes.ts'
@@ -16,18 +16,10 @@ import { firewalledHosts, GRACE_MS, mesh, PORT, startRoot, startUp } from './sup
 const reason = whyNoNetwork()
 const PROXY_TIMEOUT_MS = 1.5 * WEBSOCKET_PING_MS
 
-/** Runs nginx in one process, with the server block of the guide. */
-async function startNginx({ directory }: Machines, host: Host): Promise<Tool> {
-  const guide = readFileSync(new URL('../../docs/operations/websocket.md', import.meta.url), 'utf8')
-  const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`)
-  writeFileSync(
-    join(directory, 'nginx.conf'),
-    `daemon off; master_process off; pid nginx.pid; error_log stderr notice; events {}
-    http { access_log off; ${folders.join(' ')} proxy_read_timeout ${PROXY_TIMEOUT_MS}ms; ${/```nginx([^`]+)/.exec(guide)![1]} }`,
-  )
-  const nginx = startTool(...host.command, 'nginx', '-p', directory, '-c', 'nginx.conf', '-e', 'stderr')
-  await nginx.waitFor(/getrlimit/)
-  return nginx
+/** Runs nginx with the server block of the guide. */
+async function startProxy({ directory }: Machines, host: Host): Promise<Tool> {
+  const http = `proxy_read_timeout ${PROXY_TIMEOUT_MS}ms; ${nginxExample('operations/websocket.md')}`
+  return await startNginx(directory, host.command, http)
 }
 
 describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === undefined ? '' : `: ${reason}`}`, () => {
@@ -42,7 +34,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
     const certify =
       'req -x509 -newkey ed25519 -nodes -keyout mesh.key -out mesh.crt -subj /CN=mesh.example -addext subjectAltName=DNS:mesh.example'
     await execute('openssl', certify.split(' '), machines.directory)
-    await using nginx = await startNginx(machines, one)
+    await using nginx = await startProxy(machines, one)
     await using _up = await startUp(
       machines,
       one,
@@ -73,7 +65,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
     await subscriber.waitForLine('still here')
 
     await nginx[Symbol.asyncDispose]()
-    await using _nginx = await startNginx(machines, one)
+    await using _nginx = await startProxy(machines, one)
     await eventually('calls work again', async () => (await client.call('child', 'pid')) === child, 30_000)
     await client.stop()
     await server.stop()
