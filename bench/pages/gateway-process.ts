@@ -25,7 +25,7 @@ async function acceptUsers(): Promise<string> {
 }
 
 async function inviteAll(): Promise<string> {
-  return await invite('crowd', { can, maxConnections: 3_000, maxCalls: 20_000 })
+  return await invite('crowd', { can, maxConnections: 16_000, maxCalls: 20_000 })
 }
 
 async function setAll(keys: readonly string[], board: Board): Promise<void> {

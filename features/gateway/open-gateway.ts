@@ -16,7 +16,6 @@ import { GatewayFiles } from './gateway-files.ts'
 import type { GatewayConfig } from './feature.ts'
 import { Gateway } from './gateway.ts'
 import { GuestAccounts } from './guest-accounts.ts'
-import { MAX_GATEWAY_CONNECTIONS, MAX_UNADMITTED_GUESTS } from './limits.ts'
 
 /** Gives a root a second libp2p node, which accepts guests and never holds the mesh secret. */
 export function openGateway({ listen, announce }: GatewayConfig, meshFiles: MeshFiles): FeatureHooks {
@@ -33,12 +32,7 @@ export function openGateway({ listen, announce }: GatewayConfig, meshFiles: Mesh
 
     const floods: Floods = new EventEmitter()
     const node = await startNode(
-      {
-        identity,
-        secret: new MeshSecrets(key),
-        announce,
-        maxConnections: MAX_GATEWAY_CONNECTIONS + 2 * MAX_UNADMITTED_GUESTS,
-      },
+      { identity, secret: new MeshSecrets(key), announce, hasOwnLimit: true },
       listen,
       new BlockedPeers(),
       floods,

@@ -13,7 +13,7 @@ import { lazyRelay, relayTransport } from './nat/lazy-relay.ts'
 import { muxerOf } from './libp2p-internals/connection-fields.ts'
 import { fastEncrypter, fastMuxer } from './libp2p-internals/fast-path/fast-path.ts'
 import type { NetworkOptions } from './network-options.ts'
-import { MAX_HANDSHAKE_MS, timeInboundHandshakes } from './connections/inbound-handshakes.ts'
+import { MAX_HANDSHAKE_MS, MAX_INBOUND_HANDSHAKES, timeInboundHandshakes } from './connections/inbound-handshakes.ts'
 import type { MeshSecrets } from './security/mesh-secrets.ts'
 import { dropLateFrames } from './libp2p-internals/late-frames.ts'
 import { guardOpens } from './libp2p-internals/open-guard.ts'
@@ -23,6 +23,7 @@ import { secretNoise } from './security/secret-noise.ts'
 import { libp2pLogger } from './libp2p-logger.ts'
 import type { GossipSub } from '@libp2p/gossipsub'
 import type { GossipPeers } from './connections/gossip-peers.ts'
+import { stopConnectionPruner } from './libp2p-internals/connection-pruner.ts'
 import { clearLeftoverTimers } from './libp2p-internals/leftover-timers.ts'
 import type { SocketComponents } from './libp2p-internals/tcp-sockets.ts'
 import { directTransports } from './transports/direct-transports.ts'
@@ -58,6 +59,18 @@ export const MUXER_OPTIONS: YamuxMuxerInit = {
 /** Reports peers that open streams too fast. */
 export type Floods = EventEmitter<{ flood: [peer: string] }>
 
+interface NodeOptions extends NetworkOptions {
+  readonly secret: MeshSecrets
+  /**
+   * Set if the caller limits the open connections itself, so that libp2p need not count them. It would do so twice for
+   * each new one, in quadratic time: with 4,000 open, that takes 25 ms.
+   */
+  readonly hasOwnLimit?: boolean
+}
+
+/** libp2p accepts a connection from these without counting the others. */
+const ALL_NETWORKS = ['/ip4/0.0.0.0/ipcidr/0', '/ip6/::/ipcidr/0']
+
 type ServiceMakers = NonNullable<Libp2pOptions['services']>
 
 /**
@@ -67,7 +80,7 @@ type ServiceMakers = NonNullable<Libp2pOptions['services']>
  * are replaced by the limits above.
  */
 export async function startNode(
-  options: NetworkOptions & { readonly secret: MeshSecrets; readonly maxConnections?: number },
+  options: NodeOptions,
   listen: readonly string[],
   blocked: BlockedPeers,
   floods: Floods,
@@ -98,9 +111,10 @@ export async function startNode(
     ],
     streamMuxers: [guardOpens(dropLateFrames(fast ? fastMuxer(muxer) : muxer), onFlood)],
     connectionManager: {
-      maxConnections: options.maxConnections ?? MAX_CONNECTIONS,
+      maxConnections: MAX_CONNECTIONS,
+      allow: options.hasOwnLimit === true ? ALL_NETWORKS : [],
       inboundConnectionThreshold: Number.POSITIVE_INFINITY,
-      maxIncomingPendingConnections: MAX_CONNECTIONS,
+      maxIncomingPendingConnections: MAX_INBOUND_HANDSHAKES,
       dialTimeout: DIAL_TIMEOUT_MS,
       inboundUpgradeTimeout: MAX_HANDSHAKE_MS,
       maxDialQueueLength: MAX_CONNECTIONS,
@@ -139,6 +153,7 @@ export async function startNode(
   }).catch((error: unknown) => {
     throw listenError(error)
   })
+  if (options.hasOwnLimit === true) stopConnectionPruner(node)
   return node
 }
 

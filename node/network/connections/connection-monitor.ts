@@ -75,6 +75,7 @@ export class ConnectionMonitor implements Startable {
   dialAgain: DialAgain | undefined
   readonly #checkMs: number
   readonly #watched = new Map<Connection, Watched>()
+  readonly #byPeer = new Map<string, Watched[]>()
   #timer: NodeJS.Timeout | undefined
   #isReadingTable = false
 
@@ -103,13 +104,19 @@ export class ConnectionMonitor implements Startable {
       silence: undefined,
     }
     this.#watched.set(connection, watched)
+    this.#byPeer.set(watched.peer, [...this.#othersOfPeer(watched), watched])
     this.#timer ??= setInterval(() => void this.#checkAll(), this.#checkMs).unref()
     for (const older of this.#othersOfPeer(watched)) void this.#compare(older, connection)
   }
 
   #forget(connection: Connection): void {
-    this.#watched.get(connection)?.silence?.ended.abort(SILENCE_ENDED)
+    const watched = this.#watched.get(connection)
+    if (watched === undefined) return
+    watched.silence?.ended.abort(SILENCE_ENDED)
     this.#watched.delete(connection)
+    const others = this.#othersOfPeer(watched)
+    if (others.length === 0) this.#byPeer.delete(watched.peer)
+    else this.#byPeer.set(watched.peer, others)
     if (this.#watched.size > 0) return
     clearInterval(this.#timer)
     this.#timer = undefined
@@ -170,10 +177,7 @@ export class ConnectionMonitor implements Startable {
   }
 
   #othersOfPeer(watched: Watched): Watched[] {
-    return this.#watched
-      .values()
-      .filter((one) => one !== watched && one.peer === watched.peer)
-      .toArray()
+    return this.#byPeer.get(watched.peer)?.filter((one) => one !== watched) ?? []
   }
 }
 

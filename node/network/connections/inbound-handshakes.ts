@@ -4,6 +4,8 @@ import type { InboundFilter } from '../handoff/handoff-listener.ts'
 
 /** For an inbound handshake, not counting time in which this event loop is blocked. @limit Connections */
 export const HANDSHAKE_TIMEOUT_MS = 10_000
+/** Inbound handshakes at a time. One more connection is closed. @limit Connections */
+export const MAX_INBOUND_HANDSHAKES = 4_096
 /** Milliseconds of real time, blocked time included, that one attempt at a handshake with a busy actor may take. */
 export const MAX_HANDSHAKE_MS = 3_600_000
 
@@ -12,17 +14,25 @@ export const MAX_HANDSHAKE_MS = 3_600_000
  * event loop, so under that limit an actor that runs one long job each turn could accept no connection.
  */
 export function timeInboundHandshakes(filter?: InboundFilter): ConnectionGater {
-  const timers = new WeakMap<MultiaddrConnection, LoopTimer>()
+  const timers = new Map<MultiaddrConnection, LoopTimer>()
+  const finish = (connection: MultiaddrConnection): void => {
+    timers.get(connection)?.stop()
+    timers.delete(connection)
+  }
   return {
     denyInboundConnection: (connection) => {
-      const abort = (): void => connection.abort(new Error(`no handshake within ${HANDSHAKE_TIMEOUT_MS} ms`))
-      const timer = new LoopTimer(HANDSHAKE_TIMEOUT_MS, abort).unref()
-      timers.set(connection, timer)
-      connection.addEventListener('close', () => timer.stop(), { once: true })
-      return filter?.(connection, () => timer.stop()) ?? false
+      // libp2p leaves this limit out for a gateway.
+      if (timers.size >= MAX_INBOUND_HANDSHAKES) return true
+      const abort = (): void => {
+        finish(connection)
+        connection.abort(new Error(`no handshake within ${HANDSHAKE_TIMEOUT_MS} ms`))
+      }
+      timers.set(connection, new LoopTimer(HANDSHAKE_TIMEOUT_MS, abort).unref())
+      connection.addEventListener('close', () => finish(connection), { once: true })
+      return filter?.(connection, () => finish(connection)) ?? false
     },
     denyInboundUpgradedConnection: (_peer, connection) => {
-      timers.get(connection)?.stop()
+      finish(connection)
       return false
     },
   }

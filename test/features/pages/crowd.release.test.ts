@@ -4,7 +4,7 @@ import { BACKLOG_KEY, Site } from '../../../bench/pages/site.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 
-const timeout = 5 * 60_000
+const timeout = 10 * 60_000
 
 let project: Project
 
@@ -24,6 +24,14 @@ test('10,000 pages on one key all get the last state, beside a page that does no
 
   stuck.thaw()
   expect(await stuck.caughtUp()).toBe(2)
+})
+
+test('a gateway admits 10,000 invited pages, and closes none of them', { timeout }, async () => {
+  await using site = await Site.start(project, 'invited')
+  const crowd = await site.open(10_000, () => ['final'])
+
+  await site.change(['final'])
+  expect(await crowd.caughtUp()).toBe(10_000)
 })
 
 test('pages watch 10,000 distinct keys through one gateway', { timeout }, async () => {

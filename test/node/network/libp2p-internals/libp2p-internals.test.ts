@@ -5,6 +5,7 @@ import { beforeEach, expect, test } from 'vitest'
 import { startNetwork } from '../../../../node/network/network.ts'
 import { openIdentity } from '../../../../node/network/security/identity.ts'
 import { muxerOf, ownIpOf, ping, tcpSocketOf } from '../../../../node/network/libp2p-internals/connection-fields.ts'
+import { stopConnectionPruner } from '../../../../node/network/libp2p-internals/connection-pruner.ts'
 import { outboundStreamsOf } from '../../../../node/network/libp2p-internals/gossip-streams.ts'
 import { clearLeftoverTimers } from '../../../../node/network/libp2p-internals/leftover-timers.ts'
 import { guardOpens } from '../../../../node/network/libp2p-internals/open-guard.ts'
@@ -55,6 +56,7 @@ test.each<[string, () => unknown]>([
   ['muxer.ping', () => ping(bare)],
   ['gossip.streamsOutbound', () => outboundStreamsOf(bare)],
   ['addressManager._updatePeerStoreAddresses', () => clearLeftoverTimers(bare)],
+  ['connectionManager.connectionPruner', () => stopConnectionPruner(bare)],
   ['transport.reservationStore', () => reservationStoreOf(bare)],
 ])('a missing %s warns once', (field, use) => {
   use()

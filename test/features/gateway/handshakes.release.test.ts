@@ -1,0 +1,32 @@
+import { connect, type Socket } from 'node:net'
+import { expect, test } from 'vitest'
+import { invite, joinMesh, observeMesh } from '../../../index.ts'
+import { MAX_INBOUND_HANDSHAKES } from '../../../node/network/connections/inbound-handshakes.ts'
+import { readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
+import { eventually } from '../../support/eventually.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+
+useRuntimeDir()
+expectNothingLeft()
+
+test('a gateway closes connections beyond its limit on handshakes, and takes guests once those are gone', async () => {
+  await using _root = await joinMesh({ mesh: 'market', gateway: '127.0.0.1:0' })
+  const invitation = await invite('market', { can: 'see' })
+  const port = Number(readGuestInvitation(invitation).addresses[0]!.split('/')[4])
+  const silent: Socket[] = []
+  try {
+    while (silent.length < MAX_INBOUND_HANDSHAKES + 3) {
+      // A refused socket is reset, which the test sees as its end.
+      const socket = connect(port, '127.0.0.1').on('error', () => {})
+      silent.push(socket.resume())
+      await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve))
+    }
+    await eventually('the last is closed', () => silent.at(-1)!.closed)
+    expect(silent.filter(({ closed }) => closed)).toHaveLength(3)
+  } finally {
+    for (const socket of silent) socket.destroy()
+  }
+  const guest = await eventually('a guest is admitted', () => observeMesh({ join: invitation }))
+  await guest.leave()
+})
