@@ -39,7 +39,12 @@ export class GuestAccount implements GuestAccess {
     this.can = invitation.can
     this.expires = invitation.expires
     const advice = 'under this invitation: await some first, or ask for a higher --max-calls'
-    this.quota = new GuestQuota(invitation.id, { ...invitation, heapShare: INVITATION_HEAP_SHARE, advice })
+    this.quota = new GuestQuota(invitation.id, {
+      ...invitation,
+      heapShare: INVITATION_HEAP_SHARE,
+      callsLimit: 'GUEST_CALLS',
+      advice,
+    })
   }
 
   /** Why the invitation has expired or was revoked, if so. */

@@ -19,6 +19,8 @@ export interface QuotaLimits {
   readonly maxBytesPerSecond: number
   /** Of the gateway's heap, for decoded values. */
   readonly heapShare: number
+  /** The name of `maxCalls` in the list of limits. */
+  readonly callsLimit: 'GUEST_CALLS' | 'USER_CALLS'
   /** Ends the message for a call above the limit. */
   readonly advice: string
 }
@@ -79,6 +81,7 @@ export class GuestQuota<Connection = unknown> implements GuestLoad {
   }
 
   #tooManyCalls(): LimitExceeded {
-    return new LimitExceeded('GUEST_CALLS', `${this.#limits.maxCalls} calls run ${this.#limits.advice}`)
+    const { callsLimit, maxCalls, advice } = this.#limits
+    return new LimitExceeded(callsLimit, `${maxCalls} calls run ${advice}`)
   }
 }

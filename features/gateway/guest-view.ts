@@ -40,7 +40,11 @@ export class GuestView {
     const candidates = 'id' in to ? [registry.get(to.id)] : registry.find(to.name)
     const record = candidates.find((one) => one !== undefined && this.#redact(one) !== undefined)
     if (record !== undefined) return record
-    if ('name' in to) throw new GreenroomError('NO_SUCH_ACTOR', `this guest sees no actor named ${showGiven(to.name)}`)
+    if ('name' in to)
+      throw new GreenroomError(
+        'NO_SUCH_ACTOR',
+        `no actor named ${showGiven(to.name)} is visible with these rights: check the name, and that a right covers one of its functions`,
+      )
     throw new ActorDied({ name: 'the actor', id: to.id }, 'it has ended; the call was not sent', { mayHaveRun: false })
   }
 

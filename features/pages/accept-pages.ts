@@ -1,17 +1,14 @@
 import { Server } from 'node:net'
-import { targetOf } from '../../discovery/records/actor-info.ts'
-import { GreenroomError, InvalidArgument, showActor } from '../../node/errors/errors.ts'
-import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { type ActorRuntime, currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { userType } from '../../rpc/access/users.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
 import { gatewayLinkOf } from '../guest/feature.ts'
-import { END_SESSIONS } from './builtins.ts'
-import { PAGES_GROUP } from './feature.ts'
+import type { EndedSessions } from './ended-sessions.ts'
 import type { AcceptedPages, AcceptPagesOptions } from './page-options.ts'
 
-/** How long `endSessions` waits for each instance. @limit Pages */
-const END_SESSIONS_MS = 5_000
+const endedSessions = new LazyState<EndedSessions>(async () => (await import('./ended-sessions.ts')).EndedSessions)
 
 /**
  * Lets the pages of logged-in users join the mesh through a service's own HTTP server. It takes the WebSockets of one
@@ -45,7 +42,7 @@ export async function acceptPages(server: Server, options: AcceptPagesOptions): 
 /**
  * Disconnects a user's pages on all hosts, cancels their calls, and returns the number of pages. Each page then
  * authenticates again. So first end the login in your own records, or change the rights that `authenticate` returns.
- * A cancel does not interrupt it.
+ * A cancel does not interrupt it. An instance that the mesh has lost is told when it returns, if this actor still runs.
  *
  * @throws GreenroomError `SESSIONS_NOT_ENDED` naming the instances that refused, or did not answer within 5 s
  * @example
@@ -56,26 +53,8 @@ export async function acceptPages(server: Server, options: AcceptPagesOptions): 
  */
 export async function endSessions(user: string): Promise<number> {
   userType(user, 'user')
-  const runtime = memberRuntime('endSessions')
-  // It may cancel the call that it runs in, and must still reach the other instances.
-  return await CancelScope.beside(runtime.scope).run(askInstances, runtime, user)
-}
-
-async function askInstances({ discovery, rpc }: ActorRuntime, user: string): Promise<number> {
-  const { allValues, askAll, unanswered } = await import('../observer/ask-all.ts')
-  const instances = discovery.directory.members(PAGES_GROUP).map(targetOf)
-  const answers = await askAll(
-    instances,
-    async (one) => await ask(rpc.portal(one), END_SESSIONS, user),
-    END_SESSIONS_MS,
-  )
-  const failures = unanswered(answers).map(({ actor, silent }) => `${showActor(actor)} (${silent})`)
-  if (failures.length > 0)
-    throw new GreenroomError(
-      'SESSIONS_NOT_ENDED',
-      `the user's pages may still be connected to ${failures.join(', ')}: call endSessions again`,
-    )
-  return allValues(answers).reduce((sum, count) => sum + count, 0)
+  const ended = await endedSessions.load(memberRuntime('endSessions'))
+  return await ended.end(user)
 }
 
 function memberRuntime(caller: string): ActorRuntime {

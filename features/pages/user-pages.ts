@@ -42,7 +42,7 @@ export class UserPages {
     const advice = "for this user, with watches: end some first, or raise 'maxCalls' of acceptPages"
     this.#runtime = runtime
     this.#maxConnections = maxConnections
-    this.#limits = { maxCalls, maxBytesPerSecond, heapShare: USER_HEAP_SHARE, advice }
+    this.#limits = { maxCalls, maxBytesPerSecond, heapShare: USER_HEAP_SHARE, callsLimit: 'USER_CALLS', advice }
     this.#upstreams = new Upstreams(runtime)
   }
 

@@ -4,7 +4,7 @@ import { type OptionType, showGiven } from '../../node/input/read-options.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isBuiltin } from '../functions/define-builtin.ts'
 
-/** Characters of a user's name. @limit Pages */
+/** The `length` of a user's name. @limit Pages */
 const MAX_USER_NAME = 256
 /** A third part of a function id. Older builds therefore answer NotExposed, and every gateway refuses it from a guest. */
 const USER_PART = '#user='
@@ -43,6 +43,8 @@ export function readUserCall(sentId: string): { readonly functionId: string; rea
 
 export const userType: OptionType<string> = (user, path) => {
   if (typeof user === 'string' && user !== '' && user.length <= MAX_USER_NAME && user.isWellFormed()) return user
+  if (typeof user === 'string' && !user.isWellFormed())
+    throw new InvalidArgument(`${path} has half of a surrogate pair: use toWellFormed()`)
   const cure = typeof user === 'number' ? ': convert it with String()' : ''
   // An object may be the user's whole record, with their password's hash.
   const shown = typeof user === 'object' && user !== null ? 'an object: give its id' : showGiven(user)

@@ -166,7 +166,7 @@ test("limits count all pages of a user together, and leave other users' alone", 
   using laptop = await service.join('ada')
   await expect(service.join('ada')).rejects.toThrow('this user has 2 pages open')
   for (const page of [phone, laptop]) await page.entity('room', 'lobby').watch().next()
-  await expect(phone.entity('room', 'lobby').read()).rejects.toMatchObject({ limit: 'GUEST_CALLS' })
+  await expect(phone.entity('room', 'lobby').read()).rejects.toMatchObject({ limit: 'USER_CALLS' })
 
   using bob = await service.join('bob')
   expect(await bob.entity('room', 'lobby').read()).toEqual({ lines: [] })

@@ -1,0 +1,82 @@
+import { targetOf } from '../../discovery/records/actor-info.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { ActorDied, GreenroomError, showActor } from '../../node/errors/errors.ts'
+import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Target } from '../../rpc/caller/target.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { allValues, type Answer, askAll, type Unanswered, unanswered } from '../observer/ask-all.ts'
+import { END_SESSIONS } from './builtins.ts'
+import { PAGES_GROUP } from './feature.ts'
+
+/** How long `endSessions` waits for each instance. @limit Pages */
+const END_SESSIONS_MS = 5_000
+/** The latest users whose sessions an actor has ended. It ends them again at an instance that was lost and returns. @limit Pages */
+const ENDED_USERS = 10_000
+
+interface Request {
+  readonly instance: Target
+  readonly user: string
+}
+
+/** Ends sessions at the instances that this actor knows, and later at those that were declared dead but still ran. */
+export class EndedSessions {
+  readonly #runtime: ActorRuntime
+  /** Epoch milliseconds by user, oldest first. */
+  readonly #endedAt = new Map<string, number>()
+
+  constructor(runtime: ActorRuntime) {
+    this.#runtime = runtime
+    runtime.atEnd(
+      runtime.discovery.onEvent((event) => {
+        if (event.type !== 'up' || event.record.meta.groups?.includes(PAGES_GROUP) !== true) return
+        void outsideScopes(() => this.#catchUp(event.record))
+      }),
+    )
+  }
+
+  /** Returns the number of disconnected pages. @throws GreenroomError `SESSIONS_NOT_ENDED` */
+  async end(user: string): Promise<number> {
+    this.#remember(user)
+    const instances = this.#runtime.discovery.directory.members(PAGES_GROUP).map(targetOf)
+    const answers = await this.#ask(instances.map((instance) => ({ instance, user })))
+    const failures = unanswered(answers).map(describeFailure)
+    if (failures.length > 0)
+      throw new GreenroomError(
+        'SESSIONS_NOT_ENDED',
+        `the user's pages may still be connected: call endSessions again. ${failures.join('. ')}`,
+      )
+    return allValues(answers).reduce((sum, count) => sum + count, 0)
+  }
+
+  #remember(user: string): void {
+    this.#endedAt.delete(user)
+    this.#endedAt.set(user, Date.now())
+    if (this.#endedAt.size > ENDED_USERS) this.#endedAt.delete(this.#endedAt.keys().next().value!)
+  }
+
+  /** It may have heard of some of these users already. Their pages only authenticate once more. */
+  async #catchUp(record: ActorRecord): Promise<void> {
+    const instance = targetOf(record)
+    // An incarnation is the time of the instance's start, before which it had no pages.
+    const missed = [...this.#endedAt].filter(([, endedAt]) => endedAt >= record.inc)
+    const failures = unanswered(await this.#ask(missed.map(([user]) => ({ instance, user }))))
+    if (failures.length === 0 || this.#runtime.scope.cancelled) return
+    areaLog('pages').warn(
+      `an instance has returned, and may still have the ended sessions of ${failures.length} users. ${describeFailure(failures[0]!)}`,
+    )
+  }
+
+  /** It may cancel the call that it runs in, and must still reach the other instances. */
+  async #ask(requests: readonly Request[]): Promise<Answer<Request, number>[]> {
+    const { rpc, scope } = this.#runtime
+    const send = async ({ instance, user }: Request): Promise<number> =>
+      await ask(rpc.portal(instance), END_SESSIONS, user)
+    return await CancelScope.beside(scope).run(() => askAll(requests, send, END_SESSIONS_MS))
+  }
+}
+
+function describeFailure({ actor: { instance }, error, silent }: Unanswered<Request>): string {
+  return `${showActor(instance)}: ${error instanceof ActorDied ? 'it was lost before it answered' : silent}`
+}
