@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events'
+import { peerIdFromString } from '@libp2p/peer-id'
 import type { MeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
@@ -42,8 +43,8 @@ export function openGateway({ listen, announce }: GatewayConfig, meshFiles: Mesh
     skipProtocolWrites(node.peerStore)
     forgetGonePeers(node)
     floods.on('flood', (peer) => {
-      for (const connection of node.getConnections())
-        if (connection.remotePeer.toString() === peer) connection.abort(new Error('the guest opened too many streams'))
+      for (const connection of node.getConnections(peerIdFromString(peer)))
+        connection.abort(new Error('the guest opened too many streams'))
     })
     const server = new Gateway(runtime, node, accounts)
     runtime.atEnd(() => server.close())

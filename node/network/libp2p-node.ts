@@ -62,13 +62,13 @@ export type Floods = EventEmitter<{ flood: [peer: string] }>
 interface NodeOptions extends NetworkOptions {
   readonly secret: MeshSecrets
   /**
-   * Set if the caller limits the open connections itself, so that libp2p need not count them. It would do so twice for
-   * each new one, in quadratic time: with 4,000 open, that takes 25 ms.
+   * Turns off libp2p's limit on open connections, for a caller that has its own. libp2p counts them twice for each new
+   * one, in quadratic time: with 4,000 open, that takes over 20 ms.
    */
   readonly hasOwnLimit?: boolean
 }
 
-/** libp2p accepts a connection from these without counting the others. */
+/** libp2p does not check its limits for a connection from an allowed network. */
 const ALL_NETWORKS = ['/ip4/0.0.0.0/ipcidr/0', '/ip6/::/ipcidr/0']
 
 type ServiceMakers = NonNullable<Libp2pOptions['services']>
@@ -93,8 +93,12 @@ export async function startNode(
   const muxer = yamux(MUXER_OPTIONS)
   const onFlood = (flooded: object): void => {
     const isFlooded = (connection: Connection): boolean => muxerOf(connection) === flooded
-    const peer = node.getConnections().find(isFlooded)?.remotePeer
-    if (peer !== undefined) floods.emit('flood', peer.toString())
+    // `getConnections()` would take quadratic time, and any guest can cause a flood.
+    const byPeer = (node.services as unknown as Services).connections.getConnectionsMap()
+    for (const connections of byPeer.values()) {
+      const connection = connections.find(isFlooded)
+      if (connection !== undefined) return void floods.emit('flood', connection.remotePeer.toString())
+    }
   }
   const at = options.relay === undefined ? [...listen] : [...listen, relayedBy(options.relay)]
   const lazy = lazyRelay(options.secret)
@@ -143,6 +147,9 @@ export async function startNode(
     services: {
       ...services,
       monitor: ({ events }: MonitorComponents) => new ConnectionMonitor(events, options.connectionCheckMs),
+      connections: ({ connectionManager }: { connectionManager: ConnectionIndex }): ConnectionIndex => ({
+        getConnectionsMap: () => connectionManager.getConnectionsMap(),
+      }),
       sockets: ({ upgrader, transportManager }: SocketComponents): SocketComponents => ({ upgrader, transportManager }),
       parts: ({ addressManager, transportManager }: Libp2pComponents): Libp2pComponents => ({
         addressManager,
@@ -157,9 +164,15 @@ export async function startNode(
   return node
 }
 
+/** The part of libp2p's connection manager that has each peer's connections. */
+interface ConnectionIndex {
+  getConnectionsMap(): { values(): Iterable<readonly Connection[]> }
+}
+
 /** The services of an actor's libp2p node. */
 export interface Services {
   parts: Libp2pComponents
+  connections: ConnectionIndex
   sockets: SocketComponents
   monitor: ConnectionMonitor
   gossip?: GossipSub
