@@ -56,10 +56,10 @@ export class EndedSessions {
     if (this.#endedAt.size > ENDED_USERS) this.#endedAt.delete(this.#endedAt.keys().next().value!)
   }
 
-  /** It may have heard of some of these users already. Their pages only authenticate once more. */
+  /** Ends the remembered sessions at an instance that has appeared. A repeat only makes a page authenticate again. */
   async #catchUp(record: ActorRecord): Promise<void> {
     const instance = targetOf(record)
-    // An incarnation is the time of the instance's start, before which it had no pages.
+    // `inc` is the instance's start time. It cannot have a session that was ended before then.
     const missed = [...this.#endedAt].filter(([, endedAt]) => endedAt >= record.inc)
     const failures = unanswered(await this.#ask(missed.map(([user]) => ({ instance, user }))))
     if (failures.length === 0 || this.#runtime.scope.cancelled) return
@@ -68,7 +68,7 @@ export class EndedSessions {
     )
   }
 
-  /** It may cancel the call that it runs in, and must still reach the other instances. */
+  /** Ignores the caller's cancel: ending a user's sessions cancels that user's calls, which may include this one. */
   async #ask(requests: readonly Request[]): Promise<Answer<Request, number>[]> {
     const { rpc, scope } = this.#runtime
     const send = async ({ instance, user }: Request): Promise<number> =>

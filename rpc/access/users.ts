@@ -42,9 +42,9 @@ export function readUserCall(sentId: string): { readonly functionId: string; rea
 }
 
 export const userType: OptionType<string> = (user, path) => {
-  if (typeof user === 'string' && user !== '' && user.length <= MAX_USER_NAME && user.isWellFormed()) return user
   if (typeof user === 'string' && !user.isWellFormed())
     throw new InvalidArgument(`${path} has half of a surrogate pair: use toWellFormed()`)
+  if (typeof user === 'string' && user !== '' && user.length <= MAX_USER_NAME) return user
   const cure = typeof user === 'number' ? ': convert it with String()' : ''
   // An object may be the user's whole record, with their password's hash.
   const shown = typeof user === 'object' && user !== null ? 'an object: give its id' : showGiven(user)

@@ -104,9 +104,10 @@ export class ConnectionMonitor implements Startable {
       silence: undefined,
     }
     this.#watched.set(connection, watched)
-    this.#byPeer.set(watched.peer, [...this.#othersOfPeer(watched), watched])
+    const others = this.#othersOfPeer(watched)
+    this.#byPeer.set(watched.peer, [...others, watched])
     this.#timer ??= setInterval(() => void this.#checkAll(), this.#checkMs).unref()
-    for (const older of this.#othersOfPeer(watched)) void this.#compare(older, connection)
+    for (const older of others) void this.#compare(older, connection)
   }
 
   #forget(connection: Connection): void {

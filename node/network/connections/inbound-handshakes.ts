@@ -21,7 +21,7 @@ export function timeInboundHandshakes(filter?: InboundFilter): ConnectionGater {
   }
   return {
     denyInboundConnection: (connection) => {
-      // libp2p leaves this limit out for a gateway.
+      // libp2p has the same limit, but does not check it on a node with `hasOwnLimit`.
       if (timers.size >= MAX_INBOUND_HANDSHAKES) return true
       const abort = (): void => {
         finish(connection)

@@ -3,6 +3,7 @@ import { get, type IncomingMessage } from 'node:http'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { acceptPages, endSessions, type PageLogin } from '../../../index.ts'
+import { redirectLogs } from '../../../node/actor/log.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { desk, hanging, post, rooms, setMembers } from './fixtures/rooms.ts'
@@ -21,11 +22,8 @@ afterAll(async () => {
 })
 
 function captureLog() {
-  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
-  return {
-    text: () => write.mock.calls.map(([line]) => String(line)).join(''),
-    [Symbol.dispose]: () => write.mockRestore(),
-  }
+  const lines: string[] = []
+  return { text: () => lines.join('\n'), [Symbol.dispose]: redirectLogs((line) => lines.push(line)) }
 }
 
 /** The first message of a WebSocket, or why it was not opened. */
