@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { openNursery, openPool, run } from '../../../../index.ts'
+import { findActors, openNursery, openPool, run } from '../../../../index.ts'
 import { greenroom } from '../../../cli/support/greenroom.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
@@ -32,7 +32,10 @@ test('an old result comes after a warning, and a broken copy is reported and pas
       )
       await eventually('the worker is replaced', () => hosts() === 'beta,beta', 15_000)
       expect(log.filter((line) => /failed to start on alpha.*left-pad/.test(line))).toHaveLength(1)
-      // Alpha has fewer actors, and is tried first.
+      // The registry lists ended actors for a moment. Without them, alpha has at most the pool's next try and beta
+      // has two workers, so alpha is tried first.
+      const isEnded = (actor: { id: string; name: string }): boolean => actor.id === id || actor.name === 'till'
+      await eventually("alpha's ended actors are no longer listed", () => !findActors().some(isEnded))
       expect(await priceOn('alpha', 'beta')).toBe(20)
       expect(log.join('\n')).toMatch(/'till' did not start on alpha .*next host.*left-pad/)
     })
