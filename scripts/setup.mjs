@@ -168,11 +168,10 @@ function alive(pid) {
 async function install() {
   const started = Date.now()
   say('installing the packages of package-lock.json, once; this can take a minute')
-  const result = await execute(
-    'npm',
-    ['ci', '--loglevel=error', '--no-audit', '--no-fund', '--include=dev', '--include=optional', '--prefer-offline'],
-    root,
-  )
+  const ci = ['ci', '--loglevel=error', '--no-audit', '--no-fund', '--include=dev', '--include=optional']
+  let result = await execute('npm', [...ci, '--prefer-offline'], root)
+  // The cached list of a package's versions may be older than the lockfile.
+  if (!result.ok && result.output.includes('ETARGET')) result = await execute('npm', [...ci, '--prefer-online'], root)
   if (!result.ok)
     fail('`npm ci` failed: see above; with a working package registry, run the command again', result.output)
   say(`installed in ${((Date.now() - started) / 1000).toFixed(1)} s`)

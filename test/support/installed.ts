@@ -56,7 +56,14 @@ export async function execute(
 }
 
 export async function npm(args: readonly string[], cwd: string): Promise<string> {
-  return await execute('npm', [...args, '--prefer-offline', '--no-audit', '--no-fund', '--loglevel=error'], cwd)
+  const quiet = [...args, '--no-audit', '--no-fund', '--loglevel=error']
+  try {
+    return await execute('npm', [...quiet, '--prefer-offline'], cwd)
+  } catch (error) {
+    // The cached list of a package's versions may be older than our lockfile.
+    if (!String(error).includes('ETARGET')) throw error
+    return await execute('npm', [...quiet, '--prefer-online'], cwd)
+  }
 }
 
 /** A folder that is filled once for each key and shared by test files and runs. Callers must not change it. */
