@@ -1,6 +1,6 @@
 import { Ring } from '../../node/async/ring.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
-import { type ActorInfo, infoOf } from '../records/actor-info.ts'
+import { type ActorInfo, changesOnlyAdverts, infoOf } from '../records/actor-info.ts'
 import { changesOf } from './changes.ts'
 import type { Gone } from '../core/registry/change.ts'
 import type { CoreState } from '../core/state/state.ts'
@@ -110,8 +110,10 @@ function eventOf(observed: Observation, { registry, election }: CoreState): Disc
   const refOf = (id: string): ActorRef => ({ name: registry.stored(id)?.record.name ?? '', id })
   switch (observed.type) {
     case 'up':
+      return { at, type: 'up', actor: infoOf(observed.record) }
     case 'updated':
-      return { at, type: observed.type, actor: infoOf(observed.record) }
+      if (changesOnlyAdverts(observed.previous, observed.record)) return undefined
+      return { at, type: 'updated', actor: infoOf(observed.record) }
     case 'down': {
       const { record, why } = observed
       const by = why === 'dead' ? registry.tombstone(record.peerId)?.by : undefined

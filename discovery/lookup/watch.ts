@@ -1,4 +1,4 @@
-import { type ActorInfo, infoOf } from '../records/actor-info.ts'
+import { type ActorInfo, changesOnlyAdverts, infoOf } from '../records/actor-info.ts'
 import { changesOf } from './changes.ts'
 import type { Change, Gone } from '../core/registry/change.ts'
 import { compareAge } from '../core/registry/version.ts'
@@ -60,6 +60,7 @@ export function watchSelection({ matches }: Selection): AsyncGenerator<ActorChan
     }
     const unsubscribe = discovery.onEvent((event) => {
       if (event.type !== 'up' && event.type !== 'updated' && event.type !== 'down') return
+      if (event.type === 'updated' && changesOnlyAdverts(event.previous, event.record)) return
       try {
         tell(event)
       } catch (error) {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import type { ActorRecord } from './record.ts'
@@ -17,6 +18,12 @@ export interface ActorInfo extends ActorRef {
   readonly parent: string | undefined
   /** Peer id of the root of its tree. */
   readonly root: string
+}
+
+/** Whether a new version of a record differs only in its adverts, which mean nothing to a user. */
+export function changesOnlyAdverts(previous: ActorRecord, record: ActorRecord): boolean {
+  if (record.adverts === undefined || isDeepStrictEqual(previous.adverts, record.adverts)) return false
+  return previous.status === record.status && isDeepStrictEqual(infoOf(previous), infoOf(record))
 }
 
 /** The public view of a record. */

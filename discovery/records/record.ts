@@ -3,6 +3,7 @@ import { decode, encode } from '../../rpc/codec/codec.ts'
 import { MAX_HEAD_BYTES, roomForText, writeArrayHead, writeText } from '../../rpc/codec/write-primitives.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
+import { ADVERT_SHAPES, advertEntries, type Adverts } from './adverts.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
 import { isProfileName, type ProfileName } from './profile.ts'
 import { PROOF_BYTES } from './secret-proof.ts'
@@ -39,6 +40,8 @@ export interface ActorRecord {
   readonly proof?: Uint8Array
   /** Roots only: the profile of the tree. Releases up to 0.2.0 name none. */
   readonly profile?: ProfileName
+  /** Roots only. Releases up to 0.3.0 have none. */
+  readonly adverts?: Adverts
 }
 
 /** A record's signed bytes, which are relayed unchanged. */
@@ -109,6 +112,7 @@ function encodeRecord(record: ActorRecord): Uint8Array {
   if (version !== undefined) meta.push(['version', version])
   if (record.proof !== undefined) meta.push(['proof', Buffer.from(record.proof)])
   if (record.profile !== undefined) meta.push(['profile', record.profile])
+  if (record.adverts !== undefined) meta.push(...advertEntries(record.adverts))
   const fields = [domain, layout, mesh, peerId, name, parent ?? null, root, inc, rev, seq, addrs, status, modules, meta]
   readFields(fields)
   const bytes = new Uint8Array(writeField(fields))
@@ -127,7 +131,7 @@ function writeField(value: unknown): Uint8Array {
   return Buffer.concat([head.subarray(0, writeArrayHead(head, 0, value.length)), ...value.map(writeField)])
 }
 
-/** Bytes reserved for a longer status and larger version numbers. */
+/** Bytes reserved for a longer status, larger version numbers and the shortest adverts. */
 const growth = 48
 
 /** @throws BadRecord when a record would not fit into its bound at some later version */
@@ -180,6 +184,7 @@ const metaShape = v.pipe(
     version: v.optional(v.utf8(1, MAX_VERSION_BYTES)),
     proof: v.optional(v.bytes(PROOF_BYTES)),
     profile: v.lenient(v.matching('a profile', isProfileName)),
+    ...ADVERT_SHAPES,
   }),
 )
 
@@ -210,13 +215,14 @@ function readFields(fields: unknown): ActorRecord {
   if (hasParent === isRoot(record))
     throw fail('a root has no parent and names itself as root; every other actor has a parent and another root')
   if (parent === record.peerId) throw fail('parent is the actor itself')
-  const { proof, profile, ...said } = meta
+  const { proof, profile, publishes, revocations, ...said } = meta
   return {
     ...record,
     meta: said as Metadata,
     ...(hasParent && { parent }),
     ...(proof !== undefined && { proof }),
     ...(profile !== undefined && { profile }),
+    ...(publishes !== undefined && { adverts: { publishes, ...(revocations && { revocations }) } }),
   }
 }
 

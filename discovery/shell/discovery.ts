@@ -18,6 +18,8 @@ import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import type { DiscoveryTraffic } from './traffic.ts'
 import type { VoteFile } from './vote-file.ts'
 import type { Registry } from '../core/registry/registry.ts'
+import type { Adverts } from '../records/adverts.ts'
+import type { SignedRecord } from '../records/record.ts'
 import type { Ban } from '../records/ban.ts'
 import type { Event } from '../core/state/effect.ts'
 
@@ -107,6 +109,10 @@ export interface Discovery {
   moved(addresses: readonly string[]): Promise<void>
   /** Re-signs this actor's record with a proof of the new secret. */
   secretChanged(): void
+  /** Replaces some of the adverts in a root's record. */
+  advertise(changed: Partial<Adverts>): void
+  /** Merges a record that a peer has sent in a call. Returns false if it is invalid, or the peer is over its limits. */
+  learn(from: string, signed: SignedRecord): Promise<boolean>
   /** The registry for a new child; undefined if it does not fit into one message. */
   initialSync(): InitialSync | undefined
   /** Resolves when a descendant is in the registry, with these groups, or after a short timeout. */

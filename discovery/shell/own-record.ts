@@ -1,10 +1,18 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { VerifiedRecord } from '../core/registry/fact.ts'
 import { sameStrings, type Version } from '../core/registry/version.ts'
+import { type Adverts, NO_ADVERTS } from '../records/adverts.ts'
 import type { Metadata } from '../records/metadata.ts'
 import type { DiscoveryOptions } from './discovery.ts'
 import { proofOf } from '../records/secret-proof.ts'
-import { checkRoom, recordLimits, signRecord, type ActorRecord, type ActorStatus } from '../records/record.ts'
+import {
+  BadRecord,
+  checkRoom,
+  recordLimits,
+  signRecord,
+  type ActorRecord,
+  type ActorStatus,
+} from '../records/record.ts'
 
 type OwnRecordOptions = Pick<
   DiscoveryOptions,
@@ -16,6 +24,7 @@ export class OwnRecord {
   readonly #options: OwnRecordOptions
   readonly #onChange: () => void
   #addresses: readonly string[]
+  #adverts = NO_ADVERTS
 
   /** @param onChange called when there is something new to sign */
   constructor(options: OwnRecordOptions, onChange: () => void) {
@@ -43,10 +52,28 @@ export class OwnRecord {
     return true
   }
 
+  /** Replaces some of a root's adverts. */
+  advertise(changed: Partial<Adverts>): void {
+    this.#adverts = { ...this.#adverts, ...changed }
+  }
+
   sign(version: Version, status: ActorStatus): VerifiedRecord {
-    const { identity, metadata } = this.#options
-    const record = this.#make(version, status, metadata.value)
+    const { identity, metadata, parent } = this.#options
+    const plain = this.#make(version, status, metadata.value)
+    const record = parent === undefined ? this.#withAdverts(plain) : plain
     return { record, signed: signRecord(record, identity.privateKey) }
+  }
+
+  /** Adverts must take none of the user's room. Their shortest form fits into the room that is reserved for growth. */
+  #withAdverts(plain: ActorRecord): ActorRecord {
+    const record = { ...plain, adverts: this.#adverts }
+    try {
+      checkRoom(record)
+      return record
+    } catch (error) {
+      if (error instanceof BadRecord) return { ...plain, adverts: { ...this.#adverts, publishes: true } }
+      throw error
+    }
   }
 
   #make({ inc, rev, seq }: Version, status: ActorStatus, meta: Metadata): ActorRecord {

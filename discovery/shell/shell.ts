@@ -23,7 +23,8 @@ import { MeshGossip } from './mesh-gossip.ts'
 import { GossipNeighbours, Neighbours } from './neighbours.ts'
 import type { OwnMetadata } from './own-metadata.ts'
 import { OwnRecord } from './own-record.ts'
-import { type ActorRecord, openRecord } from '../records/record.ts'
+import type { Adverts } from '../records/adverts.ts'
+import { type ActorRecord, openRecord, type SignedRecord } from '../records/record.ts'
 import type { LeadershipSnapshot } from './snapshot.ts'
 import type { Rendezvous } from '../rendezvous/rendezvous.ts'
 import { newTraffic } from './traffic.ts'
@@ -155,6 +156,10 @@ class Shell implements Discovery {
       (peerId, giveUp) => onAbsenceTimeout(this, peerId, profile.dialTimeout, giveUp),
       (peerId, addresses) => this.#localRoots.dialable(peerId, addresses),
     )
+    network.idle.start({
+      idleMs: profile.linger,
+      keeps: (peerId) => network.liveness.isWatched(peerId) || this.state.registry.get(peerId)?.root === this.root,
+    })
     network.expiredSecrets.follow((peerId) => this.state.registry.get(peerId) !== undefined)
     this.#gossip?.subscribe()
     await this.#neighbours.listen()
@@ -237,6 +242,17 @@ class Shell implements Discovery {
 
   secretChanged(): void {
     this.#core.feed({ type: 'changed' })
+  }
+
+  advertise(changed: Partial<Adverts>): void {
+    this.#record.advertise(changed)
+    // The record of an actor that has left is final.
+    if (this.state.own?.record.status !== 'left') this.#core.feed({ type: 'changed' })
+  }
+
+  async learn(from: string, { bytes, signature }: SignedRecord): Promise<boolean> {
+    const message = { type: 'facts', facts: [['record', bytes, signature]], claim: null }
+    return (await this.#inbox.receive(from, 'gossip', message, bytes.length)) === 'taken'
   }
 
   initialSync(): InitialSync | undefined {

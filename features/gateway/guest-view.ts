@@ -10,6 +10,7 @@ import {
   SNAPSHOT_OPTIONS,
   type SnapshotOptions,
 } from '../../discovery/shell/snapshot.ts'
+import { changesOnlyAdverts } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { ActorDied, type ActorRef, GreenroomError } from '../../node/errors/errors.ts'
@@ -54,6 +55,7 @@ export class GuestView {
       present: [this.#records().map((record) => ({ type: 'up', record }))],
       unsubscribe: this.#discovery.onEvent((event) => {
         if (event.type !== 'up' && event.type !== 'updated' && event.type !== 'down') return
+        if (event.type === 'updated' && changesOnlyAdverts(event.previous, event.record)) return
         const record = this.#redact(event.record)
         if (record !== undefined) push([{ type: event.type, record, ...('why' in event ? { why: event.why } : {}) }])
       }),

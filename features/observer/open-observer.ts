@@ -29,6 +29,8 @@ import type { ObserveOptions } from './observe-mesh.ts'
 
 /** Maximum addresses listed in an error message. */
 const MAX_SHOWN_ADDRESSES = 8
+/** Without a request, before an observer closes its connection to an actor. @limit Observing */
+const OBSERVER_IDLE_MS = 20_000
 
 /** Implements `observeMesh`. @param runtime the actor whose connections the observer uses, if any */
 export async function openObserver(options: ObserveOptions, runtime: ActorRuntime | undefined): Promise<MeshObserver> {
@@ -98,6 +100,7 @@ async function observeFromOutside({ mesh: named, join }: ObserveOptions, name: s
     const gate = await findGate(rpc, others, mesh, identify)
     const connection = new ObserverConnection({ mesh, self: client.target(), gate, others, rpc, saveRoots, close })
     network.liveness.follow(connection)
+    network.idle.start({ idleMs: OBSERVER_IDLE_MS, keeps: (peer) => peer === connection.gate.id })
     return new ConnectedObserver(connection)
   } catch (error) {
     await close()

@@ -11,6 +11,7 @@ import { outsideScopes } from '../scopes/cancel-scope.ts'
 import { ConnectionEnds } from './connections/connection-ends.ts'
 import { abortUnresponsive } from './connections/unresponsive-connections.ts'
 import { Dialling } from './connections/dialling.ts'
+import { IdleConnections } from './connections/idle-connections.ts'
 import type { DialBackClient } from './nat/dial-back.ts'
 import { DirectUpgrade } from './nat/direct-upgrade.ts'
 import { ExpiredSecretConnections } from './security/expired-secret-connections.ts'
@@ -65,6 +66,7 @@ export interface CallingNetwork
   readonly liveness: Liveness
   readonly ends: ConnectionEnds
   readonly duplicates: DuplicateConnections
+  readonly idle: IdleConnections
   readonly expiredSecrets: ExpiredSecretConnections
   /** Takes a reservation at a relay, whose address must end in its peer id. */
   listenAt(relay: string): Promise<void>
@@ -246,10 +248,11 @@ function wrap(
         { maxInboundStreams: MAX_STREAMS_PER_PEER + OTHER_STREAMS, maxOutboundStreams: MAX_STREAMS_PER_PEER },
       ),
   )
-  const { parts, monitor } = node.services as unknown as Services
+  const { parts, monitor, connections } = node.services as unknown as Services
   const former = new ExpiredSecretConnections(node, secrets)
   skipProtocolWrites(node.peerStore)
   const duplicates = new DuplicateConnections(node)
+  const idle = new IdleConnections(node, dialling, () => connections.getConnectionsMap().values())
   monitor.dialAgain = async (...again) => await dialling.dialAgain(...again)
   renewConnections(
     node,
@@ -265,6 +268,7 @@ function wrap(
     liveness: dialling.liveness,
     ends: new ConnectionEnds(node),
     duplicates,
+    idle,
     expiredSecrets: former,
     listenAt: async (relay) =>
       await outsideScopes(async () => {
@@ -305,6 +309,7 @@ function wrap(
     stop: async () => {
       former.close()
       duplicates.close()
+      idle.close()
       dialling.close()
       await stopNode(node)
     },

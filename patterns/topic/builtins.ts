@@ -1,6 +1,12 @@
 // Roots send many topics in one call. So calls between roots need only membership, and the router decides on each topic.
+import type { SignedRecord } from '../../discovery/records/record.ts'
+import * as option from '../../node/input/option-types.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
-import type { Delivery, Interest, Publication, Receipt } from './messages.ts'
+import type { Delivery, Interest, Publication, PublisherAnswer, Receipt } from './messages.ts'
+
+/** Roots that pass on one `topicPublisher` call. The publisher calls a more distant root itself. @limit Protocol */
+export const MAX_TOPIC_ROUTE = 8
+const MAX_PEER_ID_CHARS = 128
 
 /**
  * A root publishes each `[topic, batch]` for a descendant or the command; see [Topics](#topics). Returns when there is
@@ -36,8 +42,8 @@ export const SUBSCRIBE = defineBuiltin({
 })
 
 /**
- * `role` is `child`, `root` or `greeting`. A greeting carries and returns all interests, and the others carry changes. A
- * root that uses no topic returns null to other roots.
+ * `role` is `child`, `root` or `greeting`. A greeting carries and returns all interests in the topics that the other
+ * root publishes, and the others carry changes. A root that uses no topic returns null to other roots.
  */
 export const TOPIC_INTEREST = defineBuiltin({
   name: 'topicInterest',
@@ -47,6 +53,22 @@ export const TOPIC_INTEREST = defineBuiltin({
     ['interests', unchecked<readonly Interest[]>()],
   ],
   result: returns<readonly Interest[] | null>(),
+})
+
+/**
+ * Gives a root the newer record of a root that publishes another topic; see [Topics](#topics). With a `route` of peer
+ * ids, it passes the call on to the first of them. The last returns whether it subscribes to any of the publisher's
+ * topics, and the roots that it has links to.
+ */
+export const TOPIC_PUBLISHER = defineBuiltin({
+  name: 'topicPublisher',
+  needs: 'membership',
+  args: [
+    ['publisher', option.string(MAX_PEER_ID_CHARS)],
+    ['record', unchecked<SignedRecord>()],
+    ['route', option.list(option.string(MAX_PEER_ID_CHARS), MAX_TOPIC_ROUTE)],
+  ],
+  result: returns<PublisherAnswer>(),
 })
 
 /** Returns a receipt for each delivery: the next position, null if that interest has ended, or `[ageMs]`. */

@@ -112,21 +112,26 @@ export class TopicLink {
     return !feed.hasUnsent && this.#weight + weight <= BATCH_WEIGHT
   }
 
-  /** @param isLate whether the peer's `subscribe()` had resolved before it sent the interest */
-  add(sequence: Sequence, interestId: number, isLate: boolean): Feed {
-    const hasPast = sequence.end > 0 || sequence.forgottenUntil > -Infinity
+  /**
+   * @param isLate whether the peer's `subscribe()` had resolved before it sent the interest
+   * @param kept the newest batches, with which the feed begins
+   */
+  add(sequence: Sequence, interestId: number, isLate: boolean, kept: readonly Queued[] = []): Feed {
+    const start = kept[0]?.numbered[0] ?? sequence.end
+    const hasPast = start > 0 || sequence.forgottenUntil > -Infinity
     const startKind = hasPast ? (isLate ? 'late' : 'assumed') : 'final'
     const feed: Feed = {
       sequence,
       interestId,
       batches: [],
       weight: 0,
-      confirmed: sequence.end,
+      confirmed: start,
       startKind,
       hasUnsent: true,
       uncountedLosses: 0,
     }
     this.feeds.set(sequence.topic, feed)
+    for (const queued of kept) this.push(feed, queued, false)
     // A peer that was cut off learns now what it has missed.
     if (hasPast) this.push(feed, undefined, false)
     return feed

@@ -6,7 +6,8 @@ import type { Endpoint } from './endpoint.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { gatewayLinkOf } from '../../features/guest/feature.ts'
 import { type ResultOf, serve, type ServedBuiltin } from '../../rpc/functions/define-builtin.ts'
-import { PUBLISH, SUBSCRIBE, TOPIC_DELIVER, TOPIC_INTEREST, TOPIC_REFUSED } from './builtins.ts'
+import { PUBLISH, SUBSCRIBE, TOPIC_DELIVER, TOPIC_INTEREST, TOPIC_PUBLISHER, TOPIC_REFUSED } from './builtins.ts'
+import { answerPublisher } from './answer-publisher.ts'
 
 /** Time to send queued messages when `main` returns or `leave()` is called, without a drain. @limit Topics */
 const TOPIC_EXIT_MS = 10_000
@@ -15,7 +16,7 @@ const TOPIC_EXIT_MS = 10_000
 interface LazyEndpoint<E = Endpoint> {
   /** Resolves when the endpoint can serve other actors. */
   readonly created: Promise<E>
-  /** Resolves when the subscribers in the mesh are known. */
+  /** Resolves when the endpoint can publish. */
   readonly ready: Promise<E>
   /** Set just before the callbacks of `ready` run, so no message overtakes those that wait there. */
   endpoint?: E
@@ -99,9 +100,16 @@ export const topicBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
     }
   }),
   serve(TOPIC_INTEREST, async (runtime, peer, role, interests) => {
-    // A root whose tree uses no topic loads nothing. It greets the other roots when that changes.
+    // A root whose tree uses no topic loads nothing. It greets the publishers of its topics when that changes.
     if (role !== 'child' && endpoints.of(runtime) === undefined) return null
     return await (await loadEndpoint(runtime).created).router.onInterest(peer, role, interests)
+  }),
+  serve(TOPIC_PUBLISHER, async (runtime, peer, publisher, record, route) => {
+    const subscribes = async (): Promise<boolean> => {
+      const endpoint = await endpoints.of(runtime)?.created
+      return (await endpoint?.router.onPublisher?.(publisher)) === true
+    }
+    return await answerPublisher(runtime, peer, { publisher, record, route }, subscribes)
   }),
   serve(TOPIC_DELIVER, async (runtime, peer, deliveries) => {
     return await (await loadEndpoint(runtime).created).router.onDeliver(peer, deliveries)

@@ -40,6 +40,8 @@ export type Delivery = readonly [
 
 export type Gossiped = readonly [sender: string, epoch: number, position: number, batch: Batch, forward: boolean]
 
+export type PublisherAnswer = readonly [subscribes: boolean, neighbours: readonly string[]]
+
 function reader<T>(what: string, shape: v.Shape<unknown>): (value: unknown) => T {
   return (value) => {
     if (v.fits(shape, value)) return value as T
@@ -64,9 +66,11 @@ const interest = v.tuple({ topic, id: count, ageMs: v.nullable(count) })
 const age = v.tuple({ ageMs: count })
 const receipt = v.nullable(v.lazy((value) => (Array.isArray(value) ? age : count)))
 const gossiped = v.tuple({ sender: v.string, epoch: count, position: count, batch, forward: v.boolean })
+const publisherAnswer = v.tuple({ subscribes: v.boolean, neighbours: v.list(v.string) })
 
 export const readPublications = reader<readonly Publication[]>('publications', v.list(v.tuple({ topic, batch })))
 export const readInterests = reader<readonly Interest[]>('interests', v.list(interest))
 export const readDeliveries = reader<readonly Delivery[]>('deliveries', v.list(delivery))
 export const readReceipts = reader<readonly Receipt[]>('receipts', v.list(receipt))
+export const readPublisherAnswer = reader<PublisherAnswer>('answer', publisherAnswer)
 export const readGossiped = reader<Gossiped>('gossip', gossiped)

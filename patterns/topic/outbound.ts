@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { type Batch, countOf, weightOf } from './batch.ts'
 import { IdleKeys } from './idle-keys.ts'
+import type { KeptBatches } from './kept-batches.ts'
 import { type Feed, TopicLink, type LinkTimes, type Queued, type Sequence } from './link.ts'
 import type { Interest, NumberedBatch } from './messages.ts'
 import type { Peer } from './peer.ts'
@@ -35,6 +36,8 @@ export interface OutboundOptions extends LinkTimes {
   /** Whether a peer may have subscribed long before its interest arrives. A descendant waits for its root instead. */
   readonly hasLatePeers: boolean
   readonly connect: (peerId: string) => Peer
+  /** The batches that a new subscriber gets too. */
+  readonly kept?: Pick<KeptBatches, 'add' | 'of'>
   /** Tries to send a batch to all these peers at once. */
   readonly gossip?: (sequence: Sequence, numbered: NumberedBatch, peerIds: readonly string[]) => boolean
   readonly onClose?: (peerId: string) => void
@@ -91,6 +94,7 @@ export class Outbound {
     if (topic.feeds.size === 0) this.#idle.add(name)
     const queued: Queued | undefined =
       typeof item === 'number' ? undefined : { numbered: [topic.end, item], weight: weightOf(item), publisher }
+    if (queued !== undefined) this.#options.kept?.add(name, queued)
     const now = performance.now()
     topic.quietAt = Math.min(now + 2_000, Math.max(now, topic.quietAt) + 1_000 / BUSY_TOPIC_BATCHES_PER_S)
     const isBusy = topic.quietAt > now + 1_000
@@ -183,7 +187,7 @@ export class Outbound {
       throw new LimitExceeded('MAX_TOPICS_PER_PEER', `${link.peer.name} already receives ${link.feeds.size} topics`)
     const topic = this.#topic(name)
     if (topic.feeds === NO_FEEDS) topic.feeds = new Map()
-    topic.feeds.set(link, link.add(topic, id, ageMs > 0))
+    topic.feeds.set(link, link.add(topic, id, ageMs > 0, this.#options.kept?.of(name)))
     this.#idle.delete(name)
     this.#options.onSubscribe?.(name)
   }

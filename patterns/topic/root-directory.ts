@@ -1,65 +1,104 @@
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { DeadlineExceeded } from '../../node/errors/errors.ts'
 import { isStopping } from '../../rpc/caller/refusals.ts'
 import { Announcer } from './announcer.ts'
+import { IdleKeys } from './idle-keys.ts'
 import type { Inbound } from './inbound.ts'
 import { type Interest, readInterests } from './messages.ts'
 import { lacksTopics, type Peer } from './peer.ts'
 import { TOPIC_INTEREST } from './builtins.ts'
+import { mayPublish } from './topic-hashes.ts'
 
-/** Wait of `subscribe()`, and of a tree's first `publish()`, for a silent root. @limit Topics */
-const TOPIC_ANNOUNCE_MS = 5_000
+/** Wait for a silent root: of `subscribe()` for a publisher, and of `flush()` or a flood on a new topic. @limit Topics */
+export const TOPIC_ANNOUNCE_MS = 5_000
+/** Milliseconds in which a subscriber may reach a new publisher, before that one dials the subscriber. */
+const SUBSCRIBER_HEAD_START_MS = 2_000
 
 interface Root {
   readonly announcer: Announcer
+  /** Whether the next call has to exchange all interests. */
+  needsGreeting: boolean
   /** Whether it has called or answered as a root that uses topics. */
   usesTopics: boolean
+  /** Whether it has sent any interest. */
+  hasSubscribed: boolean
   /** Whether a wait for it has failed since its last answer. */
   isSilent: boolean
 }
 
 /**
- * The other roots that use topics, which are told of every change in this root's interests.
+ * The roots with which this one exchanges interests: the publishers of the topics that it wants, the subscribers of
+ * those that it publishes, and every root of a release without adverts.
  *
- * A root greets all others when it starts to use topics, and each one that appears later. So of any two roots that use
- * topics, at least one greets the other.
+ * Each is told only of the topics that it publishes, so that a subscription dials no other root.
  */
 export class RootDirectory {
+  readonly #discovery: Discovery
   readonly #inbound: Inbound
   readonly #connect: (peerId: string) => Peer
   readonly #onInterests: (peerId: string, interests: readonly Interest[]) => void
   readonly #roots = new Map<string, Root>()
+  /** Roots whose interests were dropped. One that was only cut off does not know that it has to repeat them. */
+  readonly #forgotten = new IdleKeys(() => {})
 
   constructor(
+    discovery: Discovery,
     inbound: Inbound,
     connect: (peerId: string) => Peer,
     onInterests: (peerId: string, interests: readonly Interest[]) => void,
   ) {
+    this.#discovery = discovery
     this.#inbound = inbound
     this.#connect = connect
     this.#onInterests = onInterests
   }
 
-  /** Exchanges all interests with a root, unless that has begun already. */
-  greet(peerId: string): Root {
-    const known = this.#roots.get(peerId)
-    if (known !== undefined) return known
-    const peer = this.#connect(peerId)
-    let role: 'greeting' | 'root' = 'greeting'
-    const announcer = new Announcer(peer, this.#inbound, async (changes) => {
-      const interests = role === 'greeting' ? [...changes, ...this.#inbound.interests()] : changes
-      if (await this.#call(root, role, interests)) role = 'root'
-    })
-    const root: Root = { announcer, usesTopics: false, isSilent: false }
-    this.#roots.set(peerId, root)
-    peer.onClose(() => this.#roots.delete(peerId))
-    announcer.send()
-    return root
+  /** Greets a root that has appeared, if there may be something to exchange. */
+  meet({ peerId, adverts }: ActorRecord): void {
+    if (peerId === this.#discovery.self.id) return
+    if (adverts === undefined || this.#forgotten.has(peerId) || this.interestsFor(peerId).length > 0) this.#open(peerId)
+  }
+
+  /** Tells a root of the wanted topics that it has begun to publish. */
+  update(previous: ActorRecord, record: ActorRecord): void {
+    if (record.peerId === this.#discovery.self.id || !publishesOthers(previous, record)) return
+    for (const [topic, id] of this.interestsFor(record.peerId))
+      if (!mayPublish(previous, topic)) this.#open(record.peerId).announcer.change(topic, id)
+  }
+
+  /** This root's interests in the topics that another publishes. */
+  interestsFor(peerId: string): Interest[] {
+    const record = this.#discovery.state.registry.get(peerId)
+    const publishes = record?.adverts?.publishes ?? true
+    if (publishes !== true && publishes.length === 0) return []
+    return this.#inbound.interests().filter(([topic]) => mayPublish(record, topic))
+  }
+
+  /** Returns whether this root wants any of a publisher's topics, once it has tried to say which. */
+  async answerPublisher(peerId: string): Promise<boolean> {
+    // The publisher asks for the interests itself, also after a failure. Waiting only saves it a second connection.
+    const confirmed = this.#roots.get(peerId)?.announcer.confirmed()
+    await waitAtMost(SUBSCRIBER_HEAD_START_MS, confirmed).catch(() => {})
+    return this.interestsFor(peerId).length > 0
+  }
+
+  /** Exchanges all interests with a root. @throws DeadlineExceeded, or the error of the call */
+  async askInterests(peerId: string): Promise<void> {
+    const root = this.#open(peerId)
+    root.needsGreeting = true
+    root.announcer.send()
+    const confirmed = root.announcer.confirmed().then(() => true)
+    if ((await waitAtMost(TOPIC_ANNOUNCE_MS, confirmed)) !== true) throw new DeadlineExceeded(TOPIC_ANNOUNCE_MS)
   }
 
   /** Records the topics that a root subscribes to. */
   receive(peerId: string, interests: readonly Interest[]): void {
-    this.greet(peerId).usesTopics = true
+    const root = this.#open(peerId)
+    root.usesTopics = true
+    if (interests.length > 0) root.hasSubscribed = true
     this.#onInterests(peerId, interests)
   }
 
@@ -72,12 +111,12 @@ export class RootDirectory {
     this.#roots.get(peerId)?.announcer.peer.close()
   }
 
-  /** Returns the roots that have not confirmed it. */
+  /** Tells a topic's publishers of an interest. Returns those that have not confirmed it. */
   async announce(topic: string, id: number): Promise<string[]> {
-    for (const { announcer } of this.#roots.values()) announcer.change(topic, id)
-    const roots = [...this.#roots.values()]
+    const roots = this.#publishers(topic).map((peerId) => this.#open(peerId))
+    for (const { announcer } of roots) announcer.change(topic, id)
     const skipped = roots.filter(({ isSilent }) => isSilent)
-    await this.confirmed()
+    await this.#confirmed(roots)
     const failed = roots.filter(
       ({ isSilent, usesTopics, announcer }) => isSilent || (usesTopics && announcer.peer.isClosed),
     )
@@ -85,12 +124,44 @@ export class RootDirectory {
   }
 
   withdraw(topic: string, id: number): void {
-    for (const { announcer } of this.#roots.values()) announcer.withdraw(topic, id)
+    for (const peerId of this.#publishers(topic)) this.#roots.get(peerId)?.announcer.withdraw(topic, id)
   }
 
-  /** Waits for the roots to confirm the changes so far. One that does not is skipped until it answers again. */
+  /** Waits for the roots to confirm the changes so far. */
   async confirmed(): Promise<void> {
-    const waiting = new Set(this.#roots.values().filter(({ isSilent }) => !isSilent))
+    await this.#confirmed([...this.#roots.values()])
+  }
+
+  /** A root without adverts that is not listed here uses no topic. It greets all others when that changes. */
+  #publishers(topic: string): string[] {
+    const { registry } = this.#discovery.state
+    const known = this.#roots.keys().filter((peerId) => mayPublish(registry.get(peerId), topic))
+    const advertised = registry.roots().filter((root) => root.adverts !== undefined && mayPublish(root, topic))
+    const all = new Set([...known, ...advertised.map(({ peerId }) => peerId)])
+    all.delete(this.#discovery.self.id)
+    return [...all]
+  }
+
+  /** Greets a root, unless that has begun already. */
+  #open(peerId: string): Root {
+    const known = this.#roots.get(peerId)
+    if (known !== undefined) return known
+    const peer = this.#connect(peerId)
+    const announcer = new Announcer(peer, this.#inbound, async (changes) => await this.#send(root, changes))
+    const root: Root = { announcer, needsGreeting: true, usesTopics: false, hasSubscribed: false, isSilent: false }
+    this.#roots.set(peerId, root)
+    this.#forgotten.delete(peerId)
+    peer.onClose(() => {
+      this.#roots.delete(peerId)
+      if (root.hasSubscribed) this.#forgotten.add(peerId)
+    })
+    announcer.send()
+    return root
+  }
+
+  /** A root that does not confirm in time is skipped until it answers again. */
+  async #confirmed(roots: readonly Root[]): Promise<void> {
+    const waiting = new Set(roots.filter(({ isSilent }) => !isSilent))
     if (waiting.size === 0) return
     const confirmations = Array.from(waiting, async (root) => {
       await root.announcer.confirmed()
@@ -104,6 +175,18 @@ export class RootDirectory {
           `${peer.name} does not answer: topic messages to and from its tree may be lost until it does`,
         )
       root.isSilent = true
+    }
+  }
+
+  async #send(root: Root, changes: readonly Interest[]): Promise<void> {
+    if (!root.needsGreeting) return void (await this.#call(root, 'root', changes))
+    // It is cleared before the call, so that a greeting that is asked for meanwhile follows this one.
+    root.needsGreeting = false
+    let isAnswered = false
+    try {
+      isAnswered = await this.#call(root, 'greeting', [...changes, ...this.interestsFor(root.announcer.peer.id)])
+    } finally {
+      if (!isAnswered) root.needsGreeting = true
     }
   }
 
@@ -121,4 +204,9 @@ export class RootDirectory {
     else if (!root.usesTopics) peer.close()
     return reply !== null
   }
+}
+
+function publishesOthers({ adverts: before }: ActorRecord, { adverts: now }: ActorRecord): boolean {
+  if (before === undefined || now === undefined || before.publishes === true) return false
+  return now.publishes === true || Buffer.compare(before.publishes, now.publishes) !== 0
 }

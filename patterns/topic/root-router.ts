@@ -13,6 +13,7 @@ import { Peer } from './peer.ts'
 import { Refusals } from './refusals.ts'
 import { RootDirectory } from './root-directory.ts'
 import type { Router } from './router.ts'
+import { PublishedTopics } from './published-topics.ts'
 import { TopicGossip } from './topic-gossip.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 
@@ -33,6 +34,7 @@ export class RootRouter implements Router {
   readonly inbound: Inbound
   readonly #refusals: Refusals
   readonly #directory: RootDirectory
+  readonly #published: PublishedTopics
   readonly #toRoots: Outbound
   readonly #toChildren: Outbound
   readonly #deliverInTree: (topic: string, item: Batch | number, publisher?: string) => void
@@ -42,7 +44,7 @@ export class RootRouter implements Router {
   readonly #childInterests: InterestFilter
 
   constructor(runtime: ActorRuntime, scope: CancelScope, deliver: Deliver) {
-    const { network, self } = runtime
+    const { discovery, network, self } = runtime
     const grants = grantsOfActor(runtime)
     this.#runtime = runtime
     this.#refusals = new Refusals(runtime, scope)
@@ -55,8 +57,11 @@ export class RootRouter implements Router {
     )
     grants.onShow.push(() => this.#directory.callAll())
     const connect = (peerId: string): Peer => new Peer(runtime, scope, peerId)
-    const gossip = new TopicGossip(network.gossip!, self.id, (topic, message) =>
-      this.inbound.receiveGossip(topic, message),
+    const gossip = new TopicGossip(
+      network.gossip!,
+      self.id,
+      () => discovery.state.liveness.rings.others + 1,
+      (topic, message) => this.inbound.receiveGossip(topic, message),
     )
     scope.onCancel(() => gossip.close())
     this.#deliverInTree = (topic, item, publisher) => {
@@ -75,16 +80,18 @@ export class RootRouter implements Router {
         this.#directory.withdraw(topic, id)
       },
     )
-    this.#directory = new RootDirectory(this.inbound, connect, (peerId, interests) => {
+    this.#directory = new RootDirectory(discovery, this.inbound, connect, (peerId, interests) => {
       if (grants.isRequired) this.#rootInterests.update(peerId, interests)
       else this.#toRoots.update(peerId, interests)
       if (interests.length > 0) network.introduce(peerId)
     })
+    this.#published = new PublishedTopics(runtime, scope, this.#directory)
     this.#toRoots = new Outbound({
       paceMs: TOPIC_ROOT_PACE_MS,
       stallMs: TOPIC_ROOT_STALL_MS,
       hasLatePeers: true,
       connect,
+      kept: this.#published.kept,
       // Its interests went with the link. Only a new greeting brings them back.
       onClose: (peerId) => this.#directory.forget(peerId),
       gossip: (...args) => !grants.isRequired && gossip.publish(...args),
@@ -102,15 +109,17 @@ export class RootRouter implements Router {
   }
 
   get unconfirmed(): number {
-    return this.#toRoots.unconfirmed
+    return Math.max(this.#toRoots.unconfirmed, this.#published.kept.messages)
   }
 
   async publish(publications: readonly Publication[], publisher: string): Promise<void> {
     for (const [topic, batch] of publications) {
+      this.#published.add(topic)
       this.#toRoots.send(topic, batch, publisher)
       this.#deliverInTree(topic, batch, publisher)
     }
     const topics = publications.map(([topic]) => topic)
+    if (this.#published.kept.isFull) await this.#published.announced()
     for (const link of [...this.#toRoots.congested(topics), ...this.#toChildren.congested(topics)]) await link.room()
   }
 
@@ -120,7 +129,7 @@ export class RootRouter implements Router {
 
   async flush(publisher?: string): Promise<void> {
     await Promise.all([
-      this.#toRoots.flush(publisher),
+      this.#published.announced().then(async () => await this.#toRoots.flush(publisher)),
       waitAtMost(TOPIC_CHILD_STALL_MS, this.#toChildren.flush(publisher)),
     ])
   }
@@ -128,6 +137,11 @@ export class RootRouter implements Router {
   /** Waits for the other roots when this one is about to end. They count as lost what does not reach them in time. */
   async flushAtExit(): Promise<void> {
     this.#toRoots.sendEnds()
+    if (this.#published.kept.messages > 0) {
+      await this.#published.announced()
+      // Those are for the subscribers that were found meanwhile.
+      this.#toRoots.sendEnds()
+    }
     await this.#toRoots.flush()
   }
 
@@ -146,7 +160,11 @@ export class RootRouter implements Router {
         .portal({ name: peer, id: peer, addresses: [] })
         .ping()
         .catch(() => {})
-    return this.inbound.interests()
+    return this.#directory.interestsFor(peer)
+  }
+
+  async onPublisher(peer: string): Promise<boolean> {
+    return await this.#directory.answerPublisher(peer)
   }
 
   async onDeliver(peer: string, received: unknown): Promise<Receipt[]> {
@@ -183,10 +201,11 @@ export class RootRouter implements Router {
     areaLog('actor').warn(`${name} has died or is cut off: its last messages on ${topics} may be lost`)
   }
 
-  #followMembers({ discovery, network, self }: ActorRuntime, scope: CancelScope): void {
+  #followMembers({ discovery, network }: ActorRuntime, scope: CancelScope): void {
     const { registry } = discovery.state
     const forget = (peerId: string, mayReturn: boolean): void => {
       this.#directory.forget(peerId)
+      this.#published.forget(peerId)
       this.#refusals.forget(peerId)
       this.#rootInterests.forget(peerId)
       this.#childInterests.forget(peerId)
@@ -195,20 +214,18 @@ export class RootRouter implements Router {
       // A root that has announced its leave may still be sending.
       if (!network.isConnected(peerId)) this.inbound.senderGone(peerId)
     }
-    const greet = (peerId: string): void => {
-      if (peerId !== self.id) this.#directory.greet(peerId)
-    }
     const stopEvents = discovery.onEvent((event) => {
       if (event.type === 'down' && event.why !== 'left') this.#warnOfLoss(event.record)
       if (event.type === 'down') forget(event.record.peerId, event.why !== 'left')
-      else if (event.type === 'up' && isRoot(event.record)) greet(event.record.peerId)
+      else if (event.type === 'up' && isRoot(event.record)) this.#directory.meet(event.record)
+      else if (event.type === 'updated' && isRoot(event.record)) this.#directory.update(event.previous, event.record)
     })
     const stopDisconnects = network.onDisconnect((peerId) => {
       if (registry.get(peerId) === undefined) forget(peerId, true)
     })
     scope.onCancel(stopEvents)
     scope.onCancel(stopDisconnects)
-    for (const { peerId } of registry.roots()) greet(peerId)
+    for (const root of registry.roots()) this.#directory.meet(root)
   }
 }
 

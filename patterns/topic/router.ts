@@ -3,7 +3,7 @@ import type { Interest, Publication, Receipt } from './messages.ts'
 
 /** Connects an actor's topics to the mesh. A child's router talks only to its root. */
 export interface Router {
-  /** Resolves when the subscribers in the mesh are known. Never rejects. */
+  /** Resolves when the subscribers in roots of earlier releases are known. Never rejects. */
   readonly ready: Promise<void>
   /** The topics that this actor wants. */
   readonly inbound: Inbound
@@ -17,6 +17,8 @@ export interface Router {
   flush(publisher?: string): Promise<void>
   /** Serves the built-in `topicInterest`. */
   onInterest(peer: string, role: unknown, interests: unknown): Promise<readonly Interest[] | null>
+  /** Sends a root the interests in the topics that it publishes. Returns whether there are any. Only a root does. */
+  onPublisher?(peer: string): Promise<boolean>
   /** Serves the built-in `topicRefused`. */
   onRefused(peer: string, right: unknown, message: unknown): void
   /** Serves the built-in `topicDeliver`. */

@@ -12,7 +12,7 @@ const TOPIC_GOSSIP_BYTES_PER_S = 1024 * 1024
 const MIN_BATCH_BYTES = 4 * 1024
 /** Topics that a root receives by gossipsub. Further ones arrive in calls. @limit Internal */
 const MAX_GOSSIP_TOPICS = 256
-/** A publisher sends to this many roots itself. With more, the roots forward to each other. */
+/** A publisher sends to this many roots itself. With more, and half of the mesh, they forward to each other. */
 export const DIRECT_ROOTS = 8
 /** Milliseconds before an unused topic is left. Gossipsub penalises quick rejoins, which would affect discovery. */
 const LINGER_MS = 60_000
@@ -27,15 +27,22 @@ interface GossipWithOptions extends Omit<GossipSub, 'publish'> {
 export class TopicGossip {
   readonly #gossip: GossipWithOptions
   readonly #self: string
+  readonly #countRoots: () => number
   readonly #receive: (topic: string, message: Gossiped) => void
   /** The joined topics. An unused one has the timer that leaves it. */
   readonly #joined = new Map<string, NodeJS.Timeout | undefined>()
   #second = 0
   #spent = 0
 
-  constructor(gossip: GossipSub, self: string, receive: (topic: string, message: Gossiped) => void) {
+  constructor(
+    gossip: GossipSub,
+    self: string,
+    countRoots: () => number,
+    receive: (topic: string, message: Gossiped) => void,
+  ) {
     this.#gossip = gossip
     this.#self = self
+    this.#countRoots = countRoots
     this.#receive = receive
   }
 
@@ -63,7 +70,8 @@ export class TopicGossip {
     const joined = new Set(this.#gossip.getSubscribers(PREFIX + topic).map(String))
     if (!roots.every((root) => joined.has(root))) return false
     this.#spent += Math.max(batch.length, MIN_BATCH_BYTES)
-    const forward = joined.size > DIRECT_ROOTS
+    // Subscribers forward only to subscribed neighbours, which a small share of the mesh may lack.
+    const forward = joined.size > DIRECT_ROOTS && 2 * joined.size >= this.#countRoots()
     const data = encode([this.#self, epoch, position, batch, forward] satisfies Gossiped)
     this.#gossip.publish(PREFIX + topic, data, { floodPublish: !forward, batchPublish: true }).catch(() => {})
     return true

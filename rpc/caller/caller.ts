@@ -90,6 +90,15 @@ export class Caller {
       void outsideScopes(async () => await Promise.all([this.#preopened.move(peer), this.lanes.move(peer)]))
     network.ends.onDirect(move)
     network.duplicates.moveBy([LANE_PROTOCOL], ({ remotePeer }) => move(remotePeer.toString()))
+    network.idle.followLanes({
+      protocol: LANE_PROTOCOL,
+      bytesWith: (peer) => {
+        const { bytesSent = 0, bytesReceived = 0 } = owners.traffic.get(peer) ?? {}
+        return bytesSent + bytesReceived
+      },
+      isCalling: (peer) => this.lanes.isInUse(peer),
+      close: (peer) => this.lanes.closeIdle(peer),
+    })
   }
 
   get builtins(): Builtins {

@@ -67,6 +67,20 @@ export class Lanes {
     return this.#all().flatMap((lane) => (lane.peer.id === id ? lane.pendingCalls() : []))
   }
 
+  /** Whether a lane to an actor is opening, or has calls. */
+  isInUse(id: string): boolean {
+    const lane = this.#lanes.get(id)
+    if (lane !== undefined && (!lane.live || lane.pendingCalls().length > 0)) return true
+    return this.#former.values().some((former) => former.peer.id === id)
+  }
+
+  /** Closes a lane that is not in use. The next call opens another. */
+  closeIdle(id: string): void {
+    const lane = this.#lanes.get(id)
+    this.#lanes.delete(id)
+    lane?.close()
+  }
+
   /**
    * Migrates to the best current connection. Earlier calls stay on the old lane. The new lane opens only after they
    * have all arrived, which preserves call order.

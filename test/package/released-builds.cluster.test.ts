@@ -12,7 +12,7 @@ import { INSTALL_MS } from '../support/installed.ts'
 import { type Program, startProgram } from '../support/program.ts'
 import { ALL_RELEASES, type Release, releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
-import { ask, count, fail, mixed, publish, take, whoAmI } from './fixtures/released-root.ts'
+import { ask, count, fail, listen, mixed, publish, take, whoAmI } from './fixtures/released-root.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -57,6 +57,16 @@ test.each(ALL_RELEASES)(
         await using news = await topic<string>('news').subscribe()
         await (release === '0.1.0' ? publish('news', 'hello') : old.run(publish, 'news', 'hello'))
         expect((await news.next()).value).toBe('hello')
+        // Each side's first message on a topic reaches the other, although a release advertises no topics.
+        for (const name of release === '0.1.0' ? [] : ['first', 'second']) {
+          const heard = old.run(listen, name)[Symbol.asyncIterator]()
+          expect((await heard.next()).value).toBe('subscribed')
+          await using answers = await topic<string>(`${name} answer`).subscribe()
+          await publish(name, 'to the old')
+          await old.run(publish, `${name} answer`, 'to the new')
+          expect([(await heard.next()).value, (await answers.next()).value]).toEqual(['to the old', 'to the new'])
+          await heard.return?.()
+        }
         const { findings } = JSON.parse((await greenroom('doctor', '-m', 'mixed', '--json')).stdout) as DoctorReport
         const versions = findings.find(({ check }) => check === 'versions')?.what
         expect(versions).toContain(`${release} (old)`)

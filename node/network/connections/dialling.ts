@@ -83,6 +83,8 @@ export class Dialling {
   readonly #accepted = new Set<{ readonly peer: string }>()
   /** The addresses that a connection was dialled with. An observer or a guest has no address book. */
   readonly #dialledWith = new WeakMap<Connection, readonly string[]>()
+  /** By peer: resolves when its idle connection has closed, or is to stay. */
+  readonly #pauses = new Map<string, Promise<void>>()
   readonly #closing = new AbortController()
   #book: AddressBook = () => undefined
   #giveUpPolicy = neverGiveUp
@@ -106,8 +108,23 @@ export class Dialling {
     this.#closing.abort(new Error('the actor is stopping'))
   }
 
+  /** A peer's latest addresses; undefined when nothing is known of it. */
+  addressesOf(peer: string): readonly string[] | undefined {
+    return this.#book(peer)
+  }
+
+  /** Hands out no connection to a peer until a promise has resolved, because that peer may be closing it. */
+  pauseUntil(peer: string, decided: Promise<void>): void {
+    const pause = decided.then(() => {
+      if (this.#pauses.get(peer) === pause) this.#pauses.delete(peer)
+    })
+    this.#pauses.set(peer, pause)
+  }
+
   /** Returns an open connection, or dials the peer's latest addresses and then the given ones. */
   async reach(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    const pause = this.#pauses.get(peer)
+    if (pause !== undefined) await abandonable(pause, signal)
     const open = this.#open(peer)
     if (open !== undefined) return open
     const given = new AbortController()
@@ -183,6 +200,8 @@ export class Dialling {
 
   /** Returns the best open connection, or dials only these addresses. */
   async connect(peer: string, addresses: readonly string[], signal?: AbortSignal): Promise<Connection> {
+    const pause = this.#pauses.get(peer)
+    if (pause !== undefined) await abandonable(pause, signal)
     const open = this.#open(peer)
     if (open !== undefined) return open
     const dialled = await outsideScopes(

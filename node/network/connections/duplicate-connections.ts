@@ -181,7 +181,7 @@ async function untilClosed(one: Pick<EventTarget, 'addEventListener'>): Promise<
 }
 
 /** Whether either of two connected actors holds a relay reservation at the other. */
-function hasReservation(node: Libp2p, peer: PeerId): boolean {
+export function hasReservation(node: Libp2p, peer: PeerId): boolean {
   const { relay } = node.services as { readonly relay?: { readonly reservations: Pick<Set<PeerId>, 'has'> } }
   const at = relayedBy(`/p2p/${peer.toString()}`)
   return relay?.reservations.has(peer) === true || node.getMultiaddrs().some((one) => one.toString().includes(at))

@@ -31,6 +31,11 @@ export class Liveness {
     return () => void this.#watched.delete(peer)
   }
 
+  /** Whether a peer is this actor's parent or child. */
+  isWatched(peer: string): boolean {
+    return this.#watched.has(peer)
+  }
+
   isAlive(peer: string): boolean {
     return this.#watched.has(peer) || this.#view?.isAlive(peer) === true
   }

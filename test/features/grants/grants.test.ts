@@ -217,6 +217,9 @@ test('a member logs each refused topic right once, up to a limit', () =>
       lines.filter((line) => line.includes(' stranger (') && line.includes('shop refuses a topic'))
     await listen(owner, 'complaints')
     await listen(stranger, 'wages')
+    // A root learns of a subscription only once its tree has published that topic.
+    const wages = Array.from({ length: MAX_TOPIC_REFUSALS + 2 }, (_, n) => `wages.${n}`)
+    for (const name of ['wages', ...wages]) await owner.act(() => announce(name, 'secret'))
     for (const message of ['one', 'two', 'three']) await stranger.act(() => announce('complaints', message))
     const commands = ['publish complaints', 'subscribe wages'].map(
       (right) => `greenroom grant ${stranger.id} '${right}'`,
@@ -224,7 +227,7 @@ test('a member logs each refused topic right once, up to a limit', () =>
     for (const command of commands) await untilLogged(command)
     // A change of grants checks all subscriptions again.
     await grant('see')
-    for (let n = 0; n < MAX_TOPIC_REFUSALS + 2; n++) await listen(stranger, `wages.${n}`)
+    for (const name of wages) await listen(stranger, name)
     await untilLogged('further refusals are not logged')
     expect(warnings()).toHaveLength(MAX_TOPIC_REFUSALS)
     for (const command of commands) expect(warnings().filter((line) => line.includes(command))).toHaveLength(1)

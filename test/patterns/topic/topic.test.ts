@@ -263,6 +263,21 @@ test('invalid names, messages and options are refused with the cause', async () 
   })
 })
 
+test("a publisher's forged record is refused at the first root of its route", async () => {
+  const { bytes, signature } = (await b.act(currentRuntime)).discovery.state.own!.signed
+  const forged = { bytes, signature: signature.toReversed() }
+  const call = (record: unknown, route: string[]) => a.portal.call('greenroom#topicPublisher', b.id, record, route)
+  const { refusals } = (await b.act(currentRuntime)).discovery
+  for (const record of [forged, null]) await expect(call(record, [b.id])).rejects.toThrow('was not accepted')
+  expect(refusals.refusedMessages).toBe(0)
+  await expect(
+    call(
+      { bytes, signature },
+      Array.from({ length: 9 }, () => b.id),
+    ),
+  ).rejects.toThrow('route')
+})
+
 test("a peer's malformed request is refused, and a batch that does not decode counts as lost", async () => {
   await using messages = await a.act(() => topic('malformed').subscribe())
   for (const builtin of ['publish', 'topicDeliver', 'topicInterest', 'topicRefused'])

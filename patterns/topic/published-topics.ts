@@ -1,0 +1,85 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { Condition } from '../../node/async/condition.ts'
+import { describeError } from '../../node/errors/errors.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { KeptBatches } from './kept-batches.ts'
+import type { RootDirectory } from './root-directory.ts'
+import { SubscriberSearch } from './subscriber-search.ts'
+import { hashesOf } from './topic-hashes.ts'
+
+/** Topics that a root lists as published. Beyond that, every subscriber of any topic calls it. @limit Topics */
+export const MAX_ADVERTISED_TOPICS = 32
+
+/**
+ * The topics that a tree has published. Its root lists them in its record, so that subscribers call only their
+ * publishers.
+ *
+ * Gossip cannot say when a record has arrived. So for each new topic the root also takes its record to every other
+ * root, and keeps the topic's messages until all have answered.
+ */
+export class PublishedTopics {
+  readonly kept = new KeptBatches()
+  readonly #runtime: ActorRuntime
+  readonly #scope: CancelScope
+  readonly #directory: RootDirectory
+  /** The topics that every root knows of. */
+  #announced: Set<string> | 'all' = new Set()
+  /** The roots that have not answered the last search, and have been warned of. */
+  #silent = new Set<string>()
+  readonly #progress = new Condition()
+  #isAnnouncing = false
+
+  constructor(runtime: ActorRuntime, scope: CancelScope, directory: RootDirectory) {
+    this.#runtime = runtime
+    this.#scope = scope
+    this.#directory = directory
+  }
+
+  /** Call it before each batch is sent. */
+  add(topic: string): void {
+    if (this.#announced === 'all' || this.#announced.has(topic)) return
+    this.kept.open(topic)
+    if (this.#isAnnouncing) return
+    this.#isAnnouncing = true
+    // Topics that are first published together share a search.
+    queueMicrotask(() => void this.#scope.run(async () => await this.#announceAll()))
+  }
+
+  /** Waits until the subscribers of the topics so far are known, except those in silent roots. */
+  async announced(): Promise<void> {
+    for (const topic of this.kept.topics()) await this.#progress.until(() => this.kept.of(topic) === undefined)
+  }
+
+  forget(peerId: string): void {
+    this.#silent.delete(peerId)
+  }
+
+  async #announceAll(): Promise<void> {
+    for (let topics = this.kept.topics(); topics.length > 0; topics = this.kept.topics()) {
+      if (this.#announced !== 'all') await this.#announce(new Set([...this.#announced, ...topics]))
+      for (const topic of topics) this.kept.release(topic)
+      this.#progress.notify()
+    }
+    this.#isAnnouncing = false
+  }
+
+  async #announce(topics: Set<string>): Promise<void> {
+    const areTooMany = topics.size > MAX_ADVERTISED_TOPICS
+    this.#runtime.discovery.advertise({ publishes: areTooMany || hashesOf(topics) })
+    const search = new SubscriberSearch(this.#runtime, async (peerId) => await this.#directory.askInterests(peerId))
+    this.#warnOfSilence(await search.run())
+    this.#announced = areTooMany ? 'all' : topics
+  }
+
+  #warnOfSilence(failures: ReadonlyMap<string, unknown>): void {
+    const { registry } = this.#runtime.discovery.state
+    for (const [peerId, error] of failures) {
+      const root = registry.get(peerId)
+      if (root === undefined || this.#silent.has(peerId) || this.#scope.cancelled) continue
+      areaLog('actor').warn(`${root.name} does not answer: topic messages to its tree may be lost until it does`)
+      areaLog('actor').debug(`${root.name} was not told of a new topic: ${describeError(error)}`)
+    }
+    this.#silent = new Set(failures.keys())
+  }
+}

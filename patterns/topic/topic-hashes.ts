@@ -1,0 +1,22 @@
+// How a root's record lists the topics that its tree publishes; see docs/internals/protocol.md.
+import { hashOf } from '../../discovery/core/registry/digest.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
+
+const HASH_BYTES = 4
+
+export function hashesOf(topics: ReadonlySet<string>): Uint8Array {
+  const hashes = Buffer.alloc(topics.size * HASH_BYTES)
+  for (const [index, topic] of [...topics].entries()) hashes.writeInt32BE(hashOf(topic), index * HASH_BYTES)
+  return hashes
+}
+
+/** Whether a root may publish a topic. One that is unknown, or of a release without adverts, may publish any. */
+export function mayPublish(root: ActorRecord | undefined, topic: string): boolean {
+  const hashes = root?.adverts?.publishes ?? true
+  if (hashes === true) return true
+  if (hashes.length === 0) return false
+  const wanted = hashOf(topic)
+  const view = new DataView(hashes.buffer, hashes.byteOffset, hashes.length)
+  for (let at = 0; at < hashes.length; at += HASH_BYTES) if (view.getInt32(at) === wanted) return true
+  return false
+}
