@@ -1,5 +1,5 @@
 import { targetOf } from '../../discovery/records/actor-info.ts'
-import { type ActorRecord, isRoot } from '../../discovery/records/record.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError, LimitExceeded } from '../../node/errors/errors.ts'
 import type { Right } from '../../rpc/access/rights.ts'
@@ -13,14 +13,13 @@ import type { Signer } from './format/signed.ts'
 import type { GrantPolicy, GrantSettings } from './grant-state.ts'
 import type { GrantStore } from './grant-store.ts'
 import { recordGrant } from './record-access.ts'
+import { digestOfRevocations, REVOCATION_SYNC_MS, RevocationSync } from './revocation-sync.ts'
 
 /** Live grants beyond which a root takes none from the network. `--accept` still works. @limit Grants */
 // Any member can send one.
 const MAX_DELIVERED_GRANTS = 128
 /** Taken from others, for each grant of this machine and for all the rest. @limit Grants */
 const MAX_RECEIVED_REVOCATIONS = 4_096
-/** Milliseconds between requests for missed revocations, each to one root. @limit Other */
-const REVOCATION_SYNC_MS = 10_000
 
 type Apply = (revoked: GrantPolicy['revoked'], held: readonly Uint8Array[]) => Promise<void>
 
@@ -33,6 +32,8 @@ export class GrantKeeper {
   readonly #passedOn = new WeakMap<Chain, Uint8Array>()
   #runtime: ActorRuntime | undefined
   #isPolling = false
+  /** The ids of the advertised revocations. */
+  #advertised = ''
 
   /** @param tree the id of the tree's signing key */
   constructor(store: GrantStore, identity: Signer, tree: string, apply: Apply) {
@@ -44,26 +45,15 @@ export class GrantKeeper {
 
   attach(runtime: ActorRuntime, settings: GrantSettings): void {
     this.#runtime = runtime
-    if (settings.grants !== 'required') return
-    const { discovery } = runtime
-    const roots = (): ActorRecord[] => [...discovery.state.registry.roots()]
-    for (const root of roots()) void this.#pull(runtime, root)
-    runtime.atEnd(
-      discovery.onEvent((event) => {
-        if (event.type === 'up' && isRoot(event.record)) void this.#pull(runtime, event.record)
-      }),
-    )
-    let turn = 0
-    const timer = setInterval(
-      () => void this.#pull(runtime, roots()[turn++ % roots().length]),
-      REVOCATION_SYNC_MS,
-    ).unref()
-    runtime.atEnd(() => clearInterval(timer))
+    this.#advertise()
+    if (settings.grants === 'required')
+      new RevocationSync(runtime, async (root) => await this.#pull(runtime, root)).start()
   }
 
   /** Hands the store's contents to the tree. */
   async apply(): Promise<void> {
     const { store } = this
+    this.#advertise()
     const revoked = [...store.revocations]
       .filter(([, revocation]) => revocation === undefined || this.#isOwn(revocation.chain))
       // A damaged file does not say when its grant expires.
@@ -151,8 +141,15 @@ export class GrantKeeper {
       )
   }
 
-  async #pull({ rpc, scope, self }: ActorRuntime, root: ActorRecord | undefined): Promise<void> {
-    if (root === undefined || root.peerId === self.id) return
+  #advertise(): void {
+    const ids = this.#revocations().map(({ chain }) => chain.id)
+    if (this.#runtime === undefined || ids.join() === this.#advertised) return
+    this.#advertised = ids.join()
+    this.#runtime.discovery.advertise({ revocations: digestOfRevocations(ids) })
+  }
+
+  /** Returns whether the root has answered. */
+  async #pull({ rpc, scope }: ActorRuntime, root: ActorRecord): Promise<boolean> {
     const known = this.#revocations().flatMap(({ chain }) => (this.#isOwn(chain) ? [chain.id] : []))
     const call = {
       functionId: GRANT_REVOCATIONS.id,
@@ -160,8 +157,10 @@ export class GrantKeeper {
       timeoutMs: REVOCATION_SYNC_MS,
     }
     const missed = await scope.run(() => rpc.callThrottled(targetOf(root), call)).catch(logFailure)
-    for (const bytes of Array.isArray(missed) ? missed.slice(0, MAX_RECEIVED_REVOCATIONS) : [])
+    if (!Array.isArray(missed)) return false
+    for (const bytes of missed.slice(0, MAX_RECEIVED_REVOCATIONS))
       if (!scope.cancelled) await this.offer('revocation', bytes).catch(logFailure)
+    return true
   }
 
   #revocations(): Revocation[] {
