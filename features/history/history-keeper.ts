@@ -11,11 +11,15 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { holdableWait } from '../../nursery/runtime/teardown.ts'
 import { CopySender } from './copy-sender.ts'
 import { openLogKey } from './store/history-files.ts'
-import { sealSpool } from './store/seal-spool.ts'
+import { hasOnlyArrivals, sealSpool } from './store/seal-spool.ts'
 import { SegmentLog } from './store/segment-log.ts'
 
 /** Between rounds of sealing and copying. @limit History */
 const SEAL_INTERVAL_MS = 1_000
+/** The same in a mesh of over 16 roots, while the only new entries are the arrivals of other roots. @limit History */
+// Every host records each arrival. Sealing and copying it everywhere would cost more than the new root's start.
+const SEAL_ARRIVALS_MS = 30_000
+const FEW_ROOTS = 16
 /**
  * A stopping root's wait for sealing and copying; after a signal, at most a quarter of the time left.
  * @limit History
@@ -32,6 +36,7 @@ export class HistoryKeeper {
   #key: Identity | undefined
   #sender: CopySender | undefined
   #sealing: Promise<void> | undefined
+  #sealedAt = -Infinity
   #hasFailed = false
 
   constructor(runtime: ActorRuntime, writer: HistoryWriter) {
@@ -39,7 +44,7 @@ export class HistoryKeeper {
     this.#writer = writer
     this.#scope = CancelScope.beside(runtime.scope)
     this.#timer = setInterval(() => {
-      if (this.#sealing === undefined) void this.#round()
+      if (this.#sealing === undefined) void this.#onTimer()
     }, SEAL_INTERVAL_MS).unref()
   }
 
@@ -64,6 +69,14 @@ export class HistoryKeeper {
     await holdableWait(spareMs(), this.#seal())
   }
 
+  async #onTimer(): Promise<void> {
+    const isLarge = this.#runtime.discovery.state.liveness.rings.others >= FEW_ROOTS
+    const mayWait = isLarge && performance.now() - this.#sealedAt < SEAL_ARRIVALS_MS
+    // Sealing reports a spool that cannot be read.
+    if (mayWait && (await hasOnlyArrivals(this.#writer.directory).catch(() => false))) return
+    if (!this.#scope.cancelled) await this.#round()
+  }
+
   async #round(): Promise<void> {
     await this.#seal()
     if (!this.#scope.cancelled) await this.#scope.run(async () => await this.#sender?.send())
@@ -81,6 +94,7 @@ export class HistoryKeeper {
   async #sealOnce(): Promise<void> {
     try {
       await sealSpool({ writer: this.#writer, key: await this.key(), host: hostname() })
+      this.#sealedAt = performance.now()
       this.#hasFailed = false
     } catch (error) {
       if (!this.#hasFailed)

@@ -129,6 +129,7 @@ export class Keeper {
     runtime.atEnd(() => {
       unlisten()
       this.#batch?.stop()
+      this.gossip.close()
       for (const task of this.#tasks()) task.stopTimer()
     })
   }
@@ -149,7 +150,7 @@ export class Keeper {
         .toSorted()
         .join(),
     }
-    if (this.#seen.digests !== before.digests) void this.gossip.sync.run()
+    if (this.#seen.digests !== before.digests) this.gossip.onOtherDigests()
     if (this.#seen.hosts !== before.hosts) for (const name of this.deployer.records.names()) this.#reconcile(name)
   }
 

@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto'
+import { equalJitter } from '../../../node/async/backoff.ts'
 import { shuffled } from '../../../node/async/shuffled.ts'
 import { PLANS_GROUP } from '../../../discovery/records/plans-group.ts'
 import { areaLog } from '../../../node/actor/log.ts'
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { CODE_GROUP } from '../../code/code-host.ts'
 import { askAll, askWithin } from '../../observer/ask-all.ts'
 import { MERGE_PLANS, SEND_PLANS } from '../builtins.ts'
 import type { Deployer } from '../deployer.ts'
@@ -20,6 +22,12 @@ const PLANS_PER_MESSAGE = 8
 export const MAX_PEERS_TRIED = 8
 /** Digests of other hosts that are remembered as merged. @limit Internal */
 const MAX_MERGED_DIGESTS = 1_024
+/** Up to this many hosts, plans spread without delay. */
+const FEW_HOSTS = 16
+/** For each host beyond 16, before one that runs no deployment fetches a changed plan. @limit Shipping */
+const PLAN_DELAY_PER_HOST_MS = 50
+/** A host waits this many times as long before it announces a digest that it has fetched. */
+const REPEAT_FACTOR = 4
 
 /** Spreads plans. The mesh's gossip carries each host's digest, so hosts that agree send each other nothing. */
 export class PlanGossip {
@@ -29,7 +37,12 @@ export class PlanGossip {
   readonly #digests = new WeakMap<Plan, string>()
   /** Under grants, plans may flow one way only. Digests then differ for good. */
   readonly #merged = new Set<string>()
-  #announced: { readonly digest: string; leave?: () => void } | undefined
+  /** The digest of this host's plans, and the last one that another host has sent. */
+  #own: string | undefined
+  #received: string | undefined
+  #leaveGroup: (() => void) | undefined
+  #announceTimer: NodeJS.Timeout | undefined
+  #syncTimer: NodeJS.Timeout | undefined
 
   constructor(deployer: Deployer) {
     this.#deployer = deployer
@@ -40,19 +53,37 @@ export class PlanGossip {
     )
   }
 
-  /** Call it when a plan may have changed. */
+  /**
+   * Call it when a plan may have changed. In a large mesh, a digest that has come from another host waits until the
+   * rollout has calmed down. Otherwise each of its steps would make every host gossip a new record.
+   */
   announce(): void {
     const plans = this.#plans()
     const digest = digestOfAll(plans)
-    if (plans.size === 0 || digest === this.#announced?.digest || this.#deployer.isLeaving) return
-    this.#announced?.leave?.()
-    this.#announced = { digest }
+    if (plans.size === 0 || digest === this.#own) return
+    this.#own = digest
     this.#noteMerged(digest)
-    try {
-      this.#announced.leave = this.#deployer.runtime.discovery.metadata.join(PLANS_GROUP + digest)
-    } catch (error) {
-      areaLog('nursery').warn(`other hosts cannot catch up from this one: ${describeError(error)}`)
-    }
+    clearTimeout(this.#announceTimer)
+    const delayMs = digest === this.#received ? equalJitter(REPEAT_FACTOR * this.#spreadMs()) : 0
+    if (delayMs === 0) this.#joinGroup(digest)
+    else this.#announceTimer = setTimeout(() => this.#joinGroup(digest), delayMs).unref()
+  }
+
+  /** Call it when another host's digest has changed. In a large mesh, hosts that run nothing do not all ask at once. */
+  onOtherDigests(): void {
+    const { records } = this.#deployer
+    const runsAny = records.names().some((name) => records.get(name)!.current !== undefined)
+    const delayMs = runsAny ? 0 : Math.random() * this.#spreadMs()
+    if (delayMs === 0) return void this.sync.run()
+    this.#syncTimer ??= setTimeout(() => {
+      this.#syncTimer = undefined
+      void this.sync.run()
+    }, delayMs).unref()
+  }
+
+  close(): void {
+    clearTimeout(this.#announceTimer)
+    clearTimeout(this.#syncTimer)
   }
 
   /** Serves `mergePlans`. */
@@ -60,6 +91,7 @@ export class PlanGossip {
     const { records, runtime } = this.#deployer
     // Each record that cannot be read is reported by itself, and must not hold up the others.
     const plans = readPlans(given).filter(({ name }) => !records.unreadable.has(name))
+    this.#received = digest
     for (const plan of plans) await records.update(plan.name, (record) => withPlan(record, plan, ownHost(runtime)))
     if (digest !== undefined) this.#noteMerged(digest)
   }
@@ -83,6 +115,21 @@ export class PlanGossip {
     await Promise.all([asking, this.sync.run()])
   }
 
+  #spreadMs(): number {
+    const hosts = this.#deployer.runtime.discovery.state.registry.members(CODE_GROUP).length
+    return Math.max(0, hosts - FEW_HOSTS) * PLAN_DELAY_PER_HOST_MS
+  }
+
+  #joinGroup(digest: string): void {
+    if (this.#deployer.isLeaving) return
+    this.#leaveGroup?.()
+    try {
+      this.#leaveGroup = this.#deployer.runtime.discovery.metadata.join(PLANS_GROUP + digest)
+    } catch (error) {
+      areaLog('nursery').warn(`other hosts cannot catch up from this one: ${describeError(error)}`)
+    }
+  }
+
   async #sync(): Promise<void> {
     const byDigest = Map.groupBy(shuffled(otherHosts(this.#deployer.runtime)), announcedBy)
     byDigest.delete(undefined)
@@ -93,11 +140,16 @@ export class PlanGossip {
 
   /** Returns why each host has failed, unless one has not. */
   async #pullDigest(digest: string, hosts: readonly Host[]): Promise<string[]> {
+    if (this.#merged.has(digest)) return []
     const problems: string[] = []
-    for (const host of hosts.slice(0, MAX_PEERS_TRIED)) {
+    // Only the first attempt avoids a dial, so that connected hosts which refuse cannot keep the others from being asked.
+    const connected = hosts.find(({ id }) => this.#deployer.runtime.network.isConnected(id)) ?? hosts[0]!
+    for (const host of [...new Set([connected, ...hosts])].slice(0, MAX_PEERS_TRIED)) {
       if (this.#merged.has(digest)) break
       try {
         await askWithin(PEER_ANSWER_MS, async () => await this.#pull(host))
+        // The host may have newer plans than it announces, and those include the earlier ones.
+        this.#noteMerged(digest)
       } catch (error) {
         problems.push(describePeerError(host, error))
       }

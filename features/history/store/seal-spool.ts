@@ -45,6 +45,14 @@ export async function sealSpool(sealer: Sealer): Promise<void> {
   })
 }
 
+/** Whether the spool has entries, and all of them only say that another root has joined. */
+export async function hasOnlyArrivals(directory: string): Promise<boolean> {
+  const exists = (name: string): boolean => existsSync(join(directory, name))
+  if (!exists(SPOOL_FILE) || exists(SEALING_FILE) || exists(LOST_FILE)) return false
+  const { lines, damaged } = await readSpool(join(directory, SPOOL_FILE))
+  return damaged === 0 && lines.every((line) => (JSON.parse(line) as { type?: unknown }).type === 'up')
+}
+
 async function sealFile(path: string, log: SegmentLog, sealer: Sealer): Promise<void> {
   const { writer, key, host, maxBytes = MAX_LOG_BYTES } = sealer
   const gap = (why: string, count?: number): string =>
