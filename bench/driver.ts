@@ -43,6 +43,7 @@ export type Command =
   | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'programs'; readonly what: 'start' | 'idle' | 'apart'; readonly windowMs: number }
+  | { readonly type: 'roots'; readonly what: 'pairs' | 'many' }
   | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
@@ -115,6 +116,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
     case 'deploy':
       throw new Error('this pair ships no code')
     case 'programs':
+    case 'roots':
       throw new Error('this pair starts no programs')
     case 'start':
       throw new Error('this pair has no installed package')

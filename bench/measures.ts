@@ -4,6 +4,7 @@ import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
 import { PAGE_MEASURES } from './pages/page-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
 import { PROGRAM_MEASURES } from './programs/program-measures.ts'
+import { ROOT_MEASURES } from './roots/root-measures.ts'
 import { TOPIC_MEASURES } from './topic/topic-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
 import { GRANT_MEASURES } from './grants/grant-measures.ts'
@@ -147,6 +148,7 @@ export const MEASURES: readonly Measure[] = [
     worst: 1_200,
   }),
   ...PROGRAM_MEASURES,
+  ...ROOT_MEASURES,
   ...POOL_MEASURES,
   ...TOPIC_MEASURES,
   ...SERVICE_MEASURES,

@@ -28,6 +28,8 @@ export interface Measure {
   readonly pairs: readonly PairName[]
   /** Returns a reason to skip the benchmark on this machine, if any. */
   whyNot?(): string | undefined
+  /** Set if one reading takes minutes. It is then taken once, without a warm-up. */
+  readonly once?: { readonly timeoutMs: number }
   command(windowMs: number): Command
   readonly rows: readonly RowPlan[]
 }

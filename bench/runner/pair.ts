@@ -12,6 +12,7 @@ export const PAIRS = {
   unmetered: { file: '../greenroom.ts', env: {} },
   mesh: { file: '../mesh/mesh.ts', env: {} },
   programs: { file: '../programs/programs.ts', env: {} },
+  roots: { file: '../roots/roots.ts', env: {} },
   hosts: { file: '../hosts/hosts.ts', env: {} },
   topic: { file: '../topic/topic.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },
@@ -84,8 +85,8 @@ export class Pair implements AsyncDisposable {
   }
 
   /** @throws Error if the measurement fails or times out, or the pair exits */
-  async request(command: Command): Promise<Reading> {
-    const replied = this.#reply(command.type)
+  async request(command: Command, timeoutMs: number = TIMEOUT_MS): Promise<Reading> {
+    const replied = this.#reply(command.type, timeoutMs)
     this.#driver.send(command)
     const reply = await replied
     if ('reading' in reply) return reply.reading
@@ -99,10 +100,10 @@ export class Pair implements AsyncDisposable {
     clearTimeout(force)
   }
 
-  async #reply(what: string): Promise<Reply> {
+  async #reply(what: string, timeoutMs = TIMEOUT_MS): Promise<Reply> {
     const late = Promise.withResolvers<never>()
     const fail = (how: string): void => late.reject(new Error(`${this.name}, ${what}: ${how}`))
-    const timer = setTimeout(() => fail(`no reply within ${TIMEOUT_MS} ms`), TIMEOUT_MS)
+    const timer = setTimeout(() => fail(`no reply within ${timeoutMs} ms`), timeoutMs)
     void this.#exited.then(() => fail('its process ended'))
     try {
       const [reply] = (await Promise.race([once(this.#driver, 'message'), late.promise])) as [Reply]

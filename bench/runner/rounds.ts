@@ -16,10 +16,11 @@ export async function runRounds(
   windowMs: number,
 ): Promise<Readings> {
   const readings = new Map<PairName, Reading[]>(pairs.map(({ name }) => [name, []]))
-  for (let round = 0; round <= rounds; round++) {
+  const [first, last] = measure.once === undefined ? [0, rounds] : [1, 1]
+  for (let round = first; round <= last; round++) {
     for (let turn = 0; turn < pairs.length; turn++) {
       const pair = pairs[(round + turn) % pairs.length]!
-      const reading = await pair.request(measure.command(windowMs))
+      const reading = await pair.request(measure.command(windowMs), measure.once?.timeoutMs)
       if (round > 0) readings.get(pair.name)?.push(reading)
     }
   }

@@ -64,7 +64,7 @@ export function cell(summary: Summary | undefined): string {
   if (summary === undefined) return ''
   const { median: value, spread } = summary
   const digits = value >= 100 ? 0 : value >= 10 ? 1 : 2
-  const percent = Math.round((100 * spread) / value)
+  const percent = spread === 0 ? 0 : Math.round((100 * spread) / value)
   return `${value.toLocaleString('en', { maximumFractionDigits: digits })} ±${String(percent).padStart(2)}%`
 }
 

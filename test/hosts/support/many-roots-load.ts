@@ -1,0 +1,91 @@
+// What is done with a mesh of many roots, in the benchmark and in the tests.
+import { setTimeout as delay } from 'node:timers/promises'
+import type { ManyRoots, Root } from './many-roots.ts'
+
+const TOPIC = 'news'
+/** Milliseconds between messages, and between a root's calls to the service and to an entity. */
+const MESSAGE_PERIOD_MS = 1_000
+const CALL_PERIOD_MS = 5_000
+const DEPLOYED_HOSTS = 5
+
+/** What all living roots together have seen. */
+export interface Outcome {
+  readonly calls: number
+  readonly failures: readonly string[]
+  /** Messages that a subscriber has not received. */
+  readonly lost: number
+  /** The living roots that any root has removed from its registry. */
+  readonly wronglyRemoved: readonly string[]
+}
+
+/** The seed has no other part. The second root publishes, and the next five run the deployment. */
+export class Load {
+  readonly #mesh: ManyRoots
+  readonly #publisher: Root
+  readonly #deployed: readonly Root[]
+  #edition = 0
+  #messages = 0
+  #publishing: Promise<void> | undefined
+  #isStopped = false
+
+  constructor(mesh: ManyRoots) {
+    this.#mesh = mesh
+    this.#publisher = mesh.roots[1]!
+    this.#deployed = mesh.roots.slice(2, 2 + DEPLOYED_HOSTS)
+  }
+
+  /** All roots subscribe at once. Resolves when each has the topic's first message. */
+  async subscribe(): Promise<void> {
+    await this.#mesh.askAll('subscribe', TOPIC)
+    await this.#publish()
+    await this.#mesh.askAll('untilReceived', this.#messages)
+  }
+
+  startMessages(): void {
+    const publishInTurn = async (): Promise<void> => {
+      while (!this.#isStopped) await Promise.all([this.#publish(), delay(MESSAGE_PERIOD_MS)])
+    }
+    this.#publishing = publishInTurn()
+    // `stop` reports a failure.
+    this.#publishing.catch(() => {})
+  }
+
+  /** Deploys the service and its entities, or rolls out their next edition. */
+  async deploy(): Promise<void> {
+    this.#edition += 1
+    await this.#mesh.deploy(this.#edition, this.#deployed)
+  }
+
+  async startCalls(): Promise<void> {
+    await this.#mesh.askAll('startCalls', CALL_PERIOD_MS)
+  }
+
+  /** Kills the ten youngest roots at once, and then the seed. Resolves when all others have noticed. */
+  async killTenAndSeed(): Promise<void> {
+    const mesh = this.#mesh
+    for (const doomed of [mesh.roots.slice(-10), mesh.roots.slice(0, 1)]) {
+      await mesh.kill(doomed)
+      await mesh.untilAgreed()
+    }
+  }
+
+  async stop(): Promise<Outcome> {
+    const mesh = this.#mesh
+    this.#isStopped = true
+    await this.#publishing
+    await mesh.askAll('stopCalls')
+    await mesh.askAll('untilReceived', this.#messages)
+    const works = await mesh.askAll('work')
+    return {
+      calls: works.reduce((sum, { calls }) => sum + calls, 0),
+      failures: works.flatMap(({ failures }) => failures),
+      lost: works.reduce((sum, { received }) => sum + this.#messages - received, 0),
+      wronglyRemoved: await mesh.wronglyRemoved(),
+    }
+  }
+
+  async #publish(): Promise<void> {
+    this.#messages += 1
+    await this.#publisher.ask('publish', TOPIC)
+  }
+}

@@ -1,0 +1,196 @@
+// A mesh of real roots from the installed package, each in a network namespace with files of its own.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
+import { execute, newProject, shellEnvironment } from '../../support/installed.ts'
+import { type Postgres, startPostgres } from '../../support/postgres.ts'
+import { ROOT_PROGRAM, type RootCommands, shopSource } from './many-roots-project.ts'
+import { type Host, makeNetwork, type Network } from './network.ts'
+
+/** Roots that start at the same time. */
+const STARTING = 2
+/** The router's address on the link to the first host. */
+const ROUTER = '198.18.1.1'
+const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
+
+type Answer = { readonly id: number; readonly value?: unknown; readonly error?: string }
+
+/** One of the roots. */
+export class Root {
+  readonly name: string
+  readonly host: Host
+  readonly env: Record<string, string>
+  readonly exited: Promise<unknown>
+  /** What it has logged. */
+  stderr = ''
+  readonly #child: ChildProcess
+  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>()
+  #lastId = 0
+
+  constructor(project: string, host: Host, env: Record<string, string>, seeds: readonly string[]) {
+    this.name = `root-${host.number}`
+    this.host = host
+    this.env = env
+    const options = { name: this.name, listen: [`${host.address}:4001`], join: seeds }
+    const [command = '', ...args] = [...host.command, process.execPath, 'root.js', JSON.stringify(options)]
+    this.#child = spawn(command, args, {
+      cwd: project,
+      env: { ...shellEnvironment(), ...env },
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    })
+    this.#child.stderr!.on('data', (data) => {
+      this.stderr += String(data)
+    })
+    this.#child.on('message', (answer: Answer) => this.#onAnswer(answer))
+    this.exited = once(this.#child, 'exit').then(() => {
+      for (const { reject } of this.#waiting.values()) reject(new Error(`${this.name} has ended: ${this.stderr}`))
+    })
+  }
+
+  async ready(): Promise<void> {
+    await this.#answer(0)
+  }
+
+  async ask<C extends keyof RootCommands>(
+    command: C,
+    ...args: Parameters<RootCommands[C]>
+  ): Promise<ReturnType<RootCommands[C]>> {
+    this.#lastId += 1
+    this.#child.send({ id: this.#lastId, command, args })
+    return (await this.#answer(this.#lastId)) as ReturnType<RootCommands[C]>
+  }
+
+  async #answer(id: number): Promise<unknown> {
+    const answer = Promise.withResolvers<unknown>()
+    this.#waiting.set(id, answer)
+    return await answer.promise
+  }
+
+  #onAnswer({ id, value, error }: Answer): void {
+    const answer = this.#waiting.get(id)!
+    this.#waiting.delete(id)
+    if (error === undefined) answer.resolve(value)
+    else answer.reject(new Error(`${this.name}: ${error}`))
+  }
+}
+
+/** Roots with the profile `lan`, which all accept code. The first is the seed of the others. It needs root on Linux. */
+export class ManyRoots implements AsyncDisposable {
+  /** The living roots, the oldest first. */
+  roots: Root[] = []
+  readonly network: Network
+  readonly #project: string
+  readonly #database: Postgres
+  readonly #stack: AsyncDisposableStack
+  readonly #home: string
+
+  /** Makes the hosts and the database, but starts no root. */
+  static async open(hosts: number): Promise<ManyRoots> {
+    await using stack = new AsyncDisposableStack()
+    const project = await newProject({ manifest: { name: 'shop', type: 'module' }, packages: ['pg@8.23.1'] })
+    const home = mkdtempSync(join(tmpdir(), 'greenroom-roots-'))
+    for (const folder of [project, home]) stack.defer(() => rmSync(folder, { recursive: true, force: true }))
+    writeFileSync(join(project, 'root.js'), ROOT_PROGRAM)
+    writeFileSync(join(project, 'shop.js'), shopSource(0))
+    writeFileSync(join(home, 'secret'), 'ab'.repeat(32), { mode: 0o600 })
+    const network = stack.use(makeNetwork(hosts))
+    const database = stack.use(await startPostgres({ address: ROUTER, namespace: network.router, fsync: false }))
+    return new ManyRoots(project, home, network, database, stack.move())
+  }
+
+  private constructor(
+    project: string,
+    home: string,
+    network: Network,
+    database: Postgres,
+    stack: AsyncDisposableStack,
+  ) {
+    this.#project = project
+    this.#home = home
+    this.network = network
+    this.#database = database
+    this.#stack = stack
+  }
+
+  /** Starts a root on each host, and waits until each knows all. */
+  async start(): Promise<void> {
+    const [first, ...others] = this.network.hosts
+    await this.#startOn(first!, [])
+    await mapConcurrently(others, STARTING, async (host) => await this.#startOn(host, [`${first!.address}:4001`]))
+    await this.untilAgreed()
+  }
+
+  async askAll<C extends keyof RootCommands>(
+    command: C,
+    ...args: Parameters<RootCommands[C]>
+  ): Promise<ReturnType<RootCommands[C]>[]> {
+    return await Promise.all(this.roots.map(async (root) => await root.ask(command, ...args)))
+  }
+
+  /** Waits until each root lists exactly the living ones. */
+  async untilAgreed(): Promise<void> {
+    const names = this.roots.map(({ name }) => name)
+    await this.askAll('untilRoots', names)
+  }
+
+  seedConnections(): number {
+    return this.roots[0]!.host.traffic().connections
+  }
+
+  /** The TCP connections of all hosts, as a share of all their pairs. */
+  connectedShare(): number {
+    const ends = this.roots.reduce((sum, { host }) => sum + host.traffic().connections, 0)
+    return ends / (this.roots.length * (this.roots.length - 1))
+  }
+
+  /** Deploys an edition of the shop, which is a service and has entities. The command runs on the first of the hosts. */
+  async deploy(edition: number, on: readonly Root[]): Promise<void> {
+    writeFileSync(join(this.#project, 'shop.js'), shopSource(edition))
+    const names = on.map(({ name }) => name)
+    await this.greenroom(on[0]!, 'deploy', 'shop.js', '--on', ...names, '--group', 'shops', '--trial', '0')
+  }
+
+  /** Runs the command on a root's host, and returns its output. */
+  async greenroom({ host, env }: Root, ...args: string[]): Promise<string> {
+    const [command = '', ...rest] = [...host.command, process.execPath, COMMAND, ...args]
+    return await execute(command, rest, this.#project, { env })
+  }
+
+  /** Kills every process on these roots' hosts at once. */
+  async kill(doomed: readonly Root[]): Promise<void> {
+    this.roots = this.roots.filter((root) => !doomed.includes(root))
+    const pids = doomed.flatMap(({ host }) => this.network.pidsOn(host))
+    for (const pid of pids) process.kill(pid, 'SIGKILL')
+    await Promise.all(doomed.map(({ exited }) => exited))
+  }
+
+  /** The living roots that any root has ever removed from its registry. */
+  async wronglyRemoved(): Promise<string[]> {
+    const removed = new Set((await this.askAll('removed')).flat())
+    return this.roots.map(({ name }) => name).filter((name) => removed.has(name))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const { host } of this.roots) this.network.killProcesses(host)
+    await Promise.all(this.roots.map(({ exited }) => exited))
+    await this.#stack.disposeAsync()
+  }
+
+  async #startOn(host: Host, seeds: readonly string[]): Promise<void> {
+    const own = join(this.#home, String(host.number))
+    mkdirSync(own, { mode: 0o700 })
+    const env = {
+      XDG_RUNTIME_DIR: own,
+      XDG_STATE_HOME: own,
+      GREENROOM_MESH: 'many',
+      GREENROOM_SECRET_FILE: join(this.#home, 'secret'),
+      GREENROOM_STORE: this.#database.url,
+    }
+    const root = new Root(this.#project, host, env, seeds)
+    this.roots.push(root)
+    await root.ready()
+  }
+}
