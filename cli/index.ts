@@ -24,8 +24,9 @@ async function start(): Promise<{ main: typeof Main }> {
   if (boot === undefined) return await import('./main.ts')
   const ofBundle = async (...path: string[]): Promise<unknown> =>
     await import(pathToFileURL(join(dirname(boot), ...path)).href)
-  const { ownProcess } = (await ofBundle('loader.mjs')) as { ownProcess: (role: 'command') => void }
-  ownProcess('command')
+  const loader = (await ofBundle('loader.mjs')) as { ownProcess(role: 'command'): void; patchedModule(): unknown }
+  loader.ownProcess('command')
+  if (loader.patchedModule() !== undefined) return await import('./main.ts')
   return (await ofBundle('cli', 'main.mjs')) as { main: typeof Main }
 }
 

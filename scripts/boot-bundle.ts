@@ -1,12 +1,16 @@
 // Builds the boot bundle: one script with the library, another with its dependencies, and a small file per library module.
 // The package's entry points, child processes and the command start from it. The command loads the library only when it
 // connects to a mesh.
-import { globSync, realpathSync, writeFileSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
-import { dirname, isAbsolute, join, resolve, sep } from 'node:path'
+import { globSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
-import { libraryScript, LOADER, TRACED } from './bundle/library-script.ts'
+import { checksumOf } from '../startup/bundle/file-checksums.ts'
+import { SOURCES_FILE } from '../startup/bundle/library-format.ts'
+import { facadeOf, libraryChunks, libraryModule, LOADER, TRACED } from './bundle/library-chunks.ts'
+import { LibraryScript } from './bundle/library-script.ts'
+import { isPackage, LinkedImports } from './bundle/linked-imports.ts'
+import { readSources } from './bundle/read-sources.ts'
 import { writeLoader } from './bundle/write-loader.ts'
 
 /** The modules that a child may import. */
@@ -21,16 +25,8 @@ const LIBRARY = [
 const COMMAND = 'cli/main'
 /** The command's own modules, and those that features add to it. */
 const OF_COMMAND = /^[\\/]((features|patterns)[\\/].+[\\/])?cli[\\/]/
-/** Packages that Node loads: the command's, which starts without the others, and those that few processes use. */
-const LEFT_TO_NODE = new Set([
-  'commander',
-  'opentelemetry-api-1.3',
-  '@achingbrain/nat-port-mapper',
-  'multicast-dns',
-  'ws',
-  'js-tokens',
-  'croner',
-])
+/** The modules that the package exports. They lead to the installed modules if one of those is patched. */
+const EXPORTED = ['index', 'testing/index']
 
 /** Gossip, the port mapper, the relay, WebSocket and nanomsg get chunks of their own, so that only their users load them. */
 const OF_NETWORKS =
@@ -46,65 +42,104 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
     .map((file) => file.slice(0, -extension.length).replaceAll('\\', '/'))
     .filter((name) => !OF_COMMAND.test(`/${name}`))
   const sources = realpathSync(from)
-  // Importing this module turns a process into a child, so it must stay out of the shared chunk.
+  // A checkout's bundle is made anew after each change, and lies elsewhere.
+  const isPackaged = dirname(to) === resolve(from)
+  const packages = new LinkedImports()
+  const files = modules.map((name) => join(sources, name + extension))
+  const library = new LibraryScript(sources, readSources([...files, join(sources, `deprecated${extension}`)]), packages)
+  for (const file of files.filter(inEveryActor(sources, extension))) library.add(file)
+  const entries = { names: [...modules, COMMAND], extension, exported: isPackaged ? EXPORTED : [] }
+  const bundled = await writeChunks(library, entries, packages, to)
+  writeFileSync(join(to, 'library.js'), library.text)
+  writeFileSync(join(to, 'library.mjs'), libraryModule(isPackaged ? '../' : `${pathToFileURL(sources).href}/`))
+  writeChecksums(sources, isPackaged ? [...library.files, ...bundled] : [], to)
+  await writeLoader(to, packages.entries)
+  writeTraced(Object.keys(packages.entries), to)
+  // The package's exports lead to the bundle. Imports of the sources need a hook.
+  writeStarters(isPackaged ? '' : redirectCode(from, modules, extension), to)
+}
+
+/** Chooses the modules of the library's script. Whatever they import statically joins them. */
+function inEveryActor(sources: string, extension: string): (file: string) => boolean {
+  // Importing this module turns a process into a child.
   const child = join(sources, 'startup', 'child', `child${extension}`)
-  const telemetry = join(sources, 'telemetry', sep)
-  const testing = join(sources, 'testing', sep)
-  // Only the files that index.ts imports statically join the library's chunk.
-  const patterns = join(sources, 'patterns', sep)
-  const features = [join(sources, 'features', sep), join(sources, 'node/network/libp2p-internals/delay-input')]
-  const apart = [...features, telemetry, testing, patterns]
+  const folders = ['features', 'telemetry', 'testing', 'patterns'].map((folder) => join(sources, folder, sep))
+  const apart = [...folders, join(sources, 'node/network/libp2p-internals/delay-input')]
   // Nearly every command observes, and nearly every named root uses the network's features.
   const common = ['observer', 'network'].map((folder) => join(sources, 'features', folder, sep))
-  const isApart = (id: string): boolean => apart.some(contains(id)) && !common.some(contains(id))
-  const ofCommand = (id: string): boolean => id.startsWith(sources) && OF_COMMAND.test(id.slice(sources.length))
-  const packages: Record<string, string[]> = {}
+  const isApart = (file: string): boolean => apart.some(contains(file)) && !common.some(contains(file))
+  return (file) => file !== child && !OF_NETWORKS.test(file) && !isApart(file)
+}
+
+interface Entries {
+  /** Paths from the sources' folder, without the extension. */
+  readonly names: readonly string[]
+  readonly extension: string
+  readonly exported: readonly string[]
+}
+
+/** Writes a file for each entry. Returns the source files that went into them. */
+async function writeChunks(
+  library: LibraryScript,
+  { names, extension, exported }: Entries,
+  packages: LinkedImports,
+  to: string,
+): Promise<string[]> {
+  const fileOf = (name: string): string => join(library.root, name + extension)
+  const ofCommand = (id: string): boolean =>
+    id.startsWith(library.root) && OF_COMMAND.test(id.slice(library.root.length))
   const bundle = await rolldown({
-    input: Object.fromEntries([...modules, COMMAND].map((name) => [name, join(from, name + extension)])),
+    input: Object.fromEntries(names.filter((name) => !library.has(fileOf(name))).map((name) => [name, fileOf(name)])),
     platform: 'node',
-    plugins: [libraryScript(packages, (id) => isPackage(id) && !LEFT_TO_NODE.has(id))],
+    plugins: [libraryChunks(library, packages, exported)],
     external: isPackage,
     // Otherwise each module's file would import the packages for their effects.
     treeshake: { moduleSideEffects: 'no-external' },
     logLevel: 'silent',
   })
   try {
-    await bundle.write({
+    const { output } = await bundle.write({
       dir: to,
       format: 'esm',
       entryFileNames: '[name].mjs',
       chunkFileNames: ({ moduleIds }) => (moduleIds.some(ofCommand) ? 'cli/[name].mjs' : '[name].mjs'),
       // Errors are identified by class name, so names must survive clashes between modules.
       keepNames: true,
-      // Names stay as they are, because users read them in stacks and messages.
-      minify: { compress: false, mangle: false, codegen: true },
-      codeSplitting: {
-        groups: [
-          {
-            name: 'library',
-            test: (id) => !ofCommand(id) && id !== child && !OF_NETWORKS.test(id) && !isApart(id),
-          },
-        ],
-      },
+      // Names and line breaks stay, because users read these files in stacks and debuggers.
+      minify: false,
+      comments: false,
     })
+    for (const name of names.filter((one) => library.has(fileOf(one)))) {
+      mkdirSync(dirname(join(to, name)), { recursive: true })
+      writeFileSync(join(to, `${name}.mjs`), facadeOf(library, fileOf(name), name, exported.includes(name)))
+    }
+    return output
+      .flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))
+      .filter((id) => id.startsWith(library.root))
   } finally {
     await bundle.close()
   }
-  await writeLoader(to, packages)
+}
+
+/** Lets the loader notice a patch to one of the modules that the bundle has copied. */
+function writeChecksums(sources: string, files: readonly string[], to: string): void {
+  const checksums = files.toSorted().map((file) => [relative(sources, file).replaceAll('\\', '/'), checksumOf(file)])
+  writeFileSync(join(to, SOURCES_FILE), JSON.stringify(checksums))
+}
+
+function writeTraced(packages: readonly string[], to: string): void {
   const chunks = globSync('**/*.mjs', { cwd: to }).map((file) => `./${file.replaceAll('\\', '/')}`)
-  const traced = [...chunks, './boot.mjs', ...Object.keys(packages)].map((id) => `import ${JSON.stringify(id)}\n`)
-  const scripts = ['library.js', 'packages.js'].map((file) => `new URL('./${file}', import.meta.url)\n`)
-  writeFileSync(join(to, TRACED), [...traced, ...scripts].join(''))
-  // The package's exports lead to the bundle. Imports of the sources need a hook.
-  const redirect = dirname(to) === resolve(from) ? '' : redirectCode(from, modules, extension)
+  const imports = [...chunks, './boot.mjs', ...packages].map((id) => `import ${JSON.stringify(id)}\n`)
+  const files = ['library.js', 'packages.js', SOURCES_FILE].map((file) => `new URL('./${file}', import.meta.url)\n`)
+  writeFileSync(join(to, TRACED), [...imports, ...files].join(''))
+}
+
+/** Writes `greenroom/bundled` and the file that children run. */
+function writeStarters(redirect: string, to: string): void {
   const start = (role: string): string => `import { ownProcess } from './${LOADER}'\nownProcess('${role}')\n${redirect}`
   writeFileSync(join(to, 'bundled.mjs'), start('program'))
   writeFileSync(join(to, 'bundled.d.mts'), 'export {}\n')
   writeFileSync(join(to, 'boot.mjs'), start('child') + BOOT)
-}
-
-function isPackage(id: string): boolean {
-  return /^[@\w]/.test(id) && !isAbsolute(id) && !isBuiltin(id)
 }
 
 function contains(file: string): (folder: string) => boolean {

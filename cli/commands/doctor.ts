@@ -28,7 +28,7 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
   const output = openOutput(options.json === true)
   const mesh = tryChooseMesh(options)
   const machine = await readMachine(mesh, options.port)
-  const findings: Finding[] = [...judgeMachine(machine), judgeBoot()]
+  const findings: Finding[] = [...judgeMachine(machine), await judgeBoot()]
   let code = 0
   if (mesh !== undefined)
     try {

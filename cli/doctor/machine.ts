@@ -8,7 +8,7 @@ import { type KnownMesh, knownMeshes } from '../../index.ts'
 import { isOwn, othersMay, runtimeDirectory, stateDirectory, userDirectory } from '../../node/system/platform.ts'
 import { describeFailure } from '../command-error.ts'
 import { readContexts } from '../mesh/contexts.ts'
-import { runningBundle } from '../../nursery/process/child-entry.ts'
+import { bundleLoader, runningBundle } from '../../nursery/process/child-entry.ts'
 import { type Finding, note, ok, problem, warning } from '../views/finding.ts'
 
 /** An open file limit below this is too low for a large mesh. */
@@ -128,14 +128,19 @@ export function judgeMachine(facts: MachineFacts): Finding[] {
 }
 
 /** Says whether this install's dependencies load as one script, or module by module. */
-export function judgeBoot(): Finding {
-  const reason = runningBundle === undefined ? 'the command runs without its bundle' : runningBundle.whyNotLinked
+export async function judgeBoot(): Promise<Finding> {
+  const reason = runningBundle === undefined ? await whyNoBundle() : runningBundle.whyNotLinked
   if (reason === undefined) return ok('boot', 'actors load the bundle, which has the installed version of each package')
   return note(
     'boot',
     `actors load the installed modules, because ${reason}`,
     'this is safe, but each start takes longer; see "Updating dependencies" in docs/start/install.md',
   )
+}
+
+async function whyNoBundle(): Promise<string> {
+  const patched = (await bundleLoader())?.patchedModule()
+  return patched === undefined ? 'the command runs without its bundle' : `${patched} is patched`
 }
 
 function judgeKnown({ name, joined, founded = false, programs }: KnownMesh): Finding {

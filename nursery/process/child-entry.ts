@@ -10,8 +10,8 @@ import {
   statSync,
   utimesSync,
 } from 'node:fs'
-import { extname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { dirname, extname, join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { readEnv } from '../../node/input/environment.ts'
@@ -24,11 +24,19 @@ interface Bundler {
   writeBootBundle(from: string, extension: '.ts', to: string): Promise<void>
 }
 
+/** Exports of startup/bundle/loader.ts, which is only in the bundle. */
+interface Loader {
+  patchedModule(): string | undefined
+  forgetCompiledModules(): void
+}
+
 /** The `import.meta` of code that runs from the bundle's library script. The bundle's loader adds to it. */
 export interface BundleMeta extends ImportMeta {
   bundle?: {
     /** Why Node loads the dependencies' modules one by one, if it does. */
     readonly whyNotLinked: string | undefined
+    /** The folder of the separate modules, after which stacks name the library's code. */
+    readonly sources: string
     /** Variables for the loader of a child. */
     readonly childEnv: NodeJS.ProcessEnv
     /** Adds the functions that this process has compiled to the cache. */
@@ -76,8 +84,21 @@ export async function prepareChildEntry(): Promise<void> {
   entry ??= await findBootFile()
 }
 
-/** The file `boot.mjs` of the bundle, if there is one. */
+/** The file `boot.mjs` of the bundle, if there is one and it has the installed code. */
 export async function findBootFile(): Promise<string | undefined> {
+  const isInstalledModule = runningBundle === undefined && extname(import.meta.url) === '.js'
+  if (isInstalledModule && (await bundleLoader())?.patchedModule() !== undefined) return undefined
+  return await locateBootFile()
+}
+
+/** The loader of the bundle, if there is one. */
+export async function bundleLoader(): Promise<Loader | undefined> {
+  const boot = await locateBootFile()
+  if (boot === undefined) return undefined
+  return (await import(pathToFileURL(join(dirname(boot), 'loader.mjs')).href)) as Loader
+}
+
+async function locateBootFile(): Promise<string | undefined> {
   if (extname(import.meta.url) === '.ts')
     return readEnv('GREENROOM_BOOT')?.toLowerCase() === 'modules'
       ? undefined

@@ -1,194 +1,188 @@
-import { createHash } from 'node:crypto'
 import { isBuiltin } from 'node:module'
-import { posix } from 'node:path'
+import { dirname, extname, join, relative } from 'node:path'
 import { Script } from 'node:vm'
-import type { Plugin } from 'rolldown'
-import { parseAst } from 'rolldown/parseAst'
-import { type Edit, edited, nameOf, toAscii } from '../../startup/bundle/edit-code.ts'
+import { type Edit, edited, toAscii } from '../../startup/bundle/edit-code.ts'
+import { MODULE_MARK } from '../../startup/bundle/library-format.ts'
+import { type Imported, type ModuleSource, readModule, replaceUse } from '../../startup/bundle/read-module.ts'
+import { type Binding, isLinked, type LinkedImports, patternOf } from './linked-imports.ts'
 
-type Program = ReturnType<typeof parseAst>
-type Statement = Program['body'][number]
-type Import = Extract<Statement, { type: 'ImportDeclaration' }>
-/** Returns the declaration that replaces an import, if the loader provides it. */
-type Linked = (statement: Import) => string | undefined
+/** What the loader passes to each module. `$values` has the exports of all of them. */
+const PARAMETERS = '$values,$meta,$import,$builtin,$package'
 
-/** Files of the bundle: the library's code, and the module that runs it. */
-const SCRIPT = 'library.js'
-const MODULE = 'library.mjs'
-export const LOADER = 'loader.mjs'
-/** Never loaded. It names what the bundle needs, for tools that copy only the files that a program imports. */
-export const TRACED = 'traced.mjs'
-/** The parameters that the module passes to the script. */
-const PARAMETERS = ['$meta', '$import', '$builtin', '$package', '$modules'] as const
-/** Node stores strings of at least this length outside V8's heap. The script is padded to it to keep the heap small. */
-const EXTERNAL_STRING_LENGTH = 0xfb_ee9
-/** The function that returns a chunk's imports from the library. */
-const PART = '$part'
+/** An export's place in `$values`. That of a variable which changes holds a function that reads it. */
+export interface Slot {
+  readonly index: number
+  readonly changes: boolean
+}
+
+interface Module {
+  readonly source: ModuleSource
+  /** By export name. `*` is there once a namespace is needed. */
+  readonly slots: Map<string, Slot>
+  /** Statements that fill its slots. */
+  readonly publish: string[]
+  readonly code: string
+}
 
 /**
- * Turns the library chunk into a script, plus a small module that runs it and exports its values.
+ * The modules that every actor loads, each as a function in one file. The loader compiles each as a script with the name
+ * of its source, and lines and columns stay as they are, so stacks and breakpoints need no source map.
  *
  * Node caches a module before it runs, so every process recompiles its lazily compiled functions. That takes a third of
  * start-up. A script's cache can be written after those functions have run.
- *
- * @param packages receives the names that are imported from each package that the loader provides
- * @param isLinked whether the loader provides this import
  */
-export function libraryScript(packages: Record<string, string[]>, isLinked: (from: string) => boolean): Plugin {
-  const linked: Linked = (statement) => {
-    const from = statement.source.value
-    if (!isLinked(from)) return undefined
-    const names = statement.specifiers.map((one) => [importedName(one), one.local.name] as const)
-    packages[from] = [...new Set([...(packages[from] ?? []), ...names.map(([name]) => name)])]
-    return `{${names.map(([name, local]) => `${JSON.stringify(name)}:${local}`).join()}}=$package(${JSON.stringify(from)})`
+export class LibraryScript {
+  /** The folder of the sources. */
+  readonly root: string
+  /** By file, each after those that it imports. Lint forbids cycles. */
+  readonly #modules = new Map<string, Module>()
+  readonly #codes: ReadonlyMap<string, string>
+  readonly #packages: LinkedImports
+  #slotCount = 0
+
+  /** @param codes the JavaScript of every file that may be added */
+  constructor(root: string, codes: ReadonlyMap<string, string>, packages: LinkedImports) {
+    this.root = root
+    this.#codes = codes
+    this.#packages = packages
   }
-  return {
-    name: 'library-script',
-    generateBundle(_, files) {
-      const chunks = Object.values(files).filter((file) => file.type === 'chunk')
-      const library = chunks.find(({ fileName }) => fileName === MODULE)
-      if (library === undefined) throw new Error(`the bundle has no ${MODULE}`)
-      const parts: string[][] = []
-      const passedOn = new Map<string, string>()
-      for (const chunk of chunks) {
-        if (chunk === library) continue
-        chunk.code = withLinkedImports(chunk.code, chunk.fileName, linked)
-        const names = importsFrom(MODULE, chunk.code)
-        if (names.length === 0) continue
-        if (chunk.moduleIds.length > 0) for (const name of names) passedOn.set(name, chunk.fileName)
-        chunk.code = withPartImport(chunk.code, parts.push(names) - 1)
+
+  get files(): string[] {
+    return [...this.#modules.keys()]
+  }
+
+  /** Read it after the last use of {@link slotOf}, which may add a namespace. */
+  get text(): string {
+    const parts = [...this.#modules].map(([file, { code, publish }]) => {
+      const script = toAscii(`(function(${PARAMETERS}){'use strict';${code}\n;${publish.join(';')}})`)
+      // Compile now, so that syntax errors fail the build. That also finds a name that shadows a changing import.
+      void new Script(script, { filename: file })
+      return script
+    })
+    const paths = this.files.map((file) => this.#pathOf(file))
+    return [`//${JSON.stringify(paths)}`, ...parts].join(MODULE_MARK)
+  }
+
+  has(file: string): boolean {
+    return this.#modules.has(file)
+  }
+
+  /** Adds a module and those that it imports statically. */
+  add(file: string): void {
+    if (this.has(file)) return
+    const source = readModule(this.#codes.get(file)!)
+    for (const from of source.requests.filter(isRelative)) this.add(join(dirname(file), from))
+    const module: Module = { source, slots: new Map(), publish: [], code: this.#codeOf(file, source) }
+    this.#modules.set(file, module)
+    this.#addExports(file, module)
+  }
+
+  exportsOf(file: string): string[] {
+    return [...this.#modules.get(file)!.slots.keys()].filter((name) => name !== '*')
+  }
+
+  slotOf(file: string, name: string): Slot {
+    const module = this.#modules.get(file)!
+    if (name === '*' && !module.slots.has(name)) {
+      const fields = this.exportsOf(file).map((one) => `${JSON.stringify(one)}:${this.copyOf(file, one)}`)
+      module.slots.set(name, this.#publish(module, `{${fields.join()}}`, false))
+    }
+    const slot = module.slots.get(name)
+    if (slot === undefined) throw new Error(`${file} does not export ${name}`)
+    return slot
+  }
+
+  /** An expression for an export that its importer reads once. */
+  copyOf(file: string, name: string): string {
+    const { index, changes } = this.slotOf(file, name)
+    if (changes) throw new Error(`'${name}' of ${file} changes, so only the library's script can import it`)
+    return `$values[${index}]`
+  }
+
+  #addExports(file: string, module: Module): void {
+    const { exports, imports, stars, changing } = module.source
+    for (const from of stars.map((star) => join(dirname(file), star)))
+      for (const name of this.exportsOf(from)) module.slots.set(name, this.slotOf(from, name))
+    for (const [name, own] of exports) {
+      const imported = typeof own === 'string' ? imports.get(own) : own
+      if (imported !== undefined && isRelative(imported.from)) {
+        module.slots.set(name, this.slotOf(join(dirname(file), imported.from), imported.name))
+      } else if (typeof own === 'string') {
+        module.slots.set(name, this.#publish(module, own, changing.has(own)))
+      } else {
+        const value = `(()=>{${this.#declareForeign(own.from, [[own.name, 'value']])}return value})()`
+        module.slots.set(name, this.#publish(module, value, false))
       }
-      const { script, module, changing } = scriptOf(toAscii(library.code), parts, linked)
-      // Imports become copies, so a chunk would miss later assignments to an exported `let`.
-      for (const [name, fileName] of passedOn)
-        if (changing.has(name)) throw new Error(`${fileName} imports '${changing.get(name)}', which changes`)
-      library.code = module
-      this.emitFile({ type: 'asset', fileName: SCRIPT, source: script.padEnd(EXTERNAL_STRING_LENGTH) })
-    },
-  }
-}
-
-interface LibraryScript {
-  readonly script: string
-  readonly module: string
-  /** Exported `let` variables, keyed by export name. */
-  readonly changing: ReadonlyMap<string, string>
-}
-
-/** @param parts the names that each other chunk imports */
-function scriptOf(code: string, parts: readonly (readonly string[])[], linked: Linked): LibraryScript {
-  const { body } = parseAst(code)
-  const edits = [...linesOf(body), ...editsIn(body)]
-  const given: string[] = []
-  const modules: string[] = []
-  const exported = new Map<string, string>()
-  const lets = new Set<string>()
-  for (const statement of body) {
-    if (statement.type === 'ImportDeclaration') {
-      const from = statement.source.value
-      const builtin = isBuiltin(from)
-      const source = (): string =>
-        builtin ? `$builtin(${JSON.stringify(from)})` : `$modules[${modules.push(from) - 1}]`
-      given.push(linked(statement) ?? declarationsOf(statement, source(), builtin))
-      edits.push({ ...statement, text: '' })
-    } else if (statement.type === 'ExportNamedDeclaration') {
-      for (const { local, exported: name } of statement.specifiers) exported.set(nameOf(name), nameOf(local))
-      edits.push({ ...statement, text: '' })
-    } else if (statement.type === 'VariableDeclaration' && statement.kind === 'let') {
-      for (const { id } of statement.declarations) if (id.type === 'Identifier') lets.add(id.name)
     }
   }
-  // Exports are built per chunk on demand. One object with all of them costs 2 ms per start, which uses only a tenth.
-  const takers = parts.map((names) => `()=>[${names.map((name) => exported.get(name)).join()}]`)
-  const result = `const $parts=[${takers.join()}];return part=>$parts[part]()`
-  const script = `(function(${PARAMETERS.join()}){'use strict';const ${given.join()};${edited(code, edits)}\n${result}})`
-  // Compile now, so that syntax errors fail the build.
-  void new Script(script, { filename: SCRIPT })
-  return {
-    script,
-    module: moduleFor(script, modules),
-    changing: new Map([...exported].filter(([, local]) => lets.has(local))),
+
+  #publish({ publish }: Module, value: string, changes: boolean): Slot {
+    const index = this.#slotCount
+    this.#slotCount += 1
+    publish.push(`$values[${index}]=${changes ? `()=>${value}` : value}`)
+    return { index, changes }
+  }
+
+  /** The module's code, after declarations of its imports on the same line. */
+  #codeOf(file: string, source: ModuleSource): string {
+    const declarations: string[] = []
+    const edits = [...blankedSyntax(source), ...this.#hostEdits(file, source)]
+    for (const [from, imports] of Map.groupBy(source.imports, ([, imported]) => imported.from)) {
+      if (!isRelative(from)) {
+        declarations.push(this.#declareForeign(from, imports.map(bindingOf)))
+        continue
+      }
+      for (const [local, { name }] of imports) {
+        const { index, changes } = this.slotOf(join(dirname(file), from), name)
+        const uses = source.uses.filter((use) => use.name === local)
+        declarations.push(`const ${local}=$values[${index}];`)
+        if (changes && source.declared.has(local)) throw new Error(`${file} shadows '${local}', which changes`)
+        if (changes) edits.push(...uses.map((use) => replaceUse(use, `${local}()`)))
+      }
+    }
+    return declarations.join('') + edited(source.code, edits)
+  }
+
+  #declareForeign(from: string, bindings: readonly Binding[]): string {
+    if (isLinked(from)) return this.#packages.declare(from, bindings)
+    if (!isBuiltin(from)) throw new Error(`the library's script cannot import ${from} statically`)
+    const builtin = `$builtin(${JSON.stringify(from)})`
+    // A built-in module is its own default export.
+    return bindings
+      .map(
+        ([name, local]) => `const ${['*', 'default'].includes(name) ? local : patternOf([[name, local]])}=${builtin};`,
+      )
+      .join('')
+  }
+
+  /** Replaces `import.meta` and `import()`, which a script lacks. Every module has a file in the bundle. */
+  #hostEdits(file: string, { metas, lazy }: ModuleSource): Edit[] {
+    const imports = lazy.map(({ start, end, from }) => {
+      if (from === undefined || !isRelative(from)) return { start, end: start + 'import'.length, text: '$import' }
+      const path = this.#pathOf(join(dirname(file), from))
+      return { start, end, text: `$import("./${path.slice(0, -extname(path).length)}.mjs")` }
+    })
+    return [...imports, ...metas.map(({ start }) => ({ start, end: start + 'import.meta'.length, text: '$meta' }))]
+  }
+
+  #pathOf(file: string): string {
+    return relative(this.root, file).replaceAll('\\', '/')
   }
 }
 
-/** Puts each node on its own line. Node prints an error's source line, which could otherwise be 250 KB long. */
-function linesOf(nodes: readonly { readonly start: number }[]): Edit[] {
-  return nodes.map(({ start }) => ({ start, end: start, text: '\n' }))
+function isRelative(specifier: string): boolean {
+  return specifier.startsWith('.')
 }
 
-/** Replaces `import.meta` and `import()` with the script's parameters. */
-function editsIn(tree: unknown): Edit[] {
-  if (typeof tree !== 'object' || tree === null) return []
-  if (Array.isArray(tree)) return tree.flatMap(editsIn)
-  const node = tree as { type?: string; start: number; end: number }
-  if (node.type === 'ImportDeclaration') return []
-  if (node.type === 'MetaProperty' && (tree as { meta: { name: string } }).meta.name === 'import')
-    return [{ start: node.start, end: node.end, text: '$meta' }]
-  // The body of a block or class.
-  const { body } = tree as { body?: unknown }
-  const inside = [...(Array.isArray(body) ? linesOf(body) : []), ...Object.values(tree).flatMap(editsIn)]
-  return node.type === 'ImportExpression'
-    ? [{ start: node.start, end: node.start + 'import'.length, text: '$import' }, ...inside]
-    : inside
+function bindingOf([local, { name }]: readonly [string, Imported]): Binding {
+  return [name, local]
 }
 
-/** As in `{a: b} = source`; a built-in module is its own default export. */
-function declarationsOf({ specifiers }: Import, source: string, builtin: boolean): string {
-  const whole: string[] = []
-  const parts: string[] = []
-  for (const specifier of specifiers) {
-    const { name } = specifier.local
-    if (specifier.type === 'ImportNamespaceSpecifier') whole.push(`${name}=${source}`)
-    else if (specifier.type === 'ImportSpecifier' && nameOf(specifier.imported) !== 'default')
-      parts.push(`${JSON.stringify(nameOf(specifier.imported))}:${name}`)
-    else whole.push(`${name}=${builtin ? source : `${source}.default`}`)
-  }
-  return [...whole, `{${parts.join()}}=${source}`].join()
-}
-
-function importedName(specifier: Import['specifiers'][number]): string {
-  if (specifier.type === 'ImportSpecifier') return nameOf(specifier.imported)
-  return specifier.type === 'ImportDefaultSpecifier' ? 'default' : '*'
-}
-
-/** Rewrites a chunk's imports of packages as calls to the loader. */
-function withLinkedImports(code: string, file: string, linked: Linked): string {
-  const edits = parseAst(code).body.flatMap((statement) => {
-    const declaration = statement.type === 'ImportDeclaration' ? linked(statement) : undefined
-    return declaration === undefined ? [] : { ...statement, text: `const${declaration};` }
+/** Removes comments, imports and exports. What follows each keeps its line and column. */
+function blankedSyntax({ code, edits, gaps }: ModuleSource): Edit[] {
+  return [...edits, ...gaps.map((gap) => ({ ...gap, text: '' }))].map(({ start, end, text }) => {
+    const lines = code.slice(start, end).split('\n')
+    if (lines.length === 1) return { start, end, text: text.padEnd(code[end] === '\n' ? 0 : end - start) }
+    return { start, end, text: text + '\n'.repeat(lines.length - 1) + ' '.repeat(lines.at(-1)!.length) }
   })
-  const loader = posix.relative(posix.dirname(file), LOADER)
-  return edits.length === 0 ? code : `import{loadPackage as $package}from"./${loader}";${edited(code, edits)}`
-}
-
-/** Rewrites a chunk's library import as a call to `$part`. */
-function withPartImport(code: string, part: number): string {
-  const edits: Edit[] = []
-  for (const statement of parseAst(code).body) {
-    if (statement.type !== 'ImportDeclaration' || !statement.source.value.endsWith(`/${MODULE}`)) continue
-    const { start, end, specifiers, source } = statement
-    const locals = specifiers.map(({ local }) => local.name).join()
-    edits.push({ start, end, text: `import{${PART}}from"${source.value}";const[${locals}]=${PART}(${part});` })
-  }
-  if (edits.length !== 1) throw new Error(`imports ${MODULE} ${edits.length} times`)
-  return edited(code, edits)
-}
-
-function importsFrom(file: string, code: string): string[] {
-  return parseAst(code).body.flatMap((statement) =>
-    statement.type === 'ImportDeclaration' && statement.source.value.endsWith(`/${file}`)
-      ? statement.specifiers.flatMap((one) => (one.type === 'ImportSpecifier' ? nameOf(one.imported) : []))
-      : [],
-  )
-}
-
-/** Generates the module that runs the script and exports `$part`. */
-function moduleFor(script: string, modules: readonly string[]): string {
-  const hash = createHash('sha256').update(script).digest('hex').slice(0, 16)
-  return `import { loadPackage, runLibrary } from './${LOADER}'
-${modules.map((from, i) => `import * as m${i} from ${JSON.stringify(from)}`).join('\n')}
-const traced = () => import('./${TRACED}')
-export const ${PART} = runLibrary(import.meta, '${hash}')(
-  import.meta, (id) => import(id), process.getBuiltinModule, loadPackage, [${modules.map((_, i) => `m${i}`).join()}])
-`
 }

@@ -4,17 +4,20 @@ import { readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'rolldown'
 import { findPackage, folderOf, type Header } from '../../startup/bundle/installed-packages.ts'
-import { LOADER } from './library-script.ts'
+import { LOADER } from './library-chunks.ts'
 import { licenceNotices } from './licence-notices.ts'
 import type { Entries } from '../../startup/bundle/link-packages.ts'
 
 /** Writes the bundle's loader and linker, the packages as they are installed now, and their licences. */
 export async function writeLoader(to: string, entries: Entries): Promise<void> {
   const linker = join(to, 'link.mjs')
-  await write('link.ts', linker, { ENTRIES: JSON.stringify(entries) })
-  const hash = createHash('sha256').update(readFileSync(linker)).digest('hex')
-  await write('loader.ts', join(to, LOADER), { ENTRIES_HASH: JSON.stringify(hash) })
-  const script = execFileSync(process.execPath, [linker, '--portable'], { encoding: 'latin1', maxBuffer: Infinity })
+  const define = { ENTRIES: JSON.stringify(entries), LINKER_HASH: '""' }
+  // The linker names its cache file by this hash too, so it is written twice.
+  await write('link.ts', linker, define)
+  define.LINKER_HASH = JSON.stringify(createHash('sha256').update(readFileSync(linker)).digest('hex'))
+  await write('link.ts', linker, define)
+  await write('loader.ts', join(to, LOADER), define)
+  const script = execFileSync(process.execPath, [linker, '--print'], { encoding: 'latin1', maxBuffer: Infinity })
   writeFileSync(join(to, 'packages.js'), script)
   const { packages } = JSON.parse(script.slice(2, script.indexOf('\n'))) as Header
   const folders = packages.map((_, index) => folderOf(realpathSync(to), packages, index)).slice(1)

@@ -3,11 +3,13 @@ const fs = process.getBuiltinModule('node:fs')
 const { dirname, join } = process.getBuiltinModule('node:path')
 const { crc32 } = process.getBuiltinModule('node:zlib')
 
-/** The most files that a cache folder keeps. One version of the packages needs about seven. */
+/** The most files that a cache folder keeps. One version of the packages needs about ten. */
 const MAX_FILES = 32
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
 const CHECKSUM_BYTES = 4
+
+export const NO_CACHE_FOLDER = 'no cache folder is both writable and closed to other users'
 
 /**
  * The folders that hold linked and compiled code: the package's own, and the user's if that one is read-only. Whoever can
@@ -21,11 +23,32 @@ export function cacheFolders(bundle: string): { readonly all: string[]; readonly
     (folder) => isClosed(folder, owner, false),
   )
   if (own !== undefined && canWrite(own)) return { all: [own], writable: own }
-  const home = (): string =>
-    process.env['XDG_CACHE_HOME'] || join(process.getBuiltinModule('node:os').homedir(), '.cache')
-  const user = open(() => join(home(), 'greenroom'), isClosedPath)
+  const user = open(userFolder, isClosedPath)
   const all = [own, user].filter((folder) => folder !== undefined)
   return user !== undefined && canWrite(user) ? { all, writable: user } : { all }
+}
+
+function userFolder(): string {
+  const home = process.env['XDG_CACHE_HOME'] || join(process.getBuiltinModule('node:os').homedir(), '.cache')
+  return join(home, 'greenroom')
+}
+
+/** Installs share a user's cache, so a file's name has a checksum of what it stands for. */
+export function cacheName(kind: 'library' | 'packages', identity: string | Buffer): string {
+  return `${kind}-${crc32(identity)}`
+}
+
+/** Removes what Node has compiled for this user in these folders. That holds the source of actors' modules. */
+export function removeCompiledModules(folders: readonly string[]): void {
+  // Node makes a sub-folder for each of its versions and each user.
+  const isOwn = (path: string): boolean => process.geteuid === undefined || fs.lstatSync(path).uid === process.geteuid()
+  const compiled = folders.filter(canWrite).flatMap((folder) =>
+    fs
+      .readdirSync(folder, { withFileTypes: true })
+      .filter((entry) => entry.isDirectory() && /^v\d+\./.test(entry.name))
+      .map(({ name }) => join(folder, name)),
+  )
+  for (const path of compiled.filter(isOwn)) fs.rmSync(path, { recursive: true, force: true, maxRetries: 3 })
 }
 
 /** Creates the folder if needed, and returns its real path if it is safe. */

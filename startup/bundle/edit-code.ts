@@ -1,6 +1,9 @@
-export interface Edit {
+export interface Span {
   readonly start: number
   readonly end: number
+}
+
+export interface Edit extends Span {
   readonly text: string
 }
 

@@ -1,6 +1,12 @@
+import { cacheName } from './cache-folder.ts'
+import { firstChanged } from './file-checksums.ts'
+
 // Importing node:fs as a module would also load its streams and promises.
-const { existsSync, readFileSync, realpathSync, statSync } = process.getBuiltinModule('node:fs')
+const { existsSync, readFileSync, realpathSync } = process.getBuiltinModule('node:fs')
 const { dirname } = process.getBuiltinModule('node:path')
+
+/** A hash of the linker and of what the bundle imports. The build replaces it. */
+declare const LINKER_HASH: string
 
 /** Hundreds of imports share these folders. */
 const realPaths = new Map<string, string | undefined>()
@@ -11,17 +17,20 @@ export interface LinkedPackage {
   readonly version: string
   /** List indices of the packages that it imports. */
   readonly imports: number[]
-  /** The {@link stampOf} each module, by its path from the package's folder. */
-  readonly files: Record<string, string>
+  /** The checksums of its package.json and its modules, by their paths from its folder. */
+  readonly files: Record<string, number>
 }
 
 /** The first line of a script of packages, after `//`. */
 export interface Header {
   readonly packages: readonly LinkedPackage[]
-  /** Whether it was linked for this install, so that the stamps include modification times. */
-  readonly isLocal: boolean
   /** Identifies the code, which follows on the next line. */
   readonly hash: string
+}
+
+/** The name of the cache file with the script that was linked for this install. */
+export function linkedScriptName(bundle: string): string {
+  return `${cacheName('packages', bundle + LINKER_HASH)}.js`
 }
 
 /**
@@ -30,24 +39,26 @@ export interface Header {
  *
  * @param bundle the bundle's folder
  */
-export function firstDifference(bundle: string, { packages, isLocal }: Header): string | undefined {
-  const queue = [{ folder: bundle, imports: packages[0]!.imports }]
-  const checked = new Set<string>()
+export function firstDifference(bundle: string, { packages }: Header): string | undefined {
+  const queue = [{ folder: bundle, linked: packages[0]! }]
+  const seen = new Set<string>()
   for (const importer of queue) {
-    for (const index of importer.imports) {
-      const { name, version, imports, files } = packages[index]!
-      const folder = findPackage(importer.folder, name)
-      if (folder === undefined) return `${name} is not in node_modules`
-      if (checked.has(`${index} ${folder}`)) continue
-      checked.add(`${index} ${folder}`)
-      const installed = manifestOf(folder).version
-      if (installed !== version) return `${name} ${installed} is installed, and the bundle has ${version}`
-      const patched = Object.keys(files).find((file) => stampOf(`${folder}/${file}`, isLocal) !== files[file])
-      if (patched !== undefined) return `${name}/${patched} has changed`
-      queue.push({ folder, imports })
+    for (const index of importer.linked.imports) {
+      const linked = packages[index]!
+      const folder = findPackage(importer.folder, linked.name)
+      if (folder === undefined) return `${linked.name} is not in node_modules`
+      if (!seen.has(`${index} ${folder}`)) queue.push({ folder, linked })
+      seen.add(`${index} ${folder}`)
     }
   }
-  return undefined
+  const files = queue.flatMap(({ folder, linked }) =>
+    Object.entries(linked.files).map(([file, checksum]) => [`${folder}/${file}`, checksum] as const),
+  )
+  const changed = firstChanged(files, `${cacheName('packages', bundle)}.stamp`)
+  if (changed === undefined) return undefined
+  const { folder, linked } = queue.find((one) => changed === `${one.folder}/package.json`) ?? {}
+  if (linked === undefined || versionOf(folder!) === linked.version) return `${changed} has changed`
+  return `${linked.name} ${versionOf(folder!)} is installed, and the bundle has ${linked.version}`
 }
 
 /** The folder of the package with this list index. Its first importer comes before it in the list. */
@@ -55,13 +66,6 @@ export function folderOf(bundle: string, packages: readonly LinkedPackage[], ind
   if (index === 0) return bundle
   const importer = packages.findIndex(({ imports }) => imports.includes(index))
   return findPackage(folderOf(bundle, packages, importer), packages[index]!.name)!
-}
-
-/** A file's size and time, so that a patch counts although it keeps the version. */
-export function stampOf(file: string, withTime: boolean): string {
-  const { size, mtimeMs = 0 } = statSync(file, { throwIfNoEntry: false }) ?? {}
-  // Container images keep only whole seconds.
-  return withTime ? `${size} ${Math.floor(mtimeMs / 1000)}` : `${size}`
 }
 
 /** Looks a package up in the node_modules of a folder and its parents. */
@@ -76,7 +80,7 @@ function realPath(path: string): string | undefined {
   return realPaths.get(path)
 }
 
-export function manifestOf(folder: string): { readonly version: string; readonly sideEffects?: unknown } {
+export function versionOf(folder: string): string {
   // Node accepts a byte order mark too.
-  return JSON.parse(readFileSync(`${folder}/package.json`, 'utf8').trimStart()) as { version: string }
+  return (JSON.parse(readFileSync(`${folder}/package.json`, 'utf8').trimStart()) as { version: string }).version
 }

@@ -6,9 +6,10 @@ import { createRequire, isBuiltin, registerHooks } from 'node:module'
 import { relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { Script } from 'node:vm'
-import { edited, toAscii } from './edit-code.ts'
-import { findPackage, type Header, type LinkedPackage, manifestOf, stampOf } from './installed-packages.ts'
-import { type Imported, type ModuleSource, readModule } from './read-module.ts'
+import { type Edit, edited, toAscii } from './edit-code.ts'
+import { checksumOf } from './file-checksums.ts'
+import { findPackage, type Header, type LinkedPackage, versionOf } from './installed-packages.ts'
+import { DEFAULT_FUNCTION, type Imported, type ModuleSource, readModule, replaceUse } from './read-module.ts'
 
 /** The names that the bundle imports, by specifier. `*` is the namespace. */
 export type Entries = Readonly<Record<string, readonly string[]>>
@@ -16,7 +17,6 @@ export type Entries = Readonly<Record<string, readonly string[]>>
 interface Package extends LinkedPackage {
   readonly index: number
   readonly folder: string
-  readonly isPure: boolean
 }
 
 interface Module {
@@ -32,8 +32,6 @@ interface Module {
   readonly targets: Map<string, Module>
   /** Expressions for the exports that are used. */
   readonly used: Map<string, string>
-  /** Undefined while nothing needs the module. */
-  body?: string
 }
 
 /** The module that declares an export, and its name there. */
@@ -42,10 +40,20 @@ type Origin = readonly [module: Module, name: string]
 /** CommonJS packages that every start needs, and that keep no state to share. Through Node they cost 8% of a start. */
 const COMMON_JS = new Set(['debug', 'ms', 'hashlru', 'is-electron', '@chainsafe/as-chacha20poly1305'])
 
-const RUNTIME = `const $gr=[],$grSteps=[],$grRan=[]
-function $grLink(i){if($grSteps[i])return;const[deps,body]=$grModules[i];($grSteps[i]=body?.()??[].values()).next();deps.forEach($grLink)}
-function $grRun(i){if($grRan[i])return;$grRan[i]=true;$grModules[i][0].forEach($grRun);$grSteps[i].next()}
-function $grLoad(i){$grLink(i);$grRun(i)}`
+/**
+ * `$grFail` remembers a module's error for it and for the importers that have started, as those in its cycle have.
+ * `$grUnbound` keeps a call of a live import from having a `this`.
+ */
+const RUNTIME = `const $gr=[],$grSteps=[],$grRan=[],$grErrors=new Map(),$grUnbound=f=>f
+function $grLink(i){if($grSteps[i])return;const[deps,body]=$grModules[i];($grSteps[i]=body()).next();deps.forEach($grLink)}
+function $grRun(i){if($grErrors.has(i))throw $grErrors.get(i);if($grRan[i])return;$grRan[i]=true
+try{$grModules[i][0].forEach($grRun);$grSteps[i].next()}catch(error){$grFail(i,error);throw error}}
+function $grFail(i,error){if($grErrors.has(i))return;$grErrors.set(i,error)
+$grModules.forEach(([deps],j)=>$grRan[j]&&deps.includes(i)&&$grFail(j,error))}
+function $grLoad(i){$grLink(i);$grRun(i)}
+async function $grLater(i,namespace){await null;$grLoad(i);return namespace()}
+function $grNamespace(getters){
+return Object.seal(Object.defineProperty(Object.setPrototypeOf(getters,null),Symbol.toStringTag,{value:"Module"}))}`
 
 /**
  * Returns a {@link Header} and a script, which evaluates to a `LinkedScript`.
@@ -53,8 +61,8 @@ function $grLoad(i){$grLink(i);$grRun(i)}`
  * @param bundle the folder from which the entries are resolved
  * @throws Error if a module needs more than a function can offer
  */
-export function linkPackages(bundle: string, entries: Entries, isLocal: boolean): string {
-  const linker = new Linker(bundle, isLocal)
+export function linkPackages(bundle: string, entries: Entries): string {
+  const linker = new Linker(bundle)
   const code = toAscii(linker.link(entries))
   // This also finds a declaration that shadows an import which had to be replaced.
   void new Script(code)
@@ -65,7 +73,7 @@ export function linkPackages(bundle: string, entries: Entries, isLocal: boolean)
     files,
   }))
   const hash = createHash('sha256').update(code).digest('hex').slice(0, 16)
-  return `//${toAscii(JSON.stringify({ packages, isLocal, hash } satisfies Header))}\n${code}`
+  return `//${toAscii(JSON.stringify({ packages, hash } satisfies Header))}\n${code}`
 }
 
 class Linker {
@@ -73,12 +81,10 @@ class Linker {
   readonly packages = new Map<string, Package>()
   /** By URL. */
   readonly #modules = new Map<string, Module>()
-  readonly #isLocal: boolean
   readonly #root: Module
 
-  constructor(bundle: string, isLocal: boolean) {
-    this.#isLocal = isLocal
-    const owner = { name: 'greenroom', version: '', imports: [], files: {}, index: 0, folder: bundle, isPure: true }
+  constructor(bundle: string) {
+    const owner = { name: 'greenroom', version: '', imports: [], files: {}, index: 0, folder: bundle }
     this.packages.set(bundle, owner)
     this.#root = this.#add(pathToFileURL(`${bundle}/`).href, owner, '')
   }
@@ -90,16 +96,16 @@ class Linker {
       return `${quote(from)}:()=>($grLoad(${this.#root.targets.get(from)!.index}),{${values.join()}})`
     })
     const modules = [...this.#modules.values()]
-    for (const module of modules) if (!module.owner.isPure) keep(module)
+    // Every module runs, whatever its package says in `sideEffects`. The bodies decide which exports are used.
+    const bodies = modules.map(bodyOf)
     const list = modules.map((module) => {
-      const { index, owner, file, source, used, body } = module
+      const { index, owner, file, source, used } = module
       const imports = new Set(importsOf(module).map((one) => one.index))
-      if (body === undefined) return `[[${[...imports].join()}]]`
       // A getter for each export would make the compiled code a third larger.
       const cases = [...used.values()].map((value, i) => `case ${i}:return ${value};`).join('')
-      return `// ${owner.name} ${file}\n[[${[...imports].join()}],function*(){${source ? '"use strict";' : ''}$gr[${index}]=$grName=>{switch($grName){${cases}}};${body}\n}]`
+      return `// ${owner.name} ${file}\n[[${[...imports].join()}],function*(){${source ? '"use strict";' : ''}$gr[${index}]=$grName=>{switch($grName){${cases}}};${bodies[index]}\n}]`
     })
-    return `(function($grRequire,$grUrl,$grLeft){${RUNTIME}\nconst $grModules=[\n${list.join(',\n')}]\nreturn{${loaders.join()}}})`
+    return `(function($grRequire,$grUrl,$grLeft,$grImport){${RUNTIME}\nconst $grModules=[\n${list.join(',\n')}]\nreturn{${loaders.join()}}})`
   }
 
   /** @param resolved the file, if `require` has found it */
@@ -114,9 +120,9 @@ class Linker {
     const folder = findPackage(importer.folder, name)
     if (folder === undefined) throw new Error(`${name} is not in node_modules`)
     if (!this.packages.has(folder)) {
-      const { version, sideEffects } = manifestOf(folder)
-      const [index, isPure] = [this.packages.size, sideEffects === false]
-      this.packages.set(folder, { name, version, imports: [], files: {}, index, folder, isPure })
+      const files = { 'package.json': checksumOf(`${folder}/package.json`)! }
+      const index = this.packages.size
+      this.packages.set(folder, { name, version: versionOf(folder), imports: [], files, index, folder })
     }
     const found = this.packages.get(folder)!
     if (!importer.imports.includes(found.index)) importer.imports.push(found.index)
@@ -127,15 +133,16 @@ class Linker {
     if (isBuiltin(url)) return this.#add(url, this.#root.owner, url)
     const module = this.#add(url, owner, relative(owner.folder, fileURLToPath(url)).replaceAll('\\', '/'))
     // Before the file is read, so that a change meanwhile counts as a difference.
-    owner.files[module.file] = stampOf(fileURLToPath(url), this.#isLocal)
+    owner.files[module.file] = checksumOf(fileURLToPath(url))!
     if (format !== 'module') return COMMON_JS.has(owner.name) ? this.#readCommonJs(module) : module
     try {
-      module.source = readModule(readFileSync(new URL(url), 'utf8'), `$grUrl(${owner.index},${quote(module.file)})`)
+      module.source = readModule(readFileSync(new URL(url), 'utf8'))
+      checkLinkable(module.source)
     } catch (cause) {
       throw new Error(`${owner.name}/${module.file}: ${(cause as Error).message}`, { cause })
     }
     for (const from of module.source.requests) this.#resolve(module, from)
-    for (const { from } of module.source.lazy) this.#resolve(module, from)
+    for (const { from } of module.source.lazy) this.#resolve(module, from!)
     return module
   }
 
@@ -157,7 +164,15 @@ class Linker {
   }
 }
 
-/** Asks Node's own resolver. Only a hook can choose the importer, so this needs a process of its own. */
+/** @throws Error if the module needs Node's loader while it runs */
+function checkLinkable({ code, metas, lazy }: ModuleSource): void {
+  const needs = [...metas, ...lazy.filter(({ from }) => from === undefined)]
+    .map(({ start, end }) => code.slice(start, end))
+    .find((text) => text !== 'import.meta.url')
+  if (needs !== undefined) throw new Error(`it uses ${needs}`)
+}
+
+/** Asks Node's own resolver. Only a hook can choose the importer, so this needs a thread of its own. */
 function resolveFrom(parentURL: string, specifier: string): { readonly url: string; readonly format?: unknown } {
   let found = { url: '' }
   const hooks = registerHooks({
@@ -185,23 +200,32 @@ function tryResolve(parentURL: string, specifier: string): string | undefined {
 
 function originOf(importer: Module, { from, name }: Imported): Origin {
   const target = importer.targets.get(from)!
-  const origin = name === '*' ? ([target, name] as const) : findExport(target, name, new Set())
-  if (origin === undefined) throw new Error(`${from} does not export ${name}`)
-  keep(target)
-  return origin
+  const origins = name === '*' ? [[target, name] as const] : findExports(target, name, new Set())
+  if (origins.length === 0) throw new Error(`${from} does not export ${name}`)
+  if (origins.length > 1) throw new Error(`${from} has conflicting star exports for ${name}`)
+  return origins[0]!
 }
 
-function findExport(module: Module, name: string, seen: Set<Module>): Origin | undefined {
-  if (module.source === undefined) return [module, name]
+/** The different bindings that a module exports under a name. With more than one, the name is ambiguous. */
+function findExports(module: Module, name: string, seen: Set<Module>): Origin[] {
+  if (module.source === undefined) return [[module, name]]
   const { exports, imports } = module.source
   const own = exports.get(name)
   const imported = typeof own === 'string' ? imports.get(own) : own
-  if (own !== undefined) return imported === undefined ? [module, name] : originOf(module, imported)
-  if (name === 'default' || seen.has(module)) return undefined
+  if (own !== undefined) return [imported === undefined ? [module, name] : originOf(module, imported)]
+  if (name === 'default' || seen.has(module)) return []
   seen.add(module)
-  return starsOf(module)
-    .map((star) => findExport(star, name, seen))
-    .find((origin) => origin !== undefined)
+  const origins = starsOf(module).flatMap((star) => findExports(star, name, seen))
+  const bindings = new Map(origins.map((origin) => [`${origin[0].index} ${localOf(origin)}`, origin]))
+  // Versions of V8 differ on whether two exports of one namespace conflict.
+  if (origins.length > bindings.size && origins.some((origin) => origin[1] === '*'))
+    throw new Error(`${module.owner.name} has two star exports of the namespace ${name}`)
+  return [...bindings.values()]
+}
+
+/** An export's name inside its module. */
+function localOf([{ source }, name]: Origin): string {
+  return (source?.exports.get(name) as string | undefined) ?? name
 }
 
 function starsOf({ source, targets, owner }: Module): Module[] {
@@ -210,58 +234,88 @@ function starsOf({ source, targets, owner }: Module): Module[] {
   return stars
 }
 
-/** Returns an expression for an export, and keeps the code that it needs. */
+/** Returns an expression for an export, and makes its module publish it. */
 function use([module, name]: Origin): string {
   if (!module.used.has(name)) {
     // Set first, because a namespace may contain itself.
     module.used.set(name, '')
     module.used.set(name, valueOf(module, name))
-    keep(module)
   }
   return `$gr[${module.index}](${[...module.used.keys()].indexOf(name)})`
 }
 
 function valueOf(module: Module, name: string): string {
-  if (module.commonJs !== undefined && name === '*') return '{...$grCjs.exports,default:$grCjs.exports}'
-  if (module.commonJs !== undefined) return name === 'default' ? '$grCjs.exports' : `$grCjs.exports[${quote(name)}]`
-  if (module.source === undefined) return name === '*' ? '$grAll' : `$grAll[${quote(name)}]`
-  if (name !== '*') return module.source.exports.get(name) as string
-  const names = [...reachable(module, starsOf).add(module)].flatMap(({ source }) => [...source!.exports.keys()])
-  const values = [...new Set(names)].toSorted().flatMap((one): [string, string][] => {
-    const origin = findExport(module, one, new Set())
-    return origin === undefined ? [] : [[one, use(origin)]]
-  })
-  return `$gr[${module.index}].all??=${getters(new Map(values))}`
+  const { source, commonJs, owner, file } = module
+  if (source !== undefined) return name === '*' ? namespaceOf(module) : localOf([module, name])
+  if (commonJs === undefined)
+    return name === '*' ? `$grImport(${owner.index},${quote(file)})` : `$grAll[${quote(name)}]`
+  // Only Node knows which names its lexer finds.
+  if (name === '*') throw new Error(`${owner.name} is CommonJS, and is imported as a namespace`)
+  return name === 'default' ? '$grCjs.exports' : `$grCjs.exports[${quote(name)}]`
 }
 
-function keep(module: Module): void {
-  if (module.body !== undefined) return
-  const { source, targets, owner, file } = module
-  module.body = `yield;const $grAll=$grRequire(${owner.index},${quote(file)})`
-  if (module.commonJs !== undefined) module.body = commonJsBody(module)
-  if (source === undefined) return
-  for (const from of source.effects) keep(targets.get(from)!)
+/** As in Node, a namespace leaves out ambiguous names. */
+function namespaceOf(module: Module): string {
+  const names = [...reachable(module, starsOf).add(module)].flatMap(({ source }) => [...source!.exports.keys()])
+  const values = [...new Set(names)].toSorted().flatMap((name): [string, string][] => {
+    const origins = findExports(module, name, new Set())
+    return origins.length === 1 ? [[name, use(origins[0]!)]] : []
+  })
+  return `$gr[${module.index}].all??=$grNamespace(${getters(new Map(values))})`
+}
+
+function bodyOf(module: Module): string {
+  const { source, commonJs, owner, file } = module
+  if (source !== undefined) return moduleBody(module, source)
+  if (commonJs !== undefined) return commonJsBody(module)
+  return module.index === 0 ? '' : `yield;const $grAll=$grRequire(${owner.index},${quote(file)})`
+}
+
+function moduleBody(module: Module, source: ModuleSource): string {
+  // Node refuses a broken re-export even if nothing uses it.
+  for (const exported of source.exports.values()) if (typeof exported !== 'string') originOf(module, exported)
+  const { copies, live } = bindImports(module, source)
+  const hoisted = [
+    live.size > 0 ? `const $grLive=${getters(live)};` : '',
+    source.exports.get('default') === DEFAULT_FUNCTION
+      ? `Object.defineProperty(${DEFAULT_FUNCTION},"name",{value:"default"});`
+      : '',
+  ]
+  return `${hoisted.join('')}yield;${copies.join('')}${edited(source.code, editsOf(module, source, live))}`
+}
+
+/** Sorts a module's imports into declarations of copies, and expressions that are read at each use. */
+function bindImports(module: Module, source: ModuleSource): { copies: string[]; live: Map<string, string> } {
   const cycle = reachable(module, importsOf).has(module)
-  const edits = [...source.edits]
   const copies: string[] = []
   const live = new Map<string, string>()
   for (const [local, imported] of source.imports) {
     const origin = originOf(module, imported)
-    const [exporter, name] = origin
-    const value = use(origin)
-    const changes = exporter.source?.changing.has(exporter.source.exports.get(name) as string) === true
+    const changes = origin[0].source?.changing.has(localOf(origin)) === true
     // A copy is faster, but in a cycle a function may run before its module has made the copies.
     const mayBeEarly =
-      cycle && (!source.declared.has(local) || reachable(targets.get(imported.from)!, importsOf).has(module))
-    if (!changes && !mayBeEarly) copies.push(`const ${local}=${value};`)
-    else live.set(local, value)
+      cycle && (!source.declared.has(local) || reachable(module.targets.get(imported.from)!, importsOf).has(module))
+    if (!changes && !mayBeEarly) copies.push(`const ${local}=${use(origin)};`)
+    else live.set(local, use(origin))
   }
-  for (const one of source.uses) if (live.has(one.name)) edits.push({ ...one, text: `${one.text}$grLive.${one.name}` })
-  for (const { from, start, end } of source.lazy) {
-    const target = targets.get(from)!
-    edits.push({ start, end, text: `Promise.resolve().then(()=>($grLoad(${target.index}),${use([target, '*'])}))` })
-  }
-  module.body = `${live.size > 0 ? `const $grLive=${getters(live)};` : ''}yield;${copies.join('')}${edited(source.code, edits)}`
+  return { copies, live }
+}
+
+function editsOf({ owner, file, targets }: Module, source: ModuleSource, live: ReadonlyMap<string, string>): Edit[] {
+  // Comments and indents are most of the text, which every process keeps in memory.
+  const gaps = source.gaps.map((gap) => {
+    const hasLineBreak = /[\n\r\u2028\u2029]/.test(source.code.slice(gap.start, gap.end))
+    return { ...gap, text: hasLineBreak ? '\n' : ' ' }
+  })
+  const urls = source.metas.map((meta) => ({ ...meta, text: `$grUrl(${owner.index},${quote(file)})` }))
+  const uses = source.uses
+    .filter(({ name }) => live.has(name))
+    .map((one) => replaceUse(one, one.kind === 'called' ? `$grUnbound($grLive.${one.name})` : `$grLive.${one.name}`))
+  const lazy = source.lazy.map(({ from, start, end }) => {
+    const target = targets.get(from!)!
+    return { start, end, text: `$grLater(${target.index},()=>${use([target, '*'])})` }
+  })
+  return [...source.edits, ...gaps, ...urls, ...uses, ...lazy]
 }
 
 /** Its `require` runs the linked modules, and leaves all others to Node. */

@@ -1,29 +1,26 @@
 // The part of the boot bundle that loads first. It runs the library's script, and gives it the installed packages.
 import '../../node/system/check-node-version.ts'
 import type { BundleMeta } from '../../nursery/process/child-entry.ts'
-import { ageOf, readCache, writeCache } from './cache-folder.ts'
-import { caches, runCached, saveCompiled } from './cached-script.ts'
-import { firstDifference, folderOf, type Header } from './installed-packages.ts'
+import { linkInBackground } from './background-link.ts'
+import { cacheName, NO_CACHE_FOLDER, readCache, release, removeCompiledModules } from './cache-folder.ts'
+import { caches, isChild, runCached, saveCompiled, type Source } from './cached-script.ts'
+import { type Checksums, firstChanged } from './file-checksums.ts'
+import { importSync } from './import-sync.ts'
+import { firstDifference, folderOf, type Header, linkedScriptName } from './installed-packages.ts'
+import { MODULE_MARK, SOURCES_FILE } from './library-format.ts'
 
 export { ownProcess } from './cached-script.ts'
 
-const { existsSync, readFileSync, rmSync, writeFileSync } = process.getBuiltinModule('node:fs')
-const { createRequire, Module } = process.getBuiltinModule('node:module')
-const { basename, join } = process.getBuiltinModule('node:path')
-const { pathToFileURL } = process.getBuiltinModule('node:url')
+const { existsSync, readFileSync } = process.getBuiltinModule('node:fs')
+const { createRequire } = process.getBuiltinModule('node:module')
+const { dirname, join } = process.getBuiltinModule('node:path')
+const { fileURLToPath, pathToFileURL } = process.getBuiltinModule('node:url')
 
-/** Linking takes about two seconds. After this many milliseconds, Node loads the packages instead. */
-const LINK_MS = 20_000
-/** Milliseconds until a link that has failed is tried again. */
-const RETRY_MS = 60 * 60_000
-/** The most bytes of linked code, which is under 2 MB. */
-const MAX_LINKED_BYTES = 64 * 1024 * 1024
-const LINKING = 'another process is linking them'
-/** Gives a child the hash of its parent's packages, so that it need not compare them with the install again. */
+/**
+ * Gives a child the hash of its parent's packages, so that it need not compare them with the install again. Any other
+ * value tells it that its parent has none yet. A child with this variable never links.
+ */
 const CHECKED = 'GREENROOM_CHECKED_PACKAGES'
-
-/** A hash of the linker and of what the bundle imports. The build replaces it. */
-declare const ENTRIES_HASH: string
 
 type Exports = Record<string, unknown>
 type Loaders = Record<string, () => Exports>
@@ -32,7 +29,10 @@ type LinkedScript = (
   load: Locate<Exports>,
   url: Locate<string>,
   require: (index: number, file: string, id: string) => unknown,
+  namespace: Locate<Exports>,
 ) => Loaders
+/** One of the library's modules. It reads its imports from `values`, and writes its exports there. */
+type LibraryModule = (values: unknown[], ...host: unknown[]) => void
 
 interface Found {
   readonly file: string
@@ -42,25 +42,68 @@ interface Found {
 
 /** The linked packages, or the reason why Node loads their modules one by one. */
 let packages: Loaders | string | undefined
-const childEnv: Record<string, string> = {}
+const childEnv: Record<string, string> = { [CHECKED]: 'none' }
+let patched: { readonly file: string | undefined } | undefined
 
-export function runLibrary(meta: BundleMeta, hash: string): unknown {
+/**
+ * Runs the library's modules, each as a script that has the name of its source file.
+ *
+ * @param root the URL of the sources' folder, which may be relative to the bundle
+ * @returns the modules' exports, at the indices that the build has given them
+ */
+export function runLibrary(meta: BundleMeta, root: string, importModule: (id: string) => Promise<unknown>): unknown[] {
   const file = join(import.meta.dirname ?? '', 'library.js')
   if (!existsSync(file)) throw new Error('greenroom cannot run from inside this bundle: mark it as external')
   packages ??= choosePackages()
-  meta.bundle = { whyNotLinked: typeof packages === 'string' ? packages : undefined, childEnv, saveCompiled }
-  return runCached(readFileSync(file), pathToFileURL(file).href, `library-${hash}`)
+  const folder = new URL(root, import.meta.url)
+  const whyNotLinked = typeof packages === 'string' ? packages : undefined
+  meta.bundle = { whyNotLinked, sources: fileURLToPath(folder), childEnv, saveCompiled }
+  const content = readFileSync(file)
+  const name = cacheName('library', content)
+  const sources = splitModules(content, folder.href)
+  const values: unknown[] = []
+  for (const module of runCached(sources, name) as LibraryModule[])
+    module(values, meta, importModule, process.getBuiltinModule, loadPackage)
+  return values
+}
+
+function splitModules(content: Buffer, root: string): Source[] {
+  const [header = '', ...codes] = content.toString('latin1').split(MODULE_MARK)
+  release(content)
+  // V8 caches a script's name. If that were a slice of the text, it would cache all of the text with each script.
+  const paths = JSON.parse(header.slice('//'.length)) as string[]
+  return codes.map((code, index) => ({ code, filename: root + paths[index]! }))
+}
+
+/** Returns one of greenroom's installed modules that differs from its copy in the bundle, if any does. */
+export function patchedModule(): string | undefined {
+  // Its parent has chosen the bundle.
+  if (isChild()) return undefined
+  patched ??= { file: firstChanged(librarySources(), `${cacheName('library', import.meta.dirname)}.stamp`) }
+  return patched.file
+}
+
+/** Returns the exports of an entry such as `index.js` from the installed modules, if they must run in the bundle's place. */
+export function patchedEntry(file: string): Exports | undefined {
+  return patchedModule() === undefined ? undefined : importSync(`../${file}`)
+}
+
+function librarySources(): Checksums {
+  const checksums = JSON.parse(readFileSync(join(import.meta.dirname, SOURCES_FILE), 'utf8')) as Checksums
+  const root = dirname(import.meta.dirname)
+  return checksums.map(([file, checksum]) => [`${root}/${file}`, checksum])
+}
+
+/** Removes the actors' modules from the compile cache. */
+export function forgetCompiledModules(): void {
+  removeCompiledModules(caches().all)
 }
 
 /** Returns the exports of an installed package, with its namespace as `*`. */
 export function loadPackage(specifier: string): Exports {
   packages ??= choosePackages()
   if (typeof packages !== 'string') return packages[specifier]!()
-  // This is how require() loads an ES module, but without the hooks of tsx, jest and Yarn, which break that.
-  const module = new Module('') as InstanceType<typeof Module> & { _compile(...args: string[]): void }
-  const file = join(import.meta.dirname, `${encodeURIComponent(specifier)}.mjs`)
-  module._compile(`export * as all from ${JSON.stringify(specifier)}`, file, 'module')
-  const { all } = module.exports as { all: Exports }
+  const all = importSync(specifier)
   return { ...all, '*': all }
 }
 
@@ -77,11 +120,14 @@ function choosePackages(): Loaders | string {
   }
 }
 
-/** Returns the script that holds what is installed: one from the cache, the one that was shipped, or a new one. */
+/**
+ * Returns the script that holds what is installed: one from the cache, or the one that was shipped.
+ *
+ * @throws Error if there is none. It then has one linked for later starts.
+ */
 function findScript(checked: string | undefined): Found {
-  const { all, writable } = caches()
-  // Installs share a user's cache. A collision only makes them link again.
-  const name = `packages-${process.getBuiltinModule('node:zlib').crc32(import.meta.dirname + ENTRIES_HASH)}.js`
+  const { all } = caches()
+  const name = linkedScriptName(import.meta.dirname)
   let difference: string | undefined
   for (const folder of [...all, undefined]) {
     const file = folder === undefined ? join(import.meta.dirname, 'packages.js') : join(folder, name)
@@ -91,11 +137,17 @@ function findScript(checked: string | undefined): Found {
     difference = found.header.hash === checked ? undefined : firstDifference(import.meta.dirname, found.header)
     if (difference === undefined) return found
   }
+  if (checked !== undefined) throw new Error(difference)
+  throw new Error(`${difference}; ${startLink(name)}`)
+}
+
+/** Returns why there is no script yet. */
+function startLink(name: string): string {
+  const { writable } = caches()
   try {
-    if (writable === undefined) throw new Error('no cache folder is both writable and closed to other users')
-    return parse(join(writable, name), linkOnce(writable, name))
-  } catch (cause) {
-    throw new Error(`${difference}; ${(cause as Error).message}`, { cause })
+    return writable === undefined ? NO_CACHE_FOLDER : linkInBackground(writable, name)
+  } catch (error) {
+    return `they cannot be linked: ${(error as Error).message}`
   }
 }
 
@@ -103,50 +155,24 @@ function parse(file: string, content: Buffer): Found {
   return { file, content, header: JSON.parse(content.toString('latin1', 2, content.indexOf('\n'))) as Header }
 }
 
-/** Links and caches the packages. A note keeps other processes from doing so meanwhile, or from repeating a failure. */
-function linkOnce(folder: string, name: string): Buffer {
-  const note = join(folder, `${name}.txt`)
-  if (existsSync(note)) {
-    const reason = readFileSync(note, 'utf8') || LINKING
-    if (ageOf(note) < (reason === LINKING ? LINK_MS : RETRY_MS)) throw new Error(reason)
-    rmSync(note, { force: true })
-  }
-  // Electron or a single executable would start the application again.
-  if (!/^node/i.test(basename(process.execPath))) throw new Error(`${process.execPath} cannot run the linker`)
-  writeFileSync(note, LINKING, { flag: 'wx' })
-  // In another process, so that this one keeps neither its memory nor its hooks, and can wait without `await`.
-  const { spawnSync } = process.getBuiltinModule('node:child_process')
-  const { status, stdout, stderr, error } = spawnSync(process.execPath, ['link.mjs'], {
-    cwd: import.meta.dirname,
-    env: { ...process.env, NODE_OPTIONS: '', WATCH_REPORT_DEPENDENCIES: undefined },
-    timeout: LINK_MS,
-    maxBuffer: MAX_LINKED_BYTES,
-    windowsHide: true,
-  })
-  if (status === 0 && writeCache(folder, name, stdout)) {
-    rmSync(note, { force: true })
-    return stdout
-  }
-  const reason = status === 0 ? `${folder} is full` : (error?.message ?? stderr.toString().trim())
-  // A linker that a signal has ended gives no reason, and may be tried again soon.
-  writeFileSync(note, reason && `they cannot be linked: ${reason}`)
-  throw new Error(`they cannot be linked: ${reason}`)
-}
-
 function run({ file, content, header }: Found): Loaders {
   const require = createRequire(import.meta.url)
   const pathOf: Locate<string> = (index, path) => join(folderOf(import.meta.dirname, header.packages, index), path)
-  const script = runCached(content, pathToFileURL(file).href, `packages-${header.hash}`) as LinkedScript
+  const name = cacheName('packages', content)
+  const source = { code: content.toString('latin1'), filename: pathToFileURL(file).href }
+  release(content)
+  const [script] = runCached([source], name) as [LinkedScript]
   childEnv[CHECKED] = header.hash
   return script(
     (index, path) => {
       const exports = (index === 0 ? process.getBuiltinModule(path) : require(pathOf(index, path))) as Exports
       if (process.getBuiltinModule('node:util').types.isModuleNamespaceObject(exports)) return exports
       return new Proxy(Object(exports) as Exports, {
-        get: (_, name) => (name === 'default' ? exports : exports[name as string]),
+        get: (_, key) => (key === 'default' ? exports : exports[key as string]),
       })
     },
     (index, path) => pathToFileURL(pathOf(index, path)).href,
     (index, path, id) => process.getBuiltinModule(id) ?? createRequire(pathOf(index, path))(id),
+    (index, path) => importSync(index === 0 ? path : pathToFileURL(pathOf(index, path)).href),
   )
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { knownMeshes } from '../../discovery/admission/known-meshes.ts'
@@ -7,6 +8,7 @@ import { openRendezvousFolder } from '../../discovery/rendezvous/rendezvous-dire
 import { type Entry, Rendezvous } from '../../discovery/rendezvous/rendezvous.ts'
 import { rendezvousFolders } from '../../discovery/admission/stored-mesh.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
+import { bundleLoader } from '../../nursery/process/child-entry.ts'
 import { endResidentRoot, residentRootIn } from './resident-root-lock.ts'
 
 /**
@@ -47,7 +49,10 @@ export async function leaveMesh(mesh: string): Promise<boolean> {
 
 async function forgetKeptFiles(paths: MeshPaths): Promise<void> {
   const { removeOutsideCopies } = await import('../../features/code/copies/copies-folder.ts')
-  await removeOutsideCopies(join(paths.kept, 'code'))
+  const store = join(paths.kept, 'code')
+  // The compile cache has the source of each shipped module that has run.
+  if (existsSync(store)) (await bundleLoader())?.forgetCompiledModules()
+  await removeOutsideCopies(store)
   await forgetMembership(paths)
 }
 

@@ -12,7 +12,7 @@ import { withLoopTimeout } from '../../../node/scopes/loop-timer.ts'
 import { threadEnvironment } from '../../../node/system/platform.ts'
 import type { Target } from '../../../rpc/caller/target.ts'
 import type { ActorProcess } from '../../../nursery/process/actor-process.ts'
-import { childEntry } from '../../../nursery/process/child-entry.ts'
+import { childEntry, runningBundle } from '../../../nursery/process/child-entry.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { settingsOf } from '../../../nursery/runtime/feature.ts'
 import { code } from '../../code/feature.ts'
@@ -103,11 +103,11 @@ function workerOptions(
   }
 }
 
-/** The folders with greenroom's own code. A root may run the separate modules although its children run the bundle. */
+/** The folders with greenroom's own code. The bundle's library has the names of the separate modules. */
 export function libraryFolders(): string[] {
   const entry = childEntry()
-  const modules =
-    extname(import.meta.url) === '.mjs' ? [] : LAYERS.map((layer) => join(import.meta.dirname, '..', '..', '..', layer))
+  const root = runningBundle?.sources ?? join(import.meta.dirname, '..', '..', '..')
+  const modules = LAYERS.map((layer) => join(root, layer))
   return [...(extname(entry) === '.mjs' ? [dirname(entry)] : []), ...modules].map((folder) => folder + sep)
 }
 

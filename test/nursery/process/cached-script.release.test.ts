@@ -34,8 +34,9 @@ describe('the compile cache of the boot script', () => {
        import { isMainThread, Worker } from 'node:worker_threads'
        import { ownProcess, runCached } from './cached-script.ts'
        ownProcess(process.argv[1].endsWith('boot.mjs') ? 'child' : 'program')
-       const source = readFileSync(new URL('./library.js', import.meta.url))
-       const library = runCached(source, 'library.js', 'library-' + (process.argv[3] ?? 'hash'))()
+       const source = readFileSync(new URL('./library.js', import.meta.url), 'latin1')
+       const sources = [{ code: '0', filename: 'first.js' }, { code: source, filename: 'library.js' }]
+       const library = runCached(sources, 'library-' + (process.argv[3] ?? 'hash'))[1]()
        const run = (names) => names.split(',').filter(Boolean).forEach((name) => console.log(library[name](1)))
        run(process.argv[2])
        if (process.argv[4] === 'stay') {

@@ -1,0 +1,41 @@
+import { isBuiltin } from 'node:module'
+import { isAbsolute } from 'node:path'
+
+/** Packages that Node loads: the command's, which starts without the others, and those that few processes use. */
+const LEFT_TO_NODE = new Set([
+  'commander',
+  'opentelemetry-api-1.3',
+  '@achingbrain/nat-port-mapper',
+  'multicast-dns',
+  'ws',
+  'js-tokens',
+  'croner',
+])
+
+/** An export's name, or `*` for the namespace, and the name that the importer gives it. */
+export type Binding = readonly [name: string, local: string]
+
+export function isPackage(id: string): boolean {
+  return /^[@\w]/.test(id) && !isAbsolute(id) && !isBuiltin(id)
+}
+
+export function isLinked(id: string): boolean {
+  return isPackage(id) && !LEFT_TO_NODE.has(id)
+}
+
+/** Collects what the bundle imports from the packages that the loader provides. */
+export class LinkedImports {
+  /** The imported names, by specifier. */
+  readonly entries: Record<string, string[]> = {}
+
+  /** Returns the declaration that replaces an import. */
+  declare(from: string, bindings: readonly Binding[]): string {
+    this.entries[from] = [...new Set([...(this.entries[from] ?? []), ...bindings.map(([name]) => name)])]
+    return `const${patternOf(bindings)}=$package(${JSON.stringify(from)});`
+  }
+}
+
+/** As in `{"a":b}`. */
+export function patternOf(bindings: readonly Binding[]): string {
+  return `{${bindings.map(([name, local]) => `${JSON.stringify(name)}:${local}`).join()}}`
+}
