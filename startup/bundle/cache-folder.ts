@@ -5,6 +5,7 @@ const { crc32 } = process.getBuiltinModule('node:zlib')
 
 /** The most files that a cache folder keeps. One version of the packages needs about ten. */
 const MAX_FILES = 32
+const OWN_FOLDER = 'compile-cache'
 const WRITABLE_BY_OTHERS = 0o022
 const STICKY = 0o1000
 const CHECKSUM_BYTES = 4
@@ -19,7 +20,7 @@ export function cacheFolders(bundle: string): { readonly all: string[]; readonly
   // The owner of the install can change our code anyway.
   const owner = fs.statSync(bundle).uid
   const own = open(
-    () => join(bundle, 'compile-cache'),
+    () => join(bundle, OWN_FOLDER),
     (folder) => isClosed(folder, owner, false),
   )
   if (own !== undefined && canWrite(own)) return { all: [own], writable: own }
@@ -38,17 +39,20 @@ export function cacheName(kind: 'library' | 'packages', identity: string | Buffe
   return `${kind}-${crc32(identity)}`
 }
 
-/** Removes what Node has compiled for this user in these folders. That holds the source of actors' modules. */
-export function removeCompiledModules(folders: readonly string[]): void {
-  // Node makes a sub-folder for each of its versions and each user.
-  const isOwn = (path: string): boolean => process.geteuid === undefined || fs.lstatSync(path).uid === process.geteuid()
-  const compiled = folders.filter(canWrite).flatMap((folder) =>
-    fs
-      .readdirSync(folder, { withFileTypes: true })
-      .filter((entry) => entry.isDirectory() && /^v\d+\./.test(entry.name))
-      .map(({ name }) => join(folder, name)),
-  )
-  for (const path of compiled.filter(isOwn)) fs.rmSync(path, { recursive: true, force: true, maxRetries: 3 })
+/** Removes what Node has compiled for this user. That holds the source of actors' modules. */
+export function removeCompiledModules(bundle: string): void {
+  // A read-only install may have used the user's folder, although this one does not.
+  for (const folder of [join(bundle, OWN_FOLDER), userFolder()].filter(canWrite)) {
+    if (!fs.statSync(folder).isDirectory()) continue
+    // Node makes a sub-folder for each of its versions and each user.
+    const compiled = fs.readdirSync(folder).filter((name) => /^v\d+\./.test(name))
+    for (const path of compiled.map((name) => join(folder, name)).filter(isOwn))
+      fs.rmSync(path, { recursive: true, force: true, maxRetries: 3 })
+  }
+}
+
+function isOwn(path: string): boolean {
+  return process.geteuid === undefined || fs.lstatSync(path, { throwIfNoEntry: false })?.uid === process.geteuid()
 }
 
 /** Creates the folder if needed, and returns its real path if it is safe. */

@@ -62,8 +62,9 @@ export function runLibrary(meta: BundleMeta, root: string, importModule: (id: st
   const name = cacheName('library', content)
   const sources = splitModules(content, folder.href)
   const values: unknown[] = []
+  const builtin = process.getBuiltinModule.bind(process)
   for (const module of runCached(sources, name) as LibraryModule[])
-    module(values, meta, importModule, process.getBuiltinModule, loadPackage)
+    module(values, meta, importModule, builtin, loadPackage)
   return values
 }
 
@@ -96,7 +97,7 @@ function librarySources(): Checksums {
 
 /** Removes the actors' modules from the compile cache. */
 export function forgetCompiledModules(): void {
-  removeCompiledModules(caches().all)
+  removeCompiledModules(import.meta.dirname)
 }
 
 /** Returns the exports of an installed package, with its namespace as `*`. */

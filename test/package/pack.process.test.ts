@@ -117,6 +117,8 @@ describe('the package', () => {
 
     expect(await execute(process.execPath, ['scene.ts'], project)).toBe(README_OUTPUT)
     expect(await readFile(loads, 'utf8')).toBe('xxx')
+    // A busy machine may not have finished the link in time.
+    await execute(process.execPath, ['node_modules/greenroom/dist/boot/link.mjs'], project)
     expect(await bootFinding()).toContain('actors load the bundle')
     expect(await readFile(loads, 'utf8')).toBe('xxxx')
   })

@@ -1,8 +1,22 @@
 // Starts of the installed package in a project whose packages differ from the bundled ones.
-import { appendFileSync, chmodSync, globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import {
+  appendFileSync,
+  chmodSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
+import { eventually } from '../support/eventually.ts'
+import { execute, INSTALL_MS, newProject, nodeBinary, shellEnvironment } from '../support/installed.ts'
 
 /** Prints how the updated code was loaded in the program, a process and a thread. */
 const PROGRAM = `import { expose, openNursery, run } from 'greenroom'
@@ -10,8 +24,13 @@ export const how = () => (globalThis.updatedAt.includes('/packages-') ? 'linked'
 expose(import.meta, { how })
 const inActor = (startMethod) =>
   openNursery(async (nursery) => (await nursery.runInActor({ name: startMethod, startMethod }, how)).result())
-if (import.meta.main) await run(async () => console.log(how(), await inActor('process'), await inActor('thread')))
+if (import.meta.main)
+  await run(async () => {
+    if (process.env.HOLD) await process.stdin.toArray()
+    console.log(how(), await inActor('process'), await inActor('thread'))
+  })
 `
+const LINKER = 'node_modules/greenroom/dist/boot/link.mjs'
 const [LINKED, BY_NODE] = ['linked linked linked\n', 'node node node\n']
 
 let project: string
@@ -42,41 +61,158 @@ async function start(
 
 const scriptsIn = (folder: string): string[] => globSync(join(folder, 'packages-*.js'))
 
-test('a patched package is linked once, and runs in the program and its children', async () => {
-  expect(await start()).toBe(LINKED)
+const notesIn = (folder: string): string[] => globSync(join(folder, '*.txt'))
+/** Files that are neither a script, a stamp, compiled code nor Node's own cache. */
+const leftovers = (): string[] =>
+  globSync('*', { cwd: own }).filter((file) => !/^v\d|\.(js|stamp)$|-(program|child)-\d+$/.test(file))
+
+async function link(env: NodeJS.ProcessEnv = {}): Promise<void> {
+  await execute(process.execPath, [LINKER], project, { env: { XDG_CACHE_HOME: home, ...env } })
+}
+
+/** Changes a file of the project until the test ends, or until the returned function is called. */
+function change(path: string, edit: (code: string) => string): () => void {
+  const file = join(project, path)
+  const code = readFileSync(file, 'utf8')
+  const restore = (): void => writeFileSync(file, code)
+  onTestFinished(restore)
+  writeFileSync(file, edit(code))
+  return restore
+}
+
+/** As on an overloaded machine, the linker makes no progress. */
+function stallLinker(): () => void {
+  return change(LINKER, (code) => `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)\n${code}`)
+}
+
+/** Starts the program, which starts its actors only when `finish` is called. */
+function hold(command = [process.execPath]): { kill(): Promise<void>; finish(): Promise<string> } {
+  const env = { ...shellEnvironment(), XDG_CACHE_HOME: home, HOLD: '1' }
+  const child = spawn(command[0]!, [...command.slice(1), 'main.js'], { cwd: project, env })
+  const output = child.stdout.toArray()
+  const closed = once(child, 'close')
+  const kill = async (): Promise<void> => {
+    child.kill('SIGKILL')
+    await closed
+  }
+  onTestFinished(kill)
+  const finish = async (): Promise<string> => {
+    child.stdin.end()
+    expect(await closed).toEqual([0, null])
+    return (await output).join('')
+  }
+  return { kill, finish }
+}
+
+/** Runs the program until it has linked into this folder, and returns its output. */
+async function startAndLink(folder = own, command?: string[]): Promise<string> {
+  const program = hold(command)
+  await eventually('the packages are linked', () => scriptsIn(folder).length === 1)
+  return await program.finish()
+}
+
+test('the first start does not wait for the link, and its later actors and later starts use the result', async () => {
+  expect(await startAndLink()).toBe('node linked linked\n')
   const { ino } = statSync(scriptsIn(own)[0]!)
   expect(await start()).toBe(LINKED)
   expect(scriptsIn(own).map((file) => statSync(file).ino)).toEqual([ino])
+  expect(leftovers()).toEqual([])
 })
 
-test('simultaneous first starts all run the installed code, and only one of them links', async () => {
-  const outputs = await Promise.all([start(), start(), start()])
-  expect(outputs.filter((output) => output.startsWith('node')).length).toBeGreaterThan(0)
+test.each(['', 'process.exit()'])('a program that ends at once with "%s" still leaves a script', async (end) => {
+  // The real linker might outlast the wait on a busy machine. This one ends only after the exit has begun.
+  change(
+    LINKER,
+    () => `import { existsSync } from 'node:fs'
+    import { workerData } from 'node:worker_threads'
+    while (!existsSync('exiting')) Atomics.wait(workerData.done, 0, 0, 10)
+    workerData.port.postMessage({ script: '//{}\\n' })
+    Atomics.store(workerData.done, 0, 1)
+    Atomics.notify(workerData.done, 0)`,
+  )
+  onTestFinished(() => rmSync(join(project, 'exiting')))
+  const code = `process.on('exit', () => fs.writeFileSync('exiting', '')); import('greenroom').then(() => { ${end} })`
+  await execute(process.execPath, ['-e', code], project)
+  expect(scriptsIn(own)).toHaveLength(1)
+  expect(leftovers()).toEqual([])
+})
+
+test('a link that makes no progress holds up neither the program nor the next link', async () => {
+  const restore = stallLinker()
+  expect(await start()).toBe(BY_NODE)
+  expect(leftovers()).toEqual([])
+  restore()
+  await startAndLink()
+})
+
+test('one of several programs links, and the next start takes over if it is killed', async () => {
+  const restore = stallLinker()
+  const first = hold()
+  await eventually('it links', () => notesIn(own).some((note) => readFileSync(note, 'utf8') !== ''))
+  const note = readFileSync(notesIn(own)[0]!, 'utf8')
+  expect(await Promise.all([start(), start()])).toEqual([BY_NODE, BY_NODE])
+  expect(readFileSync(notesIn(own)[0]!, 'utf8')).toBe(note)
+  await first.kill()
+  restore()
+  await startAndLink()
+  expect(leftovers()).toEqual([])
+})
+
+test.each(['in place', 'replaced'])('a patch that keeps the size and time of a file runs: %s', async (way) => {
+  const path = 'node_modules/libp2p/dist/src/libp2p.js'
+  const file = join(project, path)
+  utimesSync(file, 1_000, 1_000)
+  await link()
   expect(await start()).toBe(LINKED)
+  change(path, (code) => {
+    if (way === 'replaced') rmSync(file)
+    return code.replace('updatedAt = new Error().stack', 'updatedAt = "patched"'.padEnd(29))
+  })
+  utimesSync(file, 1_000, 1_000)
+  expect(await start()).toBe(BY_NODE)
+})
+
+test('a patch that keeps the size of a file runs in place of the shipped script', async () => {
+  change('node_modules/libp2p/dist/src/libp2p.js', (code) => code.replace(/\nglobalThis.updatedAt.*\n/, ''))
+  const code = "import('greenroom').then(() => console.log(globalThis.patched))"
+  expect(await execute(process.execPath, ['-e', code], project)).toBe('undefined\n')
+  expect(scriptsIn(own)).toEqual([])
+  change('node_modules/libp2p/dist/src/index.js', (text) =>
+    text.replace(/\/\/# sourceMappingURL.*/, (comment) => 'globalThis.patched = 1'.padEnd(comment.length)),
+  )
+  expect(await execute(process.execPath, ['-e', code], project)).toBe('1\n')
 })
 
 test('damaged cache files are replaced', async () => {
+  await link()
   await start()
   for (const file of globSync(join(own, '{library,packages}-*')))
-    writeFileSync(file, readFileSync(file).fill(7, 100_000, 200_000))
+    writeFileSync(file, readFileSync(file).fill(7, 100, 200))
+  const { ino } = statSync(scriptsIn(own)[0]!)
+  const program = hold()
+  await eventually('the packages are linked again', () => statSync(scriptsIn(own)[0]!).ino !== ino)
+  await program.finish()
   expect(await start()).toBe(LINKED)
 })
 
 test("a package folder that cannot be written is replaced by the user's cache, and then by Node's loader", async () => {
   writeFileSync(own, 'a file where the folder should be')
+  await startAndLink(join(home, 'greenroom'))
   expect(await start()).toBe(LINKED)
-  expect(scriptsIn(join(home, 'greenroom'))).toHaveLength(1)
   expect(await start({ XDG_CACHE_HOME: own })).toBe(BY_NODE)
+  await expect(link({ XDG_CACHE_HOME: own })).rejects.toThrow('no cache folder is both writable')
 })
 
 test.runIf(process.platform === 'linux')("a disk without room for the script leaves it to Node's loader", async () => {
-  const limited = ['prlimit', '--fsize=100000', process.execPath]
-  expect(await start({}, limited)).toBe(BY_NODE)
-  expect(globSync(join(own, '{library,packages}-*'))).toEqual([expect.stringMatching(/\.txt$/)])
+  const program = hold(['prlimit', '--fsize=100000', process.execPath])
+  await eventually('the link fails', () => notesIn(own).some((note) => readFileSync(note, 'utf8').includes('is full')))
+  expect(await program.finish()).toBe(BY_NODE)
+  expect(leftovers()).toEqual([expect.stringMatching(/\.txt$/)])
 })
 
 // Security: Plant code in a cache
 test.skipIf(process.platform === 'win32')('a cache that other users can write is not read', async () => {
+  await link()
   expect(await start()).toBe(LINKED)
   chmodSync(own, 0o777)
   mkdirSync(home)
@@ -84,23 +220,28 @@ test.skipIf(process.platform === 'win32')('a cache that other users can write is
   expect(await start()).toBe(BY_NODE)
 })
 
-test("a module that cannot be linked is left to Node's loader, and is not tried at each start", async () => {
-  const file = join(project, 'node_modules/libp2p/dist/src/index.js')
-  const code = readFileSync(file, 'utf8')
-  onTestFinished(() => writeFileSync(file, code))
-  writeFileSync(file, `${code}\nvoid import.meta.dirname\n`)
-  expect(await start()).toBe(BY_NODE)
-  const [note = ''] = globSync(join(own, '*.txt'))
+test("a module that cannot be linked is left to Node's loader, and is tried again only after a minute", async () => {
+  const restore = change('node_modules/libp2p/dist/src/index.js', (code) => `${code}\nvoid import.meta.dirname\n`)
+  const program = hold()
+  const reason = 'libp2p/dist/src/index.js: it uses import.meta'
+  await eventually('the link fails', () => notesIn(own).some((one) => readFileSync(one, 'utf8').includes(reason)))
+  expect(await program.finish()).toBe(BY_NODE)
+  const [note = ''] = notesIn(own)
   const { mtimeMs } = statSync(note)
-  expect(readFileSync(note, 'utf8')).toContain('libp2p/dist/src/index.js: it uses import.meta')
   expect(await start()).toBe(BY_NODE)
   expect(statSync(note).mtimeMs).toBe(mtimeMs)
+  restore()
+  const past = new Date(Date.now() - 61_000)
+  utimesSync(note, past, past)
+  await startAndLink()
+  expect(existsSync(note)).toBe(false)
 })
 
 test.each(['22.18.0', '24.2.0', process.versions.node])(
   'Node %s links the packages, and loads them itself with GREENROOM_BOOT=modules',
   async (version) => {
     const node = await nodeBinary(version)
+    await startAndLink(own, [node])
     expect(await start({}, [node])).toBe(LINKED)
     expect(await start({ GREENROOM_BOOT: 'modules' }, [node])).toBe(BY_NODE)
   },
@@ -108,5 +249,22 @@ test.each(['22.18.0', '24.2.0', process.versions.node])(
 )
 
 test("a process with the bundlers' condition still has one copy of the library", async () => {
+  await link()
   expect(await start({}, [process.execPath, '--conditions=module'])).toBe(LINKED)
 })
+
+test.each(['22.18.0', '24.2.0', process.versions.node])(
+  "Node %s runs a patch to one of greenroom's modules in the command and in greenroom/testing",
+  async (version) => {
+    const node = await nodeBinary(version)
+    const file = 'node_modules/greenroom/dist/testing/index.js'
+    change(file, (code) => `${code}\nconsole.log('patched')\n`)
+    expect(await execute(node, ['-e', "import('greenroom/testing')"], project)).toBe('patched\n')
+    expect(await start({}, [node])).toBe(BY_NODE)
+    const env = { XDG_RUNTIME_DIR: project, XDG_STATE_HOME: project, XDG_CONFIG_HOME: project }
+    // It exits with 1, because no mesh runs.
+    const doctor = execute(node, ['node_modules/greenroom/dist/cli/index.js', 'doctor', '--json'], project, { env })
+    await expect(doctor).rejects.toThrow(`${file} is patched`)
+  },
+  INSTALL_MS,
+)

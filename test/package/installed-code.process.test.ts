@@ -1,0 +1,90 @@
+// What runs from the installed package is what is in its files, and tools can see it.
+import { globSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { Profiler } from 'node:inspector'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
+
+/** Prints the stack of a refusal in the program, a process and a thread. No branch with NEVER runs. */
+const PROGRAM = `import { entity, expose, openNursery, run } from 'greenroom'
+if (process.env.UNSET) {
+  console.log('NEVER')
+}
+const cart = entity(import.meta, 'cart', {}, { initial: () => 0 })
+export function refusal(length = 2000) {
+  if (length < 0) {
+    return 'NEVER'
+  }
+  try {
+    cart.get('k'.repeat(length))
+  } catch (error) {
+    return error.stack
+  }
+}
+expose(import.meta, { refusal }, 'refusals')
+const inActor = (startMethod) =>
+  openNursery(async (nursery) => {
+    const portal = await nursery.runInActor({ name: startMethod, startMethod, graceMs: 60_000 }, refusal)
+    return await portal.result()
+  })
+if (import.meta.main)
+  await run(async () => console.log(JSON.stringify([refusal(), await inActor('process'), await inActor('thread')])))
+`
+
+let project: string
+let dist: string
+
+beforeAll(async () => {
+  project = await newProject()
+  dist = join(project, 'node_modules/greenroom/dist')
+  writeFileSync(join(project, 'main.js'), PROGRAM)
+  // Fills the caches.
+  await start()
+}, INSTALL_MS)
+afterAll(() => rmSync(project, { recursive: true, force: true }))
+
+async function start(env: NodeJS.ProcessEnv = {}): Promise<string[]> {
+  const options = { env: { NODE_COMPILE_CACHE: undefined, ...env } }
+  return JSON.parse(await execute(process.execPath, ['main.js'], project, options)) as string[]
+}
+
+/** Replaces text in place until the test ends, and keeps the file's size and modification time. */
+function patch(file: string, text: string, replacement: string): void {
+  const code = readFileSync(file, 'utf8')
+  const { atime, mtime } = statSync(file)
+  expect(code).toContain(text)
+  expect(replacement).toHaveLength(text.length)
+  onTestFinished(() => writeFileSync(file, code))
+  writeFileSync(file, code.replace(text, replacement))
+  utimesSync(file, atime, mtime)
+}
+
+test('a stack names the file, line and column of our module, in a program and its actors', async () => {
+  for (const stack of await start()) {
+    const [, url = '', line, column] = /\((file:.+):(\d+):(\d+)\)/.exec(stack) ?? []
+    expect(fileURLToPath(url)).toBe(join(dist, 'patterns/entity/store/format.js'))
+    const code = readFileSync(new URL(url), 'utf8').split('\n')[Number(line) - 1]!
+    expect(code.slice(Number(column) - 1)).toMatch(/^new InvalidArgument\(/)
+  }
+})
+
+test.each(['patterns/entity/store/format.js', 'boot/library.js'])(
+  'a patch to %s runs in a program and its actors',
+  async (file) => {
+    patch(join(dist, file), 'use a hash of it', 'IT WAS PATCHED!!')
+    expect(await start()).toEqual(Array.from({ length: 3 }, () => expect.stringContaining('IT WAS PATCHED!!')))
+  },
+)
+
+test('coverage shows the branches that a program, a process and a thread never ran', async () => {
+  await start({ NODE_V8_COVERAGE: 'coverage' })
+  const scripts = globSync(join(project, 'coverage/*.json'))
+    .flatMap((file) => (JSON.parse(readFileSync(file, 'utf8')) as { result: Profiler.ScriptCoverage[] }).result)
+    .filter(({ url }) => url.endsWith('/main.js') && !url.includes('/node_modules/'))
+  const missed = scripts.map(({ functions }) => {
+    const ranges = functions.flatMap((one) => one.ranges).filter(({ count }) => count === 0)
+    return ranges.filter(({ startOffset, endOffset }) => PROGRAM.slice(startOffset, endOffset).includes('NEVER')).length
+  })
+  expect(missed).toEqual([2, 2, 2])
+})

@@ -1,0 +1,49 @@
+// A host of the installed package, on which Node's compile cache has seen shipped code.
+import { randomUUID } from 'node:crypto'
+import { globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
+import { COMMAND } from './support/on-node.ts'
+import { writeFiles } from './support/workspace.ts'
+
+function filesWith(text: string, folders: readonly string[]): string[] {
+  return folders
+    .flatMap((folder) => globSync(join(folder, '**/*')))
+    .filter((file) => statSync(file).isFile() && readFileSync(file).includes(text))
+}
+
+test.each(['writable', 'read-only'])(
+  'leave removes every copy of shipped source from a host whose install is %s',
+  async (install) => {
+    const project = await newProject()
+    const home = mkdtempSync(join(tmpdir(), 'greenroom-host-'))
+    onTestFinished(() => [project, home].forEach((folder) => rmSync(folder, { recursive: true, force: true })))
+    const own = join(project, 'node_modules/greenroom/dist/boot/compile-cache')
+    if (install === 'read-only') writeFileSync(own, 'a file where the folder should be')
+    const recipe = randomUUID()
+    await writeFiles(project, {
+      'shop/package.json': '{"name":"shop","type":"module"}',
+      'shop/shop.ts': `import { expose } from 'greenroom'
+        export const price = (): number => '${recipe}'.length
+        export const shop = expose(import.meta, { price }, 'shop')`,
+    })
+    const folders = { XDG_RUNTIME_DIR: home, XDG_STATE_HOME: home, XDG_CONFIG_HOME: home, XDG_CACHE_HOME: home }
+    const env = { ...folders, GREENROOM_MESH: 'shop', NODE_COMPILE_CACHE: undefined }
+    const greenroom = async (...args: string[]): Promise<string> =>
+      await execute(process.execPath, [join(project, COMMAND), ...args], join(project, 'shop'), { env })
+    const onHost = [home, join(project, 'node_modules/greenroom')]
+
+    await greenroom('up', '--name', 'alpha', '--listen', '127.0.0.1:0', '--allow-code', '--detach')
+    try {
+      await greenroom('deploy', 'shop.ts', '--on', 'alpha', '--trial', '0', '--drain', '1m')
+      await greenroom('undeploy', 'shop')
+      expect(filesWith(recipe, onHost)).toContainEqual(expect.stringMatching(/[\\/]v\d+\./))
+    } finally {
+      await greenroom('leave')
+    }
+    expect(filesWith(recipe, onHost)).toEqual([])
+  },
+  INSTALL_MS,
+)
