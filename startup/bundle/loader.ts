@@ -42,6 +42,8 @@ interface Found {
 
 /** The linked packages, or the reason why Node loads their modules one by one. */
 let packages: Loaders | string | undefined
+const checked = process.env[CHECKED]
+delete process.env[CHECKED]
 const childEnv: Record<string, string> = { [CHECKED]: 'none' }
 let patched: { readonly file: string | undefined } | undefined
 
@@ -79,7 +81,7 @@ function splitModules(content: Buffer, root: string): Source[] {
 /** Returns one of greenroom's installed modules that differs from its copy in the bundle, if any does. */
 export function patchedModule(): string | undefined {
   // Its parent has chosen the bundle.
-  if (isChild()) return undefined
+  if (isChild() || checked !== undefined) return undefined
   patched ??= { file: firstChanged(librarySources(), `${cacheName('library', import.meta.dirname)}.stamp`) }
   return patched.file
 }
@@ -109,13 +111,13 @@ export function loadPackage(specifier: string): Exports {
 }
 
 function choosePackages(): Loaders | string {
-  const checked = process.env[CHECKED]
-  delete process.env[CHECKED]
   // Tolerates quotes and spaces as readEnv does, which cannot be imported here.
   if (/^\W*modules\W*$/i.test(process.env['GREENROOM_BOOT'] ?? '')) return 'GREENROOM_BOOT is set to modules'
   if (process.versions['pnp'] !== undefined) return "Yarn Plug'n'Play has no node_modules"
+  // The installed modules will import them anyway.
+  if (patchedModule() !== undefined) return `${patchedModule()} is patched`
   try {
-    return run(findScript(checked))
+    return run(findScript())
   } catch (error) {
     return (error as Error).message
   }
@@ -126,7 +128,7 @@ function choosePackages(): Loaders | string {
  *
  * @throws Error if there is none. It then has one linked for later starts.
  */
-function findScript(checked: string | undefined): Found {
+function findScript(): Found {
   const { all } = caches()
   const name = linkedScriptName(import.meta.dirname)
   let difference: string | undefined

@@ -15,7 +15,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { eventually } from '../support/eventually.ts'
+import { eventually as eventuallyWithin } from '../support/eventually.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary, shellEnvironment } from '../support/installed.ts'
 
 /** Prints how the updated code was loaded in the program, a process and a thread. */
@@ -61,6 +61,9 @@ async function start(
 
 const scriptsIn = (folder: string): string[] => globSync(join(folder, 'packages-*.js'))
 
+/** A link takes much longer on a busy machine. */
+const eventually = (what: string, condition: () => boolean): Promise<boolean> =>
+  eventuallyWithin(what, condition, 30_000)
 const notesIn = (folder: string): string[] => globSync(join(folder, '*.txt'))
 /** Files that are neither a script, a stamp, compiled code nor Node's own cache. */
 const leftovers = (): string[] =>
