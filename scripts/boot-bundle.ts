@@ -98,7 +98,7 @@ async function writeChunks(
     logLevel: 'silent',
   })
   try {
-    const { output } = await bundle.write({
+    await bundle.write({
       dir: to,
       format: 'esm',
       entryFileNames: '[name].mjs',
@@ -113,9 +113,8 @@ async function writeChunks(
       mkdirSync(dirname(join(to, name)), { recursive: true })
       writeFileSync(join(to, `${name}.mjs`), facadeOf(library, fileOf(name), name, exported.includes(name)))
     }
-    return output
-      .flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))
-      .filter((id) => id.startsWith(library.root))
+    // Also those of which no code is left, such as a module of constants.
+    return (await bundle.watchFiles).filter((file) => file.startsWith(library.root))
   } finally {
     await bundle.close()
   }

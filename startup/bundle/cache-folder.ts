@@ -19,19 +19,21 @@ export const NO_CACHE_FOLDER = 'no cache folder is both writable and closed to o
 export function cacheFolders(bundle: string): { readonly all: string[]; readonly writable?: string } {
   // The owner of the install can change our code anyway.
   const owner = fs.statSync(bundle).uid
-  const own = open(
-    () => join(bundle, OWN_FOLDER),
-    (folder) => isClosed(folder, owner, false),
-  )
+  const own = open(join(bundle, OWN_FOLDER), (folder) => isClosed(folder, owner, false))
   if (own !== undefined && canWrite(own)) return { all: [own], writable: own }
-  const user = open(userFolder, isClosedPath)
+  const user = open(userFolder(), isClosedPath)
   const all = [own, user].filter((folder) => folder !== undefined)
   return user !== undefined && canWrite(user) ? { all, writable: user } : { all }
 }
 
-function userFolder(): string {
-  const home = process.env['XDG_CACHE_HOME'] || join(process.getBuiltinModule('node:os').homedir(), '.cache')
-  return join(home, 'greenroom')
+function userFolder(): string | undefined {
+  try {
+    const home = process.env['XDG_CACHE_HOME'] || join(process.getBuiltinModule('node:os').homedir(), '.cache')
+    return join(home, 'greenroom')
+  } catch {
+    // A container's user may have no home.
+    return undefined
+  }
 }
 
 /** Installs share a user's cache, so a file's name has a checksum of what it stands for. */
@@ -42,8 +44,8 @@ export function cacheName(kind: 'library' | 'packages', identity: string | Buffe
 /** Removes what Node has compiled for this user. That holds the source of actors' modules. */
 export function removeCompiledModules(bundle: string): void {
   // A read-only install may have used the user's folder, although this one does not.
-  for (const folder of [join(bundle, OWN_FOLDER), userFolder()].filter(canWrite)) {
-    if (!fs.statSync(folder).isDirectory()) continue
+  for (const folder of [join(bundle, OWN_FOLDER), userFolder()]) {
+    if (folder === undefined || !canWrite(folder) || !fs.statSync(folder).isDirectory()) continue
     // Node makes a sub-folder for each of its versions and each user.
     const compiled = fs.readdirSync(folder).filter((name) => /^v\d+\./.test(name))
     for (const path of compiled.map((name) => join(folder, name)).filter(isOwn))
@@ -56,10 +58,11 @@ function isOwn(path: string): boolean {
 }
 
 /** Creates the folder if needed, and returns its real path if it is safe. */
-function open(path: () => string, isSafe: (folder: string) => boolean): string | undefined {
+function open(path: string | undefined, isSafe: (folder: string) => boolean): string | undefined {
+  if (path === undefined) return undefined
   try {
-    if (!fs.existsSync(path())) fs.mkdirSync(path(), { recursive: true, mode: 0o755 })
-    const folder = fs.realpathSync.native(path())
+    if (!fs.existsSync(path)) fs.mkdirSync(path, { recursive: true, mode: 0o755 })
+    const folder = fs.realpathSync.native(path)
     return fs.statSync(folder).isDirectory() && isSafe(folder) ? folder : undefined
   } catch {
     return undefined
