@@ -148,11 +148,10 @@ export class LibraryScript {
     if (!isBuiltin(from)) throw new Error(`the library's script cannot import ${from} statically`)
     const builtin = `$builtin(${JSON.stringify(from)})`
     // A built-in module is its own default export.
-    return bindings
-      .map(
-        ([name, local]) => `const ${['*', 'default'].includes(name) ? local : patternOf([[name, local]])}=${builtin};`,
-      )
-      .join('')
+    const isWhole = ([name]: Binding): boolean => name === '*' || name === 'default'
+    const named = patternOf(bindings.filter((binding) => !isWhole(binding)))
+    const targets = [...bindings.filter(isWhole).map(([, local]) => local), named]
+    return `const ${targets.map((target) => `${target}=${builtin}`).join()};`
   }
 
   /** Replaces `import.meta` and `import()`, which a script lacks. Every module has a file in the bundle. */

@@ -38,10 +38,9 @@ export function firstChanged(files: Checksums, name: string): string | undefined
 
 /** A tool can restore a file's size and modification time, but not its change time. */
 function stampOf(files: Checksums): Buffer {
-  const values: number[] = []
-  for (const [file, checksum] of files) {
+  const values = files.map(([file, checksum]) => {
     const { size = 0, mtimeMs = 0, ctimeMs = 0, ino = 0 } = statSync(file, { throwIfNoEntry: false }) ?? {}
-    values.push(checksum, size, mtimeMs, ctimeMs, ino)
-  }
-  return Buffer.from(Float64Array.from(values).buffer)
+    return [checksum, size, mtimeMs, ctimeMs, ino]
+  })
+  return Buffer.from(new Float64Array(values.flat()).buffer)
 }
