@@ -14,7 +14,7 @@ const BULK = measure(
   (windowMs) => ({ type: 'pull', kind: 'pieces', windowMs }),
   BULK_TARGETS,
 )
-/** Only the dialling end of a WebSocket masks, so that direction has its own row. */
+/** Only the dialling end of a WebSocket masks, so that direction has its own row. The standard sets its cost. */
 const BULK_FROM_DIALLER: RowPlan = {
   id: 'transport-bulk-ws-up',
   name: 'WebSocket bulk from the dialler (ratio to TCP)',
@@ -22,7 +22,6 @@ const BULK_FROM_DIALLER: RowPlan = {
   metric: 'rate',
   ours: 'roots-ws-up',
   base: 'roots-tcp',
-  targets: BULK_TARGETS,
 }
 
 export const TRANSPORT_MEASURES: readonly Measure[] = [

@@ -34,7 +34,6 @@ async function connect(address: Multiaddr, { signal, onProgress }: DialTransport
     maxPayload: MAX_WEBSOCKET_MESSAGE_BYTES,
     // Encrypted bytes do not compress.
     perMessageDeflate: false,
-    generateMask: needsMask(url) ? undefined : (mask) => mask.fill(0),
     finishRequest: (request) => {
       request.once('socket', (socket) => socket.once('connect', () => onProgress?.(new CustomEvent(SOCKET_CONNECTED))))
       request.end()
@@ -53,15 +52,6 @@ async function connect(address: Multiaddr, { signal, onProgress }: DialTransport
     const Failure = isSecure || hasPath ? RelayUnreachable : Error
     throw new Failure(`cannot connect to ${url}: ${describeError(cause)}`, { cause })
   }
-}
-
-/**
- * `ws` masks byte by byte, at three times the cipher's cost, but skips a mask of zeros. Masks protect caches that
- * intercept plain HTTP, so they stay random on its port. See docs/operations/security.md.
- */
-export function needsMask(url: string): boolean {
-  const { protocol, port } = new URL(url)
-  return protocol === 'ws:' && port === ''
 }
 
 /** Both ends ping and neither waits for an answer, so the connection of a busy peer stays open. */

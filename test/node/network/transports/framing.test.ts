@@ -1,13 +1,14 @@
 // What is particular to WebSocket or nanomsg.
 import { once } from 'node:events'
 import { link, readFile, writeFile } from 'node:fs/promises'
-import { type AddressInfo, createServer } from 'node:net'
+import { createServer, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { expect, test } from 'vitest'
-import { WebSocket } from 'ws'
+import { WebSocket, WebSocketServer } from 'ws'
 import { outcomeOf } from '../../../../discovery/shell/dial-outcome.ts'
 import { readAddresses } from '../../../../node/network/read-addresses.ts'
 import { webSocketEndpoint } from '../../../../node/network/transports/transport-addresses.ts'
-import { MAX_WEBSOCKET_MESSAGE_BYTES, needsMask } from '../../../../node/network/transports/websocket.ts'
+import { MAX_WEBSOCKET_MESSAGE_BYTES } from '../../../../node/network/transports/websocket.ts'
 import { addressesType } from '../../../../discovery/seeds/address-options.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
@@ -45,24 +46,34 @@ test("a proxy's closed port does not count as the peer's death", async () => {
 })
 
 // Security: Poison a cache through a WebSocket
-test('a WebSocket dialler sends only ciphertext, and masks it at random on the port of plain HTTP', async () => {
-  await using server = await echoHost('ws://127.0.0.1:0')
-  const upstream = await socketTo(server)
-  const sent: Buffer[] = []
-  await using tap = createServer((socket) => {
-    socket.on('data', (bytes: Buffer) => sent.push(bytes)).on('error', () => {})
-    socket
-      .pipe(upstream)
-      .pipe(socket)
-      .on('close', () => upstream.destroy())
-  }).listen(0, '127.0.0.1')
-  await once(tap, 'listening')
+test('a WebSocket dialler masks each frame with a new key, so a server cannot choose its bytes by a ping', async () => {
+  const chosen = 'GET /script.js HTTP/1.1\r\n'
+  await using http = createServer().listen(0, '127.0.0.1')
+  await once(http, 'listening')
+  const upgraded = once(new WebSocketServer({ server: http }), 'connection')
+  await using server = await echoHost()
   await using client = await echoHost()
-  const address = `/ip4/127.0.0.1/tcp/${(tap.address() as AddressInfo).port}/ws`
-  await expectEcho(await client.connect(server.peerId, [address]), Buffer.alloc(300_000, 'GET /script.js HTTP/1.1\r\n'))
-  const wire = Buffer.concat(sent)
-  expect([wire.includes('/multistream/'), wire.includes('script.js')]).toEqual([true, false])
-  expect(['ws://a:80/b', 'ws://a:4002/', 'wss://a:443/'].map(needsMask)).toEqual([true, false, false])
+  const address = `/ip4/127.0.0.1/tcp/${(http.address() as AddressInfo).port}/ws`
+  const dial = client.connect(server.peerId, [address]).catch(outcomeOf)
+  const [websocket, { socket }] = (await upgraded) as [WebSocket, IncomingMessage]
+  const received: Buffer[] = []
+  // `ws` unmasks in place, so this copy comes first.
+  socket.prependListener('data', (bytes: Buffer) => received.push(Buffer.from(bytes)))
+  const answers = new Set<string>()
+  for (let i = 0; i < 3; i++) {
+    websocket.ping(chosen)
+    const [answer] = (await once(websocket, 'pong')) as [Buffer]
+    expect(String(answer)).toBe(chosen)
+    answers.add(
+      Buffer.concat(received)
+        .toString('hex')
+        .slice(-2 * chosen.length),
+    )
+  }
+  websocket.terminate()
+  await dial
+  expect(Buffer.concat(received).includes(chosen)).toBe(false)
+  expect(answers.size).toBe(3)
 })
 
 test.each([
