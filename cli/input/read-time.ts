@@ -88,12 +88,14 @@ function momentOf(given: string, direction: -1 | 1): number | undefined {
   const hasClock = minute !== undefined || half !== undefined
   if (!hasClock && (day === undefined || hour !== undefined)) return undefined
   const hours = half === undefined ? Number(hour ?? 0) : (Number(hour) % 12) + (half === 'pm' ? 12 : 0)
-  const seconds = Number(second.replace(',', '.'))
-  if (Number(hour) > (half === undefined ? 23 : 12) || Number(minute) > 59 || seconds >= 60) return undefined
+  const [seconds = '0', fraction = ''] = second.split(/[.,]/)
+  // Further digits are cut, because rounding could move the time into the next day.
+  const ms = Number(fraction.slice(0, 3).padEnd(3, '0'))
+  if (Number(hour) > (half === undefined ? 23 : 12) || Number(minute) > 59 || Number(seconds) > 59) return undefined
   const onDay = (days: number): number | undefined => {
     const date = calendarDay(day, days)
     if (date === undefined) return undefined
-    const fields = [...date, hours, Number(minute ?? 0), 0, Math.round(seconds * 1_000)] as const
+    const fields = [...date, hours, Number(minute ?? 0), Number(seconds), ms] as const
     return zone === undefined ? new Date(...fields).getTime() : Date.UTC(...fields) - zoneOffset(zone)
   }
   if (day !== undefined) return onDay(DAY_OFFSETS[day] ?? 0)

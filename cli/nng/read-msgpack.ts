@@ -1,20 +1,13 @@
 import { isUtf8 } from 'node:buffer'
-import { decode } from '../../rpc/codec/codec.ts'
 import { COST, type HeapMeter } from '../../rpc/codec/heap-budget.ts'
 import { EXTENSION } from '../../rpc/codec/msgpack.ts'
 import { readText, textCost } from '../../rpc/codec/read-text.ts'
+import { readTimestamp } from '../../rpc/codec/read-timestamp.ts'
 import { indexCost } from '../../rpc/codec/record-shape.ts'
+import { setOwn } from '../../rpc/codec/set-own.ts'
 import { skipValue } from '../../rpc/codec/skip-value.ts'
 import { MAX_TREE_DEPTH } from '../../rpc/codec/transferable.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-
-/** Timestamps, and the values without content that msgpackr writes by default. */
-const EXTENSIONS: ReadonlySet<number> = new Set([
-  EXTENSION.date,
-  EXTENSION.undefined,
-  EXTENSION.bigint,
-  EXTENSION.typedArray,
-])
 
 /**
  * Reads standard msgpack, with maps as objects. Unlike msgpackr, it keeps every string and key as sent.
@@ -52,9 +45,9 @@ class MsgpackReader {
     if (token >= 0xde) return this.#map(this.#uint(2 << (token - 0xde)), depth)
     if (token >= 0xdc) return this.#array(this.#uint(2 << (token - 0xdc)), depth)
     if (token >= 0xd9) return this.#text(this.#uint(1 << (token - 0xd9)))
-    if (token >= 0xd4) return this.#extension(this.at - 1, 1 << (token - 0xd4))
+    if (token >= 0xd4) return this.#extension(1 << (token - 0xd4))
     if (token >= 0xca) return this.#number(token)
-    if (token >= 0xc7) return this.#extension(this.at - 1, this.#uint(1 << (token - 0xc7)))
+    if (token >= 0xc7) return this.#extension(this.#uint(1 << (token - 0xc7)))
     if (token === 0xc1) throw new Error('the byte c1 is reserved')
     if (token < 0xc4) return token === 0xc0 ? null : token === 0xc3
     this.#meter.spend(COST.buffer)
@@ -93,18 +86,15 @@ class MsgpackReader {
   #map(size: number, depth: number): object {
     this.#expect(2 * size)
     this.#meter.spend(COST.object + COST.slot * size)
-    const object: Record<string, unknown> = {}
+    const object = {}
     const keys: string[] = []
     for (let i = 0; i < size; i++) {
       const key = this.#key(depth)
       if (Object.hasOwn(object, key)) throw new Error(`a map has the key ${showGiven(key)} twice`)
       keys.push(key)
+      if (key === '__proto__') this.#meter.noteGraph()
       if (depth === 0 && key === this.#skipped) this.at = skipValue(this.#bytes, this.at, false)
-      else if (key !== '__proto__') object[key] = this.value(depth + 1)
-      else {
-        this.#meter.noteGraph()
-        Object.defineProperty(object, key, { value: this.value(depth + 1), enumerable: true })
-      }
+      else setOwn(object, key, this.value(depth + 1))
     }
     this.#meter.spend(indexCost(keys))
     return object
@@ -118,11 +108,17 @@ class MsgpackReader {
     return String(key as number | bigint | boolean | null)
   }
 
-  #extension(start: number, size: number): unknown {
+  /** The standard defines only timestamps. Each application gives the other types its own meaning. */
+  #extension(size: number): Date | undefined {
+    const bytes = this.#bytes
     const type = this.#uint(1)
-    if (!EXTENSIONS.has(type)) throw new Error(`the extension ${type} is unknown`)
-    this.#skip(size)
-    return decode(this.#bytes.subarray(start, this.at), false, this.#meter)
+    const start = this.#skip(size)
+    // JavaScript's libraries write `undefined` like this by default.
+    if (type === EXTENSION.undefined && size === 1 && bytes[start] === 0) return undefined
+    if (type !== EXTENSION.date)
+      throw new Error(`the extension ${bytes.readInt8(start - 1)} is unknown: send plain values, bin or timestamps`)
+    this.#meter.spend(COST.date)
+    return readTimestamp(new DataView(bytes.buffer, bytes.byteOffset + start, size), 0, size)
   }
 
   #uint(size: number): number {

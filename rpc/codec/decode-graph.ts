@@ -2,6 +2,7 @@ import { ProtocolError } from '../../node/errors/errors.ts'
 import { MAX_HOLES, NODE } from './encode-graph.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
 import { indexCost } from './record-shape.ts'
+import { setOwn } from './set-own.ts'
 
 const URL_BYTES_PER_CHARACTER = 9
 
@@ -74,7 +75,10 @@ class GraphReader {
     if (this.#holes > MAX_HOLES) throw new ProtocolError(`a value has more than ${MAX_HOLES} holes`)
     this.#meter.spend(COST.slot * length)
     array.length = length
-    this.#pairs(node, 2, (key, item) => define(array, key, item))
+    this.#pairs(node, 2, (key, item) => {
+      if (key === 'length') throw wrong()
+      define(array, key, item)
+    })
     if (array.length !== length) throw wrong()
   }
 
@@ -169,12 +173,9 @@ function bytesOf(node: readonly unknown[]): Uint8Array<ArrayBuffer> {
   throw wrong()
 }
 
-/** Sets an own property. Plain assignment to `__proto__` would change the prototype. */
 function define(object: object, key: unknown, value: unknown): void {
   if (typeof key !== 'string') throw wrong()
-  if (key === '__proto__')
-    Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true })
-  else (object as Record<string, unknown>)[key] = value
+  setOwn(object, key, value)
 }
 
 const wrong = (): ProtocolError => new ProtocolError('a value graph has the wrong shape')

@@ -4,6 +4,7 @@ import { isError } from '../../node/errors/is-error.ts'
 import { ErrorValue, replaceErrors } from './error-value.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
 import { indexCost } from './record-shape.ts'
+import { setOwn } from './set-own.ts'
 import { isPlain, transferable } from './transferable.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 
@@ -233,7 +234,7 @@ function ownProperties(error: Error, depth: number, budget: Budget): Record<stri
     // `encodeThrown` handles this array.
     if (key === 'errors' && Array.isArray(value)) continue
     const sent = value === undefined ? undefined : portable(value, depth, budget)
-    if (sent !== undefined) props[key] = sent.value
+    if (sent !== undefined) setOwn(props, key, sent.value)
   }
   // The stack of a remote error is in a property as well.
   if (!budget.stacks && attempt(() => error instanceof RemoteActorError) === true) props['remoteStack'] = ''

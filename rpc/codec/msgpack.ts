@@ -14,6 +14,9 @@ export const EXTENSION = {
   date: 0xff,
 } as const
 
+/** msgpackr writes an invalid Date as a timestamp of this one byte. */
+export const INVALID_DATE = 0xff
+
 /** In the typed array extension, these follow the indices of `TYPED_ARRAYS`. */
 export const ARRAY_BUFFER = 16
 export const DATA_VIEW = 17

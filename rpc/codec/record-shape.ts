@@ -1,4 +1,5 @@
 import { COST } from './heap-budget.ts'
+import { setOwn } from './set-own.ts'
 
 /**
  * Encoded bytes of the key sets that are remembered between messages. The cache is emptied when it is full.
@@ -34,6 +35,8 @@ export class RecordShape {
   /** The estimated heap bytes of one object, without its values. */
   heapBytes: number
   readonly #keys: readonly string[]
+  /** Whether a key, such as `constructor`, cannot be assigned once the program freezes `Object.prototype`. */
+  readonly #hasInheritedKey: boolean
   /** The bytes of a remembered key set, as Latin-1. */
   #encoded = ''
   #empty: Empty | undefined
@@ -48,6 +51,7 @@ export class RecordShape {
       // Renamed as msgpackr does. An object that has this key is sent as a graph.
       return key === '__proto__' ? '__proto_' : key
     })
+    this.#hasInheritedKey = this.#keys.some((key) => key in Object.prototype)
     this.heapBytes = COST.object + COST.entry * keys.length + indexCost(this.#keys)
   }
 
@@ -75,7 +79,7 @@ export class RecordShape {
     cache.set(hashBytes(bytes, start, end), this)
     cachedBytes += encoded.length
     this.#encoded = encoded
-    this.#untilCompiled = COMPILE_AFTER
+    if (!this.#hasInheritedKey) this.#untilCompiled = COMPILE_AFTER
     return this
   }
 
@@ -95,7 +99,8 @@ export class RecordShape {
     const keys = this.#keys
     if (this.#untilCompiled > 0) this.#countRead()
     const object = this.#empty === undefined ? {} : new this.#empty()
-    for (let i = 0; i < keys.length; i++) object[keys[i]!] = source.value()
+    if (this.#hasInheritedKey) for (const key of keys) setOwn(object, key, source.value())
+    else for (let i = 0; i < keys.length; i++) object[keys[i]!] = source.value()
     return object
   }
 

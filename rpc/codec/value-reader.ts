@@ -3,8 +3,9 @@ import { fromGraph } from './decode-graph.ts'
 import { isPlainText, TYPED_ARRAYS } from './encode-graph.ts'
 import { decodeErrorValue } from './error-codec.ts'
 import { COST, HeapMeter } from './heap-budget.ts'
-import { ARRAY_BUFFER, bigintFromBytes, DATA_VIEW, EXTENSION, FIRST_RECORD } from './msgpack.ts'
+import { ARRAY_BUFFER, bigintFromBytes, DATA_VIEW, EXTENSION, FIRST_RECORD, INVALID_DATE } from './msgpack.ts'
 import { readText, textCost } from './read-text.ts'
+import { readTimestamp } from './read-timestamp.ts'
 import { RecordShape } from './record-shape.ts'
 import { MAX_TREE_DEPTH } from './transferable.ts'
 
@@ -208,19 +209,15 @@ export class ValueReader {
       this.meter.spend(COST.text + size)
       return bigintFromBytes(this.#bytes.subarray(at, this.at))
     }
-    if (size !== 1) throw new TypeError(`the extension ${type} with ${size} bytes is unknown`)
+    // The other extensions are tags, whose one byte is zero.
+    if (size !== 1 || this.#bytes[at] !== 0) throw new TypeError(`the extension ${type} is unknown or malformed`)
     return type === EXTENSION.undefined ? undefined : fromTagged(type, this.value(), this.meter)
   }
 
   #date(at: number, size: number): Date {
     this.meter.spend(COST.date)
-    const view = this.#view
-    if (size === 4) return new Date(view.getUint32(at) * 1_000)
-    if (size === 12) return new Date(view.getUint32(at) / 1_000_000 + Number(view.getBigInt64(at + 4)) * 1_000)
-    if (size !== 8) return new Date(Number.NaN)
-    // 30 bits of nanoseconds, then 34 bits of seconds.
-    const high = view.getUint32(at)
-    return new Date((high >>> 2) / 1_000_000 + ((high & 3) * 2 ** 32 + view.getUint32(at + 4)) * 1_000)
+    const isInvalidDate = size === 1 && this.#bytes[at] === INVALID_DATE
+    return isInvalidDate ? new Date(Number.NaN) : readTimestamp(this.#view, at, size)
   }
 
   #typedArray(at: number, size: number): ArrayBuffer | ArrayBufferView {

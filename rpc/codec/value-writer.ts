@@ -4,7 +4,7 @@ import { release } from '../../node/network/libp2p-internals/fast-path/release.t
 import { isPlainText, toGraph, TYPED_ARRAYS, ValueGraph } from './encode-graph.ts'
 import { encodeErrorValue } from './error-codec.ts'
 import { ErrorValue } from './error-value.ts'
-import { ARRAY_BUFFER, bigintToBytes, DATA_VIEW, EXTENSION, FIRST_RECORD } from './msgpack.ts'
+import { ARRAY_BUFFER, bigintToBytes, DATA_VIEW, EXTENSION, FIRST_RECORD, INVALID_DATE } from './msgpack.ts'
 import {
   roomForText,
   SHORT_TEXT_BYTES,
@@ -157,8 +157,7 @@ export class ValueWriter {
   /** Writes a msgpack timestamp: 30 bits of nanoseconds unless they are zero, then the seconds. */
   #date(date: Date): void {
     const time = date.getTime()
-    // A timestamp of any other size is an invalid date.
-    if (Number.isNaN(time)) return this.#copy(Uint8Array.of(0xd4, EXTENSION.date, 0xff))
+    if (Number.isNaN(time)) return this.#copy(Uint8Array.of(0xd4, EXTENSION.date, INVALID_DATE))
     const seconds = Math.floor(time / 1_000)
     const ms = time - seconds * 1_000
     if (seconds < 0 || seconds >= 2 ** 32) return this.#distantDate(seconds, ms)

@@ -104,3 +104,8 @@ test('printed times and durations are read back', async () => {
     expect(showMs(readDuration(showMs(ago)))).toBe(showMs(ago))
   }
 })
+
+test('a time is cut to milliseconds, so the last instant of a day stays in it', () => {
+  expect(readSince('2026-03-01T23:59:59.999999999Z')).toBe(Date.parse('2026-03-01T23:59:59.999Z'))
+  expect(readSince('2026-03-01T10:00:01,5Z')).toBe(Date.parse('2026-03-01T10:00:01.500Z'))
+})

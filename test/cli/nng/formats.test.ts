@@ -29,11 +29,23 @@ test('msgpack keeps bytes, dates and 64-bit integers as another implementation w
   expect(packr.unpack(encodeAs('msgpack', value))).toEqual(value)
 })
 
+test("msgpack cuts a timestamp to milliseconds, and reads JavaScript's undefined", () => {
+  expect(read(hex('92 d7ff ee6b27fc 6b36ec7f d40000'))).toEqual([new Date('2026-12-31T23:59:59.999Z'), undefined])
+})
+
 test.each([
   ['91 a1ff', 'not UTF-8'],
   ['82 01 c0 a131 c0', "the key '1' twice"],
   ['81 90 c0', "a map's key"],
   ['91 d40500', 'extension 5'],
+  ['91 d40001', 'extension 0'],
+  ['91 d5000000', 'extension 0'],
+  ['91 d5426869', 'extension 66'],
+  ['91 d5740107', 'extension 116'],
+  ['91 d4fe00', 'extension -2'],
+  ['91 d4ffff', 'a timestamp has 1 bytes'],
+  ['91 d7ff ee6b2800 00000000', '1000000000 nanoseconds'],
+  ['91 c70cff 00000000 7fffffffffffffff', 'no Date holds'],
   ['dd 00ffffff', 'ends inside'],
 ])('the msgpack %s is refused, because it would not arrive as sent', (bytes, why) => {
   expect(() => read(hex(bytes))).toThrow(why)

@@ -64,7 +64,7 @@ test('invalid UTF-8 is replaced as Node does it', () => {
 
 test.each([true, false])('keys stay data and keep their order, with code generation %s', (isAllowed) => {
   const sources = watchCompiler(isAllowed)
-  const value = list(MANY, (i) => ({ 'quoted"}\n': i, constructor: null, 7: [i], '': 'empty', toString: 1 }))
+  const value = list(MANY, (i) => ({ 'quoted"}\n': i, prototype: null, 7: [i], '': 'empty', toString: 1 }))
   expect(JSON.stringify(copyValue(value, 'value'))).toBe(JSON.stringify(value))
   expect(sources).toEqual([expect.not.stringContaining('quoted')])
 })
@@ -103,4 +103,24 @@ test.each([
   ['an unknown extension', [0xd4, 0x01, 0, 0x90]],
 ])('a message with %s is refused', (_, bytes) => {
   expect(() => decode(Uint8Array.from(bytes))).toThrow(ProtocolError)
+})
+
+test.each([
+  ['d7ff ee6b27fc 6b36ec7f', '2026-12-31T23:59:59.999Z'],
+  ['c70cff 3b9ac9ff 0000003afff4417f', '9999-12-31T23:59:59.999Z'],
+  ['c70cff 3b9ac9ff ffffffffffffffff', '1969-12-31T23:59:59.999Z'],
+  ['c70cff 00000001 ffffffff7c558180', '1900-01-01T00:00:00.000Z'],
+])('the timestamp %s is cut to the millisecond before it', (hex, time) => {
+  expect(decode(Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toEqual(new Date(time))
+})
+
+test.each([
+  ['a timestamp of two bytes', 'd5ff 0000'],
+  ['a timestamp of one byte that is no invalid Date', 'd4ff 00'],
+  ['a timestamp with a whole second of nanoseconds', 'c70cff 3b9aca00 0000000000000000'],
+  ['a timestamp beyond the last Date', 'c70cff 00000000 000007dba8218001'],
+  ['undefined with content', 'd400 01'],
+  ['the tag of a set with content', 'd473 01 90'],
+])('%s is refused', (_title, hex) => {
+  expect(() => decode(Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(ProtocolError)
 })
