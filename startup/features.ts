@@ -51,6 +51,7 @@ export const FEATURES: readonly Feature[] = [
   network.relay,
   network.handoff,
   network.sharedPort,
+  network.meshProfile,
   network.mdns,
   code,
   hosting,

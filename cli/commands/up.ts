@@ -4,7 +4,11 @@ import { open, readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { acceptInvitation, currentActor, GreenroomError, type HostingOptions, runResidentRoot } from '../../index.ts'
 import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
+import { isInvited } from '../../discovery/admission/membership.ts'
+import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
+import { longerProfile, type ProfileName, profiles } from '../../discovery/records/profile.ts'
+import { readKeptProfile } from '../../discovery/seeds/kept-profile.ts'
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { describeNotStarted } from '../../features/deploy/cli/not-started.ts'
 import { givenStore } from '../../patterns/entity/store/cli/given-store.ts'
@@ -14,6 +18,7 @@ import { prepareRootLog } from '../../startup/root/resident-root-log.ts'
 import { residentRootStatus } from '../../startup/root/resident-root.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
+import { rememberRoots } from '../mesh/remember-roots.ts'
 import { describeDroppedFlags, storeFlags } from './up-flags.ts'
 import { LOG_VARIABLE, rotateLogIfDetached } from './up-log.ts'
 import { badOption, CommandError, EXIT, type ExitCode } from '../command-error.ts'
@@ -144,9 +149,17 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
     ...(options.allowCode && { allowCode: options.codeCacheMb === undefined || { cacheMb: options.codeCacheMb } }),
     ...(options.gateway && { gateway: { listen: options.gateway, announce: options.gatewayAnnounce } }),
     ...(options.store && { store: options.store }),
-    profile: options.profile,
+    profile: options.profile ?? (await defaultProfile(mesh)),
     history: options.history,
   })
+}
+
+/** A resident root serves other machines, so it follows the mesh that invited it only to longer timeouts. */
+async function defaultProfile(mesh: string): Promise<ProfileName> {
+  if (!(await isInvited(meshPaths(mesh)))) return 'lan'
+  await rememberRoots(mesh)
+  const ofMesh = await readKeptProfile((await readMesh(mesh)).profile)
+  return longerProfile(profiles.lan, profiles[ofMesh ?? 'lan']).name
 }
 
 async function openDashboard(
@@ -163,9 +176,9 @@ async function openDashboard(
   })
 }
 
-function describeOrigin({ mesh, founded }: UpReport, isInvited: boolean): string {
+function describeOrigin({ mesh, founded }: UpReport, hasInvitation: boolean): string {
   if (founded) return `founded a new mesh '${mesh}': 'greenroom invite --mesh ${mesh}' lets other machines join`
-  return isInvited ? `joined mesh '${mesh}' by invitation` : `rejoined mesh '${mesh}' with this machine's secret`
+  return hasInvitation ? `joined mesh '${mesh}' by invitation` : `rejoined mesh '${mesh}' with this machine's secret`
 }
 
 function isHosting({ allowSpawn, allowCode }: MembershipOptions['up']): boolean {

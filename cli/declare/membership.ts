@@ -47,10 +47,8 @@ function declare(declaration: Declaration) {
       .addOption(
         new Option(
           '--profile <profile>',
-          'network type, which sets the failure detection timeouts: loopback, lan or wan',
-        )
-          .choices(PROFILES)
-          .default('lan'),
+          'network type, which sets the failure detection timeouts: loopback, lan or wan; default lan, or wan after joining a wan mesh',
+        ).choices(PROFILES),
       )
       .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
       .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')

@@ -26,6 +26,6 @@ function declare(declaration: Declaration) {
       .option('--timeout <time>', 'time limit of each call; default 10m', readTimeout)
       .option('--name <name>', 'actor name of the bridge', 'nng')
       .option('--history', "records history, as 'greenroom up' does")
-      .addOption(new Option('--profile <profile>', "network type; default that of 'greenroom up'").choices(PROFILES)),
+      .addOption(new Option('--profile <profile>', "network type; default the mesh's").choices(PROFILES)),
   }
 }

@@ -34,6 +34,13 @@ export function isFounder({ invitation }: Membership): boolean {
   return invitation.startsWith(FOUNDED)
 }
 
+/** Whether this machine has joined a mesh by a member's invitation. */
+export async function isInvited(paths: MeshPaths): Promise<boolean> {
+  // A damaged file is reported when the mesh is opened.
+  const membership = await readMembership(paths).catch(() => undefined)
+  return membership !== undefined && !isFounder(membership)
+}
+
 /** Whether a founder began with this secret, however often it was rotated since. */
 export function beganWith({ invitation }: Membership, secret: Uint8Array): boolean {
   return invitation === FOUNDED + secretIdOf(secret)

@@ -43,6 +43,8 @@ export interface MeshFiles {
   readonly invitations: InvitationIssuer
   /** The file of the addresses of its roots on other machines. */
   readonly addresses: string
+  /** The file of the profile that those roots last told. */
+  readonly profile: string
   /** Stores the identity of an actor name from one start to the next. */
   keyFor(name: string): KeyStore
   /** Saves the ledger and the secret. Returns whether another program of this machine had saved something new. */
@@ -154,7 +156,8 @@ async function openDurable(
     rendezvous: new Rendezvous(runtime, { mirrors: [...copies, paths.running], afterRepair: copySecret }),
     ledger,
     invitations,
-    addresses: join(kept, 'addresses.json'),
+    addresses: paths.addresses,
+    profile: join(kept, 'profile'),
     keyFor: (name) => {
       const store = keyStore(kept, name)
       const storeInRuntime = async (key: Uint8Array): Promise<Uint8Array> =>
@@ -190,6 +193,7 @@ async function openTransient({ mesh, runtime }: MeshPaths, secret: Uint8Array, r
     ledger,
     invitations: new InvitationIssuer(mesh, () => ledger.newest, runtime),
     addresses: join(runtime, 'addresses.json'),
+    profile: join(runtime, 'profile'),
     keyFor: (name) => keyStore(keys, name),
     save: () => saveInRuntime(runtime, ledger),
     readSecrets: async () => ((await readRuntimeLedger(runtime, mesh)) ?? ledger).secrets,

@@ -25,6 +25,8 @@ export interface MeshPaths {
   readonly guest: string
   /** The folder of identities, addresses and invitation counts. */
   readonly kept: string
+  /** The file of the addresses of roots on other machines. */
+  readonly addresses: string
   /** A second folder in which running programs register, the same whatever their runtime directory is. */
   readonly running: string
 }
@@ -54,6 +56,7 @@ export function meshPaths(mesh: string): MeshPaths {
     ledger: join(state, `${mesh}.ledger.json`),
     guest: join(state, `${mesh}.guest`),
     kept,
+    addresses: join(kept, 'addresses.json'),
     // Hosts and containers may share a state directory, and it outlives a boot. Their pids mean nothing here.
     running: join(kept, 'running', createHash('sha256').update(pidScope()).digest('hex').slice(0, 16)),
   }

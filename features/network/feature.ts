@@ -97,6 +97,14 @@ export const sharedPort: Feature<object, { readonly isResident?: boolean; readon
   },
 }
 
+export const meshProfile: Feature<object, SeedSettings & { readonly takesMeshProfile?: boolean }> = {
+  configure: ({ profile }: { readonly profile?: string }) => ({ takesMeshProfile: profile === undefined }),
+  async start({ takesMeshProfile, seeds }, { options: { files } }) {
+    if (takesMeshProfile !== true || seeds === undefined || files === undefined) return undefined
+    return (await import('./mesh-profile.ts')).meshProfile(files, seeds)
+  },
+}
+
 export const mdns: Feature<MdnsFeatureOptions> = {
   options: { mdns: option.flag },
   configure(options, root) {

@@ -42,7 +42,7 @@ export async function useSharedPort(rendezvous: Rendezvous, inherits: FromReside
     // Listening from the start puts the relayed address into the first record, so the root can be called as soon as it
     // is found.
     network: { relay: relay() },
-    profile: inherits.profile ? offer?.profile : undefined,
+    chooseProfile: () => (inherits.profile ? offer?.profile : undefined),
     relayForChildren: relay,
     beforeJoin(runtime) {
       const current = new CurrentRelay(runtime.network)

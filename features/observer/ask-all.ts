@@ -7,7 +7,6 @@ import { cancelScope } from '../../node/scopes/timeouts.ts'
 import { refOf } from '../../nursery/events/observed.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
-import type { Target } from '../../rpc/caller/target.ts'
 
 /** Maximum actors that one request to many queries concurrently. @limit Internal */
 export const MAX_ASKED_AT_ONCE = 64
@@ -90,15 +89,15 @@ export function reasonOf(error: unknown): string {
 }
 
 /** Finds a root that answers, and prefers those earlier in the list. Without one, returns their errors. A cancel point. */
-export async function firstToAnswer(
-  roots: readonly Target[],
-  ask: (root: Target) => Promise<unknown>,
-): Promise<{ readonly root: Target | undefined; readonly failures: readonly unknown[] }> {
+export async function firstToAnswer<Root>(
+  roots: readonly Root[],
+  ask: (root: Root) => Promise<unknown>,
+): Promise<{ readonly root: Root | undefined; readonly failures: readonly unknown[] }> {
   const failures: unknown[] = []
-  let root: Target | undefined
+  let root: Root | undefined
   await cancelScope(async (scope) => {
     currentScope().ackMs = OBSERVER_ACK_MS
-    const attempt = async (tried: Target): Promise<void> => {
+    const attempt = async (tried: Root): Promise<void> => {
       try {
         await ask(tried)
         root ??= tried

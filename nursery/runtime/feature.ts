@@ -132,6 +132,13 @@ export interface BootingActor extends StartingActor {
   readonly stats: Stats
 }
 
+/** An actor that can call others, but that nobody can find yet. */
+export interface ServingActor extends StartingActor {
+  readonly scope: CancelScope
+  readonly network: Network
+  readonly rpc: Rpc
+}
+
 interface ReadyChild<Settings> {
   readonly target: Target
   readonly process: ActorProcess
@@ -145,8 +152,6 @@ interface ReadyChild<Settings> {
 export interface FeatureHooks {
   /** Settings for the libp2p node. */
   readonly network?: NetworkSettings
-  /** Replaces the default profile. */
-  readonly profile?: ProfileName | undefined
   /** Properties of the public actor. */
   readonly actor?: Partial<Actor>
   /** Makes the writer of the actor's history. */
@@ -155,6 +160,8 @@ export interface FeatureHooks {
   openGuard?(): Promise<Guard | undefined>
   /** Runs when the actor can serve calls, before its modules load. It may return a replacement for `rpc`. */
   afterServe?(rpc: Rpc, actor: BootingActor): Promise<Rpc> | undefined | void
+  /** Replaces the default profile. Once a feature has chosen one, no later feature is asked. */
+  chooseProfile?(actor: ServingActor): Promise<ProfileName | undefined> | ProfileName | undefined
   /** Runs before the actor's first record is published. */
   beforeAnnounce?(network: Network, metadata: OwnMetadata): Promise<void> | void
   /** Runs before discovery has its first event. */

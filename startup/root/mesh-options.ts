@@ -87,7 +87,7 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
   readonly drainMs?: number
   /**
    * Network type, which sets the probe, suspicion and lease timeouts. Default that of a `greenroom up` running here,
-   * else `loopback`.
+   * else that of the mesh's other machines, else `loopback`.
    */
   readonly profile?: ProfileName
   /** Which roots elect the arbiter; default the oldest live roots. */

@@ -170,6 +170,15 @@ export async function loadModules({ options }: Boot, { self }: LocalActor, calls
   return namespaces
 }
 
+/** Returns the boot with the profile that a feature chooses. No earlier stage may read the profile. */
+export async function chooseProfile(boot: Boot, { network }: LocalActor, { rpc }: Calls): Promise<Boot> {
+  for (const hook of boot.hooks) {
+    const profile = await hook.chooseProfile?.({ ...boot, network, rpc })
+    if (profile !== undefined) return { ...boot, options: { ...boot.options, profile } }
+  }
+  return boot
+}
+
 /** Starts discovery. From here on, other actors can find and call this one. */
 export async function announceActor(
   { options, hooks, scope, teardown }: Boot,

@@ -6,6 +6,7 @@ import {
   activateRuntime,
   announceActor,
   type Boot,
+  chooseProfile,
   createActor,
   dialParent,
   followAddresses,
@@ -28,10 +29,9 @@ export async function startRuntime(options: RuntimeOptions): Promise<ActorRuntim
   try {
     const hooks: FeatureHooks[] = []
     for (const feature of FEATURES) hooks.push((await feature.start?.(options, { options, teardown })) || {})
-    const profile = hooks.find((hook) => hook.profile !== undefined)?.profile ?? options.profile
     const joined = Promise.withResolvers<ActorRuntime>()
     const builtins = Builtins.serving(BUILTINS, joined.promise)
-    runtime = await traceJoin({ options: { ...options, profile }, hooks, builtins, teardown })
+    runtime = await traceJoin({ options, hooks, builtins, teardown })
     joined.resolve(runtime)
     // Among actors that share a process, only the scope tells which one is current.
     const scope = options.sharesProcess === true ? runtime.scope : currentScope()
@@ -77,9 +77,10 @@ async function runStages(boot: Boot): Promise<ActorRuntime> {
     // The handshake mostly waits for the other process, so it overlaps with loading the modules.
     const parentStream = dialParent(boot, network)
     const namespaces = await loadModules(boot, local, calls)
+    const withProfile = await chooseProfile(boot, local, calls)
     for (const hook of hooks) await hook.beforeAnnounce?.(network, local.metadata)
-    const discovery = await announceActor(boot, local, calls, namespaces, parentStream)
-    const runtime = createRuntime(boot, local, calls, discovery)
+    const discovery = await announceActor(withProfile, local, calls, namespaces, parentStream)
+    const runtime = createRuntime(withProfile, local, calls, discovery)
     for (const hook of hooks) await hook.beforeJoin?.(runtime)
     activateRuntime(boot, runtime)
     await Promise.all([discovery.joined(), childEntry])

@@ -6,18 +6,19 @@ import { openSchema } from '../open-store.ts'
 import { fallbackWarnings } from '../review-store.ts'
 import { StoreFailed } from '../store.ts'
 import type { StoreOptions } from './declare.ts'
-import { chooseStore } from './with-store.ts'
+import { checkChoice, chooseStore } from './with-store.ts'
 
 /** Applies the store's pending migrations, or prints their SQL. Returns the exit code. */
 export async function migrateStore(options: StoreOptions['migrate']): Promise<number> {
   const { create = false, sql = false } = options
   return await withMeshName(options, async (_mesh, output) => {
+    const warnings = await checkChoice(options, create)
     const { url, from } = await chooseStore(options, create)
     // A SQLite file is created when it is opened, which printing must not do.
     await using schema = await openSchema(url, { from, create: create && !(sql && url.startsWith('sqlite:')) })
     if (sql) await printScript(schema, output)
     else await applyPending(schema, create, output)
-    for (const warning of fallbackWarnings(schema)) output.note(`warning: ${visible(warning)}`)
+    for (const warning of [...warnings, ...fallbackWarnings(schema)]) output.note(`warning: ${visible(warning)}`)
   })
 }
 

@@ -29,6 +29,13 @@ export async function chooseStore(options: StoreChoice, create: boolean): Promis
   return { url, from: [pathToFileURL(join(process.cwd(), 'package.json')).href] }
 }
 
+/** For a command that names no store, checks that the mesh has no other than this machine's file. Returns warnings. */
+export async function checkChoice(options: StoreChoice, create = false): Promise<string[]> {
+  if (givenStore(options.store) !== undefined) return []
+  const warning = await (await import('./mesh-store.ts')).checkOwnFile(chooseMesh(options), create)
+  return warning === undefined ? [] : [warning]
+}
+
 export async function openChosenStore(options: StoreChoice, create = false): Promise<BulkStore> {
   const { url, from } = await chooseStore(options, create)
   return (await openStore(url, { from, create })) as BulkStore
@@ -40,6 +47,7 @@ export async function withStore(
   body: (store: BulkStore, output: Output) => Promise<void>,
 ): Promise<number> {
   return await withMeshName(options, async (_mesh, output) => {
+    const warnings = await checkChoice(options, options.create)
     await using store = await openChosenStore(options, options.create)
     const note = `store: ${visible(store.location)}`
     // With --json, an error must be alone on stderr.
@@ -47,7 +55,7 @@ export async function withStore(
     await body(store, output)
     if (output.json) output.note(note)
     const schema = schemaOf(store)
-    for (const warning of schema === undefined ? [] : fallbackWarnings(schema))
-      output.note(`warning: ${visible(warning)}`)
+    if (schema !== undefined) warnings.push(...fallbackWarnings(schema))
+    for (const warning of warnings) output.note(`warning: ${visible(warning)}`)
   })
 }
