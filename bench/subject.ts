@@ -17,7 +17,7 @@ export const MANY = 25
 export type MeshEvent = 'visible' | 'killed' | 'root' | 'arbiter' | 'frozen'
 
 /** The multi-host benchmarks. */
-export type HostsEvent = 'join' | 'calls' | 'spawn' | 'cut'
+export type HostsEvent = 'join' | 'calls' | 'bulk' | 'spawn' | 'cut'
 
 /** The caller's interface to a system under test: greenroom or a floor. */
 export interface Subject {

@@ -96,6 +96,24 @@ export const HOSTS_MEASURES: readonly Measure[] = [
     ],
   },
   {
+    id: 'hosts-bulk',
+    pairs: ['hosts'],
+    whyNot: whyNoNetwork,
+    command: (windowMs) => ({ type: 'hosts', what: 'bulk', windowMs }),
+    rows: [
+      { id: 'hosts-bulk', name: 'bulk from a child on another host', unit: 'MB/s', metric: 'far', ...ON_HOSTS },
+      { id: 'hosts-bulk-local', name: 'bulk from a local child', unit: 'MB/s', metric: 'local', ...ON_HOSTS },
+      {
+        id: 'hosts-bulk-times',
+        name: '  over that from another host',
+        unit: '×',
+        metric: 'times',
+        ...ON_HOSTS,
+        targets: [{ of: 'value', atLeast: 1 }],
+      },
+    ],
+  },
+  {
     id: 'hosts-spawn',
     pairs: ['hosts'],
     whyNot: whyNoNetwork,

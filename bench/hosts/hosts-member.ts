@@ -13,13 +13,13 @@ import {
 import { ratePerSecond, roundTrips } from '../timing/load.ts'
 import { monotonic } from '../mesh/messages.ts'
 import { percentile } from '../timing/statistics.ts'
-import { ARGUMENT } from '../subject.ts'
+import { ARGUMENT, PIECE_BYTES } from '../subject.ts'
 
 /** The root's options, passed as one JSON argument. */
 export interface MemberPlan {
   readonly name: string
   readonly mesh: string
-  readonly listen: string
+  readonly listen?: string
   readonly join: readonly string[]
   readonly profile: 'loopback' | 'lan'
   /** Child actors that run for the root's lifetime. */
@@ -30,6 +30,8 @@ export interface MemberPlan {
 export type MemberTask =
   /** Calls an actor for `windowMs` with `inFlight` concurrent calls. */
   | { readonly calls: string; readonly inFlight: number; readonly windowMs: number }
+  /** Reads a bulk stream from an actor for `windowMs`. */
+  | { readonly bulk: string; readonly windowMs: number }
   /** Makes a call that never returns, and reports when it rejects. */
   | { readonly hang: string }
   /** Times a local or remote spawn, up to the first result. */
@@ -45,7 +47,11 @@ export function echo(value: unknown): unknown {
 export async function hang(): Promise<void> {
   await sleep(3_600_000)
 }
-export const echoing = expose(import.meta, { echo, hang }, 'bench-hosts')
+export async function* pieces(): AsyncGenerator<Uint8Array, never> {
+  const piece = new Uint8Array(PIECE_BYTES)
+  for (;;) yield piece
+}
+export const echoing = expose(import.meta, { echo, hang, pieces }, 'bench-hosts')
 
 /** Milliseconds that an actor may take to be found. */
 const FOUND_MS = 20_000
@@ -56,6 +62,7 @@ async function perform(task: MemberTask): Promise<MemberReply> {
     return { at: monotonic() }
   }
   if ('spawn' in task) return { ms: await spawnOnce(task.spawn) }
+  if ('bulk' in task) return { rate: await readBulk(task.bulk, task.windowMs) }
   const name = 'calls' in task ? task.calls : task.hang
   const portal = await failAfter(FOUND_MS, async () => await waitForActor(name))
   if ('hang' in task) {
@@ -68,6 +75,20 @@ async function perform(task: MemberTask): Promise<MemberReply> {
   if (task.inFlight > 1) return { rate: (await ratePerSecond(task.inFlight, task.windowMs, call)).rate }
   const { rate, us } = await roundTrips(task.windowMs, call)
   return { rate, p50: percentile(us, 50) }
+}
+
+/** Returns MB/s. */
+async function readBulk(name: string, windowMs: number): Promise<number> {
+  const portal = await failAfter(FOUND_MS, async () => await waitForActor(name))
+  const start = monotonic()
+  let bytes = 0
+  let ms = 0
+  for await (const piece of portal.run(pieces)) {
+    bytes += piece.byteLength
+    ms = monotonic() - start
+    if (ms >= windowMs) break
+  }
+  return bytes / ms / 1_000
 }
 
 async function spawnOnce(where: 'here' | { readonly on: string }): Promise<number> {
@@ -101,5 +122,6 @@ async function handle(actors: readonly string[]): Promise<void> {
 
 if (import.meta.main) {
   const { name, mesh, listen, join, profile, actors = [] } = JSON.parse(process.argv[2] ?? '{}') as MemberPlan
-  await run(() => handle(actors), { name, mesh, listen: [listen], join, profile, modules: [echoing], allowSpawn: true })
+  const addresses = listen === undefined ? {} : { listen: [listen] }
+  await run(() => handle(actors), { name, mesh, ...addresses, join, profile, modules: [echoing], allowSpawn: true })
 }

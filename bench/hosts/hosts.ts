@@ -25,6 +25,8 @@ const PROFILE = isBrief ? 'loopback' : 'lan'
 const NEWCOMERS = isBrief ? 1 : 3
 /** Alternations between the two routes per round. Short turns expose both to the same background load. */
 const TURNS = isBrief ? 2 : 40
+/** The same for streams, whose turns are longer so that their windows can grow. */
+const BULK_TURNS = isBrief ? 1 : 3
 /** Timeout for a message from a child process. */
 const TIMEOUT_MS = 45_000
 /** Time for the mesh to settle after a change. */
@@ -142,6 +144,16 @@ const measures: Record<HostsEvent, (windowMs: number) => Promise<Reading>> = {
       manyShare: many.share,
     }
   },
+  bulk: async (windowMs) => {
+    const from = async (name: string): Promise<number> => (await reader.ask({ bulk: name, windowMs }))['rate']!
+    const here: number[] = []
+    const there: number[] = []
+    for (let turn = 0; turn < BULK_TURNS; turn++) {
+      here.push(await from('own-child'))
+      there.push(await from('far-child'))
+    }
+    return { local: middle(here), far: middle(there), times: middle(here.map((rate, turn) => rate / there[turn]!)) }
+  },
   spawn: async () => {
     const here: number[] = []
     const there: number[] = []
@@ -242,17 +254,19 @@ const [echoFar, echoNear, echoCaller] = [
 const portOf = async (child: ChildProcess): Promise<number> => (await receive<{ port: number }>(child)).port
 const [farPort, nearPort] = await Promise.all([echoFar, echoNear, echoCaller].map(portOf))
 const ports = { far: farPort!, near: nearPort! }
-const far = await Member.start(one, { name: 'far', listen: tcp(one.address, 4_001), join: [] })
+const far = await Member.start(one, { name: 'far', listen: tcp(one.address, 4_001), join: [], actors: ['far-child'] })
 process.env['XDG_RUNTIME_DIR'] = join(base, 'far')
 process.env['XDG_STATE_HOME'] = join(base, 'far', 'state')
 const invitation = await invite(MESH)
 const near = await Member.start(two, { name: 'near', listen: tcp('127.0.0.1', 4_002), join: far.addresses })
 const caller = await Member.start(two, { name: 'caller', listen: tcp(two.address, 4_001), join: far.addresses })
+// Without `listen`, a root reaches its child over a unix socket.
+const reader = await Member.start(two, { name: 'reader', join: far.addresses, actors: ['own-child'] })
 
 try {
   await serve(measure, new Promise(() => {}))
 } finally {
-  for (const member of [caller, near, far]) await member.end()
+  for (const member of [reader, caller, near, far]) await member.end()
   for (const floor of [floorServer, echoFar, echoNear, echoCaller]) floor.disconnect()
   for (const child of running) child.kill('SIGKILL')
   rmSync(base, { recursive: true, force: true })
