@@ -26,11 +26,16 @@ const SAMPLES_TO_SETTLE = 6
  * and then leaves a queue of one round trip.
  */
 export class LinkEstimate {
+  readonly #isLocal: boolean
   #roundTripMs = Number.POSITIVE_INFINITY
   #bytesPerMs = 0
   /** Delayed samples in a row, until the start has ended. The limit grows faster while this is zero. */
   #delayed = 0
   #mayRise = false
+
+  constructor(isLocal = false) {
+    this.#isLocal = isLocal
+  }
 
   get isMeasured(): boolean {
     return this.#roundTripMs !== Number.POSITIVE_INFINITY
@@ -45,6 +50,8 @@ export class LinkEstimate {
 
   /** Bytes that may be in flight. A burst into an idle link gets half, because all of it queues at first. */
   limit(besideCalls: boolean, isBurst = false): number {
+    // A local call takes less time than one piece, so each further piece in flight would double its delay.
+    if (besideCalls && this.#isLocal) return MIN_IN_FLIGHT_BYTES
     const least = besideCalls ? MIN_IN_FLIGHT_BYTES : 2 * MIN_IN_FLIGHT_BYTES
     const gain = this.#delayed === 0 && !besideCalls ? START_GAIN : 1
     const bytes = gain * this.#bytesPerMs * this.targetMs(besideCalls)

@@ -41,9 +41,11 @@ interface Ping {
 export class FlowLink {
   /** The actor's memory for receive windows. */
   readonly budget: WindowBudget
+  /** Whether the connection is a unix socket. Loopback TCP may be one end of a tunnel. */
+  readonly isLocal: boolean
   /** Whether the peer knows PINGs and growing windows. Until it says so, the link limits nothing. */
   negotiated = false
-  readonly #estimate = new LinkEstimate()
+  readonly #estimate: LinkEstimate
   readonly #waiting = new Set<LinkUser>()
   #pings: Ping[] = []
   #sent = 0
@@ -58,8 +60,10 @@ export class FlowLink {
   #restarting = false
   #serving = false
 
-  constructor(budget: WindowBudget) {
+  constructor(budget: WindowBudget, isLocal = false) {
+    this.#estimate = new LinkEstimate(isLocal)
     this.budget = budget
+    this.isLocal = isLocal
   }
 
   /** The round trip that the peer aims at under load, or 0 if it is unknown. */

@@ -11,6 +11,9 @@ export const WINDOW_BYTES = 128 * 1024
 /** The largest window. @limit Streams, with MAX_WINDOW_BYTES */
 export const MAX_WINDOW_ITEMS = 192 * 1_024
 export const MAX_WINDOW_BYTES = 24 * 1024 * 1024
+/** The largest window on a unix socket, where the number of items does not grow. @limit Streams */
+// Enough to keep the socket's buffer full while credits return.
+export const MAX_LOCAL_WINDOW_BYTES = 1024 * 1024
 /** The least that the budget charges for an item, because small items take more memory than bytes on the wire. */
 const ITEM_BYTES = WINDOW_BYTES / WINDOW_ITEMS
 /** The window for a large value whose size is not known yet. */
@@ -111,14 +114,15 @@ export class ReceiveWindow {
     const link = this.#link
     if (link?.negotiated === true) {
       this.#measure(link.peerTargetMs)
-      const most = Math.min(MAX_WINDOW_BYTES, WINDOW_BYTES + link.budget.allowance(this.#lease))
-      const items = Math.min(2 * this.#recentItems, most / ITEM_BYTES)
+      const largest = link.isLocal ? MAX_LOCAL_WINDOW_BYTES : MAX_WINDOW_BYTES
+      const most = Math.min(largest, WINDOW_BYTES + link.budget.allowance(this.#lease))
+      const items = link.isLocal ? WINDOW_ITEMS : Math.min(2 * this.#recentItems, most / ITEM_BYTES)
       const bytes = Math.min(Math.max(2 * this.#recentBytes, expected), most)
       // Only the sender can give up credit that was granted.
       this.#items = Math.floor(Math.max(heldItems, items, WINDOW_ITEMS))
       this.#bytes = Math.floor(Math.max(heldBytes, bytes, Math.min(MAX_WINDOW_BYTES, WINDOW_BYTES + reserved)))
       link.budget.resize(this.#lease, growthOf(this.#items, this.#bytes - reserved))
-      if (most < MAX_WINDOW_BYTES && Math.max(items * ITEM_BYTES, bytes) >= most) link.budget.reclaim()
+      if (most < largest && Math.max(items * ITEM_BYTES, bytes) >= most) link.budget.reclaim()
     }
     this.#takenItems = 0
     this.#takenBytes = 0

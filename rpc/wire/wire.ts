@@ -192,9 +192,8 @@ export class WireOwners {
   #linkOf(connection: Connection): FlowLink | undefined {
     if (!this.#links.has(connection)) {
       const address = String(connection.remoteAddr)
-      // Loopback TCP counts too, because it may be one end of a tunnel.
-      const mayBeFar = address.includes('/tcp/') || isRelayed(address)
-      this.#links.set(connection, mayBeFar ? new FlowLink(this.#budget) : undefined)
+      const isInMemory = address.startsWith('/memory/') && !isRelayed(address)
+      this.#links.set(connection, isInMemory ? undefined : new FlowLink(this.#budget, isUnixSocket(address)))
     }
     return this.#links.get(connection)
   }
