@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { MAX_STREAMS_PER_PEER } from '../../../node/network/libp2p-node.ts'
 import { cancelScope, moveOnAfter } from '../../../node/scopes/timeouts.ts'
-import { WINDOW_BYTES, WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
+import { MAX_LOCAL_WINDOW_BYTES, WINDOW_BYTES, WINDOW_ITEMS } from '../../../rpc/flow/receive-window.ts'
 import { MAX_CALLS_IN_FLIGHT } from '../../../rpc/caller/calls-in-flight.ts'
 import { STREAM_PROTOCOL } from '../../../rpc/wire/protocol.ts'
 import { MAX_UNCLAIMED_STREAMS } from '../../../rpc/streams/stream-arrivals.ts'
@@ -217,6 +217,18 @@ describe('backpressure', () => {
     await eventually('the producer comes to a window of bytes', () => produced.count >= WINDOW_BYTES / size - 1)
     for (let i = 0; i < 200; i++) await a.portalTo(b).run(add, 1, 1)
     expect(produced.count * size).toBeLessThanOrEqual(WINDOW_BYTES + 2 * size)
+    await stream.return()
+  })
+
+  test.runIf(process.platform === 'linux').each([
+    ['bytes', 50_000, MAX_LOCAL_WINDOW_BYTES / 50_000 + 2],
+    ['items', undefined, WINDOW_ITEMS + 1],
+  ])('on a unix socket, the window of a fast consumer stays within its %s', async (_unit, size, mostAhead) => {
+    const stream = a.portalTo(b).run(flood, size)
+    const taken = Math.ceil(20 * mostAhead)
+    for (let i = 0; i < taken; i++) await stream.next()
+    for (let i = 0; i < 200; i++) await a.portalTo(b).run(add, 1, 1)
+    expect(produced.count - taken).toBeLessThanOrEqual(mostAhead)
     await stream.return()
   })
 
