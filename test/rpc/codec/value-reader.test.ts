@@ -64,7 +64,7 @@ test('invalid UTF-8 is replaced as Node does it', () => {
 
 test.each([true, false])('keys stay data and keep their order, with code generation %s', (isAllowed) => {
   const sources = watchCompiler(isAllowed)
-  const value = list(MANY, (i) => ({ 'quoted"}\n': i, prototype: null, 7: [i], '': 'empty', toString: 1 }))
+  const value = list(MANY, (i) => ({ 'quoted"}\n': i, prototype: null, 7: [i], '': 'empty', length: 1 }))
   expect(JSON.stringify(copyValue(value, 'value'))).toBe(JSON.stringify(value))
   expect(sources).toEqual([expect.not.stringContaining('quoted')])
 })
