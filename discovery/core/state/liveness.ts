@@ -63,6 +63,8 @@ class LocalHealth {
   healthySince: number | undefined
   /** An accusation to refute once this actor is no longer cut off. */
   accused: (Generation & { readonly by: string }) | undefined
+  /** When a root of a large mesh last refuted a suspicion. */
+  refutedAt = -Infinity
   /** Pauses of this process are accounted for up to this time. */
   lagSeenAt = -Infinity
 }

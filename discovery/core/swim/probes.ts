@@ -1,4 +1,4 @@
-import { noteAnswer, recover, resetAnswers, healthMultiplier, worsen } from './health.ts'
+import { noteAnswer, noteLateAnswer, recover, resetAnswers, healthMultiplier, worsen } from './health.ts'
 import type { PendingProbe } from '../state/liveness.ts'
 import type { Ack, Nack } from '../state/messages.ts'
 import { refuteLate } from './refutation.ts'
@@ -72,6 +72,7 @@ export function onAck(turn: Turn, from: string, message: Ack): void {
       state.counters.acks++
       recover(state, 1 / Math.max(1, targetsOf(turn).length))
     }
+    if (probe.phase !== 'direct') noteLateAnswer(state)
     if (noteAnswer(turn, true, targetsOf(turn).length)) refuteLate(turn)
     if (liveness.health.cutOff) probeSoon(turn)
     // No timeout is left to wake up for.

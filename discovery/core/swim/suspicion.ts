@@ -1,7 +1,7 @@
 import { longerProfile } from '../../records/profile.ts'
 import type { ActorRecord } from '../../records/record.ts'
 import type { Accusation, EndNotice } from '../registry/fact.ts'
-import { isIsolated, MAX_SUSPICION_MULTIPLIER, healthMultiplier } from './health.ts'
+import { isIsolated, suspicionMultiplier } from './health.ts'
 import type { Suspicion } from '../state/liveness.ts'
 import { enqueue } from '../state/outbox.ts'
 import { profileOf } from '../state/peer-profiles.ts'
@@ -148,7 +148,7 @@ function suspect(turn: Turn, accused: Omit<Accusation, 'by' | 'age'>, by: string
     since: before?.since ?? now,
     own: own || before?.own === true,
     verdict: verdict || before?.verdict === true,
-    multiplier: before?.multiplier ?? Math.min(healthMultiplier(state), MAX_SUSPICION_MULTIPLIER),
+    multiplier: before?.multiplier ?? suspicionMultiplier(turn),
     jitter: verdict ? batch * (2 + 2 * rng()) : 0,
     deadline: Infinity,
   }
