@@ -29,6 +29,8 @@ async function send(...pieces: Buffer[]): Promise<{ answer: string; wanted: stri
   const root = await startNetwork({ identity: await openIdentity(), secret: secrets, gossips: false, inboundFilter })
   const port = Number(relayAddress(root.addresses())!.split('/')[4])
   const socket = connect({ host: '127.0.0.1', port, noDelay: true })
+  // The root resets the connection.
+  const closed = new Promise((resolve) => socket.on('error', () => {}).on('close', resolve))
   try {
     await once(socket, 'connect')
     for (const piece of pieces) {
@@ -36,10 +38,10 @@ async function send(...pieces: Buffer[]): Promise<{ answer: string; wanted: stri
       await nextTurn()
     }
     let answer = ''
-    for await (const chunk of socket) {
+    socket.on('data', (chunk) => {
       answer += String(chunk)
-      if (answer.endsWith('\n')) break
-    }
+    })
+    await closed
     return { answer, wanted }
   } finally {
     socket.destroy()
@@ -48,7 +50,7 @@ async function send(...pieces: Buffer[]): Promise<{ answer: string; wanted: stri
 }
 
 test('a request is read even if it arrives byte by byte', async () => {
-  expect(await send(...[...request].map((byte) => Buffer.of(byte)))).toEqual({ answer: '\x03na\n', wanted: [peerId] })
+  expect(await send(...[...request].map((byte) => Buffer.of(byte)))).toEqual({ answer: '', wanted: [peerId] })
 })
 
 test('during a rotation, one common secret is enough', async () => {
@@ -60,8 +62,8 @@ test('during a rotation, one common secret is enough', async () => {
 test.for([
   ['has another secret', encodeHandoffRequest(peerId, new MeshSecrets(randomBytes(32)))],
   ['is damaged', Buffer.from(request).fill('/', 30, 40)],
-] as const)('a request that %s is answered like an unknown protocol', async ([, bytes]) => {
-  expect(await send(bytes)).toEqual({ answer: '\x03na\n', wanted: [] })
+] as const)('a request that %s is refused without an answer', async ([, bytes]) => {
+  expect(await send(bytes)).toEqual({ answer: '', wanted: [] })
 })
 
 test('requests do not show which peer is wanted', () => {
