@@ -3,7 +3,7 @@ import { decode, encode } from '../../rpc/codec/codec.ts'
 import { MAX_HEAD_BYTES, roomForText, writeArrayHead, writeText } from '../../rpc/codec/write-primitives.ts'
 import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
-import { ADVERT_SHAPES, advertEntries, type Adverts } from './adverts.ts'
+import { advertEntries, type Adverts } from './adverts.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
 import { isProfileName, type ProfileName } from './profile.ts'
 import { PROOF_BYTES } from './secret-proof.ts'
@@ -184,7 +184,9 @@ const metaShape = v.pipe(
     version: v.optional(v.utf8(1, MAX_VERSION_BYTES)),
     proof: v.optional(v.bytes(PROOF_BYTES)),
     profile: v.lenient(v.matching('a profile', isProfileName)),
-    ...ADVERT_SHAPES,
+    // A root without `publishes` is treated like one of a release before 0.4.0.
+    publishes: v.lenient(v.matching<Uint8Array | true>('hashes of topics', isPublishes)),
+    revocations: v.lenient(v.bytes(1, recordLimits.bytes)),
   }),
 )
 
@@ -224,6 +226,10 @@ function readFields(fields: unknown): ActorRecord {
     ...(profile !== undefined && { profile }),
     ...(publishes !== undefined && { adverts: { publishes, ...(revocations && { revocations }) } }),
   }
+}
+
+function isPublishes(value: unknown): boolean {
+  return value === true || (value instanceof Uint8Array && value.length % 4 === 0)
 }
 
 function checkSize(bytes: Uint8Array, most: number = recordLimits.bytes): void {

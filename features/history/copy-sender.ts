@@ -40,19 +40,26 @@ export class CopySender {
   #peers = new Map<string, Peer>()
   /** The segments in which heads were last found. The next are in or just after them. */
   #recent: string[] = []
+  #isUpToDate = false
 
   constructor(runtime: ActorRuntime, log: SegmentLog) {
     this.#runtime = runtime
     this.#log = log
   }
 
+  /** Whether the last round has ended without a failure. */
+  get isUpToDate(): boolean {
+    return this.#isUpToDate
+  }
+
   /** Brings the copies up to date. A slow keeper does not delay the other. */
   async send(): Promise<void> {
+    this.#isUpToDate = false
     const tried = new Set<Peer>()
     for (;;) {
       // An answer may rule a root out, so choose again.
       const chosen = this.#choose().filter((peer) => !tried.has(peer))
-      if (chosen.length === 0) return
+      if (chosen.length === 0) break
       for (const peer of chosen) {
         tried.add(peer)
         peer.sending ??= this.#sendTo(peer).finally(() => {
@@ -61,6 +68,8 @@ export class CopySender {
       }
       await Promise.all(chosen.map(async ({ sending }) => await sending))
     }
+    const isPausing = ({ retryAt }: Peer): boolean => retryAt > performance.now() && retryAt !== Infinity
+    this.#isUpToDate = !this.#peers.values().some(isPausing)
   }
 
   #choose(): Peer[] {

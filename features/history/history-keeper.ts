@@ -11,14 +11,14 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { holdableWait } from '../../nursery/runtime/teardown.ts'
 import { CopySender } from './copy-sender.ts'
 import { openLogKey } from './store/history-files.ts'
-import { hasOnlyArrivals, sealSpool } from './store/seal-spool.ts'
+import { hasUrgentEntries, sealSpool } from './store/seal-spool.ts'
 import { SegmentLog } from './store/segment-log.ts'
 
 /** Between rounds of sealing and copying. @limit History */
 const SEAL_INTERVAL_MS = 1_000
-/** The same in a mesh of over 16 roots, while the only new entries are the arrivals of other roots. @limit History */
-// Every host records each arrival. Sealing and copying it everywhere would cost more than the new root's start.
-const SEAL_ARRIVALS_MS = 30_000
+/** The same in a mesh of over 16 roots, while the only new entries are `up`, `suspected` and `refuted`. @limit History */
+// Every host records those. Sealing and copying one everywhere costs more than a root's start.
+const SEAL_SIGHTINGS_MS = 30_000
 const FEW_ROOTS = 16
 /**
  * A stopping root's wait for sealing and copying; after a signal, at most a quarter of the time left.
@@ -71,10 +71,14 @@ export class HistoryKeeper {
 
   async #onTimer(): Promise<void> {
     const isLarge = this.#runtime.discovery.state.liveness.rings.others >= FEW_ROOTS
-    const mayWait = isLarge && performance.now() - this.#sealedAt < SEAL_ARRIVALS_MS
+    const mayWait = isLarge && this.#isCopied() && performance.now() - this.#sealedAt < SEAL_SIGHTINGS_MS
     // Sealing reports a spool that cannot be read.
-    if (mayWait && (await hasOnlyArrivals(this.#writer.directory).catch(() => false))) return
+    if (mayWait && !(await hasUrgentEntries(this.#writer.directory).catch(() => true))) return
     if (!this.#scope.cancelled) await this.#round()
+  }
+
+  #isCopied(): boolean {
+    return !this.#hasFailed && this.#sender?.isUpToDate === true
   }
 
   async #round(): Promise<void> {

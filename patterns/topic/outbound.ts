@@ -23,6 +23,13 @@ export const MAX_NUMBERED_TOPICS = 32_000
  */
 const BUSY_TOPIC_BATCHES_PER_S = 32
 
+/**
+ * Subscribed roots up to which a quiet topic uses gossip. Each of its messages needs a call to each root anyway, for
+ * the confirmation, and forwarding would bring every root several copies more.
+ * @limit Internal
+ */
+const MAX_QUIET_GOSSIP_ROOTS = 16
+
 interface SentTopic extends Sequence {
   /** A leaky bucket of recent batches: the time at which it is empty. */
   quietAt: number
@@ -100,7 +107,7 @@ export class Outbound {
     const isBusy = topic.quietAt > now + 1_000
     topic.timeline.add(topic.end, now)
     if (item !== Infinity) topic.end += typeof item === 'number' ? item : countOf(item)
-    const isDirect = isBusy && topic.feeds.size <= DIRECT_ROOTS
+    const isDirect = isBusy ? topic.feeds.size <= DIRECT_ROOTS : topic.feeds.size > MAX_QUIET_GOSSIP_ROOTS
     const isGossiped = queued !== undefined && !isDirect && this.#gossip(topic, queued)
     for (const [link, feed] of topic.feeds) {
       if (isBusy && !isGossiped) link.peer.stream.want()

@@ -25,9 +25,9 @@ const MAX_MERGED_DIGESTS = 1_024
 /** Up to this many hosts, plans spread without delay. */
 const FEW_HOSTS = 16
 /** For each host beyond 16, before one that runs no deployment fetches a changed plan. @limit Shipping */
-const PLAN_DELAY_PER_HOST_MS = 50
+const PLAN_DELAY_PER_HOST_MS = 200
 /** A host waits this many times as long before it announces a digest that it has fetched. */
-const REPEAT_FACTOR = 4
+const REPEAT_FACTOR = 2
 
 /** Spreads plans. The mesh's gossip carries each host's digest, so hosts that agree send each other nothing. */
 export class PlanGossip {

@@ -21,6 +21,8 @@ export const DAMAGED_RECORDS = 'records were torn or damaged before they were se
 /** Milliseconds for a writer to finish a record that was read half-written. */
 const WRITE_MS = 50
 
+const SIGHTINGS: ReadonlySet<unknown> = new Set(['up', 'suspected', 'refuted'])
+
 export interface Sealer {
   readonly writer: HistoryWriter
   readonly key: Identity
@@ -45,12 +47,13 @@ export async function sealSpool(sealer: Sealer): Promise<void> {
   })
 }
 
-/** Whether the spool has entries, and all of them only say that another root has joined. */
-export async function hasOnlyArrivals(directory: string): Promise<boolean> {
+/** Whether anything waits to be sealed, other than the entries that every host records about other roots. */
+export async function hasUrgentEntries(directory: string): Promise<boolean> {
   const exists = (name: string): boolean => existsSync(join(directory, name))
-  if (!exists(SPOOL_FILE) || exists(SEALING_FILE) || exists(LOST_FILE)) return false
+  if (exists(SEALING_FILE) || exists(LOST_FILE)) return true
+  if (!exists(SPOOL_FILE)) return false
   const { lines, damaged } = await readSpool(join(directory, SPOOL_FILE))
-  return damaged === 0 && lines.every((line) => (JSON.parse(line) as { type?: unknown }).type === 'up')
+  return damaged > 0 || lines.some((line) => !SIGHTINGS.has((JSON.parse(line) as { type?: unknown }).type))
 }
 
 async function sealFile(path: string, log: SegmentLog, sealer: Sealer): Promise<void> {

@@ -1,5 +1,6 @@
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import { areaLog } from '../../actor/log.ts'
+import { setNewest } from '../../async/ring.ts'
 import { waitAtMost } from '../../async/wait-at-most.ts'
 import { describeError } from '../../errors/errors.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
@@ -16,6 +17,10 @@ export const IDLE_PROTOCOL = '/greenroom/idle/1'
 const SIGNAL = Uint8Array.of(1)
 /** Checks in a row without use, after which a connection is idle. */
 const IDLE_CHECKS = 2
+/** Each closing makes a peer's next connection last this many times as long, so that regular calls do not each dial. */
+const GROWTH = 4
+/** Peers whose closings are remembered. @limit Internal */
+const MAX_REMEMBERED_PEERS = 4_096
 /** Milliseconds for the peer's answer, which may take a dial. @limit Internal */
 const IDLE_ANSWER_MS = 15_000
 /** Wait of a new call while its peer closes an idle connection. @limit Connections */
@@ -26,6 +31,8 @@ const GOSSIP_PREFIX = '/meshsub/'
 export interface IdlePolicy {
   /** Milliseconds without use before a connection is closed. It may take half as long again. */
   readonly idleMs: number
+  /** The most times `idleMs` for a peer that has needed its connection again. Default: 16. */
+  readonly maxFactor?: number
   /** Whether a peer stays connected in any case. */
   keeps(peer: string): boolean
 }
@@ -65,6 +72,8 @@ export class IdleConnections {
   readonly #dialling: Dialling
   readonly #byPeer: () => Iterable<readonly Connection[]>
   readonly #uses = new Map<string, Use>()
+  /** By peer: how many times `idleMs` its connection lasts. */
+  readonly #factors = new Map<string, number>()
   #lanes: IdleLanes | undefined
   #policy: IdlePolicy | undefined
   #timer: MeshTimer | undefined
@@ -104,7 +113,8 @@ export class IdleConnections {
       use.idleChecks = this.#isUnused(use) ? use.idleChecks + 1 : 0
       use.bytes = this.#lanes?.bytesWith(use.peer) ?? 0
       const dialled = connections.find(({ direction }) => direction === 'outbound')
-      if (dialled !== undefined && use.idleChecks >= IDLE_CHECKS && !use.isAsking) void this.#tryToClose(use, dialled)
+      const isIdle = use.idleChecks >= IDLE_CHECKS * (this.#factors.get(use.peer) ?? 1)
+      if (dialled !== undefined && isIdle && !use.isAsking) void this.#tryToClose(use, dialled)
     }
   }
 
@@ -157,6 +167,7 @@ export class IdleConnections {
     if (this.#isUnused(use) && this.#streamsOf(use).every((one) => known.has(one))) {
       this.#lanes?.close(use.peer)
       this.#disconnect(use)
+      this.#noteClosing(use)
     } else {
       stream.send(SIGNAL)
       await stream.close()
@@ -179,8 +190,16 @@ export class IdleConnections {
     const closed = new Promise((resolve) => connection.addEventListener('close', resolve, { once: true }))
     const decided = isKept.then(async (kept) => kept || (await closed))
     await waitAtMost(IDLE_CLOSING_MS, decided)
+    if (connection.status === 'open') return
+    this.#noteClosing(use)
     // The peer may not have seen the connection that proved its address yet.
-    if (connection.status !== 'open' && this.#streamsOf(use).length === 0) this.#disconnect(use)
+    if (this.#streamsOf(use).length === 0) this.#disconnect(use)
+  }
+
+  #noteClosing({ peer }: Use): void {
+    const { maxFactor = GROWTH ** 2 } = this.#policy!
+    const factor = Math.min(maxFactor, GROWTH * (this.#factors.get(peer) ?? 1))
+    setNewest(this.#factors, peer, factor, MAX_REMEMBERED_PEERS)
   }
 
   /** Dials the peer, unless it is no actor, or a connection already shows that its registered addresses work. */
@@ -206,7 +225,9 @@ export class IdleConnections {
 
   /** Aborts, because a graceful close would take streams for a while and then reset them. Nothing is left to flush. */
   #disconnect({ id }: Use): void {
-    for (const connection of [...this.#node.getConnections(id)]) connection.abort(new Error('the connection is idle'))
+    // A copy, because libp2p may return the list from which it removes closed connections.
+    const connections = this.#node.getConnections(id).slice()
+    for (const connection of connections) connection.abort(new Error('the connection is idle'))
   }
 
   #streamsOf({ id }: Use): Stream[] {

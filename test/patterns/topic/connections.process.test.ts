@@ -35,13 +35,14 @@ const strangersOf = (root: Root): Root[] =>
   roots.filter((other) => other !== root && !root.runtime.network.isConnected(other.actor.id))
 const callsBetween = (a: Root, b: Root): number => a.runtime.rpc.traffic.get(b.actor.id)?.calls ?? 0
 
-/** Skips time until only discovery's links are connected, and returns a root that has no connection to two others. */
-async function atRest(): Promise<Root> {
+const withStrangers = (): Root => roots.toSorted((a, b) => strangersOf(b).length - strangersOf(a).length)[0]!
+
+/** Skips time until only discovery's links are connected. */
+async function rest(): Promise<void> {
   const isLinked = ({ runtime: { network, discovery: own } }: Root): boolean =>
     network.connections().every(({ peer }) => own.state.links.has(peer))
   await clock.advance(12_000)
   await advanceUntil(clock, 'idle connections have closed', () => roots.every(isLinked))
-  return roots.find((root) => strangersOf(root).length >= 2)!
 }
 
 beforeAll(async () => {
@@ -58,7 +59,8 @@ afterAll(async () => {
 })
 
 test('a first message dials only subscribers, and subscribing calls only publishers', async () => {
-  const publisher = await atRest()
+  await rest()
+  const publisher = withStrangers()
   const [first, ...bystanders] = strangersOf(publisher)
   const early = await first!.actor.act(() => topic('news').subscribe())
   await publisher.actor.act(() => topic('news').publish('first'))
@@ -74,7 +76,7 @@ test('a first message dials only subscribers, and subscribing calls only publish
   for (const messages of [early, ...subscriptions]) expect(await take(messages, 1)).toEqual(['second'])
   expect(callsAmong(others)).toEqual(before)
 
-  await atRest()
+  await rest()
   const [far] = strangersOf(publisher)
   await using _unpublished = await far!.actor.act(() => topic('weather').subscribe())
   expect(strangersOf(publisher)).toContain(far)
@@ -86,7 +88,7 @@ test('a first message dials only subscribers, and subscribing calls only publish
 })
 
 test('a subscription and a first message in the same moment lose nothing, also beyond the advertised topics', async () => {
-  const publisher = await atRest()
+  const publisher = withStrangers()
   const readers = strangersOf(publisher).slice(0, 2)
   const events = await readers[0]!.actor.act(() => discovery.events())
   const firstEvent = readers[0]!.actor.act(async () => {
@@ -124,7 +126,7 @@ test('a silent root delays no subscriber of a new topic, and gets the messages i
 })
 
 test('the last message of a root that has already left reaches a subscriber that it has never met', async () => {
-  const publisher = await atRest()
+  const publisher = withStrangers()
   await using messages = await strangersOf(publisher)[0]!.actor.act(() => topic('farewell').subscribe())
   await publisher.actor.act(() => currentRuntime().actor.onExit(() => topic('farewell').publish('bye')))
   await publisher.actor.leave()

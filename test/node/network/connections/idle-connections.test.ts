@@ -23,7 +23,7 @@ async function openMesh(size: number): Promise<InProcessMesh> {
 }
 
 function closeWhenIdle(...actors: InProcessActor[]): void {
-  for (const { network } of actors) network.idle.start({ idleMs: IDLE_MS, keeps: () => false })
+  for (const { network } of actors) network.idle.start({ idleMs: IDLE_MS, maxFactor: 1, keeps: () => false })
 }
 
 async function untilClosed(a: InProcessActor, b: InProcessActor): Promise<void> {
@@ -58,6 +58,19 @@ test('a connection without calls closes, and the next call of either side dials 
   }
 })
 
+test('a connection that was needed again stays open for longer', async () => {
+  await using mesh = await openMesh(2)
+  const [a, b] = mesh.actors as [InProcessActor, InProcessActor]
+  for (const { network } of [a, b]) network.idle.start({ idleMs: IDLE_MS, keeps: () => false })
+  let calledAt = 0
+  for (let i = 0; i < 3; i++) {
+    calledAt = performance.now()
+    await a.portalTo(b).ping()
+    await untilClosed(a, b)
+  }
+  expect(performance.now() - calledAt).toBeGreaterThan(12 * IDLE_MS)
+})
+
 test.each(['dialler', 'acceptor'])('a silent call or stream of the %s keeps its connection', async (side) => {
   await using mesh = await openMesh(4)
   const [a, calling, streaming, other] = mesh.actors as InProcessActor[] as [InProcessActor, ...InProcessActor[]]
@@ -85,7 +98,7 @@ test('a peer stays connected if it cannot be dialled, is of an earlier release, 
   // As behind a firewall. The port is this test's own, and answers with another peer id.
   const wrong = other!.target.addresses.map((address) => address.replace(other!.id, hidden!.id))
   a.network.follow((id) => (id === hidden!.id ? wrong : addressesOf(id)))
-  a.network.idle.start({ idleMs: IDLE_MS, keeps: (id) => id === kept!.id })
+  a.network.idle.start({ idleMs: IDLE_MS, maxFactor: 1, keeps: (id) => id === kept!.id })
   closeWhenIdle(hidden!, kept!, other!)
   await Promise.all([hidden!.portalTo(a).ping(), kept!.portalTo(a).ping(), a.portalTo(earlier!).ping()])
   await outlast(a, other!)
@@ -121,10 +134,10 @@ test('a call waits only briefly for a dialler that hangs in a closing, and then 
   await a.portalTo(b).ping()
   await b.portalTo(a).ping()
   const connection = connectionOf(a, b)
-  const { newStream } = connection
+  const newStream = connection.newStream.bind(connection)
   const held = Promise.withResolvers<() => void>()
   connection.newStream = async (protocol, options) => {
-    const stream = await newStream.call(connection, protocol, options)
+    const stream = await newStream(protocol, options)
     if (protocol === IDLE_PROTOCOL) held.resolve(delayInput(connection, Infinity))
     return stream
   }
