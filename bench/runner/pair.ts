@@ -12,7 +12,7 @@ export const PAIRS = {
   unmetered: { file: '../greenroom.ts', env: {} },
   mesh: { file: '../mesh/mesh.ts', env: {} },
   programs: { file: '../programs/programs.ts', env: {} },
-  roots: { file: '../roots/roots.ts', env: {} },
+  roots: { file: '../many-roots/roots.ts', env: {} },
   hosts: { file: '../hosts/hosts.ts', env: {} },
   topic: { file: '../topic/topic.ts', env: {} },
   pool: { file: '../pool/pool.ts', env: {} },

@@ -4,8 +4,8 @@ import type { ManyRoots, Root } from './many-roots.ts'
 
 const TOPIC = 'news'
 /** Milliseconds between messages, and between a root's calls to the service and to an entity. */
-const MESSAGE_PERIOD_MS = 1_000
-const CALL_PERIOD_MS = 5_000
+const MESSAGE_PERIOD_MS = 5_000
+const CALL_PERIOD_MS = 10_000
 const DEPLOYED_HOSTS = 5
 
 /** What all living roots together have seen. */
@@ -23,7 +23,6 @@ export class Load {
   readonly #mesh: ManyRoots
   readonly #publisher: Root
   readonly #deployed: readonly Root[]
-  #edition = 0
   #messages = 0
   #publishing: Promise<void> | undefined
   #isStopped = false
@@ -50,14 +49,14 @@ export class Load {
     this.#publishing.catch(() => {})
   }
 
-  /** Deploys the service and its entities, or rolls out their next edition. */
+  /** Deploys the service and its entities. */
   async deploy(): Promise<void> {
-    this.#edition += 1
-    await this.#mesh.deploy(this.#edition, this.#deployed)
+    await this.#mesh.deploy(this.#deployed)
   }
 
+  /** One root after another, because each loads code and dials for its first calls. */
   async startCalls(): Promise<void> {
-    await this.#mesh.askAll('startCalls', CALL_PERIOD_MS)
+    for (const root of this.#mesh.roots) await root.ask('startCalls', CALL_PERIOD_MS)
   }
 
   /** Kills the ten youngest roots at once, and then the seed. Resolves when all others have noticed. */

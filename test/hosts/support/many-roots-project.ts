@@ -1,7 +1,7 @@
 // The sources of the project that `ManyRoots` runs.
 
 /** What a root has seen of its work. */
-export interface Work {
+interface Work {
   readonly calls: number
   /** The messages of the calls that have failed. */
   readonly failures: readonly string[]
@@ -19,7 +19,7 @@ export interface RootCommands {
   publish(topic: string): void
   /** Waits until it has received this many messages in all, or was told of their loss. */
   untilReceived(count: number): void
-  /** Calls the service and an entity, once in each period. */
+  /** Calls the service and an entity now, and then once in each period. */
   startCalls(periodMs: number): void
   stopCalls(): void
   work(): Work
@@ -41,11 +41,15 @@ async function until(holds) {
   while (!holds()) await sleep(50)
 }
 
+async function callBoth() {
+  for (const call of [() => service('shops').call('shop#price'), () => visits.get(currentActor().name).run(add)])
+    await call().then(() => (work.calls += 1), (error) => work.failures.push(String(error)))
+}
+
 async function callInTurn(periodMs) {
   await sleep(Math.random() * periodMs)
   while (calling !== undefined) {
-    for (const call of [() => service('shops').call('shop#edition'), () => visits.get(currentActor().name).run(add)])
-      await call().then(() => (work.calls += 1), (error) => work.failures.push(String(error)))
+    await callBoth()
     await sleep(periodMs)
   }
 }
@@ -65,7 +69,10 @@ const commands = {
   },
   publish: (name) => topic(name).publish('news'),
   untilReceived: (count) => until(() => work.received + work.missed >= count),
-  startCalls: (periodMs) => void (calling = callInTurn(periodMs)),
+  startCalls: async (periodMs) => {
+    await callBoth()
+    calling = callInTurn(periodMs)
+  },
   stopCalls: async () => {
     const last = calling
     calling = undefined
@@ -90,16 +97,14 @@ await run(
     process.send({ id: 0 })
     await once(process, 'disconnect')
   },
-  { profile: 'lan', logLevel: 'warn', allowCode: true, history: true, ...JSON.parse(process.argv[2]) },
+  { profile: 'lan', logLevel: 'warn', ...JSON.parse(process.argv[2]) },
 )
 `
 
-export function shopSource(edition: number): string {
-  return `
+export const SHOP_SOURCE = `
 import { entity, expose } from 'greenroom'
-export const edition = () => ${edition}
+export const price = () => 9
 export const add = (self) => (self.state.count += 1)
-export const shop = expose(import.meta, { edition }, 'shop')
+export const shop = expose(import.meta, { price }, 'shop')
 export const visits = entity(import.meta, 'visits', { add }, { initial: () => ({ count: 0 }) })
 `
-}

@@ -4,14 +4,13 @@ import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { execute, newProject, shellEnvironment } from '../../support/installed.ts'
 import { type Postgres, startPostgres } from '../../support/postgres.ts'
-import { ROOT_PROGRAM, type RootCommands, shopSource } from './many-roots-project.ts'
+import { ROOT_PROGRAM, type RootCommands, SHOP_SOURCE } from './many-roots-project.ts'
 import { type Host, makeNetwork, type Network } from './network.ts'
 
-/** Roots that start at the same time. */
-const STARTING = 2
+/** The options of `greenroom up --allow-code`. */
+const AS_UP = { history: true, allowCode: true }
 /** The router's address on the link to the first host. */
 const ROUTER = '198.18.1.1'
 const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
@@ -30,12 +29,12 @@ export class Root {
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>()
   #lastId = 0
 
-  constructor(project: string, host: Host, env: Record<string, string>, seeds: readonly string[]) {
+  constructor(project: string, host: Host, env: Record<string, string>, options: object) {
     this.name = `root-${host.number}`
     this.host = host
     this.env = env
-    const options = { name: this.name, listen: [`${host.address}:4001`], join: seeds }
-    const [command = '', ...args] = [...host.command, process.execPath, 'root.js', JSON.stringify(options)]
+    const all = { name: this.name, listen: [`${host.address}:4001`], ...options }
+    const [command, ...args] = [...host.command, process.execPath, 'root.js', JSON.stringify(all)]
     this.#child = spawn(command, args, {
       cwd: project,
       env: { ...shellEnvironment(), ...env },
@@ -48,6 +47,10 @@ export class Root {
     this.exited = once(this.#child, 'exit').then(() => {
       for (const { reject } of this.#waiting.values()) reject(new Error(`${this.name} has ended: ${this.stderr}`))
     })
+  }
+
+  kill(): void {
+    this.#child.kill('SIGKILL')
   }
 
   async ready(): Promise<void> {
@@ -77,7 +80,7 @@ export class Root {
   }
 }
 
-/** Roots with the profile `lan`, which all accept code. The first is the seed of the others. It needs root on Linux. */
+/** Roots with the profile `lan`. The first is the seed of the others. It needs root on Linux. */
 export class ManyRoots implements AsyncDisposable {
   /** The living roots, the oldest first. */
   roots: Root[] = []
@@ -94,7 +97,7 @@ export class ManyRoots implements AsyncDisposable {
     const home = mkdtempSync(join(tmpdir(), 'greenroom-roots-'))
     for (const folder of [project, home]) stack.defer(() => rmSync(folder, { recursive: true, force: true }))
     writeFileSync(join(project, 'root.js'), ROOT_PROGRAM)
-    writeFileSync(join(project, 'shop.js'), shopSource(0))
+    writeFileSync(join(project, 'shop.js'), SHOP_SOURCE)
     writeFileSync(join(home, 'secret'), 'ab'.repeat(32), { mode: 0o600 })
     const network = stack.use(makeNetwork(hosts))
     const database = stack.use(await startPostgres({ address: ROUTER, namespace: network.router, fsync: false }))
@@ -115,11 +118,16 @@ export class ManyRoots implements AsyncDisposable {
     this.#stack = stack
   }
 
-  /** Starts a root on each host, and waits until each knows all. */
-  async start(): Promise<void> {
+  /**
+   * Starts a root on each host, one after another, and waits until each knows all.
+   *
+   * @param codeHosts how many of the oldest keep a history and accept code
+   */
+  async start(codeHosts = 10): Promise<void> {
     const [first, ...others] = this.network.hosts
-    await this.#startOn(first!, [])
-    await mapConcurrently(others, STARTING, async (host) => await this.#startOn(host, [`${first!.address}:4001`]))
+    await this.#startOn(first!, AS_UP)
+    for (const host of others)
+      await this.#startOn(host, { join: [`${first!.address}:4001`], ...(host.number <= codeHosts && AS_UP) })
     await this.untilAgreed()
   }
 
@@ -146,9 +154,8 @@ export class ManyRoots implements AsyncDisposable {
     return ends / (this.roots.length * (this.roots.length - 1))
   }
 
-  /** Deploys an edition of the shop, which is a service and has entities. The command runs on the first of the hosts. */
-  async deploy(edition: number, on: readonly Root[]): Promise<void> {
-    writeFileSync(join(this.#project, 'shop.js'), shopSource(edition))
+  /** Deploys the shop, which is a service and has entities. The command runs on the first of the hosts. */
+  async deploy(on: readonly Root[]): Promise<void> {
     const names = on.map(({ name }) => name)
     await this.greenroom(on[0]!, 'deploy', 'shop.js', '--on', ...names, '--group', 'shops', '--trial', '0')
   }
@@ -159,11 +166,10 @@ export class ManyRoots implements AsyncDisposable {
     return await execute(command, rest, this.#project, { env })
   }
 
-  /** Kills every process on these roots' hosts at once. */
+  /** Kills these roots at once. */
   async kill(doomed: readonly Root[]): Promise<void> {
     this.roots = this.roots.filter((root) => !doomed.includes(root))
-    const pids = doomed.flatMap(({ host }) => this.network.pidsOn(host))
-    for (const pid of pids) process.kill(pid, 'SIGKILL')
+    for (const root of doomed) root.kill()
     await Promise.all(doomed.map(({ exited }) => exited))
   }
 
@@ -174,12 +180,13 @@ export class ManyRoots implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const { host } of this.roots) this.network.killProcesses(host)
+    // Listing the processes of each host is too slow while they all run.
+    for (const root of this.roots) root.kill()
     await Promise.all(this.roots.map(({ exited }) => exited))
     await this.#stack.disposeAsync()
   }
 
-  async #startOn(host: Host, seeds: readonly string[]): Promise<void> {
+  async #startOn(host: Host, options: object): Promise<void> {
     const own = join(this.#home, String(host.number))
     mkdirSync(own, { mode: 0o700 })
     const env = {
@@ -189,7 +196,7 @@ export class ManyRoots implements AsyncDisposable {
       GREENROOM_SECRET_FILE: join(this.#home, 'secret'),
       GREENROOM_STORE: this.#database.url,
     }
-    const root = new Root(this.#project, host, env, seeds)
+    const root = new Root(this.#project, host, env, options)
     this.roots.push(root)
     await root.ready()
   }

@@ -7,9 +7,10 @@ import { type Command, type Reading, serve } from '../driver.ts'
 const isBrief = process.env['GREENROOM_BENCH_BRIEF'] === '1'
 const SOME = isBrief ? 20 : 48
 const MANY = Number(process.env['GREENROOM_BENCH_MANY_ROOTS'] ?? (isBrief ? 20 : 100))
+const CODE_HOSTS = Number(process.env['GREENROOM_BENCH_CODE_HOSTS'] ?? 10)
 /** Milliseconds in which a mesh drops the links that it no longer needs, and closes their connections. */
 const REST_MS = isBrief ? 0 : 60_000
-/** Milliseconds of steady work before a rollout, and after the kills. The second covers the longest suspicion. */
+/** Milliseconds of steady work between the steps. After the kills, it covers the longest suspicion. */
 const WORK_MS = isBrief ? 0 : 20_000
 
 await serve(measure, new Promise(() => {}))
@@ -35,22 +36,22 @@ async function connectedPairs(): Promise<Reading> {
 
 async function manyRoots(): Promise<Reading> {
   await using mesh = await ManyRoots.open(MANY)
-  const startS = await secondsFor(async () => await mesh.start())
+  const startS = await secondsFor(async () => await mesh.start(CODE_HOSTS))
   await delay(REST_MS)
   const seed = mesh.seedConnections()
   const load = new Load(mesh)
   const subscribeS = await secondsFor(async () => await load.subscribe())
   load.startMessages()
+  await delay(WORK_MS)
   await load.deploy()
   await load.startCalls()
   const cpu = await cpuOfEach(mesh)
-  const rolloutS = await secondsFor(async () => await load.deploy())
   await load.killTenAndSeed()
   await delay(WORK_MS)
   const { calls, failures, lost, wronglyRemoved } = await load.stop()
   const faults = { failures: failures.length, lost, removed: wronglyRemoved.length }
   const ran = Object.values(faults).every((count) => count === 0) ? MANY : 0
-  return { startS, seed, subscribeS, over: subscribeS / startS, cpu, rolloutS, calls, ...faults, ran }
+  return { startS, seed, subscribeS, over: subscribeS / startS, cpu, calls, ...faults, ran }
 }
 
 /** The mean CPU time of a root during steady work, in percent of a core. */
