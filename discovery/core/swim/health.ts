@@ -12,7 +12,7 @@ export const MAX_MULTIPLIER = 8
  * The highest multiplier of suspicion timeouts. Probes slow down as well, and every survivor is unhealthy when half of
  * a mesh dies. With the full multiplier, dead roots stayed visible for over a minute in simulation.
  */
-export const MAX_SUSPICION_MULTIPLIER = 2
+const MAX_SUSPICION_MULTIPLIER = 2
 
 /** The answer rate is averaged over about this many probe rounds, and at least this many probes. */
 const memoryRounds = 2
