@@ -13,6 +13,7 @@ import { readKeptProfile } from '../../discovery/seeds/kept-profile.ts'
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { describeNotStarted } from '../../features/deploy/cli/not-started.ts'
 import { givenStore } from '../../patterns/entity/store/cli/given-store.ts'
+import { describeUnusableStore } from '../../patterns/entity/store/cli/unusable-store.ts'
 import { showStore } from '../../patterns/entity/store/store-url.ts'
 import { alreadyUp } from '../../startup/root/resident-root-lock.ts'
 import { prepareRootLog } from '../../startup/root/resident-root-log.ts'
@@ -62,7 +63,7 @@ const DASHBOARD_ADDRESS = ':7070'
 export async function up(options: MembershipOptions['up']): Promise<void> {
   rotateLogIfDetached()
   if (!isHosting(options) && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
-    throw badOption('--max-actors and --max-actors-per-peer require --allow-spawn')
+    throw badOption('--max-actors and --max-actors-per-peer require --allow-spawn or --allow-code')
   if (options.allowCode === undefined && options.codeCacheMb !== undefined)
     throw badOption('--code-cache-mb requires --allow-code')
   if (options.gateway === undefined && options.gatewayAnnounce !== undefined)
@@ -78,7 +79,7 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   const { pid, hasSecret } = await residentRootStatus(mesh)
   if (pid !== undefined) throw alreadyUp(pid, mesh)
   const notStarted = options.allowCode === true ? undefined : await describeNotStarted(mesh)
-  for (const note of [await describeDroppedFlags(mesh, settings), notStarted])
+  for (const note of [await describeDroppedFlags(mesh, settings), notStarted, describeUnusableStore(store)])
     if (note !== undefined) openOutput(false).note(note)
   if (options.detach === true) await upInBackground(mesh, !hasSecret, invitation, options)
   else await upHere(mesh, !hasSecret, settings)

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -68,6 +68,21 @@ test('up counts a store from the environment like the flag, and shows no stored 
   const stored = [['--store', 'postgres://ada:hunter2@db/shop']]
   writeFileSync(join(home.state, 'studio.kept', 'up-flags.json'), JSON.stringify(stored))
   expect(await notesOf(undefined)).toContain('also had --store postgres://ada@db/shop;')
+})
+
+test('up warns of a SQLite store that no replica could open, and creates none', async () => {
+  const home = new Machine(join(runtime.path, 'a'))
+  const warningOf = async (file: string): Promise<string> => {
+    const peer = await home.with({ env: { GREENROOM_STORE: `sqlite:${file}` } }).up('rex')
+    await peer.stop()
+    return peer.program.stderr.filter((line) => line.includes('can serve entities')).join()
+  }
+  const folder = join(runtime.path, 'data')
+  expect(await warningOf(join(folder, 'shop.db'))).toContain(`is in a missing folder: create ${folder}`)
+  mkdirSync(folder)
+  expect(await warningOf(folder)).toContain('is not a file')
+  expect(await warningOf(join(folder, 'shop.db'))).toBe('')
+  expect(readdirSync(folder)).toEqual([])
 })
 
 test.each([[[]], [['--json']]])(
