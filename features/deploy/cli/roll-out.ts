@@ -135,7 +135,9 @@ class RunningRollout {
     this.#rollout ??= { ...draft, release: target.id, version: target.version }
     this.#ordered.set(host, release.version)
     this.#progress.began(host, release)
-    const outcome = await sendOrder(portal.with(changeTimeout(deployment.latest, release)), this.#orderOf(release))
+    const sending = sendOrder(portal.with(changeTimeout(deployment.latest, release)), this.#orderOf(release))
+    const stopExplaining = this.#progress.explainIfSlow(host, release, before?.current)
+    const outcome = await sending.finally(stopExplaining)
     await this.#progress.finished(host, release, outcome)
     const restarts = outcome.hasStarted ? 0 : (before?.restarts ?? 0)
     await this.#watch.add({ host, portal, older: outcome.isOlder ? { restarts } : undefined })

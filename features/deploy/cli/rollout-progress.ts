@@ -2,12 +2,15 @@ import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
 import { shortVersion } from '../../code/format/manifest.ts'
-import type { DeployOrder, DeployOutcome } from '../deployment.ts'
+import { DEPLOYED_START_MS, type DeployOrder, type DeployOutcome } from '../deployment.ts'
 import type { HostRef } from '../policy/plan.ts'
 import type { Hosts } from './hosts.ts'
 
 /** A release as the command sends it. The host adds who deployed it, and when. */
 export type Ordered = DeployOrder['release']
+
+/** How long a host may take to change before the command says what it may be waiting for. @limit Internal */
+const SLOW_CHANGE_MS = 10_000
 
 /** Tracks what a rollout has done on each host, and tells the user. */
 export class RolloutProgress {
@@ -36,6 +39,20 @@ export class RolloutProgress {
     const version = showVersion(release)
     tell(this.#output, `deploying ${version} to ${host.name}`)
     this.#versions.set(host.id, `${this.#versions.get(host.id)}, or ${version} if that was ready`)
+  }
+
+  /**
+   * If a host takes long to change, says what it may be waiting for. Call the result when the host has answered.
+   *
+   * @param old the release that the host ran before
+   */
+  explainIfSlow(host: HostRef, release: Ordered, old: Ordered | undefined): () => void {
+    const startMs = release.settings?.startMs ?? DEPLOYED_START_MS
+    const waits = [`${startMs / 1_000} s for a new instance to be ready (--start-timeout)`]
+    if (old !== undefined) waits.push(`${old.drainMs / 1_000} s for the old version's requests and calls (--drain)`)
+    const message = `${host.name} has not finished yet: it waits up to ${waits.join(', and up to ')}`
+    const timer = setTimeout(() => tell(this.#output, message), SLOW_CHANGE_MS)
+    return () => clearTimeout(timer)
   }
 
   async finished(host: HostRef, release: Ordered, { hasStarted, notes }: DeployOutcome): Promise<void> {

@@ -182,6 +182,20 @@ test('a main function may open a pool, is restarted after a crash, and cleans up
   expect(alpha.program.stdout).toContain('[shop] tidied')
 })
 
+test('a deploy that waits for a hung call says so while it waits, with the drain of the old version', async () => {
+  await using _alpha = await up('alpha')
+  await deploy(0, studio.project.write('one'), '--on', 'alpha', '--group', 'shops', '--drain', '5m')
+  await edition()
+  const hangUp = new AbortController()
+  const hung = service('shops').with({ signal: hangUp.signal, timeoutMs: 600_000 }).run(price, 1e9)
+  const deploying = startInProcess('deploy', studio.project.write('two'), '--drain', '1s', '--mesh', 'studio')
+  await deploying.waitForLine(/alpha has not finished yet: .* 300 s for the old version's requests and calls/, 60_000)
+  hangUp.abort(new Error('hung up'))
+  await expect(hung).rejects.toThrow('hung up')
+  expect((await deploying.waitForExit(60_000)).code).toBe(0)
+  expect(await edition()).toBe('two')
+})
+
 test('two deploys at once leave the same version on every host', async () => {
   await using _alpha = await up('alpha')
   await using _beta = await up('beta')
