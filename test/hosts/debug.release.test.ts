@@ -22,7 +22,7 @@ async function startBerlin(machines: Machines, ...flags: string[]): Promise<(...
     '--allow-spawn',
     ...flags,
   ]
-  await (await machines.start(berlin, 'cli/index.ts', { args })).waitForLine(/starts actors for others/, 20_000)
+  await (await machines.start(berlin, 'cli/index.ts', { args })).waitForLine(/starts actors for other members/, 20_000)
   await machines.greenroom(laptop, 'join', await machines.greenroom(berlin, 'invite'))
   const env = Object.entries(machines.env(laptop)).flatMap(([name, value]) =>
     value === undefined ? [] : `${name}=${value}`,

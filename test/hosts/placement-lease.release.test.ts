@@ -54,7 +54,7 @@ async function place(machines: Machines, ofOwner: Side, ofHost: Side, owner = 'r
     env: machines.env(alpha),
     fromModules: true,
   })
-  await host.waitForLine(/starts actors for others/, 30_000)
+  await host.waitForLine(/it starts actors for/, 30_000)
   const invitation = /greenroom:\S+/.exec(await machines.greenroom(alpha, 'invite', '--mesh', 'hosts'))![0]
   const program = await machines.start(home, 'test/hosts/fixtures/leasing-program.ts', {
     args: [await buildOf(ofOwner), ofOwner.profile, owner],

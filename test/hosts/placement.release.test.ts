@@ -24,7 +24,7 @@ describe.skipIf(reason !== undefined)(`actors on other hosts${reason === undefin
       const args = ['up', '--mesh', 'hosts', '--name', name, '--profile', 'loopback', '--allow-spawn', ...more]
       const listen = ['--listen', `/ip4/${host!.address}/tcp/4001`]
       const root = await machines.start(host!, 'cli/index.ts', { args: [...args, ...listen] })
-      await root.waitForLine(/starts actors for others/, 20_000)
+      await root.waitForLine(/starts actors for other members/, 20_000)
       return root
     }
     const first = await up(alpha, 'alpha')

@@ -84,7 +84,7 @@ describe('greenroom run --debug', { timeout: deadline(60_000) }, () => {
 
   test('debugs placed actors without --allow-debug if their host has the same user and machine', async () => {
     const host = await startGreenroom('up', '--name', 'berlin', '--listen', '127.0.0.1:0', '--allow-spawn')
-    await host.waitForLine('starts actors for others', 20_000)
+    await host.waitForLine('starts actors for other members', 20_000)
     using session = start('hosted')
     expect(await session.see(/grandchild>$/)).toContain('basket = { apples: 2 }')
     process.kill(session.pidOf('director'), 'SIGTERM')
