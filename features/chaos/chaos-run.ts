@@ -108,9 +108,12 @@ export class ChaosRun {
       else if (kind !== 'kill' && target.parent === null && !after.roots.some(({ name }) => name === target.name))
         return `${target.name} is not back in the mesh`
       const found = await this.#whyNotRecovered(before, after)
-      // The user's check may have waited for more changes.
-      if (found === undefined && this.#options.recovered !== undefined) after = await this.#mesh.survey()
-      return found
+      if (found !== undefined || this.#options.recovered === undefined) return found
+      // The user's check may have seen more actors. One that is still booting could not take the next fault.
+      const checked = after
+      after = await this.#mesh.survey()
+      await this.#mesh.reach(without(after.selected, checked.selected))
+      return undefined
     }
     await failAfterLoopTime(this.#options.recoverMs, async () => {
       for (;;) {

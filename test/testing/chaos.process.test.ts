@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ActorDied, openNursery, openPool } from '../../index.ts'
+import { ActorDied, type Nursery, openNursery, openPool, waitForActor } from '../../index.ts'
 import { ChaosFailed, type ChaosOptions, type Fault, fakeClock, openTestMesh, runChaos } from '../../testing/index.ts'
 import { echo, RESTART, staff } from '../features/chaos/fixtures/staff.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
@@ -89,6 +89,37 @@ test("a pool recovers from kills of its workers, by the user's own check", async
       expect(results.map(({ outcome }) => outcome)).toEqual(['recovered', 'recovered', 'recovered'])
     }),
   )
+})
+
+test("a recovery waits for an answer of a child that came during the user's check", async () => {
+  await using mesh = await openTestMesh()
+  await mesh.startActor('shop')
+  const events: string[] = []
+  let freezing: Promise<unknown> | undefined
+  // It is listed and silent, like a child that is still booting.
+  const startSilentChild = async (nursery: Nursery): Promise<void> => {
+    const late = await nursery.startActor('late', { modules })
+    await waitForActor('late')
+    const frozen = Promise.withResolvers<void>()
+    const onFault = async (): Promise<void> => {
+      frozen.resolve()
+      events.push(await late.run(echo, 'answered'))
+    }
+    freezing = mesh.act(() => runChaos({ schedule: [{ atMs: 0, kind: 'freeze', target: 'late', forMs }], onFault }))
+    await frozen.promise
+  }
+  await mesh.act(() =>
+    openNursery(async (nursery) => {
+      const recovered = async (): Promise<void> => {
+        if (freezing === undefined) await startSilentChild(nursery)
+      }
+      await runChaos({ schedule: [{ atMs: 0, kind: 'freeze', target: 'shop', forMs: 1 }], recovered })
+      events.push('recovered')
+      await freezing
+      nursery.cancel()
+    }),
+  )
+  expect(events).toEqual(['answered', 'recovered'])
 })
 
 test('the seed is printed when a kill fails the nursery around the run', async () => {
