@@ -9,7 +9,7 @@ import { type Placement, placeRollout } from '../policy/place-rollout.ts'
 import { distinctHosts, includesHost, selects } from '../policy/placement.ts'
 import { canonical, type Keep, nextStamp, type Rollout, type Selector } from '../policy/plan.ts'
 import type { DeployOptions } from './declare.ts'
-import { type Hosts, readSelector, selectedHosts } from './hosts.ts'
+import { type Hosts, mentionSilent, readSelector, selectedHosts } from './hosts.ts'
 
 /** Default `--trial`. @limit Option */
 const DEPLOYED_TRIAL_MS = 10_000
@@ -103,7 +103,8 @@ function furtherTargets(
   return older.map(({ host }) => host).filter((host) => includesHost(matching, host))
 }
 
-function requireTargets({ targets, keep, only }: Placement, { name }: Deployment, { members }: Hosts): void {
+function requireTargets({ targets, keep, only }: Placement, { name }: Deployment, hosts: Hosts): void {
+  const { members } = hosts
   const stray = keep && only?.hosts.find((host) => includesHost(members, host) && !includesHost(targets, host))
   if (stray !== undefined || (keep !== undefined && only !== undefined && targets.length === 0)) {
     const where = stray === undefined ? 'those hosts' : showName(stray)
@@ -111,5 +112,7 @@ function requireTargets({ targets, keep, only }: Placement, { name }: Deployment
   }
   if (targets.length > 0) return
   const choice = members.map(showName).join(', ') || "none; 'greenroom up --allow-code' starts one"
-  throw badOption(`no host that is up has ${name}, so give --on. Hosts that accept code: ${choice}`)
+  throw badOption(
+    `no host that is up has ${name}, so give --on. Hosts that accept code: ${choice}${mentionSilent(hosts)}`,
+  )
 }

@@ -146,6 +146,13 @@ export function whyAbsent({ silent, others }: Hosts, host: HostRef): string {
   return findHost(others, host) === undefined ? 'is away' : 'is up, but runs without --allow-code'
 }
 
+/** Ends the message that something was found on no host, because a silent host may have it. Empty if all answered. */
+export function mentionSilent({ silent }: Hosts): string {
+  if (silent.length === 0) return ''
+  const names = silent.map(({ actor, silent: why }) => `${showName(actor)} (${why})`).join(', ')
+  return `. It may be on a host that has not answered, so try again: ${names}`
+}
+
 /** An error that names the host, with the code of the host's own error. @throws Cancelled after Ctrl-C */
 export function failureOn(host: HostRef, error: unknown): CommandError {
   currentScope().throwIfCancelled()
@@ -167,13 +174,14 @@ export async function rowsNow(meshView: MeshView, name: string): Promise<Deploym
 }
 
 /** Finds a deployment by its name, file or folder. Without any, it must be the only one. @throws CommandError */
-export function findName(given: string | undefined, { answers }: Hosts): string {
-  const names = [...new Set(deploymentRows(answers).map(({ name }) => name))]
+export function findName(given: string | undefined, hosts: Hosts): string {
+  const names = [...new Set(deploymentRows(hosts.answers).map(({ name }) => name))]
   const wanted = given === undefined ? undefined : unquote(given).normalize()
   const [found, other] = wanted === undefined ? names : [meaningsOf(wanted).find((one) => names.includes(one))]
   if (found !== undefined && other === undefined) return found
   const what = wanted === undefined ? 'name a deployment' : `no host that is up has a deployment '${wanted}'`
-  throw new CommandError('NO_SUCH_DEPLOYMENT', EXIT.noActor, `${what}: there are ${names.join(', ') || 'none'}`)
+  const message = `${what}: there are ${names.join(', ') || 'none'}${mentionSilent(hosts)}`
+  throw new CommandError('NO_SUCH_DEPLOYMENT', EXIT.noActor, message)
 }
 
 /** The names that a word may stand for, the likeliest first. */

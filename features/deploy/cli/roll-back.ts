@@ -15,7 +15,16 @@ import type { HostRef } from '../policy/plan.ts'
 import { earlierOn, hostsApart, isGoodRelease, originOf, type Rollback, rollbackOf, targetOn } from '../rollback.ts'
 import { chooseRollout } from './choose-rollout.ts'
 import type { DeployOptions } from './declare.ts'
-import { changeTimeout, failureOn, findName, type Hosts, lacksBuiltin, portalTo, readHosts } from './hosts.ts'
+import {
+  changeTimeout,
+  failureOn,
+  findName,
+  type Hosts,
+  lacksBuiltin,
+  mentionSilent,
+  portalTo,
+  readHosts,
+} from './hosts.ts'
 import { migrationWarning } from './migration-warning.ts'
 import { rollOut } from './roll-out.ts'
 import { type Ordered, tell } from './rollout-progress.ts'
@@ -77,10 +86,10 @@ export async function rollBack(given: string | undefined, options: Options): Pro
   })
 }
 
-function chooseRollback({ options, deployment, targets, output }: Context): Rollback {
+function chooseRollback({ options, deployment, hosts, targets, output }: Context): Rollback {
   const { name } = deployment
   if (options.to !== undefined)
-    return { isRepeated: false, target: findRelease(options.to, deployment), undone: undefined }
+    return { isRepeated: false, target: findRelease(options.to, deployment, hosts), undone: undefined }
   const rollback = rollbackOf(deployment, targets)
   if (rollback === undefined) throw noPrevious(`${name} has no previous version there: deploy the older source`)
   if (rollback.isRepeated)
@@ -89,7 +98,7 @@ function chooseRollback({ options, deployment, targets, output }: Context): Roll
 }
 
 /** Finds a release by its number, or by the beginning of its version. */
-function findRelease(given: string, { name, plan, records }: Deployment): Release {
+function findRelease(given: string, { name, plan, records }: Deployment, hosts: Hosts): Release {
   const wanted = unquote(given).toLowerCase().replace(/^[#v]/, '')
   const kept = records.flatMap(({ status }) => releasesOf(status))
   const numbered = plan.rollouts.filter(({ serial }) => String(serial) === wanted).map(({ release }) => release)
@@ -97,7 +106,8 @@ function findRelease(given: string, { name, plan, records }: Deployment): Releas
     numbered.length > 0 ? numbered.includes(id) : wanted.length >= MIN_VERSION_PREFIX && version.startsWith(wanted)
   const [found, ...others] = kept.filter(isMeant)
   const list = `'greenroom releases ${name}' lists them`
-  if (found === undefined) throw noPrevious(`no host that is up keeps a release '${given}' of ${name}: ${list}`)
+  if (found === undefined)
+    throw noPrevious(`no host that is up keeps a release '${given}' of ${name}: ${list}${mentionSilent(hosts)}`)
   if (others.every(({ id }) => id === found.id)) return found
   const cure = `give the ${numbered.length > 0 ? 'version' : 'number'} of one; ${list}`
   throw new CommandError('AMBIGUOUS', EXIT.noActor, `'${given}' fits several releases of ${name}: ${cure}`)
