@@ -39,6 +39,29 @@ test('a file stays on a failed release by default, and one rollback skips all fa
   expect(await versions()).toEqual(good)
 })
 
+test('without a good release, a rollback takes the earlier one with a warning, and gives it another trial', async () => {
+  await using _alpha = await up('alpha')
+  await deploy(1, edition(studio, 'one', crashing()), '--on', 'alpha', '--trial', '1m')
+  await deploy(0, edition(studio, 'two'))
+  const good = await versions()
+  const { stderr } = await deploy(1, '--rollback', '--trial', '1m', '--revert')
+  expect(stderr).toMatch(/release 1 has not passed its trial[^]*failed its trial on alpha/)
+  expect(await versions()).toEqual(good)
+})
+
+test('a command that finds a deployment on no host names the hosts that have not answered', async () => {
+  await using alpha = await up('alpha')
+  const file = edition(studio, 'one')
+  await deploy(0, file, '--on', 'alpha')
+  alpha.program.kill('SIGSTOP')
+  try {
+    const ends = await Promise.all([command(4, 'undeploy', 'shop'), deploy(4, 'shop', '--rollback'), deploy(2, file)])
+    for (const { stderr } of ends) expect(stderr).toMatch(/a host that has not answered, so try again: alpha/)
+  } finally {
+    alpha.program.kill('SIGCONT')
+  }
+})
+
 test('--revert and --trial outlast the revert that they have caused', async () => {
   await using alpha = await up('alpha')
   await deploy(0, edition(studio, 'one'), '--on', 'alpha')

@@ -128,11 +128,14 @@ export class Operator {
     const wanted = command.verb === 'rollback --to' ? pick(this.#random, model.passed.slice(-4, -1)) : undefined
     const to = wanted === undefined ? [] : ['--to', this.#versions[wanted]!]
     const at = Date.now()
-    const { code, orders } = await this.#run(command, ['deploy', project.name, '--rollback', ...to])
+    const { code, output, orders } = await this.#run(command, ['deploy', project.name, '--rollback', ...to])
+    // The hosts in sight may keep no good release, as after an undeploy.
+    const isNewTrial = wanted === undefined && output.includes('has not passed its trial, so it gets another')
 
     const editions = new Set(orders.map(({ version }) => this.#versions.indexOf(version)))
     const effect = code === 0 && editions.size === 1 ? 'yes' : 'maybe'
     for (const edition of editions) {
+      if (isNewTrial) model.triedAgain(edition)
       const isWrong = wanted === undefined ? model.isRejected(edition) : edition !== wanted
       if (isWrong) throw new Error(`'${command.verb}' must not take ${project.name} to edition ${edition}`)
       model.rolledBack(edition, effect, at)

@@ -35,6 +35,11 @@ export class RolloutModel {
     if (effect === 'no') this.#rejected.set(edition, sentTo)
   }
 
+  /** An edition that gets another trial may pass it, and spread. */
+  triedAgain(edition: number): void {
+    this.#rejected.delete(edition)
+  }
+
   /** @param at when the command began */
   rolledBack(edition: number, effect: Effect, at: number): void {
     this.#change(edition, effect)
