@@ -218,7 +218,9 @@ async function upInBackground(
   options: MembershipOptions['up'],
 ): Promise<void> {
   const file = await prepareRootLog(meshPaths(mesh))
-  await using log = await open(file, 'a', 0o600)
+  const log = await open(file, 'a', 0o600)
+  // Yarn's Plug'n'Play replaces `open`, and its handles are not disposable.
+  await using _closing = { [Symbol.asyncDispose]: async () => await log.close() }
   const { size: before } = await log.stat()
   const child = spawnDetached(file, log.fd, invitation)
   let report: UpReport
