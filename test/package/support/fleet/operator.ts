@@ -36,6 +36,8 @@ const SIGNAL_MS = { deploy: 10_000, rollback: 2_500, 'rollback --to': 2_500, und
 /** Together they outlast several faults in a row. */
 const MAX_ATTEMPTS = 30
 const RETRY_MS = 3_000
+/** How many releases a host keeps, the running one included. */
+const KEPT_RELEASES = 5
 const ORDER = /deploying version (\w+) to (\w+)/g
 
 interface Ending {
@@ -129,8 +131,10 @@ export class Operator {
     const to = wanted === undefined ? [] : ['--to', this.#versions[wanted]!]
     const at = Date.now()
     const { code, output, orders } = await this.#run(command, ['deploy', project.name, '--rollback', ...to])
+    const hasWarned = output.includes('has not passed its trial, so it gets another')
     // The hosts in sight may keep no good release, as after an undeploy.
-    const isNewTrial = wanted === undefined && output.includes('has not passed its trial, so it gets another')
+    const lacksGood = orders.some(({ host }) => !this.#keptEarlierGood(host, at))
+    const isNewTrial = wanted === undefined && hasWarned && lacksGood
 
     const editions = new Set(orders.map(({ version }) => this.#versions.indexOf(version)))
     const effect = code === 0 && editions.size === 1 ? 'yes' : 'maybe'
@@ -141,6 +145,13 @@ export class Operator {
       model.rolledBack(edition, effect, at)
     }
     return editions.size === 0 ? 'no' : effect
+  }
+
+  /** Whether, at that time, a host kept a good release besides the one that it ran. */
+  #keptEarlierGood(host: string, at: number): boolean {
+    const starts = this.project.starts().filter((start) => start.host === host && start.at < at)
+    const newestFirst = [...new Set(starts.toSorted((a, b) => b.at - a.at).map(({ edition }) => edition))]
+    return newestFirst.slice(1, KEPT_RELEASES).some((edition) => this.model.passed.includes(edition))
   }
 
   async #undeploy(command: Command): Promise<Effect> {
