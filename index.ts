@@ -80,11 +80,11 @@ export { onDrain } from './nursery/runtime/on-drain.ts'
 
 // # Deployments
 // See docs/operations/deployments.md.
-export { deferReady } from './features/deploy/actor/defer-ready.ts'
+export { deferReady } from './deploy/actor/defer-ready.ts'
 
 // # Entities
 // See docs/guides/entities.md and docs/operations/stores.md.
-export { entity } from './patterns/entity/entity.ts'
+export { entity } from './durable/entity/entity.ts'
 export type {
   Entity,
   EntityCallOptions,
@@ -96,7 +96,7 @@ export type {
   EntityRetryOptions,
   EntityScheduleOptions,
   Self,
-} from './patterns/entity/entity-types.ts'
+} from './durable/entity/entity-types.ts'
 
 // # Users
 // See docs/guides/users.md.
@@ -229,7 +229,7 @@ export {
   type StoreResult,
   type StoreWrite,
   type TimerEntry,
-} from './patterns/entity/store/store.ts'
+} from './durable/store/store.ts'
 
 // # Errors
 // For the cause and the cure of each code, see docs/reference/errors.md.

@@ -17,14 +17,14 @@ import { writeLoader } from './bundle/write-loader.ts'
 /** The modules that a child may import. */
 const LIBRARY = [
   ...NODE_ENTRIES,
-  '{node,rpc,discovery,telemetry,nursery,features,patterns}/**/*',
+  '{node,rpc,discovery,telemetry,nursery,features,patterns,durable,deploy}/**/*',
   'startup/*',
   'startup/{runtime,root,child}/**/*',
 ]
 /** The command's entry point. Its lazy imports become separate files. */
 const COMMAND = 'cli/main'
 /** The command's own modules, and those that features add to it. */
-const OF_COMMAND = /^[\\/]((features|patterns)[\\/].+[\\/])?cli[\\/]/
+const OF_COMMAND = /^[\\/]((features|patterns|durable|deploy)[\\/](.+[\\/])?)?cli[\\/]/
 
 /** Gossip, the port mapper, the relay, WebSocket and nanomsg get chunks of their own, so that only their users load them. */
 const OF_NETWORKS =
@@ -62,7 +62,9 @@ export async function writeBootBundle(from: string, extension: '.ts' | '.js', to
 function inEveryActor(sources: string, extension: string): (file: string) => boolean {
   // Importing this module turns a process into a child.
   const child = join(sources, 'startup', 'child', `child${extension}`)
-  const folders = ['features', 'telemetry', 'testing', 'patterns'].map((folder) => join(sources, folder, sep))
+  const folders = ['features', 'telemetry', 'testing', 'patterns', 'durable', 'deploy'].map((folder) =>
+    join(sources, folder, sep),
+  )
   const subPaths = SUB_PATHS.map((name) => join(sources, name + extension))
   const apart = [...folders, ...subPaths, join(sources, 'node/network/libp2p-internals/delay-input')]
   // Nearly every command observes, and nearly every named root uses the network's features.

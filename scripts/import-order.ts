@@ -13,6 +13,8 @@ const LAYERS: Order = [
   'nursery',
   'features',
   'patterns',
+  'durable',
+  'deploy',
   'startup',
   'testing',
   'cli',
@@ -84,5 +86,5 @@ export const IMPORT_ORDER: readonly OxlintOverride[] = [
     ),
   ),
   // A feature's commands belong to the command's layer.
-  restrictImports('{features,patterns}/**/cli/**', forbiddenIn('cli')),
+  restrictImports('{features,patterns,durable,deploy}/**/cli/**', forbiddenIn('cli')),
 ]

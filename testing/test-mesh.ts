@@ -22,8 +22,8 @@ import { memoryTransport, OPTIONAL_MEMORY } from './memory-network.ts'
 import { LiveActor, type TestActor } from './test-actor.ts'
 import { copyMembership, TestMachines } from './test-machines.ts'
 import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'
-import type { StoreSettings } from '../patterns/entity/store/feature.ts'
-import { openMemory } from '../patterns/entity/store/memory.ts'
+import type { StoreSettings } from '../durable/store/feature.ts'
+import { openMemory } from '../durable/store/memory.ts'
 import { gatewayLinkOf } from '../features/guest/feature.ts'
 
 /** Roots in a test mesh. @limit Tests and the command */

@@ -1,7 +1,7 @@
 import { type ActorRef, GreenroomError, LimitExceeded } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
-import { isMemberLost, PAGE_MEMBER_WAIT_MS, pagePauseMs } from '../patterns/entity/retry-policy.ts'
+import { isMemberLost, PAGE_MEMBER_WAIT_MS, pagePauseMs } from '../durable/entity/retry-policy.ts'
 import type { CallScope } from '../rpc/caller/call-scope.ts'
 import { refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
 import type { Directory } from './directory.ts'

@@ -3,15 +3,8 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  type BulkStore,
-  type DumpEntry,
-  pack,
-  pathOf,
-  STORE_PAGE,
-  toBytes,
-} from '../../patterns/entity/store/format.ts'
-import { openStore } from '../../patterns/entity/store/open-store.ts'
+import { type BulkStore, type DumpEntry, pack, pathOf, STORE_PAGE, toBytes } from '../../durable/store/format.ts'
+import { openStore } from '../../durable/store/open-store.ts'
 import { type Nursery, openNursery, type Portal, run } from '../../index.ts'
 import { type Reading, serve } from '../driver.ts'
 import { ratePerSecond } from '../timing/load.ts'

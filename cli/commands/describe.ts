@@ -1,5 +1,5 @@
 import { withoutDeploymentGroups } from '../../discovery/records/instance-group.ts'
-import { MAX_ASKED_AT_ONCE } from '../../features/observer/ask-all.ts'
+import { MAX_ASKED_AT_ONCE } from '../../nursery/inspect/ask-all.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { EXIT } from '../command-error.ts'
 import { findEach } from '../mesh/find-one.ts'

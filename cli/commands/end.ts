@@ -1,5 +1,5 @@
 import { type ActorRef, currentSignal, failAfter, type MemberSnapshot } from '../../index.ts'
-import { MAX_ASKED_AT_ONCE } from '../../features/observer/ask-all.ts'
+import { MAX_ASKED_AT_ONCE } from '../../nursery/inspect/ask-all.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { DRAIN_WAIT_MS, END_MS, SUCCESSOR_WAIT_MS } from '../mesh/act-timeouts.ts'
 import { awaitSuccessor, runOf } from '../mesh/await-successor.ts'

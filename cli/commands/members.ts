@@ -1,5 +1,5 @@
 import type { MemberSnapshot } from '../../index.ts'
-import { askAll } from '../../features/observer/ask-all.ts'
+import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { withoutPeer } from '../../node/network/connections/multiaddrs.ts'
 import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'

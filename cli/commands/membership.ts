@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import * as greenroom from '../../index.ts'
 import { meshDataFolder } from '../../features/code/copies/copy-spec.ts'
-import { defaultStore } from '../../patterns/entity/store/store-url.ts'
+import { defaultStore } from '../../durable/store/store-url.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
 import { readRights } from '../input/read-rights.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'

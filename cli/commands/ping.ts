@@ -1,5 +1,5 @@
 import { type ActorRef, type MemberSnapshot, sleep } from '../../index.ts'
-import { ANSWER_MS, askAll } from '../../features/observer/ask-all.ts'
+import { ANSWER_MS, askAll } from '../../nursery/inspect/ask-all.ts'
 import { EXIT } from '../command-error.ts'
 import { findEach } from '../mesh/find-one.ts'
 import { withMesh } from '../mesh/with-mesh.ts'

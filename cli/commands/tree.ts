@@ -1,5 +1,5 @@
 import { type ActorRef, type ActorTree, describeTree, showTree } from '../../index.ts'
-import { askAll, unanswered } from '../../features/observer/ask-all.ts'
+import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
 import { EXIT } from '../command-error.ts'
 import { findEach } from '../mesh/find-one.ts'
 import { byId, instanceHost } from '../mesh/instance-host.ts'

@@ -1,7 +1,7 @@
 // `up` remembers no settings, but it says which ones it had, because a root without --allow-spawn looks healthy.
 import { join } from 'node:path'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
-import { showStore } from '../../patterns/entity/store/store-url.ts'
+import { showStore } from '../../durable/store/store-url.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { openPrivateDirectory, readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'

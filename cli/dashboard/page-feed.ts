@@ -1,7 +1,7 @@
 import { type FunctionDescription, type MeshObserver, sleep } from '../../index.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../command-error.ts'
-import { askAll } from '../../features/observer/ask-all.ts'
+import { askAll } from '../../nursery/inspect/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { MeshFeed } from '../model/mesh-feed.ts'
 import { type ActorView, MeshModel } from '../model/mesh-model.ts'

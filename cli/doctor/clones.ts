@@ -4,7 +4,7 @@ import { type ActorRef, type ActorVitals, type MemberSnapshot, type MeshEvent, r
 import { ipOf } from '../../node/network/connections/local-interfaces.ts'
 import { isExternalAddress, isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { MAX_TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'
-import { askAll } from '../../features/observer/ask-all.ts'
+import { askAll } from '../../nursery/inspect/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { withOwnConnection } from '../mesh/with-own-connection.ts'
 import { showRef, visible } from '../output/text.ts'

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
 import { readMesh as readMeshFiles } from '../../discovery/admission/mesh-files.ts'
-import { askAll } from '../../features/observer/ask-all.ts'
+import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { dialFailure } from '../mesh/dial-failure.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { isOutward, type MeshFacts, type RootFacts } from './mesh.ts'

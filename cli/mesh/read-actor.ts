@@ -8,7 +8,7 @@ import {
   readVitals,
   sleep,
 } from '../../index.ts'
-import { askAll } from '../../features/observer/ask-all.ts'
+import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { byId, instanceHost } from './instance-host.ts'
 import type { MeshView } from './mesh-view.ts'
 import { roundTrip } from './measure.ts'

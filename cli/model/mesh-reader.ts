@@ -1,5 +1,5 @@
 import { type MemberSnapshot, readVitals } from '../../index.ts'
-import { askAll, unanswered } from '../../features/observer/ask-all.ts'
+import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
 import { readErrors } from '../mesh/read-errors.ts'
 import { MeshModel } from './mesh-model.ts'

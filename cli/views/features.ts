@@ -1,6 +1,6 @@
-import { deployView } from '../../features/deploy/cli/view.ts'
+import { deployView } from '../../deploy/cli/view.ts'
 import { hostingView } from '../../features/hosting/cli/view.ts'
-import { entityView } from '../../patterns/entity/cli/view.ts'
+import { entityView } from '../../durable/cli/view.ts'
 import type { MeshPoll } from '../model/mesh-poll.ts'
 import type { DashboardRoute, FeatureView, WatchTab } from './feature-view.ts'
 

@@ -8,7 +8,7 @@ import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
 import { CODE_GROUP, codeHosts } from './code-host.ts'
 import { meshDataFolder } from './copies/copy-spec.ts'
 import { shortVersion } from './format/manifest.ts'
-import { CodeStore } from './store/code-store.ts'
+import { CodeStore } from './cache/code-store.ts'
 import { CodeReceiver } from './transfer/receiver.ts'
 
 /** Opens the store of a root with `allowCode`. @param directory its hosting directory */

@@ -1,6 +1,6 @@
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
-import type { CodeStore } from './store/code-store.ts'
+import type { CodeStore } from './cache/code-store.ts'
 import type { CodeReceiver } from './transfer/receiver.ts'
 
 /** The group of all roots with `allowCode`. Older releases are never in it. */

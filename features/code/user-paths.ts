@@ -4,7 +4,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import type { BootFailure } from '../../nursery/runtime/feature.ts'
 import type { Shipped } from './shipped.ts'
-import { treeFolder } from './store/layout.ts'
+import { treeFolder } from './cache/layout.ts'
 
 const LEFT_OUT = '. If the project has that file, add it to greenroom.include in package.json'
 

@@ -1,5 +1,5 @@
 import { ActorDied, Cancelled, NotExposed, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
-import { shellQuote } from '../../rpc/access/decide.ts'
+import { shellQuote } from '../../node/system/shell-quote.ts'
 import { readUserCall } from '../../rpc/access/users.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 

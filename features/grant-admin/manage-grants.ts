@@ -15,7 +15,7 @@ import { unquote } from '../../node/input/unquote.ts'
 import { isRights, isSubset, parseRights } from '../../rpc/access/rights.ts'
 import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 import { refOf } from '../../nursery/events/observed.ts'
-import { unanswered, type Unanswered } from '../observer/ask-all.ts'
+import { unanswered, type Unanswered } from '../../nursery/inspect/ask-all.ts'
 import { listWork } from '../../nursery/runtime/unfinished-work.ts'
 import {
   type Chain,

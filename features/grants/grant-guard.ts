@@ -1,5 +1,6 @@
 import { Cancelled, type NotGranted } from '../../node/errors/errors.ts'
-import { decide, type Decision, type Permit, type Principal, refusal, shellQuote } from '../../rpc/access/decide.ts'
+import { shellQuote } from '../../node/system/shell-quote.ts'
+import { decide, type Decision, type Permit, type Principal, refusal } from '../../rpc/access/decide.ts'
 import type { Guard, GuardedCall } from '../../rpc/access/guard.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { isSubset, type Right } from '../../rpc/access/rights.ts'

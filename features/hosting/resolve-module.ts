@@ -6,7 +6,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { packageAround } from '../../rpc/functions/package-path.ts'
 import { checkModuleName } from '../../nursery/placement/module-name.ts'
 import { parseShippedName } from '../code/shipped.ts'
-import { treeFolder } from '../code/store/layout.ts'
+import { treeFolder } from '../code/cache/layout.ts'
 import { workspaceFolder } from './workspaces.ts'
 
 /**

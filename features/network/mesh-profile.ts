@@ -12,7 +12,7 @@ import { CancelScope, currentSignal } from '../../node/scopes/cancel-scope.ts'
 import type { FeatureHooks, ServingActor } from '../../nursery/runtime/feature.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { MeshSeeds } from '../joining/find-seeds.ts'
-import { askWithin, firstToAnswer } from '../observer/ask-all.ts'
+import { askWithin, firstToAnswer } from '../../nursery/inspect/ask-all.ts'
 
 /**
  * How long a starting root waits for another machine to report the mesh's profile. It then takes the last profile that

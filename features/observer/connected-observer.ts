@@ -34,7 +34,7 @@ import type {
 } from './mesh-observer.ts'
 import { MAX_NAMED_ACTORS, MAX_RECALLED_ITEMS, refOf } from '../../nursery/events/observed.ts'
 import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
-import { askAll, askWithin, isSilence, OBSERVER_ACK_MS, unanswered } from './ask-all.ts'
+import { askAll, askWithin, isSilence, OBSERVER_ACK_MS, unanswered } from '../../nursery/inspect/ask-all.ts'
 import type { ObserverConnection } from './observer-connection.ts'
 
 /** The timeout of an operator's request, such as a kill or a change of the log level. @limit Observing */

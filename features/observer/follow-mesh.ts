@@ -16,7 +16,7 @@ import {
   sizeOf,
   timeOf,
 } from '../../nursery/events/observed.ts'
-import { OBSERVER_ACK_MS, reasonOf } from './ask-all.ts'
+import { OBSERVER_ACK_MS, reasonOf } from '../../nursery/inspect/ask-all.ts'
 import { DISCOVERY_REQUEST, GateFollower } from './gate-follower.ts'
 import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'

@@ -11,7 +11,7 @@ import { isStopping } from '../../rpc/caller/refusals.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
 import type { Rpc } from '../../rpc/rpc.ts'
-import { askWithin, firstToAnswer, isSilence, withRootsTried } from './ask-all.ts'
+import { askWithin, firstToAnswer, isSilence, withRootsTried } from '../../nursery/inspect/ask-all.ts'
 import type { GateView } from './event-cursor.ts'
 
 /** How long to wait for the gate before switching to another root. @limit Internal */

@@ -6,7 +6,7 @@ import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { allValues, type Answer, askAll, type Unanswered, unanswered } from '../observer/ask-all.ts'
+import { allValues, type Answer, askAll, type Unanswered, unanswered } from '../../nursery/inspect/ask-all.ts'
 import { END_SESSIONS } from './builtins.ts'
 import { PAGES_GROUP } from './feature.ts'
 

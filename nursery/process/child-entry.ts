@@ -163,7 +163,7 @@ function fingerprint(library: string): string {
         'package-lock.json',
         'scripts/boot-bundle.ts',
         'scripts/bundle/*.ts',
-        '{node,rpc,discovery,telemetry,nursery,features,patterns,startup,testing,cli}/**/*.ts',
+        '{node,rpc,discovery,telemetry,nursery,features,patterns,durable,deploy,startup,testing,cli}/**/*.ts',
       ],
       { cwd: library },
     )

@@ -1,5 +1,5 @@
 import type { SignedRecord } from '../../discovery/records/record.ts'
-import { askWithin } from '../../features/observer/ask-all.ts'
+import { askWithin } from '../../nursery/inspect/ask-all.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 import { MAX_WAITERS } from '../../node/async/wait-queue.ts'
 import { DeadlineExceeded, LimitExceeded } from '../../node/errors/errors.ts'

@@ -1,4 +1,5 @@
 import { NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
+import { shellQuote } from '../../node/system/shell-quote.ts'
 import { MAX_FUNCTION_ID } from '../functions/exposed.ts'
 import type { Need } from './needs.ts'
 import { covers, type Right } from './rights.ts'
@@ -56,10 +57,6 @@ export function refusal(need: Need, { permit }: Decision, cure: (quotedRight: st
       ? ''
       : ` (grant ${permit.id} ${permit.ended ?? `expired at ${new Date(permit.expires).toISOString()}`})`
   return new NotGranted(right, `the right ${quoted} is missing${nearest}: ${cure(quoted)}`)
-}
-
-export function shellQuote(text: string): string {
-  return `'${text.replaceAll("'", String.raw`'\''`)}'`
 }
 
 /** Whether a call failed for lack of a right, here or in the callee. */

@@ -7,7 +7,7 @@ import { table } from './markdown.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** In the order of the table. */
-const FOLDERS = ['rpc', 'discovery', 'nursery', 'features', 'patterns']
+const FOLDERS = ['rpc', 'discovery', 'nursery', 'features', 'patterns', 'durable', 'deploy']
 const MARK = '<!-- npm run docs writes this table -->'
 const DECLARATION = /(?:\/\*\*((?:(?!\*\/)[^])*)\*\/\n)?export const (\w+) = defineBuiltin\(/g
 

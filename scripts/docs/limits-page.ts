@@ -8,7 +8,8 @@ import { docstringOf } from './docstring.ts'
 import { code, replaceGenerated, table } from './markdown.ts'
 import { type Declared, declarationsIn, parseSource, projectRoot, propertiesOf } from './source.ts'
 
-const SOURCES = '{node,rpc,discovery,nursery,features,patterns,startup,telemetry,testing,cli,web}/**/*.ts'
+const SOURCES =
+  '{node,rpc,discovery,nursery,features,patterns,durable,deploy,startup,telemetry,testing,cli,web}/**/*.ts'
 
 /** These sections come first, in this order. The others follow by name. */
 const FIRST_SECTIONS = [

@@ -2,7 +2,7 @@
 
 /** A test file belongs to each area that lists a part of its path. Every file belongs to at least one. */
 export const AREAS: Readonly<Record<string, readonly string[]>> = {
-  entities: ['entit', 'package/tutorial'],
+  entities: ['test/durable/', 'entit', 'package/tutorial'],
   deploy: [
     'deploy',
     '/ship',

@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { DeploymentRow } from '../../features/deploy/deployment-rows.ts'
+import type { DeploymentRow } from '../../deploy/status/deployment-rows.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { INSTALL_MS, newProject } from '../support/installed.ts'

@@ -63,13 +63,13 @@ function patch(file: string, text: string, replacement: string): void {
 test('a stack names the file, line and column of our module, in a program and its actors', async () => {
   for (const stack of await start()) {
     const [, url = '', line, column] = /\((file:.+):(\d+):(\d+)\)/.exec(stack) ?? []
-    expect(fileURLToPath(url)).toBe(join(dist, 'patterns/entity/store/format.js'))
+    expect(fileURLToPath(url)).toBe(join(dist, 'durable/store/format.js'))
     const code = readFileSync(new URL(url), 'utf8').split('\n')[Number(line) - 1]!
     expect(code.slice(Number(column) - 1)).toMatch(/^new InvalidArgument\(/)
   }
 })
 
-test.each(['patterns/entity/store/format.js', 'boot/library.js'])(
+test.each(['durable/store/format.js', 'boot/library.js'])(
   'a patch to %s runs in a program and its actors',
   async (file) => {
     patch(join(dist, file), 'use a hash of it', 'IT WAS PATCHED!!')

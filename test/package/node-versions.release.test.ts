@@ -3,7 +3,7 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { freePort, Site } from '../features/deploy/site.ts'
+import { freePort, Site } from '../deploy/site.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { COMMAND, describeOnNode } from './support/on-node.ts'
 

@@ -60,7 +60,7 @@ test('lint refuses an import from a higher layer or sub-folder', () => {
   }
   const downwards = {
     'nursery/runtime/lower.ts': "export * from '../process/children.ts'",
-    'features/chaos/listed.ts': "export * from '../observer/ask-all.ts'",
+    'features/chaos/listed.ts': "export * from '../observer/follow-mesh.ts'",
     'features/chaos/cli/declare.ts': "export * from '../../../cli/io.ts'",
   }
   expect(refused({ ...upwards, ...downwards })).toEqual(Object.keys(upwards))

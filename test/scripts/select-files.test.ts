@@ -3,7 +3,7 @@ import { AREAS } from '../../scripts/tests/areas.ts'
 import { selectFiles } from '../../scripts/tests/select-files.ts'
 import { testFiles, TIERS } from '../../scripts/tests/tiers.ts'
 
-const QUICK = 'test/patterns/entity/entity.test.ts'
+const QUICK = 'test/durable/entity.test.ts'
 const RELEASE = 'test/web/entity.release.test.ts'
 const OTHER = 'test/rpc/calls.process.test.ts'
 const FILES = [QUICK, RELEASE, OTHER]

@@ -20,7 +20,7 @@ const cache = join(tmpdir(), `greenroom-test-cache-${userInfo().uid}`)
 const PAPERS = ['package.json', 'LICENSE', '*.md', 'bench/*', '{docs,examples}/**/{*,.*}']
 const SOURCES = [
   '*.{ts,json}',
-  '{node,rpc,discovery,telemetry,nursery,features,patterns,startup,testing,cli,web,scripts}/**/*.*',
+  '{node,rpc,discovery,telemetry,nursery,features,patterns,durable,deploy,startup,testing,cli,web,scripts}/**/*.*',
 ]
 
 /** The environment of a fresh shell. The variables that npm sets for scripts would point another npm at the checkout. */

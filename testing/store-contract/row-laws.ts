@@ -1,6 +1,6 @@
 // The contract of stores: rows and receipts.
 import assert from 'node:assert/strict'
-import type { Store, StoreResult } from '../../patterns/entity/store/store.ts'
+import type { Store, StoreResult } from '../../durable/store/store.ts'
 import {
   bytes,
   commit,

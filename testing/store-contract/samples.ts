@@ -1,7 +1,7 @@
 // The values that the contract's tests write, and the ways in which they read a store.
 import assert from 'node:assert/strict'
 import { randomInt, randomUUID } from 'node:crypto'
-import { STORE_PAGE, STORE_PAGE_BYTES } from '../../patterns/entity/store/format.ts'
+import { STORE_PAGE, STORE_PAGE_BYTES } from '../../durable/store/format.ts'
 import type {
   Store,
   StoredReceipt,
@@ -11,7 +11,7 @@ import type {
   StoreResult,
   StoreWrite,
   TimerEntry,
-} from '../../patterns/entity/store/store.ts'
+} from '../../durable/store/store.ts'
 
 /** Opens and closes further handles of a test's database. Those that stay open are closed after the test. */
 interface Handles {

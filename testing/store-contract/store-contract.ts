@@ -1,6 +1,6 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-import type { Store } from '../../patterns/entity/store/store.ts'
+import type { Store } from '../../durable/store/store.ts'
 import type { Law } from './samples.ts'
 
 /** Opens a new handle of one database, as the default export of a store's module does. */

@@ -1,6 +1,6 @@
-import { deployPage } from '../../../features/deploy/cli/page/deployments.tsx'
+import { deployPage } from '../../../deploy/cli/page/deployments.tsx'
 import { hostingPage } from '../../../features/hosting/cli/page/stale-code.tsx'
-import { entityPage } from '../../../patterns/entity/cli/page/entities.tsx'
+import { entityPage } from '../../../durable/cli/page/entities.tsx'
 import type { FeaturePage } from './feature-page.ts'
 
 /** Every feature that adds to the page. The page runs in a browser, so it cannot use `cli/views/features.ts`. */

@@ -1,7 +1,7 @@
 // The life of a deployment's working copies; see docs/internals/code-format.md. Only the store's thread runs this.
 import fs from 'node:fs'
 import { dirname, extname, join } from 'node:path'
-import type { StorePlace } from '../store/trees.ts'
+import type { StorePlace } from '../cache/trees.ts'
 import { checkPersisted } from './check-persisted.ts'
 import { copiesFolder } from './copies-folder.ts'
 import { copyFolder, type CopySpec, folderName, isWithin, outermost } from './copy-spec.ts'

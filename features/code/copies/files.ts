@@ -2,7 +2,7 @@
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { codeOf } from '../../../node/files/private-files.ts'
-import { statOf } from '../store/stored-files.ts'
+import { statOf } from '../cache/stored-files.ts'
 
 /** The files and links at or below `path`, relative to `top`. It follows no link. */
 export function listFiles(top: string, path = ''): string[] {

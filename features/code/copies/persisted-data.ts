@@ -2,7 +2,7 @@
 // as its successor, and a failed release leaves nothing to undo.
 import fs from 'node:fs'
 import { dirname, extname, join, sep } from 'node:path'
-import { statOf } from '../store/stored-files.ts'
+import { statOf } from '../cache/stored-files.ts'
 import { isWithin, outermost } from './copy-spec.ts'
 import type { Copy } from './copy.ts'
 import {

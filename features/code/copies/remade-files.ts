@@ -1,7 +1,7 @@
 // Tells the written files that nobody will miss from those that may be data.
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-import { statOf } from '../store/stored-files.ts'
+import { statOf } from '../cache/stored-files.ts'
 import type { Copy } from './copy.ts'
 import { exists } from './files.ts'
 

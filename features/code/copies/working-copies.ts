@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { visible } from '../../../node/actor/safe-text.ts'
 import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import { syncDirectory } from '../../../node/files/private-files.ts'
-import type { DiskThread } from '../store/disk-thread.ts'
+import type { DiskThread } from '../cache/disk-thread.ts'
 import { copyFolder, type CopySpec } from './copy-spec.ts'
 import type { DeploymentCopies } from './deployment-copies.ts'
 

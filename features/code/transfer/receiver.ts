@@ -11,7 +11,7 @@ import type { CodeOffer, CodePlan } from '../builtins.ts'
 import { ZSTD_LIMITS } from '../format/manifest-delta.ts'
 import { ownPlatform } from '../format/platform.ts'
 import { MAX_MANIFEST_BYTES, refusal } from '../format/read-manifest.ts'
-import type { CodeStore, StoreUpload } from '../store/code-store.ts'
+import type { CodeStore, StoreUpload } from '../cache/code-store.ts'
 import { stalled, UPLOAD_STALL_MS } from './stall.ts'
 
 /** Uploads that a host receives at a time. More are refused. @limit Shipping */

@@ -20,7 +20,18 @@ import { AGENT_START_MS } from '../limits.ts'
 import type { AgentConfig } from '../protocol.ts'
 import { grantsOf } from './access.ts'
 
-const LAYERS = ['node', 'rpc', 'discovery', 'telemetry', 'nursery', 'features', 'patterns', 'startup']
+const LAYERS = [
+  'node',
+  'rpc',
+  'discovery',
+  'telemetry',
+  'nursery',
+  'features',
+  'patterns',
+  'durable',
+  'deploy',
+  'startup',
+]
 const AGENT_CODE = `
 const { url, config } = require('node:worker_threads').workerData
 import(url).then(({ runAgent }) => runAgent(require('node:v8').deserialize(Buffer.from(config, 'base64'))))

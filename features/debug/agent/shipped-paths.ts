@@ -1,8 +1,8 @@
 import { join, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Shipped } from '../../code/shipped.ts'
-import { treeFolder } from '../../code/store/layout.ts'
-import { readStoredVersion } from '../../code/store/stored-version.ts'
+import { treeFolder } from '../../code/cache/layout.ts'
+import { readStoredVersion } from '../../code/cache/stored-version.ts'
 import { userPaths } from '../../code/user-paths.ts'
 
 /** Translates between the files of shipped code in the store and the user's own paths. */

@@ -57,6 +57,8 @@ describe('the bundle of a copy of the sources', () => {
       'features',
       'startup',
       'patterns',
+      'durable',
+      'deploy',
       'telemetry',
       'cli',
       'scripts',

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { DeploymentRow } from '../../../features/deploy/deployment-rows.ts'
+import type { DeploymentRow } from '../../../deploy/status/deployment-rows.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import type { Build } from './builds.ts'

@@ -1,8 +1,8 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { Host, useStudio } from '../../deploy/studio.ts'
-import { command } from '../../deploy/support.ts'
+import { Host, useStudio } from '../../../deploy/studio.ts'
+import { command } from '../../../deploy/support.ts'
 
 const studio = useStudio()
 

@@ -4,10 +4,10 @@ import { dirname, join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { CopySpec } from '../../../../features/code/copies/copy-spec.ts'
-import { treeFolder } from '../../../../features/code/store/layout.ts'
+import { treeFolder } from '../../../../features/code/cache/layout.ts'
 import { explainBootFailure, userPaths } from '../../../../features/code/user-paths.ts'
 import { failureOf } from '../../../support/failure-of.ts'
-import { type Contents, StoreHost, versionOf } from '../store/support/store-host.ts'
+import { type Contents, StoreHost, versionOf } from '../cache/support/store-host.ts'
 
 const ZOD = 'node_modules/zod/index.js'
 const PACKAGES = { [ZOD]: 'zod', 'node_modules/zod/run.sh': 'run' }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { failureOf } from '../../../support/failure-of.ts'
-import { StoreHost, versionOf } from '../store/support/store-host.ts'
+import { StoreHost, versionOf } from '../cache/support/store-host.ts'
 
 const SHOP = { name: 'shop', root: '', persist: [] }
 

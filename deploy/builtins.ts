@@ -1,0 +1,150 @@
+import * as option from '../node/input/option-types.ts'
+import { defineBuiltin, orElse, returns, unchecked } from '../rpc/functions/define-builtin.ts'
+import type {
+  DeploymentStatus,
+  DeployOrder,
+  DeployOutcome,
+  SentRelease,
+  UndeployOrder,
+  Variables,
+} from './records/deployment.ts'
+import type { Plan, Verdict } from './policy/plan.ts'
+
+/** A root's deployment records, each with the state of its instances. Empty without `allowCode`. */
+export const DEPLOYMENTS = defineBuiltin({
+  name: 'deployments',
+  needs: 'see',
+  args: [['name?', orElse(option.string(512))]],
+  result: returns<readonly DeploymentStatus[]>(),
+})
+
+/**
+ * Starts a stored version, records it, and drains the one that it replaces, unless the same release runs already. A
+ * cancel before the new instances are ready leaves the old ones. Fails with `DEPLOY_CONFLICT` unless the order's serial
+ * is above the record's, and with `DEPLOY_FAILED` if an instance does not start. A new start script or new variables
+ * also need `code`.
+ */
+export const DEPLOY_RELEASE = defineBuiltin({
+  name: 'deployRelease',
+  needs: 'deploy',
+  args: [
+    ['order', unchecked<DeployOrder>()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<DeployOutcome>(),
+})
+
+/**
+ * The values of a recorded release's variables, which shipped code could read from the disk anyway. Without arguments it
+ * only shows that the root has `deployRelease`.
+ */
+export const DEPLOYMENT_VARIABLES = defineBuiltin({
+  name: 'deploymentVariables',
+  needs: 'code',
+  args: [
+    ['name?', orElse(option.string(512), '')],
+    ['id?', orElse(option.string(512))],
+  ],
+  result: returns<Variables>(),
+})
+
+/** `deployRelease` as 0.3.0 has it. Settings that such an order cannot name stay. Returns whether anything was started. */
+export const DEPLOY = defineBuiltin({
+  name: 'deploy',
+  needs: 'deploy',
+  args: [
+    ['order', unchecked<DeployOrder>()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<boolean>(),
+})
+
+/** Removes a deployment and drains it, or only updates the record's list of hosts. Returns notes for the user. */
+export const UNDEPLOY = defineBuiltin({
+  name: 'undeploy',
+  needs: 'deploy',
+  args: [
+    ['order', unchecked<UndeployOrder>()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<readonly string[]>(),
+})
+
+export type TrialCheck = 'poll' | 'health' | 'close'
+
+/**
+ * Says how a rollout's trial stands on this host, and shows the host that its command lives. With `health`, the host first
+ * checks its instances. `close` does so too, and later crashes do not count.
+ */
+export const CHECK_TRIAL = defineBuiltin({
+  name: 'checkTrial',
+  needs: 'deploy',
+  args: [
+    ['name', option.string(512)],
+    ['rollout', option.string(1_024)],
+    ['check', option.oneOf<TrialCheck>(['poll', 'health', 'close'])],
+  ],
+  result: returns<Verdict>(),
+})
+
+/** Merges plans of deployments into the host's own. `digest` is the sender's, if the host now has all that it covers. */
+export const MERGE_PLANS = defineBuiltin({
+  name: 'mergePlans',
+  needs: 'deploy',
+  args: [
+    ['plans', unchecked<readonly Plan[]>()],
+    ['digest?', orElse(option.string(64))],
+  ],
+  result: returns<void>(),
+})
+
+/** Calls the caller's `mergePlans` with the plans whose digests are not in `known`. So each side checks the other's rights. */
+export const SEND_PLANS = defineBuiltin({
+  name: 'sendPlans',
+  needs: 'see',
+  args: [['known', option.list(option.string(64), 65_536)]],
+  result: returns<void>(),
+})
+
+/** Uploads a kept release's code to the caller, and returns the release with its variables. Nothing if the host lacks it. */
+export const SEND_RELEASE = defineBuiltin({
+  name: 'sendRelease',
+  needs: 'code',
+  args: [
+    ['name', option.string(512)],
+    ['release', option.string(512)],
+  ],
+  result: returns<SentRelease | undefined>(),
+})
+
+/** Returns when the host has done what its plan asks, or fails with the reason. With `release`, it only fetches that from a peer. */
+export const CATCH_UP = defineBuiltin({
+  name: 'catchUp',
+  needs: 'deploy',
+  args: [
+    ['name', option.string(512)],
+    ['release?', orElse(option.string(512))],
+  ],
+  result: returns<void>(),
+})
+
+export interface DeployedStart {
+  /** The deployed file. */
+  readonly url: string
+  readonly main: string | undefined
+  /** How long the actor may take to get ready. */
+  readonly startMs: number
+}
+
+/** The `setUp` of a deployed actor. Begins its main function, joins the groups, and returns when the actor is ready. */
+export const SET_UP_DEPLOYED = defineBuiltin({
+  name: 'setUpDeployed',
+  needs: 'own tree',
+  args: [
+    ['label', unchecked<string>()],
+    ['groups', unchecked<readonly string[]>()],
+    // It is read only if the caller is the actor's own root.
+    ['start', (start) => start as DeployedStart],
+  ],
+  result: returns<readonly string[]>(),
+})

@@ -1,0 +1,118 @@
+// Applies the flags that say where and how a release is rolled out. A deploy and a rollback share them.
+import { randomBytes } from 'node:crypto'
+import { badOption } from '../../cli/command-error.ts'
+import { showName } from '../../cli/output/text.ts'
+import { operatorName } from '../../node/actor/operator-name.ts'
+import * as option from '../../node/input/option-types.ts'
+import type { Deployment } from '../status/merged-deployment.ts'
+import { type Placement, placeRollout } from '../policy/place-rollout.ts'
+import { distinctHosts, includesHost, selects } from '../policy/placement.ts'
+import { canonical, type Keep, nextStamp, type Rollout, type Selector } from '../policy/plan.ts'
+import type { DeployOptions } from './declare.ts'
+import { type Hosts, mentionSilent, readSelector, selectedHosts } from './hosts.ts'
+
+/** Default `--trial`. @limit Option */
+const DEPLOYED_TRIAL_MS = 10_000
+
+type Options = DeployOptions['deploy']
+
+/** A rollout before its release is known. */
+type Draft = Omit<Rollout, 'release' | 'version'> & { readonly trialMs: number; readonly reverts: boolean }
+
+export interface ChosenRollout {
+  readonly draft: Draft
+  readonly placement: Placement
+}
+
+/** @throws CommandError if the flags leave no host, InvalidArgument */
+export function chooseRollout(
+  options: Options,
+  deployment: Deployment,
+  hosts: Hosts,
+  isFolder: boolean,
+): ChosenRollout {
+  const { plan, latest } = deployment
+  const at = Date.now()
+  const when = { stamp: nextStamp(plan, at), serial: deployment.serial + 1 }
+  const on = options.on && readSelector(options.on, hosts, deployment)
+  const seen = options.keep === false || agreeOnKeep(deployment) ? deployment : withoutKeep(deployment)
+  const placed = placeRollout(seen, when, on, chooseKeep(options, on, seen.plan.rule?.keep))
+  const placement = {
+    ...placed,
+    targets: distinctHosts([...placed.targets, ...furtherTargets(placed, deployment, hosts, on)]),
+  }
+  requireTargets(placement, deployment, hosts)
+
+  // These two also stay after a rollout that was reverted.
+  const isSameForm = latest !== undefined && (latest.start !== undefined) === isFolder
+  const before = isSameForm ? plan.rollouts.find((rollout) => rollout.trialMs !== undefined) : undefined
+  const trialMs = option.milliseconds(0)(options.trial ?? before?.trialMs ?? DEPLOYED_TRIAL_MS, '--trial')
+  const reverts = options.revert ?? before?.reverts ?? isFolder
+  const id = randomBytes(8).toString('hex')
+  const draft: Draft = {
+    ...when,
+    id,
+    by: operatorName(),
+    at,
+    only: placement.only,
+    trialMs,
+    reverts,
+    outcome: 'on trial',
+  }
+  return { draft, placement }
+}
+
+/** Under grants, a command must not carry one host's rule to another that would refuse it from that host. */
+function agreeOnKeep({ plan, records }: Deployment): boolean {
+  const running = records.filter(({ status }) => status.current !== undefined && status.plan !== undefined)
+  return running.every(({ status }) => canonical(status.plan!.rule?.keep) === canonical(plan.rule?.keep))
+}
+
+/** The rollout then goes to the hosts that run the deployment, and each keeps its rule. */
+function withoutKeep(deployment: Deployment): Deployment {
+  return {
+    ...deployment,
+    hosts: [],
+    plan: {
+      ...deployment.plan,
+      rule: undefined,
+      joined: [],
+      hosts: deployment.plan.hosts.filter(({ isRemoved }) => isRemoved),
+    },
+  }
+}
+
+function chooseKeep({ keep: count }: Options, on: Selector | undefined, before: Keep | undefined): Keep | undefined {
+  if (count === undefined) return before
+  if (count === false) return undefined
+  const selector = on ?? before?.on
+  if (selector !== undefined) return { count, on: selector }
+  throw badOption("--keep needs to know the hosts: give --on too, as in --on tag=web, or --on 'name=*' for all")
+}
+
+/** A silent host is reported as skipped. And one of 0.3.0 never retires as surplus, so it must not stay behind. */
+function furtherTargets(
+  { keep }: Placement,
+  deployment: Deployment,
+  hosts: Hosts,
+  on: Selector | undefined,
+): Placement['targets'] {
+  if (keep === undefined) return on === undefined ? [] : selectedHosts(on, hosts)
+  const older = deployment.records.filter(({ status }) => status.plan === undefined && status.current !== undefined)
+  const matching = deployment.up.filter((host) => selects(keep.on, host) && selects(on ?? keep.on, host))
+  return older.map(({ host }) => host).filter((host) => includesHost(matching, host))
+}
+
+function requireTargets({ targets, keep, only }: Placement, { name }: Deployment, hosts: Hosts): void {
+  const { members } = hosts
+  const stray = keep && only?.hosts.find((host) => includesHost(members, host) && !includesHost(targets, host))
+  if (stray !== undefined || (keep !== undefined && only !== undefined && targets.length === 0)) {
+    const where = stray === undefined ? 'those hosts' : showName(stray)
+    throw badOption(`--keep does not place ${name} on ${where}: give --keep again to move it, or --no-keep`)
+  }
+  if (targets.length > 0) return
+  const choice = members.map(showName).join(', ') || "none; 'greenroom up --allow-code' starts one"
+  throw badOption(
+    `no host that is up has ${name}, so give --on. Hosts that accept code: ${choice}${mentionSilent(hosts)}`,
+  )
+}

@@ -1,0 +1,87 @@
+import { isAbsolute, posix, relative, resolve } from 'node:path'
+import { badOption } from '../../cli/command-error.ts'
+import { METADATA_OPTIONS } from '../../discovery/records/metadata.ts'
+import * as option from '../../node/input/option-types.ts'
+import { unquote } from '../../node/input/unquote.ts'
+import { MIN_MEMORY_MB } from '../../nursery/process/limits.ts'
+import { outermost } from '../../features/code/copies/copy-spec.ts'
+import type { Release, Settings } from '../records/deployment.ts'
+import { isInnerPath, MAX_INSTANCES, MAX_PERSISTED } from '../records/shapes.ts'
+import type { DeployOptions } from './declare.ts'
+import type { Source } from './source.ts'
+
+/** Default `--drain`. @limit Option */
+const DEPLOYED_DRAIN_MS = 30_000
+
+type Options = DeployOptions['deploy']
+
+/** All that the flags say about a release, except its variables. */
+export type Chosen = Pick<Release, 'groups' | 'main' | 'drainMs' | 'stopFirst'> & { readonly settings: Settings }
+
+/** Applies the flags to the settings of the latest release. @throws CommandError, InvalidArgument */
+export function chooseSettings(options: Options, source: Source, latest?: Release): Chosen {
+  const { isFolder, root } = source
+  const before = latest?.settings ?? {}
+  if (isFolder && options.main) throw badOption('--main is for a file: a folder runs its start script, or --command')
+  if (!isFolder && options.command) throw badOption('--command is for a folder, as in: greenroom deploy . --command …')
+  return {
+    groups: change(latest?.groups, options.group, (groups) => METADATA_OPTIONS.groups(groups, '--group')) ?? [],
+    main: isFolder ? undefined : change(latest?.main, options.main, unquote) || undefined,
+    drainMs: change(latest?.drainMs, options.drain, (ms) => option.milliseconds(0)(ms, '--drain')) ?? DEPLOYED_DRAIN_MS,
+    stopFirst: options.stopFirst ?? latest?.stopFirst ?? false,
+    settings: {
+      command: isFolder ? change(before.command, options.command, (text) => text.trim()) || undefined : undefined,
+      port: change(before.port, options.port, (port) => option.integer(1, 65_535)(port, '--port')),
+      health: change(before.health, options.health, readHealthPath),
+      instances: change(before.instances, options.instances, readInstances),
+      memoryMb: change(before.memoryMb, options.memory, readMemory),
+      startMs: change(before.startMs, options.startTimeout, (ms) => option.milliseconds(1)(ms, '--start-timeout')),
+      persist: change(before.persist, options.persist, (paths) => readPersisted(paths, root)),
+      envFiles: change(before.envFiles, options.envFile, (files) => files.map((file) => relative(root, resolve(file)))),
+    },
+  }
+}
+
+/** A flag that is left out keeps a setting, and its `--no-` form clears it. */
+function change<Flag, T>(
+  before: T | undefined,
+  flag: Flag | false | undefined,
+  read: (flag: Flag) => T,
+): T | undefined {
+  if (flag === undefined) return before
+  return flag === false ? undefined : read(flag)
+}
+
+/** One instance needs no setting, and so no new release of greenroom on the host. */
+function readInstances(count: number): number | undefined {
+  return count === 1 ? undefined : option.integer(1, MAX_INSTANCES)(count, '--instances')
+}
+
+/** Accepts `/healthz`, `healthz` and a whole URL. */
+function readHealthPath(text: string): string {
+  const url = URL.parse(unquote(text), 'http://localhost')
+  if (url === null || !url.pathname.startsWith('/')) throw badOption('--health takes a path, such as /healthz')
+  return url.pathname + url.search
+}
+
+/** Returns MiB. As in Docker and PM2, `M` and `MB` mean that too. */
+function readMemory(text: string): number {
+  const [, amount, unit = 'm'] = /^(\d{1,7}(?:\.\d+)?) *(?:([mg])i?b?)?$/.exec(unquote(text).toLowerCase()) ?? []
+  const mb = Math.ceil(Number(amount) * (unit === 'g' ? 1_024 : 1))
+  if (mb >= MIN_MEMORY_MB) return mb
+  throw badOption(`--memory takes a size of at least ${MIN_MEMORY_MB}M, such as 512M or 2G`)
+}
+
+/** Returns the paths below the project's root, without those that another covers. */
+function readPersisted(given: readonly string[], root: string): string[] {
+  const paths = given.map((written) => {
+    const below = isAbsolute(written) ? relative(root, written) : written
+    const path = posix.normalize(below.replaceAll('\\', '/')).replace(/\/$/, '')
+    if (isInnerPath(path)) return path
+    throw badOption(`--persist ${written} is not inside ${root}: give a path such as uploads`)
+  })
+  const topmost = outermost(paths)
+  if (topmost.length > MAX_PERSISTED)
+    throw badOption(`--persist takes ${MAX_PERSISTED} paths: give a folder above them`)
+  return topmost
+}

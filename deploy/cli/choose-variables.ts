@@ -1,0 +1,59 @@
+import { randomBytes } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import { badOption } from '../../cli/command-error.ts'
+import type { MeshView } from '../../cli/mesh/mesh-view.ts'
+import { releasesOf, type Settings, type Variables } from '../records/deployment.ts'
+import type { Deployment } from '../status/merged-deployment.ts'
+import { whyNotVariables } from '../records/shapes.ts'
+import type { DeployOptions } from './declare.ts'
+import { askVariables } from './hosts.ts'
+import { readEnvFile, readEnvFlags } from './read-variables.ts'
+
+/** The variables on a command line. */
+export interface GivenVariables {
+  readonly values: Variables
+  /** Whether the deployment's other variables go. */
+  readonly replacesAll: boolean
+}
+
+export function givenVariables(
+  { env = [], envFile = [] }: DeployOptions['deploy'],
+  warn: (message: string) => void,
+): GivenVariables {
+  const values = [...envFile.flatMap((file) => readEnvFile(file, warn)), ...readEnvFlags(env || [])]
+  return { values: merged(values), replacesAll: env === false || envFile.length > 0 }
+}
+
+/** The variables of the next release. Those that stay come from a host, so that a new host gets them too. */
+export async function chooseVariables(
+  given: GivenVariables,
+  deployment: Deployment,
+  meshView: MeshView,
+  warn: (message: string) => void,
+): Promise<{ readonly values: Variables; readonly listed: Settings['variables'] }> {
+  const listed = deployment.latest?.settings?.variables
+  const before = await latestVariables(deployment, meshView)
+  const values = given.replacesAll ? given.values : merged([...before, ...given.values])
+  const names = values.map(([name]) => name)
+  const dropped = listed?.names.filter((name) => !names.includes(name)) ?? []
+  if (dropped.length > 0) warn(`${deployment.name} no longer gets ${dropped.join(', ')}`)
+  if (values.length === 0) return { values, listed: undefined }
+  if (isDeepStrictEqual(values, before)) return { values, listed }
+  // A hash would let every reader of the list test guesses at a secret.
+  return { values, listed: { id: randomBytes(8).toString('hex'), names } }
+}
+
+async function latestVariables({ name, latest, records }: Deployment, meshView: MeshView): Promise<Variables> {
+  const id = latest?.settings?.variables?.id
+  if (id === undefined) return []
+  const { host } = records.find(({ status }) => releasesOf(status).includes(latest!))!
+  return await askVariables(meshView, host, name, id)
+}
+
+/** The last value of each name, in the order of the names. */
+function merged(variables: Variables): Variables {
+  const values = [...new Map(variables)].toSorted(([a], [b]) => (a < b ? -1 : 1))
+  const fault = whyNotVariables(values)
+  if (fault !== undefined) throw badOption(fault)
+  return values
+}

@@ -1,0 +1,66 @@
+import { join, relative, resolve, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { Platform } from '../../features/code/format/manifest.ts'
+import { Project, type ProjectVersion } from '../../features/code/scan/project.ts'
+import { ownVersions } from '../../features/code/user-paths.ts'
+import type { Release, Settings, Start } from '../records/deployment.ts'
+import { isInnerPath, MAX_LEFT_OUT } from '../records/shapes.ts'
+import type { Source } from './source.ts'
+import { scriptOf } from '../start/project-files.ts'
+import { planStart } from '../start/start-script.ts'
+
+type CodeFields = Pick<Release, 'version' | 'entry' | 'source' | 'project' | 'sentWith' | 'root' | 'start' | 'leftOut'>
+
+/** The code of one deploy, in either form. It must be closed. */
+export class DeployedCode {
+  readonly #source: Source
+  readonly #settings: Settings
+  readonly #project: Project
+  readonly #plan: ReturnType<typeof planStart> | undefined
+
+  /** @throws InvalidArgument if a folder has nothing to start */
+  constructor(source: Source, settings: Settings, warn: (message: string) => void) {
+    this.#source = source
+    this.#settings = settings
+    this.#plan = source.isFolder ? planStart(source.root, settings.command) : undefined
+    for (const note of this.#plan?.notes ?? []) warn(note)
+    this.#project = new Project({ warn })
+  }
+
+  async version(platform: Platform): Promise<ProjectVersion> {
+    const { path, root } = this.#source
+    const { persist = [], envFiles = [] } = this.#settings
+    const secrets = envFiles.map((file) => resolve(root, file))
+    if (this.#plan === undefined) return await this.#project.version([path], platform, secrets)
+    return await this.#project.folderVersion(root, { commands: this.#plan.commands, persist, secrets }, platform)
+  }
+
+  /** How a folder starts. Windows has no `sh`, so there the script runs as it is written. */
+  start({ os }: Platform): Start | undefined {
+    if (this.#plan === undefined) return undefined
+    const { script, before, setup, run, isSimple } = this.#plan
+    if (os !== 'win32') return { script, before, setup, run, isSimple }
+    const prestart = this.#settings.command === undefined ? scriptOf(this.#source.root, 'prestart') : undefined
+    return { script, before: prestart || undefined, run: script, isSimple: false }
+  }
+
+  /** What a release says of its code. */
+  fieldsOf({ id, folder, entries, leftOut }: ProjectVersion, platform: Platform): CodeFields {
+    const root = relative(folder, this.#source.root).replaceAll(sep, '/')
+    const start = this.start(platform)
+    return {
+      version: id,
+      entry: entries[0]!,
+      source: this.#source.label,
+      project: pathToFileURL(join(folder, sep)).href,
+      sentWith: ownVersions(),
+      root: isInnerPath(root) ? root : undefined,
+      start,
+      leftOut: start && leftOut.slice(0, MAX_LEFT_OUT),
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#project.close()
+  }
+}

@@ -1,0 +1,139 @@
+// Tells the hosts how a rollout has ended. They act on that by themselves, and the command only waits and reports.
+import type { MeshView } from '../../cli/mesh/mesh-view.ts'
+import { showName } from '../../cli/output/text.ts'
+import type { Portal } from '../../index.ts'
+import { operatorName } from '../../node/actor/operator-name.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { askAll, unanswered, type Unanswered } from '../../nursery/inspect/ask-all.ts'
+import { CATCH_UP, DEPLOY, MERGE_PLANS, UNDEPLOY } from '../builtins.ts'
+import { type Deployment, statusOn } from '../status/merged-deployment.ts'
+import { rolloutChange } from '../policy/changes.ts'
+import type { Placement } from '../policy/place-rollout.ts'
+import { includesHost, isEligible } from '../policy/placement.ts'
+import { type HostRef, isGood, type Keep, mergePlans, type Plan, type Rollout, spreads } from '../policy/plan.ts'
+import { originOf } from '../rollout/rollback.ts'
+import { changeTimeout, failureOn, type Hosts, lacksBuiltin, LAST_ANSWER_MS, portalTo } from './hosts.ts'
+import { migrationWarning } from './migration-warning.ts'
+import type { RolloutProgress } from './rollout-progress.ts'
+import type { ChangedHost } from './trial-watch.ts'
+
+/** How long a command waits for a host to record a verdict. @limit Deployments */
+const VERDICT_MS = 10_000
+/**
+ * How long a command waits for the other hosts of `--keep`. After that, they catch up without it.
+ * @limit Deployments
+ */
+const OTHER_HOSTS_MS = 120_000
+
+interface Ending {
+  /** With its verdict. */
+  readonly rollout: Rollout
+  /** Both are as they were before the rollout. */
+  readonly deployment: Deployment
+  readonly hosts: Hosts
+  readonly placement: Placement
+  /** The hosts that were sent the release, and those that are known to have started it. */
+  readonly ordered: readonly HostRef[]
+  readonly changed: readonly ChangedHost[]
+  readonly meshView: MeshView
+  readonly progress: RolloutProgress
+}
+
+/** It also works after Ctrl-C. */
+export async function endRollout(ending: Ending): Promise<void> {
+  await (ending.rollout.outcome === 'passed' ? pass(ending) : abort(ending))
+}
+
+async function pass(ending: Ending): Promise<void> {
+  const { rollout, deployment, placement, progress } = ending
+  const change = mergePlans(placement.change, rolloutChange(deployment.name, rollout))
+  for (const { actor, silent } of await publish(change, ending))
+    progress.skipped(actor, `has not learnt that the trial has passed (${silent})`)
+  if (placement.keep !== undefined) await waitForOtherHosts(change, placement.keep, ending)
+}
+
+async function abort(ending: Ending): Promise<void> {
+  const { rollout, deployment, changed, progress } = ending
+  const { name } = deployment
+  // A failed first start leaves no record, and a rollback that has not begun must not complete itself.
+  if (changed.length === 0 && (deployment.latest === undefined || spreads(rollout))) return
+  const untold = await publish(rolloutChange(name, rollout), ending)
+  if (changed.length === 0) return
+  if (spreads(rollout)) return progress.warn('the hosts complete the rollback among themselves, or else run it again')
+  if (rollout.reverts !== true) {
+    const cure = deployment.latest === undefined ? 'deploy a fix' : `'greenroom deploy ${name} --rollback' undoes that`
+    const names = changed.map(({ host }) => showName(host)).join(', ')
+    return progress.warn(`the new version stays on ${names}: ${cure}. With --revert, hosts return by themselves`)
+  }
+  announceRevert(ending)
+  if (currentScope().cancelled) return
+  for (const { actor, silent } of untold)
+    progress.warn(`${showName(actor)} was not told, and reverts by itself: ${silent}`)
+  await waitForRevert(
+    ending,
+    untold.map(({ actor }) => actor),
+  )
+}
+
+/** Returns the hosts that may have missed it. */
+async function publish(change: Plan, ending: Ending): Promise<Unanswered<HostRef>[]> {
+  const timeoutMs = currentScope().cancelled ? LAST_ANSWER_MS : VERDICT_MS
+  const merge = async (host: HostRef): Promise<void> => await ask(portalOf(ending, host), MERGE_PLANS, [change])
+  const answers = await new CancelScope().run(async () => await askAll(ending.ordered, merge, timeoutMs))
+  return unanswered(answers).filter(({ error }) => !lacksBuiltin(error))
+}
+
+function announceRevert({ rollout, deployment: { name, plan, latest }, progress }: Ending): void {
+  const good = plan.rollouts.find(isGood)
+  if (good === undefined)
+    return progress.warn(`${name} has no good release to return to${latest === undefined ? ', so it is stopped' : ''}`)
+  progress.warn('the hosts that were changed return to the last good release')
+  const warning = migrationWarning(good.stateVersions, rollout.stateVersions ?? [])
+  if (warning !== undefined) progress.warn(warning)
+}
+
+async function waitForRevert(ending: Ending, untold: readonly HostRef[]): Promise<void> {
+  const { deployment, changed, progress } = ending
+  const revert = async (one: ChangedHost): Promise<void> =>
+    await (one.older === undefined ? ask(one.portal, CATCH_UP, deployment.name) : revertOlder(one, ending))
+  const told = changed.filter(({ host }) => !includesHost(untold, host))
+  const answers = await askAll(told, revert, changeTimeout(deployment.latest, deployment.latest).timeoutMs)
+  for (const { actor, error } of unanswered(answers))
+    progress.warn(`the revert has failed on ${failureOn(actor.host, error).message}`)
+}
+
+/** A host of 0.3.0 needs an order. */
+async function revertOlder({ host, portal }: ChangedHost, { deployment, rollout }: Ending): Promise<void> {
+  const change = { name: deployment.name, serial: rollout.serial + 1, hosts: deployment.hosts }
+  const before = statusOn(deployment, host)?.current
+  if (before === undefined) await ask(portal, UNDEPLOY, { ...change, action: 'remove' }, operatorName())
+  else await ask(portal, DEPLOY, { ...change, release: { ...before, origin: originOf(before) } }, operatorName())
+}
+
+/** A spare host can replace a lost one only if it has the release. A missing grant should show now, and not then. */
+async function waitForOtherHosts(change: Plan, { count }: Keep, ending: Ending): Promise<void> {
+  const { rollout, deployment, ordered, changed, hosts, progress } = ending
+  const { name, up, running } = deployment
+  const plan = mergePlans(deployment.plan, change)
+  const eligible = up.filter((host) => isEligible(plan, host))
+  const others = up.filter((host) => !includesHost(ordered, host) && includesHost([...eligible, ...running], host))
+  const catchUp = async (host: HostRef): Promise<void> => {
+    const portal = portalOf(ending, host)
+    await ask(portal, MERGE_PLANS, [change])
+    if (rollout.only === undefined && includesHost(eligible, host)) await ask(portal, CATCH_UP, name, rollout.release)
+    await ask(portal, CATCH_UP, name)
+  }
+  const tooOld = (host: HostRef): string =>
+    `${showName(host)} follows commands, but not --keep: upgrade greenroom there`
+  for (const { actor, error } of unanswered(await askAll(others, catchUp, OTHER_HOSTS_MS)))
+    progress.warn(lacksBuiltin(error) ? tooOld(actor) : `--keep cannot count on ${failureOn(actor, error).message}`)
+  for (const { host, older } of changed) if (older !== undefined) progress.warn(tooOld(host))
+  for (const { actor, silent } of hosts.silent) progress.warn(`${showName(actor)} has not answered: ${silent}`)
+  if (count !== 'all' && eligible.length < count)
+    progress.warn(`${name} has ${eligible.length} of the ${count} hosts of --keep, until more that match come up`)
+}
+
+function portalOf({ meshView, hosts }: Ending, host: HostRef): Portal {
+  return portalTo(meshView, hosts, host)!
+}

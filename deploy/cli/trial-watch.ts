@@ -1,0 +1,96 @@
+import type { Portal } from '../../index.ts'
+import { pause } from '../../node/async/wait-at-most.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { cancelScope } from '../../node/scopes/timeouts.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { askWithin, reasonOf } from '../../nursery/inspect/ask-all.ts'
+import { CHECK_TRIAL, DEPLOYMENTS, type TrialCheck } from '../builtins.ts'
+import type { HostRef, Verdict } from '../policy/plan.ts'
+import { readDeployments, readVerdict } from '../records/shapes.ts'
+
+/** Time between two questions of a command to a host whose release is on trial. @limit Internal */
+const TRIAL_POLL_MS = 500
+/** During a trial, a host that does not answer a check within this time interrupts the rollout. @limit Deployments */
+const TRIAL_ANSWER_MS = 30_000
+
+/** A host that runs the new release. */
+export interface ChangedHost {
+  readonly host: HostRef
+  readonly portal: Portal
+  /** Set for a host of 0.3.0, which knows no trials: the restarts that do not count. */
+  readonly older: { readonly restarts: number } | undefined
+}
+
+/** The command's side of a trial. It asks the hosts that were changed, each on its own, until one has bad news. */
+export class TrialWatch {
+  readonly changed: ChangedHost[] = []
+  readonly #name: string
+  readonly #rollout: string
+  readonly #polls: Promise<void>[] = []
+  #verdict: Verdict | undefined
+  #stop: () => void = () => {}
+
+  constructor(name: string, rollout: string) {
+    this.#name = name
+    this.#rollout = rollout
+  }
+
+  /** Runs a rollout, and cancels it when the trial fails. After it, each host must confirm the trial. */
+  async during(rollOut: () => Promise<void>): Promise<Verdict> {
+    await cancelScope(async (scope) => {
+      this.#stop = () => scope.cancel('the trial has ended')
+      try {
+        await rollOut()
+        await Promise.all(this.changed.map(async (changed) => await this.#check(changed, 'close')))
+      } finally {
+        this.#stop()
+        await Promise.all(this.#polls)
+      }
+    })
+    return this.#verdict ?? { outcome: 'passed' }
+  }
+
+  /** Call it inside {@link during}. It returns once the host has been asked. */
+  async add(changed: ChangedHost): Promise<void> {
+    this.changed.push(changed)
+    await this.#check(changed, 'poll')
+    // Only the cancel at the trial's end rejects it.
+    this.#polls.push(this.#poll(changed).catch(() => {}))
+  }
+
+  /** Waits out a trial time. It then asks again, so that a crash in its last moment reaches no other host. */
+  async wait(ms: number): Promise<void> {
+    await pause(ms, { scopes: [currentScope()] })
+    await Promise.all(this.changed.map(async (changed) => await this.#check(changed, 'health')))
+  }
+
+  async #poll(changed: ChangedHost): Promise<void> {
+    for (;;) {
+      await pause(TRIAL_POLL_MS, { scopes: [currentScope()] })
+      await this.#check(changed, 'poll')
+    }
+  }
+
+  /** @throws Cancelled if the trial has ended */
+  async #check(changed: ChangedHost, check: TrialCheck): Promise<void> {
+    const asking = askWithin(TRIAL_ANSWER_MS, async () => await this.#ask(changed, check))
+    const verdict = await asking.catch((error: unknown): Verdict => {
+      currentScope().throwIfCancelled()
+      return { outcome: 'interrupted', fault: { host: changed.host.name, why: reasonOf(error) } }
+    })
+    if (verdict.outcome === 'on trial') return
+    this.#verdict ??= { ...verdict, outcome: verdict.outcome === 'failed' ? 'failed' : 'interrupted' }
+    this.#stop()
+    currentScope().throwIfCancelled()
+  }
+
+  async #ask({ host, portal, older }: ChangedHost, check: TrialCheck): Promise<Verdict> {
+    if (older === undefined) return readVerdict(await ask(portal, CHECK_TRIAL, this.#name, this.#rollout, check))
+    const status = readDeployments(await ask(portal, DEPLOYMENTS)).find(({ name }) => name === this.#name)
+    if (status?.current === undefined)
+      return { outcome: 'interrupted', fault: { host: host.name, why: 'it was undeployed' } }
+    const isSound = status.state === 'running' && status.restarts <= older.restarts
+    if (isSound || status.problem === undefined) return { outcome: 'on trial' }
+    return { outcome: 'failed', fault: { host: host.name, why: status.problem } }
+  }
+}

@@ -1,0 +1,64 @@
+// Every actor loads this file, so it imports only the types of the implementation.
+import { GreenroomError } from '../node/errors/errors.ts'
+import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
+import type { Feature, FeatureHooks } from '../nursery/runtime/feature.ts'
+import { LazyState } from '../nursery/runtime/runtime-state.ts'
+import { serve, serveWith } from '../rpc/functions/define-builtin.ts'
+import { acceptsCode } from '../features/code/feature.ts'
+import {
+  CATCH_UP,
+  CHECK_TRIAL,
+  DEPLOY,
+  DEPLOY_RELEASE,
+  DEPLOYMENT_VARIABLES,
+  DEPLOYMENTS,
+  MERGE_PLANS,
+  SEND_PLANS,
+  SEND_RELEASE,
+  SET_UP_DEPLOYED,
+  UNDEPLOY,
+} from './builtins.ts'
+import { deployedDefaults, HIDDEN_VARIABLE } from './actor/deployed-defaults.ts'
+import type { Keeper } from './keeper/keeper.ts'
+
+const keepers = new LazyState<Keeper>(async () => (await import('./keeper/keeper.ts')).Keeper)
+
+/** Runs deployed files and folders under a root with `allowCode`. */
+export const deploy: Feature = {
+  builtins: [
+    serve(DEPLOYMENTS, (runtime: ActorRuntime, _peer, name) => keepers.of(runtime)?.list(name) ?? []),
+    serveWith(keeperOf, DEPLOY_RELEASE, ({ orders }, ...call) => orders.deploy(...call)),
+    serveWith(keeperOf, DEPLOY, async ({ orders }, ...call) => (await orders.deploy(...call)).hasStarted),
+    serveWith(keeperOf, DEPLOYMENT_VARIABLES, ({ deployer }, _peer, name, id) => deployer.variables(name, id)),
+    serveWith(keeperOf, UNDEPLOY, ({ orders }, ...call) => orders.undeploy(...call)),
+    serveWith(keeperOf, CHECK_TRIAL, ({ trials }, _peer, ...call) => trials.check(...call)),
+    serveWith(keeperOf, MERGE_PLANS, ({ gossip }, _peer, ...call) => gossip.merge(...call)),
+    serveWith(keeperOf, SEND_PLANS, ({ gossip }, ...call) => gossip.send(...call)),
+    serveWith(keeperOf, SEND_RELEASE, ({ transfers }, ...call) => transfers.send(...call)),
+    serveWith(keeperOf, CATCH_UP, (keeper, _peer, ...call) => keeper.catchUp(...call)),
+    serve(SET_UP_DEPLOYED, async (runtime: ActorRuntime, peer, _label, groups, start) => {
+      const { setUpDeployed } = await import('./actor/set-up-deployed.ts')
+      return await setUpDeployed(runtime, peer, groups, start)
+    }),
+  ],
+  async start(_settings, actor) {
+    if (acceptsCode(actor)) return HOST_HOOKS
+    const hidden = process.env[HIDDEN_VARIABLE]
+    if (hidden !== undefined) (await import('./runtime/hidden-variables.ts')).hideOwnVariables(hidden)
+    const { parent, mesh } = actor.options
+    const host = parent === undefined ? deployedDefaults(mesh)?.host : undefined
+    return host && (await import('./actor/instance-root.ts')).instanceHooks(host)
+  },
+}
+
+const HOST_HOOKS: FeatureHooks = {
+  // Built-ins still wait, so no upload can evict a deployed version, and no list is incomplete.
+  afterSync: async (runtime) => await (await keepers.load(runtime)).load(),
+  afterJoin: (runtime) => keeperOf(runtime).start(),
+}
+
+function keeperOf(runtime: ActorRuntime): Keeper {
+  const keeper = keepers.of(runtime)
+  if (keeper !== undefined) return keeper
+  throw new GreenroomError('CODE_REFUSED', `${runtime.self.name} takes no deployments: start it with --allow-code`)
+}

@@ -1,0 +1,58 @@
+// Whether a restart can cure an unhealthy instance. It cannot if the cause is outside, such as a database that is down.
+import { backoffMs } from '../../node/async/backoff.ts'
+
+/** An instance whose event loop runs must fail `--health` for this long before a restart. @limit Deployments */
+// Other instances take up to 14 s to show the same failure.
+const HEALTH_PATIENCE_MS = 16_000
+/**
+ * Another instance must be healthy for this long before an unhealthy one counts as failing alone.
+ * @limit Deployments
+ */
+// Instances do not all reconnect at once after an outage.
+const HEALTH_RECOVERY_MS = 6_000
+/**
+ * When `--health` has hung everywhere for this long, one instance is restarted to see if that helps.
+ * @limit Deployments
+ */
+const HEALTH_CANARY_MS = 60_000
+/**
+ * The first and the longest wait after a restart that left an instance unhealthy.
+ * @limit Deployments, with HEALTH_BACKOFF_MAX_MS
+ */
+const HEALTH_BACKOFF_MS = 60_000
+const HEALTH_BACKOFF_MAX_MS = 1_800_000
+
+/** `status`: it answers, but not with 2xx. `silent`: it does not answer. `blocked`: nor does its event loop run. */
+export type Symptom = 'status' | 'silent' | 'blocked'
+
+/** What is known about an unhealthy instance. */
+export interface Evidence {
+  readonly symptom: Symptom
+  /** How long its process has failed every check. */
+  readonly failingMs: number
+  /** Its starts since it last passed a check. */
+  readonly unhealthyStarts: number
+  /** How long another instance has been healthy meanwhile. Undefined if none is. */
+  readonly othersHealthyMs: number | undefined
+  /** Its place among the deployment's instances on all hosts. */
+  readonly rank: 'only' | 'first' | 'later'
+}
+
+/** `observe`: it is too early to say. `hold`: the cause seems to be outside. `back off`: a restart has not helped. */
+export type Decision = 'restart' | 'observe' | 'hold' | 'back off'
+
+export function decideRestart(evidence: Evidence): Decision {
+  const { symptom, failingMs, unhealthyStarts, othersHealthyMs } = evidence
+  const waitMs = unhealthyStarts === 0 ? 0 : backoffMs(unhealthyStarts - 1, HEALTH_BACKOFF_MS, HEALTH_BACKOFF_MAX_MS)
+  if (failingMs < waitMs) return 'back off'
+  if (symptom === 'blocked') return 'restart'
+  if (othersHealthyMs === undefined) return decideWhenAllFail(evidence)
+  return failingMs >= HEALTH_PATIENCE_MS && othersHealthyMs >= HEALTH_RECOVERY_MS ? 'restart' : 'observe'
+}
+
+/** A deadlock looks like a database that hangs. One restart tells them apart, and if it helps, the others follow. */
+function decideWhenAllFail({ symptom, failingMs, unhealthyStarts, rank }: Evidence): Decision {
+  if (symptom === 'status' || unhealthyStarts > 0 || rank === 'later') return 'hold'
+  if (rank === 'only') return failingMs >= HEALTH_PATIENCE_MS ? 'restart' : 'observe'
+  return failingMs >= HEALTH_CANARY_MS ? 'restart' : 'hold'
+}

@@ -1,0 +1,107 @@
+import type { Operator } from '../../node/actor/actor-events.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
+import type { Deployer } from '../runtime/deployer.ts'
+import type { Activity, DeployOrder, DeployOutcome, Release, StoredRecord } from '../records/deployment.ts'
+import { acceptOrder, requireNewerSerial } from '../policy/accept-order.ts'
+import { assignChange } from '../policy/changes.ts'
+import { bringsCode, variablesIn, withoutReleases, withPlan } from '../policy/next-record.ts'
+import { upgradeRelease, upgradeUndeploy } from '../policy/older-release.ts'
+import type { RunningRelease } from '../runtime/running-release.ts'
+import { readDeployOrder, readUndeployOrder } from '../records/shapes.ts'
+import { ownHost, requireRight } from './peers.ts'
+import { recordChange } from './record-change.ts'
+import type { Trials } from './trials.ts'
+
+/** Applies the orders of commands. */
+export class Orders {
+  /** Called before an order waits for its turn. */
+  onOrder: (name: string) => void = () => {}
+  readonly #deployer: Deployer
+  readonly #trials: Trials
+  /** By the deployment's name. */
+  readonly #activities = new Map<string, Activity>()
+
+  constructor(deployer: Deployer, trials: Trials) {
+    this.#deployer = deployer
+    this.#trials = trials
+  }
+
+  activity(name: string): Activity | undefined {
+    return this.#activities.get(name)
+  }
+
+  async deploy(peer: string, given: unknown, as: unknown): Promise<DeployOutcome> {
+    const order = readDeployOrder(given)
+    const by = requesterOf(this.#deployer.runtime.discovery, peer, as)
+    this.onOrder(order.name)
+    let hasStarted = false
+    const notes = await this.#deployer.change(order.name, async (caller) => {
+      const { version, rollout } = order.release
+      this.#activities.set(order.name, { type: 'deploying', version, rollout, hosts: order.hosts })
+      try {
+        hasStarted = await this.#deploy(order, by, caller)
+      } finally {
+        this.#activities.delete(order.name)
+        this.#trials.renew(order.name)
+      }
+    })
+    return { hasStarted, notes }
+  }
+
+  async undeploy(peer: string, given: unknown, as: unknown): Promise<string[]> {
+    const deployer = this.#deployer
+    const { runtime, records } = deployer
+    const order = readUndeployOrder(given)
+    const { name, serial, action } = order
+    const by = requesterOf(runtime.discovery, peer, as)
+    this.onOrder(name)
+    return await deployer.change(name, async () => {
+      const from = records.get(name)?.current
+      await records.update(name, (before) => {
+        requireNewerSerial(before, serial)
+        const plan = order.plan ?? upgradeUndeploy(order, before, Date.now())
+        const record = { ...withPlan(before, plan, ownHost(runtime)), serial }
+        return action === 'update' ? record : withoutReleases(record)
+      })
+      if (action === 'update') return
+      if (from !== undefined) recordChange(runtime, { type: 'undeployed', subject: deployer.subject(name), by, from })
+      await deployer.stop(name, `it was undeployed by ${showRequester(by)}`, 'drop output')
+    })
+  }
+
+  /** Returns whether anything was started. */
+  async #deploy(order: DeployOrder, by: Operator, caller: CancelScope): Promise<boolean> {
+    const deployer = this.#deployer
+    const { runtime, records } = deployer
+    const { name } = order
+    const before = records.getOrEmpty(name)
+    const from = before.current
+    const release = releaseOf(order, by, before)
+    const variables = variablesIn(before, release.settings?.variables?.id, order.variables)
+    const plan = order.plan ?? assignChange(name, release.rollout!, order.hosts)
+    const accept = (record: StoredRecord, current: Release): StoredRecord =>
+      acceptOrder(record, { release: current, variables }, plan, ownHost(runtime))
+
+    // A conflict should show before the start. It is looked for again after it.
+    accept(before, release)
+    if (bringsCode(before, release)) requireRight(runtime, by.id, 'code')
+
+    let isNew = false
+    const commit = async (running: RunningRelease, hasStarted: boolean): Promise<void> => {
+      const to = hasStarted ? release : { ...release, by: from!.by, at: from!.at }
+      await records.update(name, (record) => accept(record, to))
+      this.#trials.begin(order, running, hasStarted)
+      if (hasStarted)
+        recordChange(runtime, { type: 'deployed', subject: deployer.subject(name, running), by, from, to })
+      isNew = hasStarted
+    }
+    await deployer.run(name, { release, variables, stopFirst: release.stopFirst, caller, commit })
+    return isNew
+  }
+}
+
+function releaseOf(order: DeployOrder, by: Operator, before: StoredRecord): Release {
+  const release = { ...order.release, by: by.name, at: Date.now() }
+  return release.rollout === undefined ? upgradeRelease(release, order.serial, before) : release
+}

@@ -1,0 +1,117 @@
+import type { ChildProcess, SpawnOptions } from 'node:child_process'
+import { join } from 'node:path'
+import type { Cancelled } from '../../node/errors/errors.ts'
+import { isHeld } from '../../node/scopes/holds.ts'
+import type { ChildRecorder } from '../../nursery/events/report.ts'
+import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
+import { registerCaller } from '../../nursery/runtime/drain.ts'
+import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
+import { childSettings } from '../../nursery/runtime/feature.ts'
+import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
+import type { ChildExit } from '../../nursery/supervision/supervisor.ts'
+import { specOf } from '../runtime/deployed-spec.ts'
+import { instanceVariables } from './instance-environment.ts'
+import type { PreloadLink } from './preload-link.ts'
+import { spawnGroup } from './process-group.ts'
+import type { ReleaseContext } from './release-context.ts'
+import type { Runner } from './runner.ts'
+
+/** Runs a deployed file as a child actor of the root. */
+export class FileRunner implements Runner {
+  readonly #context: ReleaseContext
+  readonly #variables: NodeJS.ProcessEnv
+  readonly #actor: SupervisedActor
+  #link: PreloadLink | undefined
+  /** The end of the latest process and its helpers. */
+  #ended = Promise.resolve()
+
+  constructor(context: ReleaseContext, index: number, recorder: ChildRecorder) {
+    this.#context = context
+    this.#variables = instanceVariables(context, index)
+    this.#actor = new SupervisedActor(context.runtime, this.#spec(), 'permanent', recorder, () => {})
+  }
+
+  get id(): string {
+    return this.#actor.id
+  }
+
+  get graceMs(): number {
+    return this.#actor.spec.graceMs
+  }
+
+  get isPaused(): boolean {
+    const child = this.#context.runtime.children.find(this.id)
+    return child !== undefined && isHeld(child.carrier)
+  }
+
+  async start(link: PreloadLink, onExit: (exit: ChildExit) => void): Promise<void> {
+    this.#link = link
+    await this.#actor.start((exit) => void this.#ended.then(() => onExit(exit)))
+    if (this.#context.release.settings?.port !== undefined) void this.#joinDrain(link)
+  }
+
+  async finishCalls(): Promise<void> {
+    await this.#actor.drain()
+  }
+
+  async stop(reason: Cancelled): Promise<void> {
+    try {
+      await this.#actor.stop(reason)
+    } finally {
+      await this.#ended
+    }
+  }
+
+  kill(why: string): void {
+    const { children, self } = this.#context.runtime
+    void children.find(this.id)?.destroy(self.name, why)
+  }
+
+  /** An actor reports its errors itself. */
+  lastOutput(): string {
+    return ''
+  }
+
+  /** An operator can drain the actor directly. It then waits for its callers, so the root poses as one. */
+  async #joinDrain(link: PreloadLink): Promise<void> {
+    const { drain, rpc } = this.#context.runtime
+    const { name, id, addresses } = this.#actor
+    const participant: DrainParticipant = {
+      onPeerDraining: async (peer) => {
+        if (peer === id && link.isServing) await link.finishRequests()
+      },
+    }
+    drain.participants.add(participant)
+    // The call fails if the process has ended, and the exit is reported.
+    registerCaller(rpc.portal({ name, id, addresses })).catch(() => {})
+    await this.#ended
+    drain.participants.delete(participant)
+  }
+
+  #spec(): ActorSpec {
+    const { runtime, name, release, shipped, startMs, output, filter } = this.#context
+    const { memoryMb } = release.settings ?? {}
+    const spec = specOf(name, release, join(shipped.copy, release.entry), startMs)
+    // A child takes its store from its parent, and would not read the variable.
+    const store = childSettings(runtime, { store: this.#variables['GREENROOM_STORE'] })
+    return {
+      ...spec,
+      limits: memoryMb === undefined ? {} : { memoryMb },
+      settings: { ...spec.settings, ...store, shipped },
+      onOutput: output.write,
+      launcher: { spawn: (...args) => this.#spawn(...args), filterOutput: filter },
+    }
+  }
+
+  #spawn(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
+    const link = this.#link!
+    const env = { ...options.env, ...this.#variables }
+    // Without `--port`, a file's servers listen as they always have.
+    if (this.#context.release.settings?.port !== undefined)
+      Object.assign(env, link.variables(), { NODE_OPTIONS: `${link.nodeOption} ${env['NODE_OPTIONS'] ?? ''}` })
+    const { child, ended } = spawnGroup(command, args, { ...options, env })
+    this.#ended = ended
+    link.connect(child)
+    return child
+  }
+}

@@ -1,0 +1,209 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { describeError, GreenroomError } from '../../node/errors/errors.ts'
+import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
+import { hasHiddenFolder } from '../../features/code/copies/copies-folder.ts'
+import type { CopySpec } from '../../features/code/copies/copy-spec.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
+import type { CodeStore } from '../../features/code/cache/code-store.ts'
+import {
+  DEPLOYED_START_MS,
+  type DeploymentRecord,
+  type Release,
+  readyReleasesOf,
+  runKey,
+  type Variables,
+} from '../records/deployment.ts'
+import { outputFilter } from '../process/output-filter.ts'
+import type { ReleaseContext } from '../process/release-context.ts'
+import { SharedSockets } from '../process/shared-sockets.ts'
+import { RunningRelease, whyNotShared } from './running-release.ts'
+
+/** A release that is to take over. */
+interface Replacement {
+  readonly release: Release
+  readonly variables: Variables
+  /** The release that it replaces. After a reboot, that does not run. */
+  readonly recorded: Release | undefined
+  readonly stopFirst: boolean
+  /** Can cancel the change until the release is ready. */
+  readonly caller: CancelScope
+  /** Makes the change last. After an earlier failure, or one of this function, the old release runs. */
+  readonly commit: (next: RunningRelease) => Promise<void>
+}
+
+/** One deployment on this host: its running release, and the output and sockets that outlast a release. */
+export class HostedDeployment {
+  running: RunningRelease | undefined
+  /** While a command waits, this collects what it should tell the user. */
+  notes: Set<string> | undefined
+  readonly #runtime: ActorRuntime
+  readonly #store: CodeStore
+  readonly #name: string
+  readonly #output: KeptOutput
+  readonly #sockets = new SharedSockets()
+
+  constructor(runtime: ActorRuntime, store: CodeStore, name: string) {
+    this.#runtime = runtime
+    this.#store = store
+    this.#name = name
+    this.#output = new KeptOutput(runtime, name, runtime.self.id, 'always')
+  }
+
+  /** Starts a recorded release, and keeps trying. Resolves after the first attempt. */
+  async restore(release: Release, variables: Variables): Promise<void> {
+    if (this.#runtime.scope.cancelled || this.#runtime.drain.hasBegun) return
+    this.running = this.#newRelease(release, variables, false)
+    // Many sick instances must not hold up the deploy that cures them.
+    await waitAtMost(this.running.context.startMs, this.running.startWithRetries())
+  }
+
+  /** Starts a release, commits it, and drains the one that ran before. */
+  async replace({ release, variables, recorded, stopFirst, caller, commit }: Replacement): Promise<void> {
+    const old = this.running
+    const why = `it is replaced by version ${shortVersion(release.version)}`
+    const stopsFirst = old !== undefined && (stopFirst || !canOverlap(old, release))
+    const interrupts = stopsFirst && old?.state === 'running'
+
+    await this.#prepareCode(release, recorded)
+    caller.throwIfCancelled()
+    const next = this.#newRelease(release, variables, needsHealth(release, old))
+    try {
+      if (stopsFirst) await this.#stopRunning(why)
+      await untilCancelled(caller, next.startOnce())
+      await commit(next)
+    } catch (error) {
+      await next.retire('its deployment has failed')
+      if (stopsFirst) await this.#restart(old)
+      throw old === undefined || stopsFirst ? error : adviseStopFirst(error, release)
+    }
+
+    this.running = next
+    if (!stopFirst) this.#noteDowntime(next, interrupts)
+    if (recorded === undefined) this.#noteHiddenFolder(next)
+    await old?.retire(why)
+    if (recorded !== undefined) await this.#noteLeftBehind(recorded, release)
+  }
+
+  async undeploy(why: string): Promise<void> {
+    await this.#stopRunning(why)
+    this.running = undefined
+  }
+
+  /** Frees the sockets and working copies that a change has left unused. */
+  async cleanUp(record: DeploymentRecord | undefined): Promise<void> {
+    this.#sockets.closeExcept(this.running?.context.usedSockets)
+    const kept = readyReleasesOf(record).map((release) => this.#copyOf(release))
+    await this.#noteAll('its old files could not be removed', this.#store.copies.keepOnly(this.#name, kept))
+  }
+
+  close(): void {
+    this.#sockets.closeExcept()
+    this.#output.close()
+  }
+
+  /** Makes sure that a release's code is intact and on the disk, while the old release still serves. */
+  async #prepareCode(release: Release, replaced: Release | undefined): Promise<void> {
+    await this.#store.check(release.version)
+    await this.#store.flush(release.version)
+    await this.#store.copies.prepare(this.#copyOf(release), replaced && this.#copyOf(replaced))
+  }
+
+  /** Frees the ports too, because the next release may not be able to share them. */
+  async #stopRunning(why: string): Promise<void> {
+    this.#sockets.closeExcept()
+    await this.running?.retire(why)
+  }
+
+  async #restart({ release, context }: RunningRelease): Promise<void> {
+    this.#sockets.closeExcept()
+    await this.restore(release, context.variables)
+  }
+
+  #newRelease(release: Release, variables: Variables, mustStartHealthy: boolean): RunningRelease {
+    const { folder, copies } = this.#store
+    const { version, project, sentWith, settings } = release
+    const copy = this.#copyOf(release)
+    const shipped = { version, store: folder, project, sentWith, copy: copies.folderOf(copy) }
+    const context: ReleaseContext = {
+      runtime: this.#runtime,
+      name: this.#name,
+      release,
+      variables,
+      shipped,
+      startMs: settings?.startMs ?? DEPLOYED_START_MS,
+      mustStartHealthy,
+      output: this.#output,
+      sockets: this.#sockets,
+      usedSockets: new Set(),
+      filter: outputFilter(release, variables, shipped),
+      note: (text) => this.#note(text),
+    }
+    return new RunningRelease(context, {
+      prepareCode: async () => await copies.prepare(copy),
+      onOutage: () => this.#refuseConnections(),
+    })
+  }
+
+  /** A proxy then tries another host. The next instance that starts binds the port again. */
+  #refuseConnections(): void {
+    const isChanging = this.notes !== undefined
+    // A successor may be using the sockets.
+    if (!isChanging) this.#sockets.closeExcept()
+  }
+
+  #copyOf(release: Release): CopySpec {
+    const { version, root = '', settings, start } = release
+    // A build in the start script would remove files that the running release serves.
+    const variant = start?.before === undefined ? undefined : runKey(release)
+    return { name: this.#name, version, root, persist: settings?.persist ?? [], variant }
+  }
+
+  #noteDowntime({ release, ownsPort }: RunningRelease, hasStoppedFirst: boolean): void {
+    if (ownsPort || release.start?.isSimple === false)
+      this.#note(`each rollout stops ${this.#name} first, and so loses requests; ${whyNotShared(release)}`)
+    else if (hasStoppedFirst) this.#note('the old version was stopped first, because it could not share its port')
+  }
+
+  #noteHiddenFolder({ release, context: { shipped } }: RunningRelease): void {
+    if (release.start === undefined || !hasHiddenFolder(shipped.copy)) return
+    const fault = "Express's sendFile refuses a path with a hidden folder, unless it gets the option 'root'"
+    this.#note(`${this.#name} runs in ${shipped.copy}, and ${fault}`)
+  }
+
+  async #noteLeftBehind(old: Release, next: Release): Promise<void> {
+    const listing = this.#store.copies.leftBehind(this.#copyOf(old), this.#copyOf(next))
+    await this.#noteAll('the files that its old version wrote could not be listed', listing)
+  }
+
+  /** The change stands, so an error here is only reported. */
+  async #noteAll(failure: string, work: Promise<readonly string[]>): Promise<void> {
+    const notes = await work.catch((error: unknown) => [`${this.#name}: ${failure}: ${describeError(error)}`])
+    for (const note of notes) this.#note(note)
+  }
+
+  #note(text: string): void {
+    areaLog('deploy').warn(text)
+    this.notes?.add(text)
+  }
+}
+
+/** While a database is down, a host must still be able to revert, roll back or join. */
+function needsHealth({ rollout }: Release, old: RunningRelease | undefined): boolean {
+  const isKnownGood = rollout !== undefined && (rollout.outcome === 'passed' || rollout.isProven === true)
+  return !isKnownGood || old?.hasHealthyInstance() === true
+}
+
+function canOverlap(old: RunningRelease, next: Release): boolean {
+  return !old.ownsPort && [old.release, next].every(({ start }) => start?.isSimple !== false)
+}
+
+/** For the error of a release that started beside the old one. */
+function adviseStopFirst(error: unknown, { start, settings }: Release): unknown {
+  if (!(error instanceof GreenroomError) || !error.message.includes('EADDRINUSE')) return error
+  const share = start === undefined && settings?.port === undefined ? '. With --port, later versions can share it' : ''
+  const advice = `the old version still runs: if it holds that address, add --stop-first${share}`
+  return new GreenroomError('DEPLOY_FAILED', `${error.message}\n${advice}`)
+}

@@ -1,0 +1,67 @@
+// The caller says whether it wants error texts, so that a gateway can tell from the arguments what its guest needs.
+import * as option from '../../node/input/option-types.ts'
+import type { Need } from '../../rpc/access/needs.ts'
+import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
+import { WORK_ACTS, type WorkList, type WorkOutcome } from './work.ts'
+
+/**
+ * Returns `{ items, total, isComplete }`, with one page of a kind's parked and failing timers and sends. Pages count from
+ * 0. An item is `{ key, work, id, function, status, attempts, due, error }`.
+ *
+ * @needs `see`; with errors also `logs`
+ */
+export const ENTITY_FAILING = defineBuiltin({
+  name: 'entityFailing',
+  needs: ([_kind, _page, withErrors]) => ['see', ...errorNeeds(withErrors)],
+  args: [
+    ['kind', option.string(64)],
+    ['page', option.integer(0, Number.MAX_SAFE_INTEGER)],
+    ['withErrors', isTrue],
+  ],
+  result: returns<WorkList>(),
+})
+
+/**
+ * The same as `entityFailing`, for all timers and sends of one key.
+ *
+ * @needs `call KIND#$read`, `see`; with errors also `logs`
+ */
+export const ENTITY_WORK = defineBuiltin({
+  name: 'entityWork',
+  needs: ([kind, _key, _page, withErrors]) => [rightOfKind(kind, 'read'), 'see', ...errorNeeds(withErrors)],
+  args: [
+    ['kind', option.string(64)],
+    ['key', option.string()],
+    ['page', option.integer(0, Number.MAX_SAFE_INTEGER)],
+    ['withErrors', isTrue],
+  ],
+  result: returns<WorkList>(),
+})
+
+// Neither right is enough alone. `call KIND#*` is given to a product's users, and `end` destroys no stored data.
+/**
+ * Retries or drops a failing or parked timer or send. Returns `done`, `running`, `gone` or `busy`.
+ *
+ * @needs `end`, and `call KIND#$retry` or `call KIND#$drop`
+ */
+export const ENTITY_REPAIR = defineBuiltin({
+  name: 'entityRepair',
+  needs: ([act, kind]) => ['end', rightOfKind(kind, act)],
+  args: [
+    ['act', option.oneOf(WORK_ACTS)],
+    ['kind', option.string(64)],
+    ['key', option.string()],
+    ['work', option.string()],
+    ['id', option.string()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<WorkOutcome>(),
+})
+
+function rightOfKind(kind: unknown, name: unknown): Need {
+  return rightTo('call', typeof kind === 'string' && typeof name === 'string' ? `${kind}#$${name}` : undefined)
+}
+
+function errorNeeds(withErrors: unknown): Need[] {
+  return withErrors === true ? ['logs'] : []
+}

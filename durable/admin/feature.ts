@@ -1,0 +1,23 @@
+// Every actor loads this file, so it imports the handlers only when they are used.
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Feature } from '../../nursery/runtime/feature.ts'
+import { serve } from '../../rpc/functions/define-builtin.ts'
+import { ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK } from './builtins.ts'
+
+/** Lets an operator who cannot open the store, as in the dashboard, see and repair timers and sends. */
+export const entityAdmin: Feature = {
+  builtins: [
+    serve(ENTITY_FAILING, async (runtime: ActorRuntime, _peer, kind, page, withErrors) => {
+      const { listFailing } = await import('./serve-work.ts')
+      return await listFailing(runtime, kind, { page, withErrors })
+    }),
+    serve(ENTITY_WORK, async (runtime: ActorRuntime, _peer, kind, key, page, withErrors) => {
+      const { listTimers } = await import('./serve-work.ts')
+      return await listTimers(runtime, kind, key, { page, withErrors })
+    }),
+    serve(ENTITY_REPAIR, async (runtime: ActorRuntime, peer, act, kind, key, work, id, as) => {
+      const { repair } = await import('./serve-work.ts')
+      return await repair(runtime, peer, { act, kind, key, work, id, as })
+    }),
+  ],
+}

@@ -1,0 +1,104 @@
+// Finds timers and sends with the methods that every store has.
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { type BulkStore, splitPath, STORE_PAGE } from '../store/format.ts'
+import type { Store, TimerEntry } from '../store/store.ts'
+import { isParked, PARKED_DUE } from '../store/timer-status.ts'
+
+/** Timers of a kind that a replica searches for those of one key, if its store cannot list them. @limit Dashboard */
+const MAX_SEARCHED_TIMERS = 20_000
+
+const END_OF_TIME = Number.MAX_SAFE_INTEGER
+/** Every id comes after the empty one. */
+const BEFORE_PARKED = { due: PARKED_DUE, id: '' }
+
+export interface FoundTimers {
+  readonly timers: TimerEntry[]
+  /** False if a limit has ended the search. */
+  readonly isComplete: boolean
+}
+
+/** Yields pages in the order of `due`. They are no snapshot: a timer that is postponed meanwhile may come twice. */
+export async function* duePages(
+  store: Store,
+  kinds: readonly string[],
+  until: number,
+  after?: Pick<TimerEntry, 'due' | 'id'>,
+): AsyncGenerator<TimerEntry[]> {
+  for (let last = after; ;) {
+    await currentScope().checkpoint()
+    const page = await store.due(kinds, until, last)
+    yield page
+    if (page.length < STORE_PAGE) return
+    last = page.at(-1)
+  }
+}
+
+export function parkedPages(store: Store, kinds: readonly string[]): AsyncGenerator<TimerEntry[]> {
+  return duePages(store, kinds, END_OF_TIME, BEFORE_PARKED)
+}
+
+/** Yields all parked work, and then all that is failing. Each comes once, also if the caller retries it meanwhile. */
+export async function* failingPages(store: Store, kinds: readonly string[]): AsyncGenerator<TimerEntry[]> {
+  const first = await store.failing(kinds)
+  if (first.length < STORE_PAGE) return yield first.toSorted(parkedFirst)
+  const seen = new Set<string>()
+  // The second pass goes to the end, to find work that was parked after the first.
+  for (const pages of [parkedPages(store, kinds), duePages(store, kinds, END_OF_TIME)]) {
+    for await (const page of pages) {
+      const fresh = page.filter(({ id, attempts }) => attempts > 0 && !seen.has(id))
+      for (const { id } of fresh) seen.add(id)
+      yield fresh
+    }
+  }
+}
+
+/** Up to 1,000 parked and 1,000 failing timers of each kind. It reads no others, so a member can ask often. */
+export async function firstFailing(store: Store, kinds: readonly string[]): Promise<FoundTimers> {
+  const first = await store.failing(kinds)
+  if (first.length < STORE_PAGE) return { timers: first.toSorted(parkedFirst), isComplete: true }
+  const pages: TimerEntry[][] = []
+  for (const kind of kinds) {
+    const failing = kinds.length === 1 ? first : await store.failing([kind])
+    pages.push(failing.filter((timer) => !isParked(timer)))
+    pages.push(await store.due([kind], END_OF_TIME, BEFORE_PARKED))
+  }
+  return { timers: distinct(pages.flat()), isComplete: pages.every(({ length }) => length < STORE_PAGE) }
+}
+
+/** The timers and sends of one key: those that have failed, and then the others in the order of `due`. */
+export async function timersOfKey(
+  store: Store & Partial<Pick<BulkStore, 'timersOf'>>,
+  path: string,
+): Promise<FoundTimers> {
+  const listed = await store.timersOf?.(path)
+  const { timers, isComplete } =
+    listed === undefined ? await searchKind(store, path) : { timers: listed, isComplete: listed.length < STORE_PAGE }
+  // Parked work is due last, so a limit would hide it first.
+  const failing = isComplete ? [] : (await firstFailing(store, [splitPath(path).kind])).timers
+  const all = distinct([...timers, ...failing.filter((timer) => timer.path === path)])
+  return { timers: all.toSorted((a, b) => Math.sign(b.attempts) - Math.sign(a.attempts) || a.due - b.due), isComplete }
+}
+
+async function searchKind(store: Store, path: string): Promise<FoundTimers> {
+  const timers: TimerEntry[] = []
+  let searched = 0
+  for await (const page of duePages(store, [splitPath(path).kind], END_OF_TIME)) {
+    timers.push(...page.filter((timer) => timer.path === path))
+    searched += page.length
+    if (searched >= MAX_SEARCHED_TIMERS) return { timers, isComplete: false }
+  }
+  return { timers, isComplete: true }
+}
+
+function distinct(timers: readonly TimerEntry[]): TimerEntry[] {
+  return [...new Map(timers.map((timer) => [timer.id, timer])).values()].toSorted(parkedFirst)
+}
+
+/** It ignores `due`, so that a list keeps its order from one attempt to the next. */
+function parkedFirst(a: TimerEntry, b: TimerEntry): number {
+  return Number(isParked(b)) - Number(isParked(a)) || compare(a.path, b.path) || compare(a.name, b.name)
+}
+
+function compare(a: string, b: string): number {
+  return Number(a > b) - Number(a < b)
+}

@@ -1,0 +1,65 @@
+import { wallTime } from '../../node/scopes/clock.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { splitPath, STORE_PAGE, unescapeText } from '../store/format.ts'
+import type { Store, StoreRequest, StoreResult, TimerEntry } from '../store/store.ts'
+import { claimOf, isParked, lastErrorOf } from '../store/timer-status.ts'
+import type { Work, WorkStatus } from './work.ts'
+
+export interface TimerWithFunction extends TimerEntry {
+  readonly function?: string | undefined
+}
+
+/** Yields one result for each request, although a store may answer only the first ones. */
+export async function* loadEach(store: Store, wanted: readonly StoreRequest[]): AsyncGenerator<StoreResult> {
+  for (let at = 0; at < wanted.length;) {
+    const results = await store.load(wanted.slice(at, at + STORE_PAGE))
+    at += results.length
+    yield* results
+  }
+}
+
+/** Reads timers as they are now. It leaves out those that have ended or were set again. */
+export async function reloadTimers(
+  store: Store,
+  timers: readonly Pick<TimerEntry, 'path' | 'name' | 'id'>[],
+): Promise<TimerWithFunction[]> {
+  const ids = new Set(timers.map(({ id }) => id))
+  const wanted = timers.map(({ path, name }) => ({ path, timer: name, skipsState: true }))
+  const found: TimerWithFunction[] = []
+  for await (const { timer } of loadEach(store, wanted)) {
+    if (timer === undefined || !ids.has(timer.id)) continue
+    const { path, name, id, due, attempts, error, body } = timer
+    found.push({ path, name, id, due, attempts, error, function: functionOf(body) })
+  }
+  return found
+}
+
+/** The store cannot tell that a member has died, so an attempt counts as running until its timeout. */
+export function statusOf(timer: TimerEntry): WorkStatus {
+  if (isParked(timer)) return 'parked'
+  if ((claimOf(timer)?.until ?? 0) > wallTime()) return 'running'
+  return timer.attempts > 0 ? 'failing' : 'waiting'
+}
+
+export function workOf(timer: TimerWithFunction): Work {
+  return {
+    key: splitPath(timer.path).key,
+    work: unescapeText(timer.name),
+    id: timer.id,
+    function: timer.function ?? null,
+    status: statusOf(timer),
+    attempts: timer.attempts,
+    due: isParked(timer) ? null : timer.due,
+    error: lastErrorOf(timer) || null,
+  }
+}
+
+function functionOf(body: Uint8Array): string | undefined {
+  try {
+    const [name] = decode(body) as unknown[]
+    return typeof name === 'string' ? name : undefined
+  } catch {
+    // Damaged work must still be listed, so that it can be dropped.
+    return undefined
+  }
+}

@@ -1,0 +1,81 @@
+// The handlers of builtins.ts. The caller's rights have been checked.
+import { eventText } from '../../node/actor/actor-events.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { requesterOf } from '../../nursery/runtime/requester.ts'
+import { entityHosts } from '../entity/feature.ts'
+import { kinds } from '../entity/kind.ts'
+import { pathOf, storedText } from '../store/format.ts'
+import type { Store } from '../store/store.ts'
+import { changeWork } from './change-work.ts'
+import { firstFailing, type FoundTimers, timersOfKey } from './find-work.ts'
+import { reloadTimers, workOf } from './read-work.ts'
+import { type Work, WORK_PAGE, type WorkAct, type WorkList, type WorkOutcome } from './work.ts'
+
+/** The longest name that an import accepts for a timer or send. */
+const WORK_NAME_BYTES = 1_024
+
+interface PageRequest {
+  readonly page: number
+  readonly withErrors: boolean
+}
+
+interface RepairRequest extends Pick<Work, 'key' | 'work' | 'id'> {
+  readonly act: WorkAct
+  readonly kind: string
+  /** The name that an observer gives itself. */
+  readonly as: unknown
+}
+
+export async function listFailing(runtime: ActorRuntime, kind: string, request: PageRequest): Promise<WorkList> {
+  const store = storeOf(runtime, kind)
+  return await pageOf(store, await firstFailing(store, [kind]), request)
+}
+
+export async function listTimers(
+  runtime: ActorRuntime,
+  kind: string,
+  key: string,
+  request: PageRequest,
+): Promise<WorkList> {
+  const store = storeOf(runtime, kind)
+  return await pageOf(store, await timersOfKey(store, pathOf(kind, key)), request)
+}
+
+export async function repair(runtime: ActorRuntime, peer: string, request: RepairRequest): Promise<WorkOutcome> {
+  const { act, kind, key, work, id, as } = request
+  const { events, discovery, self } = runtime
+  const store = storeOf(runtime, kind)
+  const target = { path: pathOf(kind, key), name: storedText(work, 'work', WORK_NAME_BYTES), id }
+  // It is recorded first, because a store that fails may still have made the change.
+  events.emit({
+    type: 'act',
+    act: 'call',
+    by: requesterOf(discovery, peer, as),
+    target: { name: self.name, id: self.id },
+    what: eventText(`${kind}#$${act} ${JSON.stringify(key)} ${JSON.stringify(work)}`),
+  })
+  const [outcome] = await changeWork(store, act, [target])
+  return outcome!
+}
+
+/** A store also holds the kinds of other trees, for which this tree's grants do not count. @throws InvalidArgument */
+function storeOf(runtime: ActorRuntime, kind: string): Store {
+  const { discovery, self } = runtime
+  const host = entityHosts.of(runtime)
+  const modules = discovery.state.registry.get(self.id)?.modules ?? []
+  if (host !== undefined && kinds.has(kind) && modules.includes(kind)) return host.store
+  throw new InvalidArgument(`${self.name} does not serve the entities ${showGiven(kind)}: ask a replica of that kind`)
+}
+
+/** A page past the end gives the last one, because a list shrinks while it is repaired. */
+async function pageOf(store: Store, { timers, isComplete }: FoundTimers, request: PageRequest): Promise<WorkList> {
+  const lastPage = Math.max(0, Math.ceil(timers.length / WORK_PAGE) - 1)
+  const start = Math.min(request.page, lastPage) * WORK_PAGE
+  const loaded = await reloadTimers(store, timers.slice(start, start + WORK_PAGE))
+  const items = loaded
+    .map((timer) => workOf(timer))
+    .map((work) => (request.withErrors ? work : { ...work, error: null }))
+  return { items, total: timers.length, isComplete }
+}

@@ -1,0 +1,49 @@
+// Turns an actor's entities into what a page shows. Control characters are escaped here.
+import type { ActorView } from '../../cli/model/mesh-model.ts'
+import { kindOfGroup } from '../../cli/output/entity-groups.ts'
+import { visible } from '../../cli/output/text.ts'
+import type { PatternStats } from '../../index.ts'
+import { entityRows } from './entity-rows.ts'
+import type { EntityReading, EntityRow } from './messages.ts'
+
+export function entityReading(actor: ActorView): EntityReading {
+  const entities = entityRows(actor).map(escaped)
+  const services = (actor.vitals?.patterns ?? []).filter(isEntityService)
+  const calledKinds = services.map(({ name }) => visible(kindOfGroup(name)!))
+  return {
+    entities: entities.length > 0 ? entities : undefined,
+    calledKinds: calledKinds.length > 0 ? calledKinds : undefined,
+  }
+}
+
+/** Whether an actor's figures for a service only stand for its calls to entities. */
+export function isEntityService({ kind, name }: PatternStats): boolean {
+  return kind === 'service' && kindOfGroup(name) !== undefined
+}
+
+function escaped(row: EntityRow): EntityRow {
+  return {
+    ...row,
+    kind: visible(row.kind),
+    store: visible(row.store),
+    storeProblem: row.storeProblem && visible(row.storeProblem),
+    storeWarnings: row.storeWarnings?.map(visible),
+    heldKeys: row.heldKeys?.map((one) => ({ ...one, key: visible(one.key), function: visible(one.function) })),
+    hotKeys: row.hotKeys.map((one) => ({ ...one, key: visible(one.key) })),
+    schedules: row.schedules?.map(({ name, cron, timeZone, key, next }) => ({
+      name: visible(name),
+      cron: visible(cron),
+      timeZone: visible(timeZone),
+      key: visible(key),
+      next,
+    })),
+    failures: row.failures.map(({ key, name, function: called, attempts, isParked, error }) => ({
+      key: visible(key),
+      name: name && visible(name),
+      function: called && visible(called),
+      attempts,
+      isParked,
+      error: error.split('\n').map(visible).join('\n'),
+    })),
+  }
+}

@@ -1,0 +1,39 @@
+// The fields that entities add to the dashboard's JSON. The page uses this file, so it imports no Node code.
+import type { Reading } from '../../cli/dashboard/messages.ts'
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import type { Work, WorkAct } from '../admin/work.ts'
+
+export interface EntityReading extends Partial<Reading> {
+  /** The kinds of entities that the actor serves, and those that it has called. Absent if there are none. */
+  readonly entities?: readonly EntityRow[] | undefined
+  readonly calledKinds?: readonly string[] | undefined
+}
+
+export interface EntityRow extends EntityStats {
+  /** Per second. `calls` are all finished ones, including those that failed. Undefined until the second poll. */
+  readonly rates: Readonly<Record<'calls' | 'failed' | 'repeated' | 'timersFired', number>> | undefined
+}
+
+/** Asks for a kind's failing and parked work, or for all work of one key. Requests spell keys as the command does. */
+export interface WorkQuery {
+  readonly kind: string
+  readonly key?: string | undefined
+  /** From 0. */
+  readonly page?: number
+}
+
+export interface WorkRow extends Omit<Work, 'id'> {
+  /** Names it in a request. The other fields are escaped for display. Absent if it is known only from the vitals. */
+  readonly target?: Pick<Work, 'key' | 'work' | 'id'>
+}
+
+export interface RepairRequest extends Pick<Work, 'key' | 'work' | 'id'> {
+  readonly act: WorkAct
+  readonly kind: string
+}
+
+export interface StateAnswer {
+  readonly state: string
+  /** Characters that were cut off its end. */
+  readonly omitted: number
+}

@@ -1,0 +1,199 @@
+import { StoreFailed } from '../../store/store.ts'
+import { pause } from '../../../node/async/wait-at-most.ts'
+import {
+  ActorDied,
+  DeadlineExceeded,
+  GreenroomError,
+  NotGranted,
+  ProtocolError,
+  RemoteActorError,
+} from '../../../node/errors/errors.ts'
+import { type CancelScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import { now } from '../../../node/scopes/clock.ts'
+import { withNamedWait } from '../../../node/scopes/waits.ts'
+import { actingUser } from '../../../rpc/access/users.ts'
+import type { CallScope } from '../../../rpc/caller/call-scope.ts'
+import { refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
+import type { Member } from '../../../patterns/service/member.ts'
+import { ENTITY_CALL_MS, type Refusal } from '../protocol.ts'
+import { actorPauseMs, isMemberLost, NEWER_MEMBER_MS } from '../retry-policy.ts'
+import type { KindMembers } from './kind-replicas.ts'
+
+/** An older member refuses users and feeds, but serves the same function to actors. So its refusals are kept apart. */
+export function forPages(functionId: string): string {
+  return `${functionId} for pages`
+}
+
+/** The name under which the refusals of a call in this scope are kept. */
+export function purposeOf(functionId: string, scope: CancelScope): string {
+  return actingUser(scope) === undefined ? functionId : forPages(functionId)
+}
+
+/** Decides for one call or stream which member is tried next, and when to give up. */
+export class Attempts {
+  readonly #members: KindMembers
+  readonly #functionId: string
+  readonly #key: string | undefined
+  readonly #scope: CallScope
+  readonly #isStream: boolean
+  /** The members that have failed since the last pause. */
+  #passed: Set<Member> | undefined
+  #pauses = 0
+  #failingSince: number | undefined
+  #tooNewSince: number | undefined
+  /** Why the last attempt failed. */
+  #last: Error | undefined
+  #isWithoutMember = false
+  /** Whether some attempt has an unknown outcome. */
+  #mayHaveRun = false
+
+  constructor(members: KindMembers, functionId: string, key: string | undefined, scope: CallScope, isStream = false) {
+    this.#isStream = isStream
+    this.#members = members
+    this.#functionId = functionId
+    this.#key = key
+    this.#scope = scope
+  }
+
+  /** A member that can be called at once. Without one, use {@link next}. */
+  nextNow(): Member | undefined {
+    const member = this.#members.choose(this.#key, this.#functionId, this.#passed)
+    return member?.isRegistered === true && !this.#scope.cancelled ? member : undefined
+  }
+
+  /** Waits for a member that will tell this actor before it drains. */
+  async next(): Promise<Member> {
+    const members = this.#members
+    for (;;) {
+      this.#scope.throwIfCancelled()
+      const member = members.choose(this.#key, this.#functionId, this.#passed)
+      this.#isWithoutMember = members.candidates(this.#functionId).length === 0
+      if (member?.isRegistered === true) return member
+      if (member !== undefined) await this.#register(member)
+      else if (this.#isWithoutMember) await this.#waitForMember()
+      else await this.pause()
+    }
+  }
+
+  /** A stream has yielded, so earlier failures no longer count. */
+  succeeded(): void {
+    this.#passed = undefined
+    this.#failingSince = undefined
+    this.#tooNewSince = undefined
+    this.#last = undefined
+    this.#pauses = 0
+    this.#mayHaveRun = false
+  }
+
+  /** Passes over a member that was lost or has refused the call. Throws any other error. */
+  failed(member: Member, error: unknown): void {
+    this.#mayHaveRun ||= !wasRefused(error)
+    // A member may be found silent while a cancelled call waits for its answer.
+    if (error instanceof ActorDied) this.#scope.throwIfCancelled()
+    if (this.#scope.cancelled || !(isMemberLost(error) || wasRefused(error))) throw error
+    this.#pass(member, error as Error)
+    if (refusesFunction(error)) this.#noteLack(member, error)
+  }
+
+  /** Passes over a member whose store or code is at fault. Throws if another will not do better. */
+  refused(member: Member, refusal: Refusal): void {
+    const { code, message } = refusal ?? {}
+    this.#mayHaveRun ||= code === 'UNAVAILABLE' || code === 'STORE_FAILED'
+    if (code === 'UNAVAILABLE') return this.#pass(member, new StoreFailed(message, { isTransient: true }))
+    if (code === 'STORE_FAILED') return this.#passOrThrow(member, new StoreFailed(message))
+    if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
+    if (code === 'NOT_ALLOWED') throw new NotGranted(undefined, message)
+    if (code === 'UNREADABLE') throw new Error(message)
+    if (code === 'CLOSED') {
+      const closed = new NotGranted(undefined, message)
+      this.#pass(member, closed)
+      return this.#noteLack(member, closed)
+    }
+    if (code !== 'STATE_TOO_NEW')
+      throw new ProtocolError(`${member.portal.name} does not serve ${this.#functionId} as an entity`)
+    const error = new GreenroomError('STATE_TOO_NEW', message)
+    this.#pass(member, error)
+    // Real time, because gossip takes real time.
+    this.#tooNewSince ??= performance.now()
+    if (performance.now() - this.#tooNewSince > NEWER_MEMBER_MS) throw error
+  }
+
+  /** Waits a little longer each time, and then tries all members again. */
+  async pause(): Promise<void> {
+    this.#checkPatience()
+    const ms = actorPauseMs(this.#pauses)
+    this.#pauses += 1
+    if (ms > 0) await pause(ms, { scopes: [this.#scope] })
+    this.#passed = undefined
+  }
+
+  /** Replaces a timeout with its cause, if that is known. */
+  explain(error: unknown): unknown {
+    const explained = this.#scope.explain(error)
+    return explained instanceof DeadlineExceeded ? (this.#cause(explained.ms) ?? explained) : explained
+  }
+
+  async #register(member: Member): Promise<void> {
+    try {
+      await untilCancelled(this.#scope, member.register())
+      if (!member.isRegistered) this.#members.probe(member)
+      if (member.isDraining) this.#members.router.members.changed()
+    } catch (error) {
+      this.#scope.throwIfCancelled()
+      member.avoid(true)
+      this.#pass(member, error as Error)
+    }
+    if (!member.isRegistered) this.#checkPatience()
+  }
+
+  async #waitForMember(): Promise<void> {
+    this.#checkPatience()
+    const refusal = this.#members.refuseGuest(this.#functionId, this.#scope)
+    if (refusal !== undefined) await refusal
+    const { members } = this.#members.router
+    const what = `waiting for an actor that serves ${this.#functionId}`
+    await withNamedWait(what, async () => await members.untilChanged(ENTITY_CALL_MS, this.#scope))
+  }
+
+  #pass(member: Member, error: Error): void {
+    this.#passed = (this.#passed ?? new Set()).add(member)
+    this.#last = error
+  }
+
+  /** Remembers that a member does not serve this call. Throws once none does. */
+  #noteLack(member: Member, error: unknown): void {
+    member.refused(this.#functionId)
+    // A member that has refused an earlier call may have granted the right since.
+    const hasRefused = (one: Member): boolean => one.lacks(this.#functionId) && this.#passed!.has(one)
+    if (this.#members.candidates(this.#functionId).every(hasRefused)) throw error
+  }
+
+  /** A lasting fault may be this member's own, such as a wrong password. So each member is tried once. */
+  #passOrThrow(member: Member, error: Error): void {
+    this.#pass(member, error)
+    if (this.#members.choose(this.#key, this.#functionId, this.#passed) === undefined) throw error
+  }
+
+  /** A stream may have no deadline, but must not fail in silence for ever. */
+  #checkPatience(): void {
+    if (!this.#isStream) return
+    this.#failingSince ??= now()
+    if (now() - this.#failingSince < ENTITY_CALL_MS) return
+    throw (
+      this.#cause(ENTITY_CALL_MS) ?? this.#last ?? new DeadlineExceeded(ENTITY_CALL_MS, `calling ${this.#functionId}`)
+    )
+  }
+
+  #cause(ms: number): Error | undefined {
+    const last = this.#last
+    if (last instanceof StoreFailed || (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')) return last
+    // A refusal and NO_MEMBER say that the call has not run.
+    if (this.#mayHaveRun) return undefined
+    if (!this.#isWithoutMember) return last instanceof RemoteActorError && wasRefused(last) ? last : undefined
+    const [kind] = this.#functionId.split('#')
+    return new GreenroomError(
+      'NO_MEMBER',
+      `no actor served the entities '${kind}' within ${ms} ms: put the result of entity() into the modules of run() or startActor(), or deploy its file`,
+    )
+  }
+}

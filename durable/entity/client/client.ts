@@ -1,0 +1,319 @@
+import { gatewayLinkOf } from '../../../features/guest/feature.ts'
+import { pack, pathOf } from '../../store/format.ts'
+import { StoreFailed } from '../../store/store.ts'
+import { Condition } from '../../../node/async/condition.ts'
+import { NotExposed } from '../../../node/errors/errors.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import { wallTime } from '../../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { LazyState } from '../../../nursery/runtime/runtime-state.ts'
+import { actingUser } from '../../../rpc/access/users.ts'
+import { type Layered, NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
+import { CallScope } from '../../../rpc/caller/call-scope.ts'
+import { CALL_BY_ID } from '../../../rpc/caller/portal.ts'
+import { refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
+import { atCallSite } from '../../../rpc/codec/call-site.ts'
+import { decode } from '../../../rpc/codec/codec.ts'
+import type { Member } from '../../../patterns/service/member.ts'
+import { Routers } from '../../../patterns/service/routers.ts'
+import type { EntityCallOptions, EntityListOptions } from '../entity-types.ts'
+import {
+  ENTITY_CALL_MS,
+  type Envelope,
+  IDEMPOTENT_MS,
+  isAnswer,
+  LIST,
+  PRESENCE,
+  READ,
+  type Refusal,
+  type Reply,
+  WATCH,
+} from '../protocol.ts'
+import { showKey } from '../show-key.ts'
+import { newId, Turn } from '../turn.ts'
+import { Attempts, purposeOf } from './attempts.ts'
+import { CallWindow } from './call-window.ts'
+import { KindMembers } from './kind-replicas.ts'
+import type { SharedWatches } from './shared-watches.ts'
+
+type Options = Layered<EntityCallOptions>
+
+interface Target {
+  readonly kind: string
+  readonly key: string
+  readonly path: string
+}
+
+interface Watched {
+  readonly kind: string
+  readonly name: typeof WATCH | typeof PRESENCE
+  readonly key: string
+}
+
+const sharedWatches = new LazyState<SharedWatches>(async () => (await import('./shared-watches.ts')).SharedWatches)
+
+/** Stands in for the scope of a portal, which an entity's handle does not have. */
+const NEVER = new CancelScope()
+
+/** An actor's calls to entities. It repeats them until one member has answered. */
+export class EntityClient {
+  readonly #runtime: ActorRuntime
+  readonly #routers: Routers
+  readonly #members = new Map<string, KindMembers>()
+  /** By peer id, for the members that have calls now. */
+  readonly #windows = new Map<string, CallWindow>()
+  /** By kind, the time up to which its store is known to have purged. It is in the future only after a wrong clock. */
+  readonly #purged = new Map<string, number>()
+
+  constructor(runtime: ActorRuntime) {
+    this.#runtime = runtime
+    this.#routers = new Routers(runtime)
+  }
+
+  membersOf(kind: string): KindMembers {
+    let members = this.#members.get(kind)
+    if (members === undefined) {
+      members = new KindMembers(this.#runtime, this.#routers, kind)
+      this.#members.set(kind, members)
+    }
+    return members
+  }
+
+  async run({ kind, key, path }: Target, name: string, args: readonly unknown[], options: Options): Promise<unknown> {
+    const { signals, timeoutMs = ENTITY_CALL_MS } = options
+    const functionId = `${kind}#${name}`
+    const parent = Turn.current()
+    const chain = parent?.chainTo(path) ?? []
+    const id = options.id ?? parent?.idOf(path, name, args)
+    const callId = newId()
+    const members = this.membersOf(kind)
+    // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
+    const doing = parent === undefined ? `calling ${functionId} of ${showKey(key)}` : `calling ${functionId}`
+    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, doing)
+    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope)
+    // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.
+    let round = 0
+    let expires = 0
+    let isRepeat = false
+    parent?.waits.push(path)
+    try {
+      // A nested call commits by itself, so it must not follow from a state that may yet be refused.
+      if (parent?.isDurable !== undefined) await untilCancelled(scope, parent.isDurable)
+      for (;;) {
+        const member = attempts.nextNow() ?? (await attempts.next())
+        if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
+        const idExpires = options.id === undefined ? (parent?.of.lastRun ?? 0) : expires - timeoutMs + IDEMPOTENT_MS
+        const withId = id === undefined ? null : ([id, Math.max(expires, Math.ceil(idExpires))] as const)
+        const envelope: Envelope = [key, callId, round, expires, isRepeat, withId, chain]
+        const window = this.#windowOf(member)
+        const held = window.acquire(path, functionId, parent !== undefined, scope)
+        if (held !== undefined) await held
+        let reply: Reply
+        try {
+          // The member may have drained or fallen silent meanwhile.
+          if (held !== undefined && attempts.nextNow() !== member) continue
+          reply = await this.#send(members, member, functionId, [envelope, ...args], scope)
+        } catch (error) {
+          attempts.failed(member, error)
+          isRepeat ||= !wasRefused(error)
+          continue
+        } finally {
+          window.release(path)
+          if (window.isIdle) this.#windows.delete(member.record.peerId)
+        }
+        if (isAnswer(reply)) return reply[0]
+        if (reply?.code === 'SPENT') {
+          round += 1
+          isRepeat = false
+        } else if (reply?.code === 'STALE') await attempts.pause()
+        else if (reply?.code === 'EXPIRED') {
+          this.#purged.set(kind, Math.max(this.#purged.get(kind) ?? 0, reply.purged ?? 0))
+          // Its receipt may have been purged, so another attempt could commit a second time.
+          if (isRepeat) throw new StoreFailed(reply.message)
+          await attempts.pause()
+        } else {
+          attempts.refused(member, reply)
+          isRepeat ||= reply.code === 'UNAVAILABLE' || reply.code === 'STORE_FAILED'
+        }
+      }
+    } catch (error) {
+      throw atCallSite(members.router.count(attempts.explain(error)))
+    } finally {
+      parent?.waits.splice(parent.waits.indexOf(path), 1)
+      scope.close()
+    }
+  }
+
+  async read(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
+    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `reading an entity '${kind}'`)
+    try {
+      return await this.#read(kind, key, scope)
+    } catch (error) {
+      // Members of release 0.3.0 cannot read, but the first state of a watch is the same.
+      const isUnknown = refusesFunction(error) && (error as Error).cause instanceof NotExposed
+      if (isUnknown && actingUser(scope) === undefined)
+        for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) return state
+      throw atCallSite(error)
+    } finally {
+      scope.close()
+    }
+  }
+
+  /** @param endsAtDrain set for another actor's watch, which would hold up this actor's drain */
+  async *watch(watched: Watched, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
+    const scope = new CallScope(currentScope(), NEVER, options, `watching an entity '${watched.kind}'`)
+    const changed = new Condition()
+    let newest: readonly [unknown] | undefined
+    let last: string | undefined
+    let end: { readonly error?: unknown } | undefined
+    const finish = (how: NonNullable<typeof end>): void => {
+      end ??= how
+      changed.notify()
+    }
+    const participant = { onBegin: async (): Promise<void> => finish({}) }
+    const { drain } = this.#runtime
+    if (endsAtDrain && drain.hasBegun) finish({})
+    if (endsAtDrain) drain.participants.add(participant)
+    // It reads ahead, so that the stream's buffer holds no old states for a slow reader.
+    const keepNewest = (state: unknown): void => {
+      const packed = pack(state, 'state')
+      if (packed !== last) newest = [state]
+      last = packed
+      changed.notify()
+    }
+    const following = this.#follow(watched, scope, keepNewest).catch((error: unknown) => finish({ error }))
+    try {
+      for (;;) {
+        await changed.until(() => newest !== undefined || end !== undefined)
+        if (end !== undefined && !('error' in end)) return
+        if (newest === undefined || scope.cancelled) {
+          // A cancel ends the stream too, which sets the error.
+          await following
+          throw end?.error
+        }
+        const [state] = newest
+        newest = undefined
+        yield state
+      }
+    } finally {
+      drain.participants.delete(participant)
+      scope.cancel('the watch has ended')
+      await following
+      scope.close()
+    }
+  }
+
+  /** Follows a key on a stream that it shares with other watches. `onValue` receives encoded values. */
+  async followShared(
+    { kind, name, key }: Watched,
+    scope: CallScope,
+    onValue: (bytes: Uint8Array) => void,
+  ): Promise<never> {
+    // At the member, an invalid key would fail the whole stream.
+    pathOf(kind, key)
+    const shared = await sharedWatches.load(this.#runtime)
+    return await shared.follow({ members: this.membersOf(kind), functionId: `${kind}#${name}`, key, onValue }, scope)
+  }
+
+  async *list(kind: string, range: EntityListOptions): AsyncGenerator<{ key: string; state: unknown }, void> {
+    const scope = new CallScope(currentScope(), NEVER, NO_OPTIONS, `listing the entities '${kind}'`)
+    let rest = range
+    try {
+      for await (const page of this.#stream(kind, LIST, undefined, scope, () => rest)) {
+        const rows = page as { key: string; state: unknown }[]
+        if (rows.length === 0) return
+        rest = { ...range, after: rows.at(-1)!.key }
+        if (actingUser(scope) === undefined) yield* rows
+        else for (const { key, state } of rows) yield { key, state: decode(state as Uint8Array) }
+      }
+    } finally {
+      scope.close()
+    }
+  }
+
+  /** Only a feed serves users and presence. A guest cannot open one, so a member does that for it. */
+  async #follow(watched: Watched, scope: CallScope, onValue: (value: unknown) => void): Promise<void> {
+    const { kind, name, key } = watched
+    const needsFeed = name === PRESENCE || actingUser(scope) !== undefined
+    if (needsFeed && gatewayLinkOf(this.#runtime) === undefined)
+      await scope.translate(this.followShared(watched, scope, (bytes) => onValue(decode(bytes))))
+    else for await (const value of this.#stream(kind, name, key, scope, () => key)) onValue(value)
+  }
+
+  #windowOf({ record: { peerId } }: Member): CallWindow {
+    if (!this.#windows.has(peerId)) this.#windows.set(peerId, new CallWindow())
+    return this.#windows.get(peerId)!
+  }
+
+  async #read(kind: string, key: string, scope: CallScope): Promise<unknown> {
+    const functionId = `${kind}#${READ}`
+    const members = this.membersOf(kind)
+    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope)
+    try {
+      for (;;) {
+        const member = await attempts.next()
+        const sent = this.#send(members, member, functionId, [[key]], scope)
+        const reply = await sent.catch((error: unknown) => attempts.failed(member, error))
+        if (reply === undefined) continue
+        if (isAnswer(reply)) return reply[0]
+        attempts.refused(member, reply)
+      }
+    } catch (error) {
+      throw attempts.explain(error)
+    }
+  }
+
+  #send(members: KindMembers, member: Member, functionId: string, args: unknown[], scope: CallScope): Promise<Reply> {
+    const { router } = members
+    const outcome = scope.run(() => member.portal[CALL_BY_ID](functionId, args))
+    return router.follow(member, members.whileAnswering(member, outcome), async (error) => {
+      await scope.run(async () => await router.fail(member, purposeOf(functionId, scope), error))
+      throw error
+    }) as Promise<Reply>
+  }
+
+  /** Yields the items of a member's stream, and opens another whenever one ends. */
+  async *#stream(
+    kind: string,
+    name: string,
+    key: string | undefined,
+    scope: CallScope,
+    argument: () => unknown,
+  ): AsyncGenerator<unknown, never> {
+    const functionId = `${kind}#${name}`
+    const members = this.membersOf(kind)
+    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope, true)
+    try {
+      for (;;) {
+        const member = await attempts.next()
+        const stream = scope.run(() => member.portal.stream(functionId, [argument()]))[Symbol.asyncIterator]()
+        let reading: Promise<IteratorResult<unknown>> | undefined
+        let end: Refusal | undefined
+        try {
+          while (end === undefined) {
+            reading = stream.next()
+            const { done, value } = await members.whileAnswering(member, reading)
+            reading = undefined
+            const reply = value as Reply
+            if (done === true) break
+            if (isAnswer(reply)) {
+              attempts.succeeded()
+              yield reply[0]
+            } else end = reply
+          }
+        } catch (error) {
+          attempts.failed(member, error)
+          continue
+        } finally {
+          // A silent member's stream is closed when it speaks again. If it fails instead, nobody reads it any more.
+          if (reading === undefined) await stream.return?.()
+          else reading.then(async () => await stream.return?.()).catch(() => {})
+        }
+        if (end === undefined) await attempts.pause()
+        else attempts.refused(member, end)
+      }
+    } catch (error) {
+      throw attempts.explain(error)
+    }
+  }
+}

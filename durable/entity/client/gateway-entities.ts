@@ -1,0 +1,95 @@
+import type { GuestEntities } from '../../../features/gateway/guest-entities.ts'
+import {
+  ActorDied,
+  Cancelled,
+  GreenroomError,
+  InvalidArgument,
+  LimitExceeded,
+  NotGranted,
+  RemoteActorError,
+} from '../../../node/errors/errors.ts'
+import { readOptions } from '../../../node/input/read-options.ts'
+import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { actingUser } from '../../../rpc/access/users.ts'
+import { NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
+import type { CallScope } from '../../../rpc/caller/call-scope.ts'
+import { isStream } from '../../../rpc/streams/stream-sources.ts'
+import { LIST_OPTIONS, readAddress } from '../address.ts'
+import type { EntityListOptions } from '../entity-types.ts'
+import { groupOf } from '../kind.ts'
+import { PRESENCE, READ, WATCH } from '../protocol.ts'
+import { pathOf } from '../../store/format.ts'
+import type { EntityClient } from './client.ts'
+
+/** The messages of these errors name the database, or keys that the user may not know. */
+const PRIVATE_ERRORS: ReadonlySet<string> = new Set(['STORE_FAILED', 'STORE_MISMATCH', 'STATE_TOO_NEW'])
+
+/** Routes the requests of a gateway's pages as an actor routes its own. It needs none of the kinds' code. */
+export class GatewayEntities implements GuestEntities {
+  readonly #runtime: ActorRuntime
+  readonly #client: EntityClient
+
+  constructor(runtime: ActorRuntime, client: EntityClient) {
+    this.#runtime = runtime
+    this.#client = client
+  }
+
+  async call(functionId: string, [to, ...args]: readonly unknown[]): Promise<unknown> {
+    try {
+      const { kind, name } = this.#requireServed(functionId)
+      const { key, ...options } = readAddress(to)
+      const path = pathOf(kind, key)
+      if (name === READ) return await this.#client.read(kind, key, NO_OPTIONS)
+      if (name.startsWith('$')) throw new InvalidArgument(`${functionId} does not return a value`)
+      if (args.some(isStream)) throw new InvalidArgument('a function of an entity takes no streams: pass a value')
+      return await this.#client.run({ kind, key, path }, name, args, { ...NO_OPTIONS, ...options })
+    } catch (error) {
+      throw this.#explain(error)
+    }
+  }
+
+  async *list(functionId: string, [range]: readonly unknown[]): AsyncGenerator<unknown, void> {
+    try {
+      const { kind } = this.#requireServed(functionId)
+      yield* this.#client.list(kind, readOptions<EntityListOptions>('list', range ?? {}, LIST_OPTIONS))
+    } catch (error) {
+      throw this.#explain(error)
+    }
+  }
+
+  async follow(
+    functionId: string,
+    key: string,
+    scope: CallScope,
+    onValue: (bytes: Uint8Array) => void,
+  ): Promise<never> {
+    try {
+      const { kind, name } = this.#requireServed(functionId)
+      return await this.#client.followShared({ kind, name: name === PRESENCE ? PRESENCE : WATCH, key }, scope, onValue)
+    } catch (error) {
+      throw this.#explain(error)
+    }
+  }
+
+  /** The page waits for a first member by itself, so that invented kinds cost nothing here. */
+  #requireServed(functionId: string): { readonly kind: string; readonly name: string } {
+    const [kind = '', name = ''] = functionId.split('#')
+    if (this.#runtime.discovery.directory.members(groupOf(kind)).length > 0) return { kind, name }
+    throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${kind}': start one that has it in its modules`)
+  }
+
+  /** Gives an error the form that it has when a member forwards a page's call. */
+  #explain(error: unknown): unknown {
+    const code = error instanceof GreenroomError ? error.code : ''
+    const isPassedOn = [RemoteActorError, ActorDied, Cancelled, NotGranted, LimitExceeded].some(
+      (one) => error instanceof one,
+    )
+    if (isPassedOn || code === 'NO_MEMBER') return error
+    const isPrivate = PRIVATE_ERRORS.has(code) && actingUser(currentScope()) !== undefined
+    const cause = isPrivate
+      ? new GreenroomError(code, `the service cannot use its stored data (${code}): try later`)
+      : error
+    return new RemoteActorError(this.#runtime.self, [], cause, '')
+  }
+}

@@ -1,0 +1,232 @@
+import { types } from 'node:util'
+import { pathOf, storedText } from '../store/format.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { currentUser } from '../../rpc/callee/current-user.ts'
+import { type Layered, layerOptions, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { copyArguments } from '../../rpc/caller/request.ts'
+import { isPlain } from '../../rpc/codec/transferable.ts'
+import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
+import { type AnyFunction, expose } from '../../rpc/functions/exposed.ts'
+import { idType, LIST_OPTIONS, readAddress } from './address.ts'
+import type {
+  Entity,
+  EntityCallOptions,
+  EntityFunction,
+  EntityKind,
+  EntityListOptions,
+  EntityOptions,
+} from './entity-types.ts'
+import { entityClients, entityHosts } from './feature.ts'
+import type { EntityClient } from './client/client.ts'
+import type { EntityHost } from '../replica/replica.ts'
+import { Kind, KIND, kinds } from './kind.ts'
+import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, PRESENCE, READ, WATCH } from './protocol.ts'
+import { retriesOf, schedulesOf } from './timer-options.ts'
+
+const timeoutMs = option.milliseconds(0, IDEMPOTENT_MS)
+const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
+  timeoutMs,
+  timeout: renamedTo('timeoutMs', timeoutMs),
+  signal: option.signal,
+  id: idType,
+}
+
+/**
+ * Declares a kind of entity: durable state under each key, with functions that run on it as transactions.
+ *
+ * Calls to one key run in turn, and each commits once, whatever dies. But **a function may run twice**, so effects on
+ * the outside world belong in a timer, keyed by `self.callId`. See docs/guides/entities.md.
+ *
+ * @param meta the module's own `import.meta`
+ * @param kind 1 to 64 letters, digits, `_`, `.` or `-`. It is stored with the data, and is the functions' namespace.
+ * @param functions by name. Timers store these names.
+ * @throws InvalidArgument if an argument is invalid, or the kind is taken
+ * @example
+ * ```ts
+ * export function deposit(self: Self<{ cents: number }>, cents: number): number {
+ *   return (self.state.cents += cents)
+ * }
+ * export const accounts = entity(import.meta, 'account', { deposit }, { initial: () => ({ cents: 0 }) })
+ *
+ * await run(() => accounts.get('ada').run(deposit, 500), { modules: [accounts], store: 'sqlite:bank.db' })
+ * ```
+ */
+export function entity<State>(
+  meta: { readonly url: string },
+  kind: string,
+  functions: Readonly<Record<string, EntityFunction<State>>>,
+  options: EntityOptions<NoInfer<State>>,
+): EntityKind<State> {
+  const declared = declare(meta, kind, functions, options as EntityOptions<unknown>)
+  const module = expose(meta, servedFunctions(declared), kind)
+  kinds.set(kind, declared)
+  // The methods are not enumerable, because a module is copied to the actors that serve it.
+  return Object.defineProperties(
+    { ...module },
+    {
+      get: { value: (key: string) => new Handle(declared, key, NO_OPTIONS) },
+      list: { value: (range: EntityListOptions = {}) => list(declared, readOptions('list', range, LIST_OPTIONS)) },
+    },
+  ) as EntityKind<State>
+}
+
+function declare(meta: Kind['meta'], name: string, functions: object, given: EntityOptions<unknown>): Kind {
+  if (typeof name !== 'string' || !/^[\w.-]{1,64}$/.test(name))
+    throw new InvalidArgument(`a kind has 1 to 64 letters, digits, '_', '.' or '-', got ${showGiven(name)}`)
+  if (kinds.get(name)?.meta === meta) throw new InvalidArgument(`the kind '${name}' is declared twice: rename one`)
+  if (typeof functions !== 'object' || functions === null || Array.isArray(functions))
+    throw new InvalidArgument(`entity takes functions by name, as in { deposit }, got ${showGiven(functions)}`)
+  for (const [key, fn] of Object.entries(functions)) {
+    const what = `the function '${key}' of '${name}'`
+    if (storedText(key, what, MAX_ENTITY_ID_BYTES) !== key || key.startsWith('$'))
+      throw new InvalidArgument(`${what} begins with '$' or has a control character: rename it`)
+    if (typeof fn !== 'function') throw new InvalidArgument(`${what} must be a function, got ${showGiven(fn)}`)
+    if (types.isGeneratorFunction(fn))
+      throw new InvalidArgument(`${what} cannot stream: return a value, or use watch()`)
+  }
+  const byName: Kind['functions'] = new Map(Object.entries(functions))
+  const options = readOptions<EntityOptions<unknown>>('entity', given ?? {}, {
+    initial: option.callback,
+    migrations: option.list(option.callback<(old: unknown) => unknown>),
+    retries: retriesOf(byName),
+    schedules: schedulesOf(name, byName),
+    allow: synchronous,
+    view: synchronous,
+  })
+  if (options.initial === undefined)
+    throw new InvalidArgument(`entity needs the option 'initial', as in { initial: () => ({ cents: 0 }) }`)
+  return new Kind(meta, name, byName, options)
+}
+
+function synchronous<F extends (...args: never[]) => unknown>(given: unknown, path: string): F {
+  if (types.isAsyncFunction(given))
+    throw new InvalidArgument(`${path} cannot be async: keep what it needs in the state, or decide in authenticate`)
+  return option.callback<F>(given, path)
+}
+
+class Handle<State> implements Entity<State> {
+  readonly kind: string
+  readonly key: string
+  readonly #kind: Kind
+  readonly #path: string
+  readonly #options: Layered<EntityCallOptions>
+
+  constructor(kind: Kind, key: string, options: Layered<EntityCallOptions>) {
+    this.#path = pathOf(kind.name, key)
+    this.kind = kind.name
+    this.key = key
+    this.#kind = kind
+    this.#options = options
+  }
+
+  get [KIND](): Kind {
+    return this.#kind
+  }
+
+  get [UNSENDABLE](): string {
+    return "an entity's handle (send its key, and call get(key) there)"
+  }
+
+  async run<Args extends unknown[], Result>(
+    fn: EntityFunction<State, Args, Result>,
+    ...args: Args
+  ): Promise<Awaited<Result>> {
+    return (await this.call(this.#kind.nameOf(fn), args)) as Awaited<Result>
+  }
+
+  async call(name: string, args: readonly unknown[]): Promise<unknown> {
+    // A repeat must send the values that the call was given.
+    const values = args.every(isPlain) ? args : copyArguments(args)
+    const client = entityClients.of(currentRuntime()) ?? (await loadClient())
+    return await client.run({ kind: this.kind, key: this.key, path: this.#path }, name, values, this.#options)
+  }
+
+  async read(): Promise<State> {
+    return (await (await loadClient()).read(this.kind, this.key, this.#options)) as State
+  }
+
+  watch(): AsyncGenerator<State, void> {
+    return this.follow(WATCH, false) as AsyncGenerator<State, void>
+  }
+
+  presence(): AsyncGenerator<string[], void> {
+    return this.follow(PRESENCE, false) as AsyncGenerator<string[], void>
+  }
+
+  async *follow(name: typeof WATCH | typeof PRESENCE, isForwarded: boolean): AsyncGenerator<unknown, void> {
+    yield* (await loadClient()).watch({ kind: this.kind, name, key: this.key }, this.#options, isForwarded)
+  }
+
+  with(options: EntityCallOptions): Handle<State> {
+    const checked = readOptions('entity.with', options, CALL_OPTIONS)
+    return new Handle(this.#kind, this.key, layerOptions(this.#options, checked))
+  }
+}
+
+async function* list(kind: Kind, range: EntityListOptions): AsyncGenerator<{ key: string; state: unknown }, void> {
+  yield* (await loadClient()).list(kind.name, range)
+}
+
+function loadClient(): Promise<EntityClient> {
+  return entityClients.load(currentRuntime())
+}
+
+/**
+ * The functions that a member exposes. Their first argument is a list if the caller has routed the call. Otherwise, as
+ * from the command or a page, this member acts as the caller.
+ */
+function servedFunctions(kind: Kind): Record<string, AnyFunction> {
+  const served = [...kind.functions.keys()].map((name): [string, AnyFunction] => [
+    name,
+    async (to: unknown, ...args: unknown[]) =>
+      await (Array.isArray(to) ? hostHere().call(kind, name, to, args) : handleOf(kind, to).call(name, args)),
+  ])
+  return {
+    ...Object.fromEntries(served),
+    async [READ](to: unknown) {
+      return await (Array.isArray(to) ? hostHere().read(kind, to[0]) : handleOf(kind, to).read())
+    },
+    async *[WATCH](to: unknown) {
+      refuseUser()
+      yield* Array.isArray(to) ? hostHere().watch(kind, to[0]) : handleOf(kind, to).follow(WATCH, true)
+    },
+    async *[PRESENCE](to: unknown) {
+      const isRouted = Array.isArray(to)
+      for await (const users of handleOf(kind, isRouted ? to[0] : to).follow(PRESENCE, true))
+        yield isRouted ? [users] : users
+    },
+    async *[LIST](range: unknown = {}) {
+      const checked = readOptions<EntityListOptions>(
+        'list',
+        (Array.isArray(range) ? range[0] : range) as {},
+        LIST_OPTIONS,
+      )
+      if (Array.isArray(range)) return yield* hostHere().list(kind, checked)
+      refuseUser()
+      yield* list(kind, checked)
+    },
+  }
+}
+
+/** @param to a key, or `{ key, id }` */
+function handleOf(kind: Kind, to: unknown): Handle<unknown> {
+  refuseUser()
+  const { key, ...options } = readAddress(to)
+  return new Handle(kind, key, { ...NO_OPTIONS, ...options })
+}
+
+/** Guards the forms of a request that do not ask `allow`. A gateway sends none of them for a user. */
+function refuseUser(): void {
+  if (currentUser() !== undefined)
+    throw new InvalidArgument("a user reaches an entity through its handle, and not through a replica's portal")
+}
+
+function hostHere(): EntityHost {
+  const runtime = currentRuntime()
+  const host = entityHosts.of(runtime)
+  if (host !== undefined) return host
+  throw new InvalidArgument(`${runtime.self.name} has not opened its store yet: call it with a key`)
+}

@@ -1,0 +1,227 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Condition } from '../../node/async/condition.ts'
+import { describeError, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { userType } from '../../rpc/access/users.ts'
+import type { CallCounter, CallOutcome } from '../../rpc/stats/stats.ts'
+import type { Kind } from '../entity/kind.ts'
+import {
+  FEED_BEAT_MS,
+  type FeedChange,
+  type FeedNews,
+  isAnswer,
+  MAX_FEED_WATCHES,
+  PRESENCE,
+  type Refusal,
+  type Reply,
+} from '../entity/protocol.ts'
+import { pathOf } from '../store/format.ts'
+import type { Row } from '../replica/cache.ts'
+import { refuseNewer } from '../replica/transaction.ts'
+import { refuseUser, showUser } from '../replica/user-access.ts'
+import type { Watches } from '../replica/watches.ts'
+import { type BatchValue, NewsBatch } from './news-batch.ts'
+import type { Presence } from './presence.ts'
+import { SharedState } from './shared-state.ts'
+
+/** A gateway's users no longer count as present when it has missed this many heartbeats. @limit Pages */
+const FEED_SILENT_BEATS = 4
+
+/** The kinds whose `allow` or `view` was seen to change its state. Each of their users gets a copy. */
+const changingKinds = new WeakSet<Kind>()
+
+export interface FeedOptions {
+  readonly kind: Kind
+  /** `$watch` or `$presence`. */
+  readonly name: string
+  /** Each watch counts as a call of that function. */
+  readonly counter: CallCounter
+  readonly watches: Watches
+  readonly presence: Presence
+  /** Why the member takes no such watch now: null in a drain. */
+  readonly refuse: (user: string | undefined) => Refusal | null | undefined
+}
+
+interface Watcher {
+  readonly id: number
+  readonly key: string
+  readonly path: string
+  readonly user: string | undefined
+  row?: Row
+  /** Of the last value sent. An equal one is not sent, because that would reveal a change that `view` hides. */
+  digest?: string
+  stopListening?: () => void
+  leavePresence?: () => void
+}
+
+/** Serves all watches of one gateway on one stream. Values are made when they can be sent, so a slow gateway queues none. */
+export class ServedFeed {
+  readonly #options: FeedOptions
+  readonly #watchers = new Map<number, Watcher>()
+  /** By path, the watchers that may need a new value. Keys and watchers take turns. */
+  readonly #due = new Map<string, Set<Watcher>>()
+  readonly #ends = new Map<number, Refusal | null>()
+  readonly #changed = new Condition()
+  #silentBeats = 0
+  #closed: { readonly error?: unknown } | undefined
+
+  constructor(options: FeedOptions) {
+    this.#options = options
+  }
+
+  async *serve(changes: AsyncIterable<readonly FeedChange[]>): AsyncGenerator<FeedNews, void> {
+    const scope = currentScope()
+    const beat = setInterval(() => this.#countSilence(), FEED_BEAT_MS).unref()
+    const hasWork = (): boolean => this.#closed !== undefined || this.#due.size + this.#ends.size > 0
+    void this.#read(changes)
+    try {
+      while (this.#closed === undefined) {
+        await untilCancelled(scope, this.#changed.until(hasWork))
+        const news = this.#takeNews()
+        if (news !== undefined) yield news
+        await nextTurn()
+      }
+      if ('error' in this.#closed) throw this.#closed.error
+    } finally {
+      clearInterval(beat)
+      this.#close({})
+    }
+  }
+
+  async #read(changes: AsyncIterable<readonly FeedChange[]>): Promise<void> {
+    try {
+      for await (const batch of changes) {
+        if (this.#closed !== undefined) return
+        this.#silentBeats = 0
+        for (const [id, key, user] of batch) {
+          this.#remove(id)
+          if (key !== undefined) this.#add(id, key, user === undefined ? undefined : userType(user, 'user'))
+        }
+      }
+      this.#close({})
+    } catch (error) {
+      this.#close({ error })
+    }
+  }
+
+  /** Nothing declares a frozen child dead, and its pages have long gone elsewhere. */
+  #countSilence(): void {
+    this.#silentBeats += 1
+    if (this.#silentBeats > FEED_SILENT_BEATS) this.#close({})
+  }
+
+  #close(how: { readonly error?: unknown }): void {
+    this.#closed ??= how
+    for (const id of this.#watchers.keys()) this.#remove(id)
+    this.#changed.notify()
+  }
+
+  #add(id: number, key: string, user: string | undefined): void {
+    const { kind, name, counter, watches, presence, refuse } = this.#options
+    if (!Number.isSafeInteger(id)) throw new ProtocolError("a watch's id must be an integer")
+    if (this.#watchers.size + this.#ends.size >= MAX_FEED_WATCHES)
+      throw new LimitExceeded('MAX_FEED_WATCHES', 'one gateway has too many watches here: start more replicas')
+    const refusal = refuse(user)
+    if (refusal !== undefined) return this.#end(id, refusal)
+    const watcher: Watcher = { id, key, path: pathOf(kind.name, key), user }
+    this.#watchers.set(id, watcher)
+    counter.begin()
+    watcher.stopListening = watches.listen(watcher.path, {
+      onRow: (row) => {
+        watcher.row = row
+        this.#markDue(watcher)
+      },
+      onEnd: (why) => this.#end(id, why),
+    })
+    if (name === PRESENCE) watcher.leavePresence = presence.follow(watcher.path, () => this.#markDue(watcher))
+  }
+
+  #markDue(watcher: Watcher): void {
+    if (watcher.row === undefined) return
+    const due = this.#due.get(watcher.path) ?? new Set()
+    this.#due.set(watcher.path, due.add(watcher))
+    this.#changed.notify()
+  }
+
+  #end(id: number, refusal: Refusal | null): void {
+    this.#remove(id, refusal === null ? 'succeeded' : 'failed')
+    this.#ends.set(id, refusal)
+    this.#changed.notify()
+  }
+
+  #remove(id: number, outcome: CallOutcome = 'cancelled'): void {
+    const watcher = this.#watchers.get(id)
+    this.#ends.delete(id)
+    if (watcher === undefined) return
+    this.#watchers.delete(id)
+    this.#options.counter.end(outcome)
+    const due = this.#due.get(watcher.path)
+    due?.delete(watcher)
+    if (due?.size === 0) this.#due.delete(watcher.path)
+    watcher.stopListening?.()
+    watcher.leavePresence?.()
+  }
+
+  #takeNews(): FeedNews | undefined {
+    const batch = new NewsBatch()
+    for (const [path, due] of this.#due) {
+      this.#due.delete(path)
+      for (const [watcher, reply] of this.#evaluate(due, batch)) {
+        due.delete(watcher)
+        this.#answer(watcher, reply)
+      }
+      if (due.size > 0) this.#due.set(path, due)
+      if (batch.isFull) break
+    }
+    const news = batch.finish([...this.#ends])
+    this.#ends.clear()
+    return news
+  }
+
+  /** Makes the replies for as many watchers of one key as fit the batch. They all have the same row. */
+  #evaluate(due: ReadonlySet<Watcher>, batch: NewsBatch): [Watcher, Reply<BatchValue>][] {
+    const { kind } = this.#options
+    const [first] = due
+    const state = new SharedState(kind, first!.row!, due.size > 1 && !changingKinds.has(kind))
+    const replies: [Watcher, Reply<BatchValue>][] = []
+    for (const watcher of due) {
+      const reply = this.#replyTo(watcher, state)
+      replies.push([watcher, isAnswer(reply) ? [batch.valueFor(reply[0])] : reply])
+      // A second user could undo the change, as `reverse()` does.
+      if (watcher === first && state.wasChanged) break
+      batch.extend()
+      if (batch.isFull) break
+    }
+    if (!state.wasChanged) return replies
+    changingKinds.add(kind)
+    return this.#evaluate(due, batch)
+  }
+
+  #replyTo({ key, path, user, row }: Watcher, state: SharedState): Reply<string> {
+    const { kind, name, presence } = this.#options
+    const tooNew = refuseNewer(kind, path, row!.version)
+    if (tooNew !== undefined) return tooNew
+    const request = user === undefined ? undefined : { kind, key, name, user }
+    if (name === PRESENCE) return (request && refuseUser(request, state.read)) ?? [presence.packedUsers(path)]
+    if (request !== undefined) return showUser(request, state.read, state.pack)
+    try {
+      return [state.pack(state.read())]
+    } catch (error) {
+      return {
+        code: 'UNREADABLE',
+        message: `the state of ${JSON.stringify(path)} cannot be read: ${describeError(error)}`,
+      }
+    }
+  }
+
+  #answer(watcher: Watcher, reply: Reply<BatchValue>): void {
+    const { name, presence } = this.#options
+    const { id, path, user } = watcher
+    if (!isAnswer(reply)) return this.#end(id, reply)
+    if (name === PRESENCE && !presence.isSettled(path)) return
+    if (name !== PRESENCE && user !== undefined) watcher.leavePresence ??= presence.enter(path, user)
+    const [{ digest, ids }] = reply
+    if (digest !== watcher.digest) ids.push(id)
+    watcher.digest = digest
+  }
+}

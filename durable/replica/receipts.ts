@@ -1,0 +1,52 @@
+// Which receipts a call writes, and what those in the store mean for it. docs/internals/commit-once.md explains why.
+import { decode } from '../../rpc/codec/codec.ts'
+import type { Refusal, Reply } from '../entity/protocol.ts'
+import type { StoredReceipt, StoreResult } from '../store/store.ts'
+import type { Call, Receipt } from './call.ts'
+
+/** The result in an empty receipt, which only closes its round. */
+const NO_BYTES = new Uint8Array()
+
+const SPENT: Refusal = { code: 'SPENT', message: 'an earlier attempt has ended without a change' }
+
+/** Whether a call that has succeeded must store its result. One that changes nothing can run again, unless it has an id. */
+export function storesResult({ receipt, idReceipt }: Call, hasChanges: boolean): boolean {
+  return receipt !== undefined && (hasChanges || idReceipt !== undefined)
+}
+
+/** @param result undefined if the call has failed, or stores no result */
+export function receiptsToWrite(
+  { receipt, idReceipt, isRepeat }: Call,
+  result: Uint8Array | undefined,
+): StoredReceipt[] {
+  if (receipt === undefined) return []
+  // Once a repeat has been answered, even with an error, an earlier attempt that still hangs must not commit.
+  if (result === undefined) return isRepeat === true ? [{ ...receipt, result: NO_BYTES }] : []
+  if (idReceipt === undefined) return [{ ...receipt, result }]
+  return [
+    { ...receipt, result: NO_BYTES },
+    { ...idReceipt, result },
+  ]
+}
+
+/**
+ * The reply to a call that must not run, or undefined if it may.
+ *
+ * @param loaded has the receipt of the call's id, or else that of its round
+ * @param ofRound has the receipt of the round, for a repeat with an id
+ */
+export function replyFromReceipts(
+  call: Call,
+  loaded: StoreResult,
+  ofRound: StoreResult | undefined,
+): Reply | undefined {
+  if (loaded.receipt !== undefined && loaded.receipt.byteLength > 0) return [decode(loaded.receipt)]
+  if (loaded.receipt !== undefined || ofRound?.receipt !== undefined) return SPENT
+  if (call.receipt !== undefined && call.receipt.expires <= loaded.purged) return expired(call.receipt, loaded)
+  return undefined
+}
+
+function expired({ expires }: Receipt, { purged }: StoreResult): Refusal {
+  const times = `${new Date(expires).toISOString()}, but the store keeps none up to ${new Date(purged).toISOString()}`
+  return { code: 'EXPIRED', purged, message: `the call's receipt expires at ${times}: check the clocks of all hosts` }
+}

@@ -1,0 +1,184 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
+import { describeError, GreenroomError } from '../../node/errors/errors.ts'
+import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { isPrivateMesh } from '../../nursery/runtime/runtime-options.ts'
+import { hasStore, storeGroup } from '../entity/store-group.ts'
+import { schemaOf, type StoreSchema } from '../store/migrations.ts'
+import { openActorStore } from '../store/open-store.ts'
+import { refuseForeignFallback, reviewStore } from '../store/review-store.ts'
+import { type Store, StoreFailed } from '../store/store.ts'
+import { CopyCheck, type CopyMismatch } from './copy-check.ts'
+import { Purger } from './purger.ts'
+import { StoreHealth } from './store-health.ts'
+
+/**
+ * How often a replica checks that it shares its store with the next replica. It also checks when another becomes the
+ * next.
+ * @limit Entities
+ */
+const COPY_CHECK_MS = 10_000
+/** How often a replica looks for pending migrations, and for other meshes in its store. @limit Entities */
+const STORE_REVIEW_MS = 60_000
+
+/** A member's store, with the work that keeps it in order. It shows the store's condition in the member's groups. */
+export class MemberStore {
+  readonly store: Store
+  readonly purger: Purger
+  /** Set while another member has a copy of this store. */
+  copyMismatch: CopyMismatch | undefined
+  readonly #runtime: ActorRuntime
+  readonly #schema: StoreSchema | undefined
+  readonly #health: StoreHealth
+  readonly #copies: CopyCheck
+  #reviewed: readonly string[] = []
+  #joined: { readonly group: string; readonly leave: () => void } | undefined
+  /** The member that the copy check asks first. */
+  #nextPeer = ''
+  #copyCheckIsDue = Promise.withResolvers<void>()
+
+  /**
+   * @param from module URLs from which a driver is also resolved
+   * @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store
+   */
+  static async open(runtime: ActorRuntime, from: readonly string[]): Promise<MemberStore> {
+    const opened = new MemberStore(runtime, await openActorStore(runtime, from))
+    try {
+      await untilCancelled(runtime.scope, opened.#checkAtStart())
+      return opened
+    } catch (error) {
+      await opened.store[Symbol.asyncDispose]()
+      throw error
+    }
+  }
+
+  private constructor(runtime: ActorRuntime, store: Store) {
+    this.#runtime = runtime
+    this.#schema = schemaOf(store)
+    this.#health = new StoreHealth(store, runtime.self.id)
+    this.store = this.#health.store
+    this.purger = new Purger(this.store, runtime.self.id)
+    this.#copies = new CopyCheck(runtime, this.store)
+  }
+
+  /** Why the store cannot be used now. */
+  get problem(): string | undefined {
+    return this.#health.problem
+  }
+
+  /** A member that has found a copy takes a group of its own. To all members, also older ones, that is a mismatch. */
+  get group(): string {
+    return storeGroup(this.store.id, this.copyMismatch === undefined ? undefined : this.#runtime.self.id)
+  }
+
+  warnings(): string[] {
+    return [...this.#reviewed, ...this.#health.warnings()]
+  }
+
+  /** Joins the store's group, and looks after the store until the actor is cancelled. */
+  start(): void {
+    const { scope, discovery } = this.#runtime
+    this.#updateGroup()
+    this.#runtime.atEnd(discovery.onEvent(() => this.#followPeers()))
+    this.#keepRunning(async () => await this.#health.run(scope, () => this.#updateGroup()))
+    this.#keepRunning(async () => await this.purger.run(scope))
+    this.#keepRunning(async () => await this.#checkCopiesAlways())
+    if (this.#schema !== undefined) this.#keepRunning(async () => await this.#reviewAlways())
+  }
+
+  async #checkAtStart(): Promise<void> {
+    try {
+      if (this.#schema !== undefined) await refuseForeignFallback(this.#schema, this.#meshName())
+      await this.purger.read()
+      await this.#checkCopies()
+      if (this.copyMismatch !== undefined) throw new GreenroomError('STORE_MISMATCH', this.copyMismatch.message)
+      await this.#review()
+    } catch (error) {
+      if (!(error instanceof StoreFailed && error.isTransient)) throw error
+      // The member starts, as it would go on running. The checks are repeated.
+      areaLog('store').warn(`the store could not be checked yet, because ${error.message}`)
+    }
+  }
+
+  async #checkCopiesAlways(): Promise<never> {
+    const { scope, drain } = this.#runtime
+    for (;;) {
+      this.#copyCheckIsDue = Promise.withResolvers()
+      if (this.problem === undefined && !drain.hasBegun) await this.#attempt(this.#checkCopies())
+      this.#updateGroup()
+      await waitAtMost(COPY_CHECK_MS, this.#copyCheckIsDue.promise, { timer: startRealTimer, scopes: [scope] })
+    }
+  }
+
+  async #checkCopies(): Promise<void> {
+    const verdict = await this.#copies.check()
+    if (verdict !== 'unknown') this.copyMismatch = verdict === 'shared' ? undefined : verdict
+  }
+
+  #followPeers(): void {
+    const next = this.#copies.nextPeer()
+    const nextPeer = next === undefined ? '' : `${next.peerId} ${next.inc}`
+    if (nextPeer !== this.#nextPeer || this.#hasCopyLeft()) this.#copyCheckIsDue.resolve()
+    this.#nextPeer = nextPeer
+  }
+
+  #hasCopyLeft(): boolean {
+    if (this.copyMismatch === undefined) return false
+    const record = this.#runtime.discovery.state.registry.get(this.copyMismatch.peerId)
+    return record === undefined || !hasStore(record)
+  }
+
+  async #reviewAlways(): Promise<never> {
+    for (;;) {
+      await pause(STORE_REVIEW_MS, { timer: startRealTimer, scopes: [this.#runtime.scope] })
+      if (this.problem === undefined) await this.#attempt(this.#review())
+    }
+  }
+
+  async #review(): Promise<void> {
+    if (this.#schema === undefined) return
+    // The connection logs its own warnings.
+    const logged = [...this.#reviewed, ...this.#schema.connectionWarnings()]
+    this.#reviewed = await reviewStore(this.#schema, this.#meshName())
+    for (const warning of this.#reviewed) if (!logged.includes(warning)) areaLog('store').warn(warning)
+  }
+
+  #updateGroup(): void {
+    const group = this.problem === undefined ? this.group : undefined
+    if (group === this.#joined?.group) return
+    this.#joined?.leave()
+    this.#joined = undefined
+    if (group === undefined) return
+    try {
+      this.#joined = { group, leave: this.#runtime.discovery.metadata.join(group) }
+    } catch (error) {
+      // The program has taken the last free group meanwhile. The next copy check tries again.
+      areaLog('store').warn(`this replica gets calls only if no other can serve them: ${describeError(error)}`)
+    }
+  }
+
+  /** Waits for a check that is repeated anyway. If the store is at fault, StoreHealth reports that. */
+  async #attempt(check: Promise<void>): Promise<void> {
+    const { scope } = this.#runtime
+    try {
+      await untilCancelled(scope, check)
+    } catch (error) {
+      scope.throwIfCancelled()
+      areaLog('store').info(`a check of the store has failed, and will be repeated: ${describeError(error)}`)
+    }
+  }
+
+  #keepRunning(loop: () => Promise<never>): void {
+    const { scope } = this.#runtime
+    scope.run(loop).catch((error: unknown) => {
+      if (!scope.cancelled) areaLog('store').error(`the upkeep of the store has ended: ${describeError(error)}`)
+    })
+  }
+
+  #meshName(): string | undefined {
+    const { mesh } = this.#runtime.options
+    return isPrivateMesh(mesh) ? undefined : mesh
+  }
+}

@@ -1,0 +1,362 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { MAX_GROUPS } from '../../discovery/records/metadata.ts'
+import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
+import type { Store, StoredRow } from '../store/store.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../node/errors/errors.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { currentUser } from '../../rpc/callee/current-user.ts'
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import type { EntityClient } from '../entity/client/client.ts'
+import type { EntityListOptions } from '../entity/entity-types.ts'
+import { groupOf, type Kind, kinds } from '../entity/kind.ts'
+import {
+  checkEnvelope,
+  type FeedChange,
+  type FeedNews,
+  IDEMPOTENT_MS,
+  isAnswer,
+  MAX_ENTITY_ID_BYTES,
+  PRESENCE,
+  READ,
+  type Refusal,
+  type Reply,
+  WATCH,
+} from '../entity/protocol.ts'
+import { hasStore, storeGroupOf, storeIdOf } from '../entity/store-group.ts'
+import { storeRefusal } from './batches.ts'
+import { rowOf } from './cache.ts'
+import { callOf } from './call.ts'
+import { Calls } from './calls.ts'
+import { ChangeNotices } from './change-notices.ts'
+import { findCycle } from './cycles.ts'
+import { FailingTimers, failureStats } from './failing-timers.ts'
+import type { Presence } from '../feed/presence.ts'
+import { heldKeys } from './held-keys.ts'
+import { KindCounts } from './kind-counts.ts'
+import { listPage, listPageFor } from './list-page.ts'
+import { hasMark } from './marks.ts'
+import { MemberStore } from './replica-store.ts'
+import { readNews } from '../timers/notices.ts'
+import type { Scheduler } from '../timers/scheduler.ts'
+import { Timers } from '../timers/timers.ts'
+import { refuseNewer, stateOf } from './transaction.ts'
+import { readAsUser, refuseClosed } from './user-access.ts'
+import { Watches } from './watches.ts'
+
+/** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
+const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
+/** A stopping member's wait for its last commit, and for the records of its last attempts. */
+const LAST_COMMIT_MS = 500
+/** The refusals that a repeat would meet too. */
+const FAILURES: ReadonlySet<Refusal['code']> = new Set(['STORE_FAILED', 'CLOSED', 'NOT_ALLOWED'])
+
+interface Served {
+  readonly stateVersion: number
+  readonly counts: KindCounts
+  /** The peer ids of its members, with their stores. */
+  members: string
+  /** Set while one of them has another store. */
+  mismatch: Refusal | undefined
+}
+
+/** An actor's part in serving entities. */
+export class EntityHost {
+  readonly #runtime: ActorRuntime
+  readonly #client: EntityClient
+  readonly #memberStore: MemberStore
+  readonly #store: Store
+  readonly #served: ReadonlyMap<string, Served>
+  readonly #calls: Calls
+  readonly #timers: Timers
+  readonly #schedulers: readonly Scheduler[]
+  readonly #watches: Watches
+  readonly #failing: FailingTimers
+  #presence: Presence | undefined
+
+  /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store or a schedule is invalid */
+  static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<EntityHost> {
+    const urls = served.map(({ meta }) => meta.url)
+    const schedulers = await schedulersOf(served)
+    return new EntityHost(runtime, served, client, schedulers, await MemberStore.open(runtime, urls))
+  }
+
+  private constructor(
+    runtime: ActorRuntime,
+    served: readonly Kind[],
+    client: EntityClient,
+    schedulers: readonly Scheduler[],
+    memberStore: MemberStore,
+  ) {
+    const { store } = memberStore
+    this.#runtime = runtime
+    this.#client = client
+    this.#memberStore = memberStore
+    this.#store = store
+    this.#schedulers = schedulers
+    this.#served = new Map(
+      served.map(({ name, migrations }) => [
+        name,
+        { stateVersion: migrations.length, counts: new KindCounts(), members: '', mismatch: undefined },
+      ]),
+    )
+    this.#calls = new Calls({
+      store,
+      committed: (write) => {
+        if (write.rev !== write.base) this.#watches.noteCommit(write.path)
+        this.#timers.followCommit(write)
+      },
+      checkTarget: (kind) => this.#requireSameStore(kind),
+      findCycle: async (call) => await findCycle(client, call),
+    })
+    this.#failing = new FailingTimers(store, [...this.#served.keys()])
+    this.#watches = new Watches(store, this.#calls.loads, new ChangeNotices(runtime, client))
+    this.#timers = new Timers({
+      runtime,
+      client,
+      store,
+      calls: this.#calls,
+      kinds: () => [...this.#served.keys()].filter((name) => this.#served.get(name)!.mismatch === undefined),
+      countsOf: (kind) => this.#served.get(kind)!.counts,
+      receiptTime: () => memberStore.purger.now(),
+    })
+    runtime.atEnd(async () => {
+      await waitAtMost(LAST_COMMIT_MS, Promise.all([this.#calls.commits.idle(), this.#timers.idle()]))
+      await store[Symbol.asyncDispose]()
+    })
+  }
+
+  get store(): Store {
+    return this.#store
+  }
+
+  /** Lets callers find this member. @throws GreenroomError `STORE_MISMATCH`, or LimitExceeded */
+  join(): void {
+    const { discovery, drain, actor, scope } = this.#runtime
+    const names = [...this.#served.keys()]
+    for (const name of names) this.#requireSameStore(name)
+    const groups = names.map(groupOf)
+    if (new Set([...actor.groups, this.#memberStore.group, ...groups]).size > MAX_GROUPS)
+      throw new LimitExceeded(
+        'MAX_GROUPS',
+        `${actor.name} needs a group for its store and for each of its ${names.length} kinds, but may be in ${MAX_GROUPS}: serve some kinds from another actor`,
+      )
+    this.#runtime.atEnd(discovery.onEvent(() => this.#followMembers()))
+    // The store's group comes first, because a member without it counts as unfit.
+    this.#memberStore.start()
+    for (const group of groups) discovery.metadata.join(group)
+    drain.participants.add({
+      onBegin: async () => {
+        this.#watches.end(() => true)
+        await this.#timers.idle()
+      },
+    })
+    this.#timers.start()
+    for (const scheduler of this.#schedulers) scheduler.start({ scope, store: this.#store, timers: this.#timers })
+  }
+
+  /** Serves a call that its caller has routed here. */
+  async call(kind: Kind, name: string, envelope: readonly unknown[], args: readonly unknown[]): Promise<Reply> {
+    checkEnvelope(envelope)
+    const call = callOf(kind, name, envelope, args, currentUser())
+    const { key, user, lastRun, isRepeat, receipt } = call
+    const { purger } = this.#memberStore
+    if (lastRun > purger.now() + MAX_EXPIRY_MS)
+      throw new InvalidArgument(`the caller's clock is days ahead of that of ${this.#runtime.self.name}: correct one`)
+    const { counts, mismatch } = this.#served.get(kind.name)!
+    counts.called(key)
+    try {
+      const refusal = this.#refuse(kind, user) ?? (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
+      const reply = refusal ?? (await this.#calls.serve(call))
+      // An earlier attempt may have committed unnoticed, if the store's answer was lost.
+      if (isRepeat) this.#watches.noteCommit(call.path)
+      if (isAnswer(reply)) counts.succeeded += 1
+      else if (FAILURES.has(reply.code) || reply === mismatch) counts.failed += 1
+      else counts.repeated += 1
+      return reply
+    } catch (error) {
+      counts.failed += 1
+      throw error
+    }
+  }
+
+  /** Returns the committed state. It does not wait for the key's running call. */
+  async read(kind: Kind, key: unknown): Promise<Reply> {
+    const user = currentUser()
+    const refusal = this.#refuse(kind, user)
+    if (refusal !== undefined) return refusal
+    const path = pathOf(kind.name, key)
+    const row = await untilCancelled(currentScope(), this.#calls.loads.load({ path }).then(rowOf, storeRefusal))
+    if ('code' in row) return row
+    const tooNew = refuseNewer(kind, path, row.version)
+    if (tooNew !== undefined) return tooNew
+    return user === undefined ? [stateOf(kind, row)] : readAsUser({ kind, key: key as string, name: READ, user }, row)
+  }
+
+  async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
+    const refusal = this.#refuse(kind)
+    if (refusal !== undefined) yield refusal
+    else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
+  }
+
+  /** Serves `entityFeed`. */
+  async *feed(functionId: string, changes: AsyncIterable<readonly FeedChange[]>): AsyncGenerator<FeedNews, void> {
+    const [kindName = '', name] = functionId.split('#')
+    const kind = this.#served.has(kindName) ? kinds.get(kindName) : undefined
+    if (kind === undefined || (name !== WATCH && name !== PRESENCE))
+      throw new InvalidArgument(`${this.#runtime.self.name} has no such feed`)
+    const [{ ServedFeed }, { Presence }] = await Promise.all([
+      import('../feed/served-feed.ts'),
+      import('../feed/presence.ts'),
+    ])
+    this.#presence ??= new Presence()
+    const refuse = (user: string | undefined): Refusal | null | undefined =>
+      this.#runtime.drain.hasBegun ? null : this.#refuse(kind, user)
+    const counter = this.#runtime.rpc.streamCounter(`${kind.name}#${name}`)
+    yield* new ServedFeed({ kind, name, counter, watches: this.#watches, presence: this.#presence, refuse }).serve(
+      changes,
+    )
+  }
+
+  /** Yields one page, which is empty at the end. The caller asks for the next, so a slow reader holds nothing here. */
+  async *list(kind: Kind, { prefix = '', after }: EntityListOptions): AsyncGenerator<Reply, void> {
+    const user = currentUser()
+    const start = pathOf(kind.name, prefix)
+    let last = after === undefined ? undefined : `${kind.name}/${escapeText(after)}`
+    let page: Reply | undefined = this.#refuse(kind, user)
+    // The caller continues after the last key that it got, so rows that a user may not list are passed here.
+    while (page === undefined) {
+      const listing = this.#store.list(start, last).catch(storeRefusal)
+      const rows: StoredRow[] | Refusal = await untilCancelled(currentScope(), listing)
+      if (!Array.isArray(rows)) return yield rows
+      page = user === undefined || rows.length === 0 ? listPage(kind, rows) : listPageFor(user, kind, rows)
+      last = rows.at(-1)?.path
+      if (page === undefined) await nextTurn()
+    }
+    yield page
+  }
+
+  /** Whether the store has the mark that another member has written. @throws StoreFailed */
+  async hasMark(peer: string, id: string): Promise<boolean> {
+    return await untilCancelled(
+      currentScope(),
+      hasMark(this.#store, peer, storedText(id, 'a mark', MAX_ENTITY_ID_BYTES)),
+    )
+  }
+
+  /** Serves `entityTimers`. @throws StoreFailed, or InvalidArgument if the news are malformed */
+  async takeNews(peer: string, news: unknown): Promise<true> {
+    await untilCancelled(currentScope(), this.#timers.receive(peer, readNews(news)))
+    return true
+  }
+
+  /** Serves `entityChanged`. */
+  takeChanges(paths: readonly string[]): void {
+    for (const path of paths) this.#watches.refresh(path)
+  }
+
+  waitsOf(path: string): string[] {
+    return [...new Set(this.#calls.active.get(path)?.turn?.waits)]
+  }
+
+  async vitals(): Promise<{ entities: EntityStats[] }> {
+    const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
+    const storeWarnings = this.#memberStore.warnings()
+    const entities = [...this.#served].map(([kind, { stateVersion, counts, mismatch }]): EntityStats => {
+      const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
+      const timers = failing.filter(({ path }) => isOfKind(path))
+      const active = [...this.#calls.active.values()].filter(({ path }) => isOfKind(path))
+      const { succeeded, failed, repeated, timersFired, timersFailed } = counts
+      const storeProblem = this.#memberStore.problem ?? mismatch?.message
+      return {
+        kind,
+        stateVersion,
+        store: this.#store.location,
+        ...(storeProblem === undefined ? {} : { storeProblem }),
+        ...(storeWarnings.length === 0 ? {} : { storeWarnings }),
+        active: active.length,
+        heldKeys: heldKeys(active),
+        succeeded,
+        failed,
+        repeated,
+        timersFired,
+        timersFailed,
+        ...this.#timers.stats(kind),
+        schedules: this.#schedulers
+          .filter((one) => one.kind === kind)
+          .map(({ schedule, next }) => ({ ...schedule, next })),
+        ...failureStats(timers),
+        hotKeys: counts.hotKeys(),
+      }
+    })
+    return { entities }
+  }
+
+  #followMembers(): void {
+    const { discovery, self } = this.#runtime
+    for (const [kind, served] of this.#served) {
+      const records = discovery.directory.members(groupOf(kind))
+      const members = records.map((record) => `${record.peerId} ${record.inc} ${storeGroupOf(record)}`).join()
+      if (members === served.members) continue
+      served.members = members
+      const message = this.#describeMismatch(kind)
+      if (message !== undefined && served.mismatch === undefined) areaLog('store').error(message)
+      served.mismatch = message === undefined ? undefined : { code: 'STORE_MISMATCH', message }
+      // A key may have been away and come back. Its old row would only cost a refusal and a second run.
+      this.#calls.cache.clear()
+      this.#watches.end((path) => {
+        const watched = splitPath(path)
+        if (watched.kind !== kind) return false
+        return message !== undefined || this.#client.membersOf(kind).choose(watched.key)?.record.peerId !== self.id
+      })
+      this.#watches.noteMembersChanged()
+      this.#timers.wake()
+    }
+  }
+
+  #refuse(kind: Kind, user?: string): Refusal | undefined {
+    return (user === undefined ? undefined : refuseClosed(kind)) ?? this.#refuseForStore(kind)
+  }
+
+  /** Callers of release 0.3.0 do not pass over a member without its store, so it sends them on at once. */
+  #refuseForStore(kind: Kind): Refusal | undefined {
+    const { mismatch } = this.#served.get(kind.name)!
+    const { problem } = this.#memberStore
+    if (mismatch !== undefined || problem === undefined) return mismatch
+    const hasFitMember = this.#runtime.discovery.directory.members(kind.group).some(hasStore)
+    return hasFitMember ? { code: 'UNAVAILABLE', message: problem } : undefined
+  }
+
+  #requireSameStore(kind: string): void {
+    const message = this.#describeMismatch(kind)
+    if (message !== undefined) throw new GreenroomError('STORE_MISMATCH', message)
+  }
+
+  #describeMismatch(kind: string): string | undefined {
+    const { discovery, self } = this.#runtime
+    const { group, copyMismatch } = this.#memberStore
+    if (copyMismatch !== undefined) return copyMismatch.message
+    const other = discovery.directory
+      .members(groupOf(kind))
+      .find((record) => record.peerId !== self.id && hasStore(record) && storeGroupOf(record) !== group)
+    if (other === undefined) return undefined
+    const them = showActor({ name: other.name, id: other.peerId })
+    const cause =
+      storeIdOf(other) === this.#store.id
+        ? `${them} has found that some replicas use a copy of ${this.#store.location}, and its log names one`
+        : `${them} serves the entities '${kind}' from another store than ${showActor(self)}, which has ${this.#store.location}`
+    return (
+      `${cause}: ` +
+      "give all replicas the same 'store' or GREENROOM_STORE, which across machines must be PostgreSQL. 'greenroom entities export' and 'import' move the data"
+    )
+  }
+}
+
+/** Only a member with schedules loads the cron library. */
+async function schedulersOf(served: readonly Kind[]): Promise<Scheduler[]> {
+  if (served.every(({ schedules }) => schedules.length === 0)) return []
+  const { Scheduler } = await import('../timers/scheduler.ts')
+  return served.flatMap(({ name, schedules }) => schedules.map((schedule) => new Scheduler(name, schedule)))
+}

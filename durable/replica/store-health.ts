@@ -1,0 +1,163 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
+import { describeError } from '../../node/errors/errors.ts'
+import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
+import type { BulkStore } from '../store/format.ts'
+import { type Store, StoreFailed } from '../store/store.ts'
+import { writeMark } from './marks.ts'
+
+/** A member tests its store when a request has failed or has run this long, and at most this often. */
+const SUSPECT_MS = 1_000
+/** A replica whose store does not take a test write in this time leaves its keys to the others. @limit Entities */
+const STORE_PROBE_MS = 3_000
+/** A request's failure stays a warning for this long, unless such a request succeeds before. */
+const WARNING_MS = 60_000
+
+const PURPOSES = {
+  load: 'load entities',
+  commit: 'commit',
+  changeStamp: 'look for changes of watched entities',
+  due: 'look for due timers',
+  failing: 'list failing timers',
+  postpone: "record a timer's failure",
+  swapTimers: "record a timer's attempt",
+  timersOf: "list a key's timers",
+  list: 'list entities',
+  purge: 'purge old receipts',
+} as const
+
+/** A built-in store can also list the timers of one key, which the dashboard asks for. */
+type ListingStore = Store & Partial<Pick<BulkStore, 'timersOf'>>
+
+type Method = keyof typeof PURPOSES
+
+interface Failure {
+  readonly text: string
+  readonly at: number
+  isLogged: boolean
+}
+
+/**
+ * Watches all requests of a member to its store. A failed or slow one leads to a test write. If that fails too, the
+ * member has a problem. Otherwise the failure is a warning. So whoever makes a request need not report its failure.
+ */
+export class StoreHealth {
+  /** The store, with its requests watched. */
+  readonly store: ListingStore
+  /** Why the store cannot be used now. */
+  problem: string | undefined
+  readonly #unwatched: Store
+  readonly #owner: string
+  readonly #running = new Set<{ readonly since: number }>()
+  readonly #failures = new Map<Method, Failure>()
+  #hasFailed = false
+
+  /** @param owner this member's peer id */
+  constructor(store: ListingStore, owner: string) {
+    this.#unwatched = store
+    this.#owner = owner
+    this.store = {
+      id: store.id,
+      location: store.location,
+      load: (wanted) => this.#watch('load', () => store.load(wanted)),
+      commit: (writes) => this.#watch('commit', () => store.commit(writes)),
+      due: (kinds, until, after) => this.#watch('due', () => store.due(kinds, until, after)),
+      failing: (kinds) => this.#watch('failing', () => store.failing(kinds)),
+      postpone: (timer) => this.#watch('postpone', () => store.postpone(timer)),
+      list: (prefix, after) => this.#watch('list', () => store.list(prefix, after)),
+      purge: (before) => this.#watch('purge', () => store.purge(before)),
+      [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
+    }
+    if (store.changeStamp !== undefined)
+      this.store.changeStamp = () => this.#watch('changeStamp', () => store.changeStamp!())
+    if (store.timersOf !== undefined)
+      this.store.timersOf = (path) => this.#watch('timersOf', () => store.timersOf!(path))
+    if (store.swapTimers !== undefined)
+      this.store.swapTimers = (swaps, mustSync) => this.#watch('swapTimers', () => store.swapTimers!(swaps, mustSync))
+  }
+
+  warnings(): string[] {
+    if (this.problem !== undefined) return []
+    const recent = [...this.#failures.values()].filter(({ at }) => performance.now() - at < WARNING_MS)
+    return recent.map(({ text }) => text)
+  }
+
+  /** Runs until the scope is cancelled. @param onChange called when a problem begins or ends */
+  async run(scope: CancelScope, onChange: () => void): Promise<never> {
+    for (;;) {
+      await pause(SUSPECT_MS, { timer: startRealTimer, scopes: [scope] })
+      if (!this.#isSuspect()) continue
+      this.#hasFailed = false
+      const probing = this.#probe()
+      const outcome = await waitAtMost(STORE_PROBE_MS, probing, { scopes: [scope] })
+      const hadProblem = this.problem !== undefined
+      if (outcome === true) this.#noteSuccess()
+      else this.#noteProblem(outcome ?? this.#describeSilence())
+      if (hadProblem !== (this.problem !== undefined)) onChange()
+      // One test at a time, so that they do not pile up in a store that hangs.
+      await untilCancelled(scope, probing)
+    }
+  }
+
+  async #watch<T>(method: Method, request: () => Promise<T>): Promise<T> {
+    const running = { since: performance.now() }
+    this.#running.add(running)
+    try {
+      const answer = await request()
+      this.#failures.delete(method)
+      return answer
+    } catch (error) {
+      const text = `this replica could not ${PURPOSES[method]}, because ${this.#describe(error)}`
+      const isLogged = this.#failures.get(method)?.isLogged ?? false
+      this.#failures.set(method, { text, at: performance.now(), isLogged })
+      this.#hasFailed = true
+      throw error
+    } finally {
+      this.#running.delete(running)
+    }
+  }
+
+  #isSuspect(): boolean {
+    const [oldest] = this.#running
+    const isSlow = oldest !== undefined && performance.now() - oldest.since > SUSPECT_MS
+    return this.problem !== undefined || this.#hasFailed || isSlow
+  }
+
+  /** Returns true, or why the test write has failed. */
+  async #probe(): Promise<true | string> {
+    try {
+      await writeMark(this.#unwatched, this.#owner)
+      return true
+    } catch (error) {
+      return this.#describe(error)
+    }
+  }
+
+  #noteSuccess(): void {
+    if (this.problem !== undefined) {
+      areaLog('store').warn(`the store ${this.store.location} works again`)
+      this.problem = undefined
+      this.#failures.clear()
+    }
+    for (const failure of this.#failures.values()) {
+      if (!failure.isLogged) areaLog('store').warn(failure.text)
+      failure.isLogged = true
+    }
+  }
+
+  #noteProblem(problem: string): void {
+    if (this.problem === undefined)
+      areaLog('store').warn(`this replica leaves its calls and timers to others, if it can, because ${problem}`)
+    this.problem = problem
+  }
+
+  #describeSilence(): string {
+    return `the store ${this.store.location} has not answered for ${STORE_PROBE_MS / 1_000} s: check the network, the store's locks and any synchronous standby`
+  }
+
+  #describe(error: unknown): string {
+    if (error instanceof StoreFailed) return error.message
+    return `the store ${this.store.location} failed (${describeError(error)})`
+  }
+}

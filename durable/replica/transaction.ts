@@ -1,0 +1,216 @@
+import {
+  MAX_STATE_BYTES,
+  pack,
+  pathOf,
+  SEND_PREFIX,
+  storedText,
+  TIMER_PREFIX,
+  toBytes,
+  unpack,
+} from '../store/format.ts'
+import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
+import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
+import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
+import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { wallTime } from '../../node/scopes/clock.ts'
+import type { Entity, Self } from '../entity/entity-types.ts'
+import { type Kind, KIND } from '../entity/kind.ts'
+import { MAX_ENTITY_ID_BYTES, type Refusal } from '../entity/protocol.ts'
+import { newId, type Turn } from '../entity/turn.ts'
+import type { Row } from './cache.ts'
+import type { Call } from './call.ts'
+import { dueTime } from './due-time.ts'
+
+/** Timers and sends that one call sets. @limit Entities */
+const MAX_CALL_TIMERS = 10_000
+/** The encoded arguments of all timers and sends that one call sets. @limit Entities */
+const MAX_CALL_TIMER_BYTES = 16 * 1024 * 1024
+
+/** What a transaction needs of its member. */
+export interface TransactionHost {
+  /** Throws if sends cannot reach a kind. */
+  checkTarget(kind: string): void
+  loadTimer(timer: Pick<TimerEntry, 'path' | 'name'>): Promise<TimerEntry | undefined>
+}
+
+/** What one call has changed. */
+export interface Changes {
+  /** Packed; undefined if the entity has no row afterwards. */
+  readonly state: string | undefined
+  readonly version: number
+  /** Applies before `timers`. */
+  readonly clearsTimers: boolean
+  /** By stored name; undefined deletes it. */
+  readonly timers: Iterable<readonly [string, StoredTimer | undefined]>
+  readonly sends: readonly StoredTimer[]
+  /** The timer or send that made the call. */
+  readonly fired?: StoreWrite['fired']
+}
+
+/** The `self` of one run of a function. It changes nothing but itself. */
+export class Transaction implements Self<unknown> {
+  readonly key: string
+  readonly user: string | undefined
+  readonly callId: string
+  readonly attempt: number
+  readonly lastError: string | undefined
+  state: unknown
+  readonly #fired: TimerEntry | undefined
+  readonly #kind: Kind
+  readonly #turn: Turn
+  readonly #host: TransactionHost
+  /** The state that needs no write, and whether there is a row for it. */
+  #before: string
+  #hasRow: boolean
+  #isDeleted = false
+  #timers: Map<string, StoredTimer | undefined> | undefined
+  #sends: StoredTimer[] | undefined
+  #count = 0
+  #bytes = 0
+
+  constructor({ kind, key, user, timer }: Call, row: Row, turn: Turn, host: TransactionHost) {
+    this.key = key
+    this.user = user
+    this.callId = turn.of.callId
+    this.attempt = (timer?.attempts ?? 0) + 1
+    this.lastError = (timer && lastErrorOf(timer)) || undefined
+    this.#fired = timer
+    this.#kind = kind
+    this.#turn = turn
+    this.#host = host
+    this.#hasRow = row.state !== undefined
+    // A call that only reads does not store a migration, so that older code can still open the row.
+    this.#before =
+      row.state !== undefined && row.version === kind.migrations.length ? row.state : pack(stateOf(kind, row), 'state')
+    this.state = unpack(this.#before)
+  }
+
+  get now(): number {
+    return Math.floor(wallTime())
+  }
+
+  get scheduledAt(): Date | undefined {
+    const time = this.#fired && scheduledTimeOf(this.#fired)
+    return time === undefined ? undefined : new Date(time)
+  }
+
+  send(to: Entity<never>, fn: unknown, ...args: unknown[]): void {
+    const kind = (to as { [KIND]?: Kind } | undefined)?.[KIND]
+    if (kind === undefined) throw new InvalidArgument(`send takes the result of get(key) first, got ${showGiven(to)}`)
+    this.#host.checkTarget(kind.name)
+    const timer = this.#schedule(pathOf(kind.name, to.key), undefined, this.now, [kind.nameOf(fn), args])
+    this.#sends ??= []
+    this.#sends.push(timer)
+  }
+
+  setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
+    const due = dueTime(when, this.#kind, this.#turn.of.name)
+    const timer = this.#schedule(this.#turn.of.path, timerName(name), due, [this.#kind.nameOf(fn), args])
+    this.#timers ??= new Map()
+    this.#timers.set(timer.name, timer)
+  }
+
+  async timerDue(name: string): Promise<Date | undefined> {
+    this.#checkOpen()
+    const timer = await this.#findTimer(timerName(name))
+    return timer === undefined || isParked(timer) ? undefined : new Date(timer.due)
+  }
+
+  clearTimer(name: string): void {
+    this.#checkOpen()
+    this.#timers ??= new Map()
+    this.#timers.set(timerName(name), undefined)
+  }
+
+  delete(): void {
+    this.#checkOpen()
+    this.#before = pack(this.#kind.initial(), 'state')
+    this.state = unpack(this.#before)
+    this.#hasRow = false
+    this.#isDeleted = true
+    this.#timers = undefined
+  }
+
+  /**
+   * What a function that has returned has changed, if anything.
+   *
+   * @param fired the timer that has called it
+   * @throws LimitExceeded, or InvalidArgument if the state cannot be stored
+   */
+  static changesOf(self: Transaction, fired: StoreWrite['fired']): Changes | undefined {
+    const state = pack(self.state, 'state')
+    const isSame = state === self.#before
+    if (isSame && !self.#isDeleted && self.#timers === undefined && self.#sends === undefined && fired === undefined)
+      return undefined
+    checkSize(state, `the state of ${self.#turn.of.path}`, 'split it over several keys')
+    const timers = self.#timers ?? new Map<string, StoredTimer | undefined>()
+    if (fired !== undefined && !timers.has(fired.name)) timers.set(fired.name, undefined)
+    // The row's revision fences its timers too, so a timer needs a row.
+    const needsRow = self.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
+    const version = self.#kind.migrations.length
+    return {
+      state: needsRow ? state : undefined,
+      version,
+      clearsTimers: self.#isDeleted,
+      timers,
+      sends: self.#sends ?? [],
+      fired,
+    }
+  }
+
+  async #findTimer(name: string): Promise<TimerEntry | undefined> {
+    if (this.#timers?.has(name) === true) return this.#timers.get(name)
+    if (!this.#hasRow || name === this.#fired?.name) return undefined
+    const turn = this.#turn
+    if (turn.isDurable !== undefined) await untilCancelled(turn, turn.isDurable)
+    return await untilCancelled(turn, this.#host.loadTimer({ path: turn.of.path, name }))
+  }
+
+  #schedule(path: string, name: string | undefined, due: number, call: [string, unknown[]]): StoredTimer {
+    this.#checkOpen()
+    const body = checkSize(pack(call, 'args'), `the arguments for ${call[0]}`, 'pass a key to them instead')
+    this.#count += 1
+    if (this.#count > MAX_CALL_TIMERS)
+      throw new LimitExceeded('MAX_CALL_TIMERS', `a call sets over ${MAX_CALL_TIMERS} timers and sends: split it`)
+    this.#bytes += body.length
+    if (this.#bytes > MAX_CALL_TIMER_BYTES)
+      throw new LimitExceeded('MAX_CALL_TIMER_BYTES', `a call's timers and sends have ${this.#bytes} bytes: split it`)
+    const id = newId()
+    return { path, name: name ?? SEND_PREFIX + id, id, due, attempts: 0, error: '', body: toBytes(body) }
+  }
+
+  #checkOpen(): void {
+    if (this.#turn.hasEnded)
+      throw new InvalidArgument(
+        `${this.#turn.of.name} has returned, so its 'self' is closed: await the work that uses it`,
+      )
+  }
+}
+
+function timerName(name: string): string {
+  return TIMER_PREFIX + storedText(name, "a timer's name", MAX_ENTITY_ID_BYTES)
+}
+
+/** @throws LimitExceeded */
+export function checkSize(packed: string, what: string, cure: string): string {
+  if (packed.length <= MAX_STATE_BYTES) return packed
+  throw new LimitExceeded('MAX_STATE_BYTES', `${what}: ${packed.length} bytes are over ${MAX_STATE_BYTES}; ${cure}`)
+}
+
+/** The state of a row in the version of this code. */
+export function stateOf({ name, initial, migrations }: Kind, { version, state }: Omit<Row, 'rev'>): unknown {
+  if (state === undefined) return initial()
+  let value = unpack(state)
+  for (let at = version; at < migrations.length; at++) {
+    value = migrations[at]!(value)
+    if (value === undefined) throw new InvalidArgument(`migrations[${at}] of '${name}' must return the new state`)
+  }
+  return value
+}
+
+export function refuseNewer(kind: Kind, path: string, version: number): Refusal | undefined {
+  if (version <= kind.migrations.length) return undefined
+  const versions = `has version ${version}, but this code has migrations up to ${kind.migrations.length}`
+  return { code: 'STATE_TOO_NEW', message: `the state of ${JSON.stringify(path)} ${versions}: run the newer code` }
+}

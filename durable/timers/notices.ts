@@ -1,0 +1,138 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
+import * as v from '../../node/input/shapes.ts'
+import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { isClockFaked, wallTime } from '../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { refusesFunction } from '../../rpc/caller/refusals.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import type { Member } from '../../patterns/service/member.ts'
+import { ENTITY_TIMERS, type TimerNews, type TimerNotice } from '../entity/builtins.ts'
+import type { KindMembers } from '../entity/client/kind-replicas.ts'
+import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { fromBytes, STORE_PAGE } from '../store/format.ts'
+import { type FoundTimer, MAX_KEPT_BODY_BYTES } from './work.ts'
+
+/** Notices in each of the two queues for one member of a kind. Beyond that, it is told to look in the store. @limit Internal */
+const MAX_WAITING_NOTICES = 10_000
+/** A timer that has been due for longer is part of a backlog. */
+const BACKLOG_MS = 2 * ENTITY_POLL_MS
+
+/** One text that a store refuses would fail the load of many timers. */
+const TEXT = v.matching<string>(
+  'text that a store can hold',
+  (text) => typeof text === 'string' && text.length <= 2_048 && text.isWellFormed() && !text.includes('\0'),
+)
+const NOTICE = v.object({
+  path: TEXT,
+  name: TEXT,
+  id: TEXT,
+  due: v.count,
+  passed: v.list(TEXT, STORE_PAGE),
+  call: v.optional(v.text(1, 2 * MAX_KEPT_BODY_BYTES)),
+})
+const NEWS: v.Shape<TimerNews> = v.object({
+  kind: TEXT,
+  timers: v.list(NOTICE, STORE_PAGE),
+  hasPolled: v.boolean,
+  hasMissed: v.boolean,
+})
+
+/** The members in this process, by peer id. A fake clock does not wait for a connection, so they are then told directly. */
+export const localMembers: Map<string, (peer: string, news: TimerNews) => Promise<void>> = new Map()
+
+/** @throws InvalidArgument */
+export function readNews(sent: unknown): TimerNews {
+  return v.read(NEWS, sent, (why) => new InvalidArgument(`news of timers are malformed: ${why}`))
+}
+
+/** Tells one member of a kind about its timers, one request at a time. A lost notice only delays its timer. */
+export class Outbox {
+  /** Set if the member takes no notices, as those of release 0.3.0, to the wall time at which that was found. */
+  refusedAt: number | undefined
+  readonly #runtime: ActorRuntime
+  readonly #kind: string
+  readonly #members: KindMembers
+  readonly #member: Member
+  /** By path, the first notice of each key that is on time. These leave first, so that a backlog delays no other key. */
+  readonly #prompt = new Map<string, TimerNotice>()
+  readonly #bulk: TimerNotice[] = []
+  #hasPolled = false
+  #hasMissed = false
+  #sendingSince: number | undefined
+
+  constructor(runtime: ActorRuntime, kind: string, members: KindMembers, member: Member) {
+    this.#runtime = runtime
+    this.#kind = kind
+    this.#members = members
+    this.#member = member
+  }
+
+  tell({ path, name, id, due, error, body }: FoundTimer, passed: readonly string[]): void {
+    const hasCall = error === '' && body !== undefined && body.length <= MAX_KEPT_BODY_BYTES
+    const notice = { path, name, id, due, passed, ...(hasCall ? { call: fromBytes(body) } : {}) }
+    const isPrompt = wallTime() - due < BACKLOG_MS && !this.#prompt.has(path)
+    if (isPrompt && this.#prompt.size < MAX_WAITING_NOTICES) this.#prompt.set(path, notice)
+    else if (this.#bulk.length < MAX_WAITING_NOTICES) this.#bulk.push(notice)
+    else this.#hasMissed = true
+    this.#flush()
+  }
+
+  announcePoll(): void {
+    if (this.refusedAt !== undefined) return
+    this.#hasPolled = true
+    this.#flush()
+  }
+
+  #flush(): void {
+    if (this.#sendingSince !== undefined) {
+      // A frozen member loses its keys by the probe.
+      if (performance.now() - this.#sendingSince > ENTITY_POLL_MS / 2) this.#members.probe(this.#member)
+      return
+    }
+    this.#sendingSince = performance.now()
+    // A request is never cancelled, because an unanswered cancel would get a member killed that is only busy.
+    const scope = CancelScope.beside(this.#runtime.scope)
+    void outsideScopes(() => scope.run(async () => await this.#sendAll()))
+  }
+
+  async #sendAll(): Promise<void> {
+    // The other timers of this commit or page join the request.
+    await Promise.resolve()
+    try {
+      while ((this.#prompt.size + this.#bulk.length > 0 || this.#hasPolled) && !this.#runtime.scope.cancelled)
+        await this.#send(this.#take())
+    } catch (error) {
+      this.#noteFailure(error)
+    } finally {
+      this.#sendingSince = undefined
+    }
+  }
+
+  #take(): TimerNews {
+    const timers = this.#prompt.values().take(STORE_PAGE).toArray()
+    for (const { path } of timers) this.#prompt.delete(path)
+    timers.push(...this.#bulk.splice(0, STORE_PAGE - timers.length))
+    const news = { kind: this.#kind, timers, hasPolled: this.#hasPolled, hasMissed: this.#hasMissed }
+    this.#hasPolled = false
+    this.#hasMissed = false
+    return news
+  }
+
+  async #send(news: TimerNews): Promise<void> {
+    const local = isClockFaked() ? localMembers.get(this.#member.record.peerId) : undefined
+    if (local !== undefined) return await local(this.#runtime.self.id, news)
+    const isMember = await ask(this.#member.portal, ENTITY_TIMERS, news)
+    if (!isMember) this.refusedAt = wallTime()
+  }
+
+  #noteFailure(error: unknown): void {
+    this.#prompt.clear()
+    this.#bulk.length = 0
+    this.#hasMissed = true
+    if (refusesFunction(error)) this.refusedAt = wallTime()
+    else if (!this.#runtime.scope.cancelled) this.#members.probe(this.#member)
+    // The timers are in the store, where a poll finds them.
+    areaLog('store').debug(`${this.#member.record.name} was not told of its timers: ${describeError(error)}`)
+  }
+}

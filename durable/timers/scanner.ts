@@ -1,0 +1,148 @@
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { isClockFaked, onClockChange, wallTime } from '../../node/scopes/clock.ts'
+import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { STORE_PAGE } from '../store/format.ts'
+import type { Store, TimerEntry } from '../store/store.ts'
+import { PARKED_DUE } from '../store/timer-status.ts'
+import type { DueQueues } from './due-queues.ts'
+import type { Owners } from './owners.ts'
+import { Repeater } from './repeater.ts'
+
+const LOOK_AHEAD_MS = 1.5 * ENTITY_POLL_MS
+/** A timer is committed a little after its due time is chosen, so a poll begins this much before the last one. */
+const LOOK_BACK_MS = ENTITY_POLL_MS
+/** A poll leaves a larger burst to a sweep, so that later timers are still found in time. @limit Internal */
+const MAX_POLL_PAGES = 10
+/** The shortest and longest time between two scans of all overdue timers. @limit Entities, with MAX_TIMER_SWEEP_MS */
+const TIMER_SWEEP_MS = 2_000
+const MAX_TIMER_SWEEP_MS = 600_000
+/** With this pause for each timer read, sweeps cost the same whatever the backlog. */
+const SWEEP_MS_PER_TIMER = 10
+const BEGINNING = -1
+
+export interface ScannerOptions {
+  readonly scope: CancelScope
+  readonly store: Store
+  readonly owners: Owners
+  readonly queues: DueQueues
+  /** Resolves when this member's own timers among them are queued. */
+  readonly found: (timers: readonly TimerEntry[]) => Promise<void>
+}
+
+/** Later timers are left to a later poll, but a fake clock may skip any time before that. */
+export function horizon(): number {
+  return isClockFaked() ? PARKED_DUE - 1 : Math.ceil(wallTime()) + LOOK_AHEAD_MS
+}
+
+/** Finds timers in the store. A poll reads those around now, a sweep all overdue ones, and a refill a backlog. */
+export class Scanner {
+  readonly polls: Repeater = new Repeater(async () => await this.#poll())
+  readonly refills: Repeater = new Repeater(async () => await this.#refill())
+  readonly #sweeps = new Repeater(async () => await this.#sweep())
+  readonly #options: ScannerOptions
+  #pollFrom = Infinity
+  /** The polled kinds with their members, at the last poll. */
+  #layout = ''
+  #hasMissed = false
+
+  constructor(options: ScannerOptions) {
+    this.#options = options
+  }
+
+  start(): void {
+    const { scope } = this.#options
+    for (const repeater of [this.polls, this.#sweeps, this.refills]) repeater.start(scope)
+    scope.onCancel(onClockChange(() => this.polls.wake()))
+  }
+
+  /** Looks for timers that this member has missed, also of kinds that another member polls. */
+  findMissed(): void {
+    this.#hasMissed = true
+    this.#sweeps.wake()
+  }
+
+  async #poll(): Promise<number> {
+    const { owners } = this.#options
+    const kinds = owners.polledKinds()
+    this.#followLayout(owners.describeLayout(kinds))
+    const recently = Math.floor(wallTime()) - LOOK_BACK_MS
+    const until = horizon()
+    // This holds at the start, and after the clock was set back.
+    if (this.#pollFrom > until) this.#pollFrom = recently
+    const isComplete = await this.#pollRange(kinds, this.#pollFrom, until)
+    if (!isComplete) this.findMissed()
+    this.#pollFrom = isComplete ? Math.max(this.#pollFrom, recently) : until
+    owners.announcePoll(kinds)
+    return ENTITY_POLL_MS
+  }
+
+  /** Returns false if it has left a part unread. */
+  async #pollRange(kinds: readonly string[], from: number, until: number): Promise<boolean> {
+    let pages = 0
+    for await (const page of this.#pages(kinds, from, until)) {
+      await this.#options.found(page)
+      pages += 1
+      if (pages === MAX_POLL_PAGES && !isClockFaked()) return false
+    }
+    return true
+  }
+
+  /** Overdue timers may have new owners. */
+  #followLayout(layout: string): void {
+    if (layout !== this.#layout) this.#sweeps.wake()
+    this.#layout = layout
+  }
+
+  async #sweep(): Promise<number> {
+    const { owners, found } = this.#options
+    const hadMissed = this.#hasMissed
+    const polled = owners.polledKinds()
+    const kinds = hadMissed ? owners.activeKinds() : polled
+    const isWanted = (timer: TimerEntry): boolean =>
+      polled.some((kind) => timer.path.startsWith(`${kind}/`)) || owners.isOwn(timer)
+    let count = 0
+    this.#hasMissed = false
+    try {
+      for await (const page of this.#pages(kinds, BEGINNING, hadMissed ? horizon() : Math.floor(wallTime()))) {
+        await found(page.filter(isWanted))
+        count += page.length
+      }
+    } catch (error) {
+      this.#hasMissed ||= hadMissed
+      throw error
+    }
+    return Math.min(MAX_TIMER_SWEEP_MS, Math.max(TIMER_SWEEP_MS, count * SWEEP_MS_PER_TIMER))
+  }
+
+  /** Reads backlogs from where they begin, until their queues are full again. */
+  async #refill(): Promise<number> {
+    const { owners, queues, found } = this.#options
+    let unread = queues.takeBacklogs()
+    const kinds = owners.activeKinds().filter((kind) => unread.some((backlog) => backlog.kind === kind))
+    const paths = new Set(unread.map(({ owner }) => owner))
+    let from = unread.reduce((earliest, backlog) => Math.min(earliest, backlog.from), Infinity)
+    try {
+      for await (const page of this.#pages(kinds, from, Math.floor(wallTime()))) {
+        await found(page.filter((timer) => paths.has(timer.path) || owners.isOwn(timer)))
+        from = page.at(-1)!.due
+        if (unread.every(({ owner }) => queues.hasBacklog(owner))) return Infinity
+      }
+      unread = []
+      return Infinity
+    } finally {
+      for (const backlog of unread) queues.restoreBacklog({ ...backlog, from: Math.max(from, backlog.from) })
+    }
+  }
+
+  async *#pages(kinds: readonly string[], from: number, until: number): AsyncGenerator<TimerEntry[], void> {
+    const { store, scope } = this.#options
+    if (kinds.length === 0) return
+    for (let after = { due: from, id: '' }; ;) {
+      scope.throwIfCancelled()
+      const page = await store.due(kinds, until, after)
+      if (page.length > 0) yield page
+      if (page.length < STORE_PAGE) return
+      after = page.at(-1)!
+    }
+  }
+}

@@ -1,0 +1,204 @@
+// Brings timers and sends to the member that runs them. docs/internals/timers.md describes the whole way.
+import { areaLog } from '../../node/actor/log.ts'
+import { Condition } from '../../node/async/condition.ts'
+import { Semaphore } from '../../node/async/semaphore.ts'
+import { describeError } from '../../node/errors/errors.ts'
+import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import { wallTime } from '../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import type { TimerNews } from '../entity/builtins.ts'
+import type { EntityClient } from '../entity/client/client.ts'
+import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { toBytes } from '../store/format.ts'
+import type { Store, StoredTimer, StoreWrite } from '../store/store.ts'
+import { isParked } from '../store/timer-status.ts'
+import { Loads } from '../replica/batches.ts'
+import type { Calls } from '../replica/calls.ts'
+import type { KindCounts } from '../replica/kind-counts.ts'
+import { DueQueues } from './due-queues.ts'
+import { KeyRunner, type RunnerContext } from './key-runner.ts'
+import { localMembers } from './notices.ts'
+import { Owners } from './owners.ts'
+import { lackedCode } from './retries.ts'
+import { horizon, Scanner } from './scanner.ts'
+import { Swaps } from './swaps.ts'
+import { TimerTurns } from './timer-turns.ts'
+import { Upcoming } from './upcoming.ts'
+import { type FoundTimer, type Work, workOf } from './work.ts'
+
+/**
+ * Keys for which one replica runs timers and sends of one function at a time. Others of that function wait.
+ * @limit Entities
+ */
+const MAX_FIRING_KEYS = 1_024
+
+export interface TimersOptions {
+  readonly runtime: ActorRuntime
+  readonly client: EntityClient
+  readonly store: Store
+  readonly calls: Calls
+  /** The kinds that this member serves now. */
+  readonly kinds: () => string[]
+  readonly countsOf: (kind: string) => KindCounts
+  /** The time from which new receipts count. */
+  readonly receiptTime: () => number
+}
+
+/** Fires the timers and sends of this member's keys. */
+export class Timers {
+  readonly owners: Owners
+  readonly #runtime: ActorRuntime
+  /** Apart from those of calls, which must not wait for a burst of timers. */
+  readonly #loads: Loads
+  readonly #scanner: Scanner
+  readonly #upcoming: Upcoming
+  readonly #queues = new DueQueues(() => this.#scanner.refills.wake())
+  readonly #context: RunnerContext
+  /** By function id. */
+  readonly #permits = new Map<string, Semaphore>()
+  readonly #idle = new Condition()
+
+  constructor({ runtime, client, store, calls, kinds, countsOf, receiptTime }: TimersOptions) {
+    const { scope } = runtime
+    const owners = new Owners(runtime, client, kinds)
+    const swaps = new Swaps(store)
+    const queues = this.#queues
+    this.owners = owners
+    this.#runtime = runtime
+    this.#loads = new Loads(store)
+    this.#upcoming = new Upcoming(scope, (work) => this.#enqueue(work))
+    this.#scanner = new Scanner({ scope, store, owners, queues, found: async (timers) => await this.#takeAll(timers) })
+    this.#context = {
+      runtime,
+      queues,
+      owners,
+      swaps,
+      countsOf,
+      loads: this.#loads,
+      turns: new TimerTurns({ runtime, calls, swaps, receiptTime }),
+      permitsOf: (work) => this.#permitsOf(work),
+      offer: (timer) => this.offer(timer),
+    }
+  }
+
+  /** Runs until the actor is cancelled. */
+  start(): void {
+    const { scope, self } = this.#runtime
+    localMembers.set(self.id, async (peer, news) => await scope.run(async () => await this.receive(peer, news)))
+    scope.onCancel(() => localMembers.delete(self.id))
+    this.#scanner.start()
+  }
+
+  /** Takes the timers of a commit, so that they need not wait for a poll. */
+  followCommit({ path, deleteTimers, setTimers }: StoreWrite): void {
+    for (const name of deleteTimers) this.#upcoming.delete(path, name)
+    for (const timer of setTimers) {
+      this.#upcoming.delete(timer.path, timer.name)
+      this.offer(timer)
+    }
+  }
+
+  /** Takes a timer that was just stored. */
+  offer(timer: FoundTimer): void {
+    this.#take(timer)?.catch((error: unknown) => {
+      // StoreHealth reports it.
+      areaLog('store').debug(`a timer is left to the next poll: ${describeError(error)}`)
+    })
+  }
+
+  /** Serves `entityTimers`. The timers are checked against the store, so a peer cannot make one up. @throws StoreFailed */
+  async receive(peer: string, { kind, timers, hasPolled, hasMissed }: TimerNews): Promise<void> {
+    if (!this.owners.isActive(kind)) return
+    if (hasPolled) this.owners.notePoll(kind, peer)
+    if (hasMissed) this.#scanner.findMissed()
+    await this.#takeAll(timers.filter(({ path }) => path.startsWith(`${kind}/`)))
+  }
+
+  /** Polls at once. */
+  wake(): void {
+    this.#scanner.polls.wake()
+  }
+
+  async idle(): Promise<void> {
+    await this.#idle.until(() => this.#queues.isEmpty)
+  }
+
+  stats(kind: string): Pick<EntityStats, 'runningTimers' | 'waitingTimers' | 'timerDelayMs'> {
+    const { running } = this.#context.turns
+    const now = Math.floor(wallTime())
+    const stats = { runningTimers: 0, waitingTimers: 0, timerDelayMs: 0 }
+    for (const { works } of this.#queues.all()) {
+      if (works[0]?.kind !== kind) continue
+      const begun = running.has(works[0]) ? 1 : 0
+      stats.runningTimers += begun
+      stats.waitingTimers += works.length - begun
+      stats.timerDelayMs = Math.max(stats.timerDelayMs, now - (works[begun]?.timer.due ?? now))
+    }
+    return stats
+  }
+
+  async #takeAll(timers: readonly FoundTimer[]): Promise<void> {
+    await Promise.all(timers.flatMap((timer) => this.#take(timer) ?? []))
+  }
+
+  /** Passes a timer to its owner, or holds it here. Returns a promise if it must be read first. */
+  #take(timer: FoundTimer): Promise<void> | undefined {
+    if (!isNear(timer) || this.#queues.has(timer) || this.#upcoming.has(timer)) return undefined
+    const passed = this.owners.route(timer, timer.passed ?? [])
+    if (typeof passed === 'string' || this.#leaveInStore(timer)) return undefined
+    const work = timer.body === undefined ? this.#fromNotice(timer, passed) : workOf(timer as StoredTimer, passed)
+    if (work === undefined) return this.#read(timer, passed)
+    this.#hold(work)
+    return undefined
+  }
+
+  /** A due send of a plain function needs no read, because its next step is the claim, which checks all of it. */
+  #fromNotice({ path, name, id, due, call }: FoundTimer, passed: readonly string[]): Work | undefined {
+    if (call === undefined || due > wallTime() || passed.length > 0) return undefined
+    const work = workOf({ path, name, id, due, attempts: 0, error: '', body: toBytes(call) }, passed)
+    return work.body !== undefined && this.#context.turns.isPlain(work) ? { ...work, isUnverified: true } : undefined
+  }
+
+  /** Returns true if there is no room for a timer. It is then read again later. */
+  #leaveInStore({ path, due }: FoundTimer): boolean {
+    if (due <= wallTime()) return this.#queues.joinBacklog(path, due)
+    if (this.#upcoming.isFull) this.#scanner.findMissed()
+    return this.#upcoming.isFull
+  }
+
+  async #read(timer: FoundTimer, passed: readonly string[]): Promise<void> {
+    const stored = await this.#loads.loadTimer(timer)
+    if (stored?.id === timer.id && isNear(stored)) this.#hold(workOf(stored, passed))
+  }
+
+  #hold(work: Work): void {
+    // An owner of release 0.3.0 would postpone it again at its due time, and may always be first.
+    const runsEarly = lackedCode(work.timer) && this.owners.hasOldOwner(work.timer)
+    if (work.timer.due > (runsEarly ? wallTime() + 1.5 * ENTITY_POLL_MS : wallTime())) this.#upcoming.add(work)
+    else this.#enqueue(work)
+  }
+
+  #enqueue(work: Work): void {
+    const queue = this.#queues.add(work)
+    if (queue === undefined) return
+    const runner = new KeyRunner(this.#context, queue)
+    // It rejects only when the actor stops.
+    void outsideScopes(() => this.#runtime.scope.run(async () => await runner.run()))
+      .catch(() => {})
+      .finally(() => this.#idle.notify())
+  }
+
+  #permitsOf({ kind, functionName }: Work): Semaphore {
+    const id = `${kind}#${functionName}`
+    // The queues bound the keys that wait.
+    const permits = this.#permits.get(id) ?? new Semaphore(MAX_FIRING_KEYS, Infinity, Error)
+    this.#permits.set(id, permits)
+    return permits
+  }
+}
+
+/** Whether a poll may have passed its time already. The poller's clock may be a little ahead. */
+function isNear(timer: FoundTimer): boolean {
+  return timer.due <= horizon() + ENTITY_POLL_MS && !isParked(timer)
+}

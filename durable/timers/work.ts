@@ -1,0 +1,50 @@
+import type { TimerNotice } from '../entity/builtins.ts'
+import { fromBytes, splitPath, unpack } from '../store/format.ts'
+import type { StoredTimer, TimerEntry } from '../store/store.ts'
+
+/** A larger body is read again when its timer runs. @limit Internal */
+export const MAX_KEPT_BODY_BYTES = 512
+
+/** A timer or send as a notice, a scan or a commit shows it. Only a commit has all fields. */
+export type FoundTimer = TimerNotice & Partial<StoredTimer>
+
+/** A timer or send that this member will run. */
+export interface Work {
+  /** As it was read. The store may have changed since. */
+  readonly timer: TimerEntry
+  readonly kind: string
+  readonly key: string
+  readonly functionName: string
+  /** Packed; undefined if it is large. */
+  readonly body: string | undefined
+  readonly bodyBytes: number
+  /** Whether it is known only from a peer's notice. Its claim must then compare the body too. */
+  readonly isUnverified?: boolean
+  /** The peer ids of members that cannot run it. */
+  readonly passed: readonly string[]
+}
+
+export function workOf({ path, name, id, due, attempts, error, body }: StoredTimer, passed: readonly string[]): Work {
+  const packed = fromBytes(body)
+  return {
+    timer: { path, name, id, due, attempts, error },
+    ...splitPath(path),
+    functionName: functionNameOf(packed),
+    body: packed.length <= MAX_KEPT_BODY_BYTES ? packed : undefined,
+    bodyBytes: packed.length,
+    passed,
+  }
+}
+
+export function argumentsOf(body: string): unknown[] {
+  return (unpack(body) as [string, unknown[]])[1]
+}
+
+function functionNameOf(body: string): string {
+  try {
+    return (unpack(body) as [string])[0]
+  } catch {
+    // No kind has such a function, so the timer is reported as failing.
+    return '$damaged'
+  }
+}

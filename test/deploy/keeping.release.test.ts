@@ -1,0 +1,188 @@
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { CATCH_UP } from '../../deploy/builtins.ts'
+import { waitForActor } from '../../index.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { eventually } from '../support/eventually.ts'
+import { edition, expectEditions, HOST } from './keeping.ts'
+import { Host, useStudio } from './studio.ts'
+import { command, rows } from './support.ts'
+
+const studio = useStudio()
+vi.setConfig({ testTimeout: 300_000 })
+
+const up = async (name: string, ...flags: string[]) => await new Host(studio, name, ['--tag', 'web', ...flags]).start()
+const deploy = async (code: number, ...args: string[]) => await command(code, 'deploy', ...args)
+const startsOn = (host: string): string[] => studio.project.notes().filter((line) => line.includes(host))
+const recordOn = (host: Host): string => readFileSync(join(host.kept, 'deployments/shop.json'), 'utf8')
+
+test('a returning host never starts its old release, and runs what it has when it is alone', async () => {
+  await using alpha = await up('alpha')
+  await using beta = await up('beta')
+  await deploy(0, edition(studio, 'one'), '--on', 'tag=web')
+  await beta.stop('SIGKILL')
+  await deploy(0, edition(studio, 'two'), '--on', 'tag=web', '--env', 'MOTTO=!')
+  await beta.start()
+  await expectEditions(studio, { alpha: 'two', beta: 'two' })
+  expect(startsOn('beta')).toEqual(['one on beta', 'two on beta!'])
+
+  await beta.stop()
+  await deploy(1, edition(studio, 'three'))
+  await alpha.stop()
+  await beta.start()
+  await expectEditions(studio, { beta: 'two' })
+  await alpha.start()
+  await expectEditions(studio, { alpha: 'three', beta: 'three' })
+})
+
+test('with --keep 1, a spare that can start replaces a lost host, and drains when that returns', async () => {
+  await using alpha = await up('alpha')
+  await using _beta = await up('beta')
+  await using _gamma = await up('gamma')
+  const file = edition(studio, 'one', `if (${HOST} === 'beta') throw new Error('no disk')`)
+  await deploy(0, file, '--on', 'tag=web', '--keep', '1')
+  await alpha.stop('SIGKILL')
+  await expectEditions(studio, { gamma: 'one' })
+  await alpha.start()
+  await expectEditions(studio, { alpha: 'one' })
+})
+
+test('--keep follows a new count and new conditions, an excluded host, one host ahead, and --no-keep', async () => {
+  await using alpha = await up('alpha')
+  await using _beta = await up('beta', '--tag', 'eu')
+  await using _gamma = await up('gamma', '--tag', 'eu')
+  const file = edition(studio, 'one')
+  expect((await deploy(2, file, '--keep', '2')).stderr).toContain('give --on too')
+  await deploy(0, file, '--on', 'tag=web', '--keep', '1', '--env', 'KEY=hunter22')
+  expect((await deploy(2, file, '--on', 'gamma')).stderr).toContain('does not place shop on gamma')
+  expect((await deploy(0, file, '--keep', '4')).stderr).toContain('3 of the 4 hosts')
+  await expectEditions(studio, { alpha: 'one', beta: 'one', gamma: 'one' })
+  await deploy(0, edition(studio, 'two'), '--on', 'beta')
+  await command(0, 'undeploy', 'shop', '--on', 'gamma')
+  await expectEditions(studio, { alpha: 'one', beta: 'two' })
+  await deploy(0, file)
+  await expectEditions(studio, { alpha: 'two', beta: 'two' })
+  await deploy(0, file, '--on', 'tag=eu', '--keep', 'all')
+  await expectEditions(studio, { beta: 'two', gamma: 'two' })
+  await deploy(0, file, '--no-keep')
+  await using delta = await up('delta', '--tag', 'eu')
+  await eventually('it has the plan', () => recordOn(delta).includes('rollouts'), 30_000)
+  expect((await rows()).map(({ host }) => host.name)).toEqual(['beta', 'gamma'])
+  await command(0, 'undeploy', 'shop')
+  expect(recordOn(alpha)).not.toContain('hunter22')
+})
+
+test('a deployment that is stuck in its start holds up no other on a new host, and yields to a fix', async () => {
+  await using _alpha = await up('alpha')
+  const flags = ['--on', 'tag=web', '--keep', 'all', '--start-timeout', '1h']
+  const stuck = `if (${HOST} === 'beta') await new Promise((go) => setTimeout(go, 1e9))`
+  await deploy(0, edition(studio, 'stuck', stuck), '--name', 'a', ...flags)
+  await deploy(0, edition(studio, 'one'), ...flags)
+  await using _beta = await up('beta')
+  const running = async () =>
+    (await rows()).filter(({ actor }) => actor !== null).map(({ name, host }) => `${name} ${host.name}`)
+  await expect.poll(running, { timeout: 60_000, interval: 500 }).toEqual(['a alpha', 'shop alpha', 'shop beta'])
+  await deploy(0, edition(studio, 'fixed'), '--name', 'a', ...flags)
+  expect(await running()).toContain('a beta')
+})
+
+test('a host that cannot start the new release serves its old one, says why, and tries again', async () => {
+  await using _alpha = await up('alpha')
+  await using beta = await up('beta')
+  await deploy(0, edition(studio, 'one'), '--on', 'tag=web', '--keep', 'all')
+  await beta.stop()
+  const flag = join(studio.folder, 'broken')
+  const top = `if (process.getBuiltinModule('fs').existsSync(${JSON.stringify(flag)})) throw new Error('no disk')`
+  await deploy(0, edition(studio, 'two', top))
+  writeFileSync(flag, '')
+  await beta.start()
+  const listed = async (): Promise<string> => (await command(0, 'deployments')).stdout
+  await expect.poll(listed, { timeout: 60_000, interval: 500 }).toMatch(/beta .*running.*catching up[^]*no disk/)
+  rmSync(flag)
+  await expectEditions(studio, { alpha: 'two', beta: 'two' })
+})
+
+test('--keep N prefers the hosts with the fewest deployments, and a deploy names those that are away', async () => {
+  await using _alpha = await up('alpha')
+  await using beta = await up('beta')
+  const flags = [edition(studio, 'one'), '--on', 'tag=web', '--keep', '1']
+  for (const name of ['a', 'b']) await deploy(0, ...flags, '--name', name)
+  expect(studio.project.notes()).toEqual(['one on alpha', 'one on beta'])
+  await beta.stop()
+  expect((await deploy(0, ...flags, '--name', 'b')).stderr).toMatch(/away: beta\. .*release 1/)
+})
+
+test('excluding the spare that stands in for a lost host leaves the deployment on that host', async () => {
+  await using alpha = await up('alpha')
+  await using _beta = await up('beta')
+  await deploy(0, edition(studio, 'one'), '--on', 'tag=web', '--keep', '1')
+  await alpha.stop()
+  await expectEditions(studio, { beta: 'one' })
+  await command(0, 'undeploy', 'shop', '--on', 'beta')
+  await alpha.start()
+  await expectEditions(studio, { alpha: 'one' })
+})
+
+test('a host stops its working release only once for a --stop-first release that it cannot start', async () => {
+  await using _alpha = await up('alpha')
+  await using beta = await up('beta')
+  await deploy(0, edition(studio, 'one'), '--on', 'tag=web', '--stop-first')
+  await beta.stop()
+  await deploy(0, edition(studio, 'two', `if (${HOST} === 'beta') throw new Error('no disk')`), '--on', 'tag=web')
+  await beta.start()
+  await eventually('it has tried while it served', () => startsOn('one on beta').length === 3, 60_000)
+  const starts = startsOn('beta')
+  await expect(ask(await waitForActor('beta'), CATCH_UP, 'shop')).rejects.toThrow('no disk')
+  expect(startsOn('beta')).toEqual(starts)
+})
+
+// Security: Have a command carry a rule of `--keep` to a guarded host
+test("an operator's deploy does not move a guarded host's deployment to a member that has its own --keep", async () => {
+  await using alpha = await up('alpha', '--grants', 'required')
+  await using beta = await up('beta')
+  await alpha.machine.run('deploy', edition(studio, 'one'), '--on', 'alpha', '--trial', '0')
+  await beta.machine.run('deploy', edition(studio, 'other'), '--on', 'beta', '--keep', '1', '--trial', '0')
+  await alpha.machine.run('deploy', edition(studio, 'two'))
+  expect(startsOn('alpha')).toEqual(['one on alpha', 'two on alpha'])
+  expect(recordOn(alpha)).not.toContain('"keep"')
+})
+
+async function grant(at: Host, to: Host, rights: string): Promise<void> {
+  const [holder] = /12D3\w+/.exec(await to.machine.run('can'))!
+  await to.machine.run('grant', '--accept', await at.machine.run('grant', holder, rights))
+}
+
+async function expectRefusal(host: Host, right: string): Promise<void> {
+  const isLogged = (): boolean => host.program.stderr.some((line) => line.includes(`the right '${right}' is missing`))
+  await eventually(`it is refused the right ${right}`, isLogged, 60_000)
+  expect(readdirSync(join(host.kept, 'code/trees'))).toEqual([])
+}
+
+// Security: Claim a tag to get a deployment's code and variables
+test('a matching host gets code and variables only once it holds the right to them', async () => {
+  await using alpha = await up('alpha', '--grants', 'required')
+  const flags = ['--on', 'tag=web', '--keep', 'all', '--env', 'MOTTO=!hunter22', '--trial', '0']
+  await alpha.machine.run('deploy', edition(studio, 'one'), ...flags)
+  await using beta = await up('beta')
+  await expectRefusal(beta, 'see')
+  await grant(alpha, beta, 'all,deploy')
+  await alpha.machine.run('deploy', edition(studio, 'two'))
+  await expectRefusal(beta, 'code')
+  expect(recordOn(beta)).not.toContain('hunter22')
+  await grant(alpha, beta, 'code')
+  await expect.poll(() => startsOn('beta'), { timeout: 30_000 }).toEqual(['two on beta!hunter22'])
+})
+
+// Security: Deploy or undeploy on a guarded host through an open one
+test('a host that requires grants takes plans and releases only from a peer that may deploy on it', async () => {
+  await using alpha = await up('alpha')
+  await deploy(0, edition(studio, 'one'), '--on', 'tag=web', '--keep', 'all')
+  await using beta = await up('beta', '--grants', 'required')
+  await expectRefusal(beta, 'deploy')
+  expect(readdirSync(beta.kept)).not.toContain('deployments')
+  await grant(beta, alpha, 'deploy')
+  await expectRefusal(beta, 'code')
+  await grant(beta, alpha, 'code')
+  await expect.poll(() => startsOn('beta'), { timeout: 30_000 }).toEqual(['one on beta'])
+})

@@ -1,0 +1,102 @@
+// A host without processes. All its decisions are the product's; only their timing is made up here.
+import type { SentRelease, StoredRecord } from '../../../deploy/records/deployment.ts'
+import type { HostDeployments } from '../../../deploy/status/merged-deployment.ts'
+import { joinChange, rolloutChange } from '../../../deploy/policy/changes.ts'
+import {
+  keptRelease,
+  type PlannedRecord,
+  releaseFor,
+  withCopy,
+  withCurrent,
+  withoutCurrent,
+  withoutReleases,
+  withPlan,
+} from '../../../deploy/policy/next-record.ts'
+import { missingReleases, nextStep, type Situation, type Step } from '../../../deploy/policy/next-step.ts'
+import type { Host } from '../../../deploy/policy/placement.ts'
+import { changesOf, type Plan, type Verdict } from '../../../deploy/policy/plan.ts'
+
+export class SimulatedHost {
+  readonly self: Host
+  record: StoredRecord = { name: 'shop', serial: 0, hosts: [] }
+  isUp = true
+  /** Hosts see those on their side of a partition. */
+  side = 0
+  /** The rollout whose trial it has confirmed. */
+  closed: string | undefined
+  /** A release that it is starting by itself. News may come meanwhile. */
+  starting: SentRelease | undefined
+
+  constructor(self: Host) {
+    this.self = self
+  }
+
+  get answer(): HostDeployments {
+    const { record } = this
+    const serial = Math.max(record.serial, ...changesOf(record.plan).map((change) => change.serial))
+    const state = record.current === undefined ? 'undeployed' : 'running'
+    return {
+      host: this.self,
+      deployments: record.plan === undefined ? [] : [{ ...record, serial, state, restarts: 0 }],
+    }
+  }
+
+  learn(plan: Plan | undefined): void {
+    if (plan !== undefined) this.record = withPlan(this.record, plan, this.self)
+  }
+
+  /** Returns whether a trial was open. */
+  endTrial(outcome: Verdict['outcome']): boolean {
+    const rollout = this.record.current?.rollout
+    if (rollout?.outcome !== 'on trial' || (outcome === 'failed' && this.closed === rollout.id)) return false
+    this.learn(rolloutChange('shop', { ...rollout, outcome }))
+    return true
+  }
+
+  finishStart(): void {
+    if (this.starting !== undefined) this.record = withCurrent(this.#planned, this.starting, this.self)
+    this.starting = undefined
+  }
+
+  /** Takes one step without its delay, which is the worst case. Returns it, unless it was impossible. */
+  step(peers: readonly SimulatedHost[]): Step | undefined {
+    this.finishStart()
+    const step = this.record.plan && nextStep(this.#situation(peers))
+    return step !== undefined && this.#take(step, peers) ? step : undefined
+  }
+
+  copyReleases(peers: readonly SimulatedHost[]): void {
+    if (this.record.plan === undefined) return
+    for (const { release } of missingReleases(this.#situation(peers))) this.fetch(release, peers)
+  }
+
+  fetch(id: string, peers: readonly SimulatedHost[]): void {
+    const sent = peers.map(({ record }) => keptRelease(record, id)).find(Boolean)
+    if (sent !== undefined && this.record.plan !== undefined && keptRelease(this.record, id) === undefined)
+      this.record = withCopy(this.#planned, sent, this.self)
+  }
+
+  get #planned(): PlannedRecord {
+    return this.record as PlannedRecord
+  }
+
+  #situation(peers: readonly SimulatedHost[]): Situation {
+    return { self: this.self, up: peers.map(({ self }) => self), record: this.#planned }
+  }
+
+  #take(step: Step, peers: readonly SimulatedHost[]): boolean {
+    if (step.type === 'run') {
+      this.fetch(step.rollout.release, peers)
+      this.starting = releaseFor(this.record, step.rollout)
+      return this.starting !== undefined
+    }
+    if (step.type === 'retire') {
+      const serving = peers.filter(({ self, record }) => step.holders.includes(self) && record.current !== undefined)
+      if (serving.length < step.needed) return step.meanwhile !== undefined && this.#take(step.meanwhile, peers)
+    }
+    if (step.type === 'join') this.learn(joinChange(this.#planned.plan, this.self))
+    else
+      this.record = step.type === 'forget' ? withoutReleases(this.#planned) : withoutCurrent(this.#planned, this.self)
+    return true
+  }
+}

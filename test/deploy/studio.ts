@@ -1,0 +1,112 @@
+// Each host is a resident root in a process of its own, with its own files. This process is the laptop.
+import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, vi } from 'vitest'
+import { findActors, type JoinedMesh, joinMesh, service } from '../../index.ts'
+import { eventually } from '../support/eventually.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { Machine } from '../support/machine.ts'
+import type { Program } from '../support/program.ts'
+import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { command, price, ShopProject } from './support.ts'
+
+export const LISTEN = '/ip4/127.0.0.1/tcp/0'
+
+/** The running test's mesh. */
+export interface Studio {
+  folder: string
+  laptop: JoinedMesh
+  project: ShopProject
+}
+
+/** Gives each test a mesh with only the laptop, and a project to deploy. */
+export function useStudio(): Studio {
+  const directory = useRuntimeDir()
+  expectNothingLeft(10_000)
+  const studio = {} as Studio
+  beforeEach(async () => {
+    const secret = join(directory.path, 'secret')
+    writeFileSync(secret, randomBytes(32).toString('hex'), { mode: 0o600 })
+    vi.stubEnv('GREENROOM_SECRET_FILE', secret)
+    studio.folder = directory.path
+    studio.project = new ShopProject(directory.path)
+    studio.laptop = await joinMesh({ mesh: 'studio', name: 'laptop', listen: [LISTEN], profile: 'lan' })
+  })
+  afterEach(async () => {
+    await studio.laptop.leave()
+    vi.unstubAllEnvs()
+  })
+  return studio
+}
+
+export class Host implements AsyncDisposable {
+  readonly machine: Machine
+  /** Where its code and its records are. */
+  readonly kept: string
+  program!: Program
+  readonly #name: string
+  readonly #flags: readonly string[]
+
+  constructor({ laptop, folder }: Studio, name: string, flags: readonly string[]) {
+    const seed = laptop.actor.addresses.find((address) => address.startsWith('/ip4/'))
+    this.machine = new Machine(join(folder, name), { env: { GREENROOM_JOIN: seed } })
+    this.kept = join(this.machine.state, 'studio.kept')
+    this.#name = name
+    this.#flags = flags
+  }
+
+  async start(code = ['--allow-code']): Promise<this> {
+    const flags = ['--name', this.#name, '--listen', LISTEN, '--profile', 'lan', ...code, ...this.#flags]
+    this.program = await this.machine.start('up', ...flags)
+    await this.program.waitForLine('is up', 30_000)
+    await eventually('the laptop sees it', () => findActors(this.#name).length > 0, 20_000)
+    return this
+  }
+
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    this.program.kill(signal)
+    await this.program.waitForExit(20_000)
+    await eventually('the laptop misses it', () => findActors(this.#name).length === 0, 60_000)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop()
+  }
+}
+
+/** Deploys editions 1 to `rounds` under load, of which one is broken. No call may fail, or reach that edition. */
+export async function expectRedeploysFailNoCall(
+  studio: Studio,
+  names: readonly string[],
+  rounds: number,
+): Promise<void> {
+  const broken = Math.floor(rounds / 2) + 1
+  await using hosts = new AsyncDisposableStack()
+  for (const name of names) hosts.use(await new Host(studio, name, []).start())
+  await command(0, 'deploy', studio.project.write('0'), '--on', ...names, '--group', 'shops')
+  const seen = new Set<string>()
+  const failures: unknown[] = []
+  let isOver = false
+  const load = Array.from({ length: 8 }, async (_, caller) => {
+    // The slowest calls are always in flight when a drain begins.
+    while (!isOver)
+      await service('shops')
+        .run(price, caller * 40)
+        .then(seen.add.bind(seen), failures.push.bind(failures))
+  })
+  try {
+    for (let round = 1; round <= rounds; round++) {
+      const top = round === broken ? "setTimeout(() => { throw new Error('broken') }, 200)" : ''
+      await command(round === broken ? 1 : 0, 'deploy', studio.project.write(String(round), { top }))
+    }
+    await eventually('the last edition answers', () => seen.has(String(rounds)))
+  } finally {
+    isOver = true
+    await Promise.all(load)
+  }
+  expect(failures).toEqual([])
+  const editions = Array.from({ length: rounds + 1 }, (_, round) => round).filter((round) => round !== broken)
+  expect([...seen].map(Number).toSorted((a, b) => a - b)).toEqual(editions)
+  await eventually('one shop is left on each', () => findActors('shop').length === names.length)
+}

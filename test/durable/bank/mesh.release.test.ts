@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { withoutRevisionCheck } from './fixtures/unfenced-store.ts'
+import { wrapStore } from './fixtures/wrap-store.ts'
+import { runInMesh, seeds } from './support/in-mesh.ts'
+
+expectNothingLeft()
+
+test.each(seeds(11, 12, 13, 14))('the bank is right after many faults in a test mesh (seed %i)', async (seed) => {
+  const { findings, counts, storeFaults } = await runInMesh(seed, 4)
+  console.log(`seed ${seed}: ${JSON.stringify(counts)}`)
+  expect(findings).toEqual({})
+  expect(storeFaults).toEqual(['late commit', 'lost answer', 'lost commit'])
+  expect(Object.keys(counts)).toEqual(expect.arrayContaining(['collected', 'retried', 'otherwise', 'parked']))
+  expect(counts['shared commits']).toBeGreaterThan(0)
+})
+
+test.each(seeds(15))('the bank is right on a store without swapTimers (seed %i)', async (seed) => {
+  const { findings } = await runInMesh(seed, 2, (inner) => {
+    const store = wrapStore(inner, {})
+    delete store.swapTimers
+    return store
+  })
+  expect(findings).toEqual({})
+})
+
+test('the bank in a test mesh fails its audit when the store has no revision check', async () => {
+  const { findings } = await runInMesh(1, 2, withoutRevisionCheck)
+  expect(Object.keys(findings)).toEqual(expect.arrayContaining(['lost', 'not linearizable']))
+})
