@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import { watchProcesses } from '../support/process-watcher.ts'
 import { type Program, startProgram } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -68,7 +69,7 @@ describe.skipIf(process.platform !== 'linux')(
       const three = talkativeMachine('three')
       const args = ['up', '--join', invitation, '--name', 'three', ...listen]
       await using inFront = await startProgram(command, { args, env: three.env })
-      await inFront.waitForLine('three is up', 20_000)
+      await inFront.waitForLine(`three ${ROOT_IS_UP}`, 20_000)
       await using program = await startProgram(member, { env: { ...two.env, GREENROOM_JOIN: invitation } })
       await program.waitForLine('all are up', 20_000)
 

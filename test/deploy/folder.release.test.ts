@@ -7,6 +7,7 @@ import { findActors, service, waitForActor } from '../../index.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { startInProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import { Machine } from '../support/machine.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { freePort, Site } from './site.ts'
@@ -73,7 +74,7 @@ test.each([
   const machine = new Machine(home, { env: { XDG_STATE_HOME: join(home, '.local/state') } })
   if (isBlocked) writeFileSync(join(home, 'greenroom-deployments'), '')
   const root = await machine.start('up', '--name', 'alpha', '--listen', LISTEN, '--allow-code')
-  await root.waitForLine('is up', 30_000)
+  await root.waitForLine(ROOT_IS_UP, 30_000)
   site.write('one', { routes: "place: () => require.resolve('greenroom/package.json') && __dirname" })
   await machine.run('deploy', site.folder, ...site.flags, '--trial', '0', '--persist', 'uploads')
   const folder = await site.get('/place')

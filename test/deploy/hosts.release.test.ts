@@ -11,6 +11,7 @@ import { findActors, service, waitForActor } from '../../index.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { startInProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import { Machine } from '../support/machine.ts'
 import { releasedBuild } from '../support/released.ts'
 import { expectRedeploysFailNoCall, Host, LISTEN, useStudio } from './studio.ts'
@@ -279,7 +280,7 @@ test('up without --allow-code names the deployments that it does not start', asy
   await alpha.stop()
   const said = '2 deployments are not started, because --allow-code is not given: shop, till'
   alpha.program = await alpha.machine.start(...flags)
-  await alpha.program.waitForLine('is up', 30_000)
+  await alpha.program.waitForLine(ROOT_IS_UP, 30_000)
   expect(alpha.program.stderr).toContain(said)
   await alpha.stop()
   const detaching = await alpha.machine.start(...flags, '--detach')

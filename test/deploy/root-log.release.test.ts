@@ -7,6 +7,7 @@ import { residentRootOf } from '../../index.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import { Machine } from '../support/machine.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { releasedBuild } from '../support/released.ts'
@@ -89,7 +90,7 @@ test.runIf(canMount)('a detached root outlasts a full disk, and then reports the
 test.runIf(existsSync('/dev/full'))('a root in the foreground outlasts a full disk', async () => {
   const machine = newMachine()
   await using root = await machine.with({ command: ['sh', '-c', 'exec "$@" 2>/dev/full', 'sh'] }).start(...UP)
-  await root.waitForLine('is up')
+  await root.waitForLine(ROOT_IS_UP)
   const print = await deployPrinter(machine)
   await print(1)
   await print(1)

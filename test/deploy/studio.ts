@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, vi } from 'vitest'
 import { findActors, type JoinedMesh, joinMesh, service } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import { Machine } from '../support/machine.ts'
 import type { Program } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -59,7 +60,7 @@ export class Host implements AsyncDisposable {
   async start(code = ['--allow-code']): Promise<this> {
     const flags = ['--name', this.#name, '--listen', LISTEN, '--profile', 'lan', ...code, ...this.#flags]
     this.program = await this.machine.start('up', ...flags)
-    await this.program.waitForLine('is up', 30_000)
+    await this.program.waitForLine(ROOT_IS_UP, 30_000)
     await eventually('the laptop sees it', () => findActors(this.#name).length > 0, 20_000)
     return this
   }

@@ -4,6 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { service } from '../../index.ts'
 import { startInProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
+import { HOST_RUNS_RELEASE } from '../support/lines.ts'
 import { crashing, edition, HOST } from './keeping.ts'
 import { freePort, Site } from './site.ts'
 import { Host, useStudio } from './studio.ts'
@@ -103,7 +104,7 @@ test('a revert and a rollback work while the health check fails for all releases
   await deploy(0, site.write('one', { routes }), ...site.flags, '--health', '/healthz', '--start-timeout', '12s')
   await deploy(0, site.write('two', { routes }), '--persist', 'uploads')
   const running = startInProcess('deploy', site.write('three', { routes }), '--trial', '1h', '--mesh', 'studio')
-  await running.waitForLine('now runs', 60_000)
+  await running.waitForLine(HOST_RUNS_RELEASE, 60_000)
   writeFileSync(outage, '')
   expect((await running.waitForExit(90_000)).code).toBe(1)
   expect(await site.get()).toBe('two')
@@ -136,7 +137,7 @@ test.each(['SIGINT', 'SIGKILL'] as const)('a host reverts by itself after %s to 
   await deploy(0, edition(studio, 'one'), '--on', 'alpha', '--revert')
   const good = await versions()
   const running = await alpha.machine.start('deploy', edition(studio, 'two'), '--trial', '1h')
-  await running.waitForLine('now runs', 60_000)
+  await running.waitForLine(HOST_RUNS_RELEASE, 60_000)
   running.kill(signal)
   await running.waitForExit()
   await expect.poll(versions, { timeout: signal === 'SIGINT' ? 20_000 : 90_000, interval: 500 }).toEqual(good)
@@ -146,7 +147,7 @@ test('a host that is killed in a trial fails the command, and comes back on the 
   await using alpha = await up('alpha')
   await deploy(0, edition(studio, 'one'), '--on', 'alpha', '--revert')
   const running = startInProcess('deploy', edition(studio, 'two'), '--trial', '1h', '--mesh', 'studio')
-  await running.waitForLine('now runs', 60_000)
+  await running.waitForLine(HOST_RUNS_RELEASE, 60_000)
   await alpha.stop('SIGKILL')
   expect((await running.waitForExit(90_000)).code).toBe(1)
   expect(running.stderr.join()).toContain('was interrupted on alpha')

@@ -8,6 +8,7 @@ import { greenroom, greenroomProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import { type Program, startProgram } from '../support/program.ts'
 import { releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -80,7 +81,7 @@ test(
       args,
       fromModules: true,
     })
-    await resident.waitForLine('is up', 30_000)
+    await resident.waitForLine(ROOT_IS_UP, 30_000)
     const health = async () => await greenroomProcess('health', '--mesh', MESH.mesh)
     expect(await health()).toMatchObject({ code: 0, stderr: '' })
     await using _shop = await joinMesh({

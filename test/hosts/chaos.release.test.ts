@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { ChaosOptions } from '../../testing/index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import type { Program } from '../support/program.ts'
 import type { ChaosFindings } from './fixtures/chaos-driver.ts'
 import { startMachines } from './support/machines.ts'
@@ -26,7 +27,7 @@ describe.skipIf(reason !== undefined)(`chaos on three hosts${reason === undefine
       const flags = `--name ${name} --tag ${name} --listen /ip4/${host.address}/tcp/4001 --allow-spawn --allow-chaos`
       const args = ['up', '--mesh', 'hosts', '--profile', 'loopback', ...flags.split(' '), ...more]
       const peer = await machines.start(host, 'cli/index.ts', { args })
-      await peer.waitForLine('is up', 30_000)
+      await peer.waitForLine(ROOT_IS_UP, 30_000)
       return peer
     }
     const first = await up(paris, 'paris')

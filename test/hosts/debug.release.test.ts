@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { GREENROOM, PROGRAM, Session } from '../features/debug/support/session.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
+import { ROOT_HOSTS_ACTORS } from '../support/lines.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { whyNoNetwork } from './support/network.ts'
 
@@ -22,7 +23,7 @@ async function startBerlin(machines: Machines, ...flags: string[]): Promise<(...
     '--allow-spawn',
     ...flags,
   ]
-  await (await machines.start(berlin, 'cli/index.ts', { args })).waitForLine(/starts actors for other members/, 20_000)
+  await (await machines.start(berlin, 'cli/index.ts', { args })).waitForLine(ROOT_HOSTS_ACTORS, 20_000)
   await machines.greenroom(laptop, 'join', await machines.greenroom(berlin, 'invite'))
   const env = Object.entries(machines.env(laptop)).flatMap(([name, value]) =>
     value === undefined ? [] : `${name}=${value}`,

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import { startMachines } from './support/machines.ts'
 import { whyNoNetwork } from './support/network.ts'
 
@@ -18,7 +19,7 @@ test.skipIf(whyNoNetwork() !== undefined)(
     const listen = ['--listen', '/ip4/0.0.0.0/tcp/4001', '/ip4/0.0.0.0/tcp/4002/ws']
     const args = ['up', '--mesh', 'hosts', '--name', 'alpha', '--mdns', '--metrics', ':9464', ...listen]
     const peer = await machines.start(host, 'cli/index.ts', { args })
-    await peer.waitForLine('is up', 30_000)
+    await peer.waitForLine(ROOT_IS_UP, 30_000)
     const limit = (files: number): unknown => execFileSync('prlimit', ['--pid', String(peer.pid), `--nofile=${files}:`])
     limit(10)
     await delay(ALL_TIMERS_MS)

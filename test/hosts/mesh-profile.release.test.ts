@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import { type Program, startProgram } from '../support/program.ts'
 import { ALL_RELEASES, releasedBuild } from '../support/released.ts'
@@ -53,7 +54,7 @@ describe.skipIf(reason !== undefined)(`a laptop without a profile${reason === un
       using machines = startMachines(2)
       const [server, laptop] = machines.hosts as [Host, Host]
       const up = await startReleased(machines, server, build, 'up', ...mesh, '--profile', 'wan')
-      await up.waitForLine('is up', 30_000)
+      await up.waitForLine(ROOT_IS_UP, 30_000)
       const invitation = await machines.greenroom(server, 'invite', ...mesh)
       const joining = await startReleased(machines, laptop, build, 'join', invitation)
       expect(await joining.waitForExit(30_000)).toMatchObject({ code: 0 })

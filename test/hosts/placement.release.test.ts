@@ -4,6 +4,7 @@ import { lostEndMs, placementTimes } from '../../nursery/placement/placement-tim
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
+import { ROOT_HOSTS_ACTORS } from '../support/lines.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import type { Program } from '../support/program.ts'
 import { startMachines } from './support/machines.ts'
@@ -24,7 +25,7 @@ describe.skipIf(reason !== undefined)(`actors on other hosts${reason === undefin
       const args = ['up', '--mesh', 'hosts', '--name', name, '--profile', 'loopback', '--allow-spawn', ...more]
       const listen = ['--listen', `/ip4/${host!.address}/tcp/4001`]
       const root = await machines.start(host!, 'cli/index.ts', { args: [...args, ...listen] })
-      await root.waitForLine(/starts actors for other members/, 20_000)
+      await root.waitForLine(ROOT_HOSTS_ACTORS, 20_000)
       return root
     }
     const first = await up(alpha, 'alpha')

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { INSTALL_MS } from '../support/installed.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
 import type { Program } from '../support/program.ts'
 import { COMMAND, installedHosts } from './support/installed-hosts.ts'
 
@@ -48,10 +49,10 @@ test(
 
     // The programs have no ports of their own, so all traffic between the hosts is relayed.
     const farUp = await start(far, COMMAND, 'up', '--name', 'far', '--allow-spawn')
-    await farUp.waitForLine('is up', 30_000)
+    await farUp.waitForLine(ROOT_IS_UP, 30_000)
     const invitation = await (await start(far, COMMAND, 'invite')).waitForLine(/^\S{40,}$/, 30_000)
     const nearUp = await start(near, COMMAND, 'up', '--name', 'near', '--join', invitation)
-    await nearUp.waitForLine('is up', 30_000)
+    await nearUp.waitForLine(ROOT_IS_UP, 30_000)
     const client = await start(near, 'client.js')
     const reader = await start(near, COMMAND, 'subscribe', 'orders', '--first', '2')
     for (const program of [client, reader]) await program.waitForLine('subscribed', 30_000)

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -29,7 +30,7 @@ function machine(name: string, build?: string) {
   }
   const up = async (...flags: string[]): Promise<Program> => {
     const peer = await start('up', '--name', name, '--listen', '/ip4/127.0.0.1/tcp/0', ...flags)
-    await peer.waitForLine('is up', 30_000)
+    await peer.waitForLine(ROOT_IS_UP, 30_000)
     return peer
   }
   const invite = async (): Promise<string> => {

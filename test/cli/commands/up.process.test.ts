@@ -2,6 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
 import { Machine } from '../../support/machine.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -46,7 +47,7 @@ test('ban takes its reason by either flag, and its JSON has both names of the co
 test('up names the flags that its last start had, once', async () => {
   const notesOf = async (...args: string[]): Promise<string> => {
     await using peer = await startGreenroom('up', '--mesh', 'studio', '--listen', '127.0.0.1:0', ...args)
-    await peer.waitForLine('is up in mesh')
+    await peer.waitForLine(ROOT_IS_UP)
     peer.kill('SIGTERM')
     await peer.waitForExit()
     return peer.stderr.filter((line) => line.includes('last start')).join()

@@ -4,6 +4,7 @@ import { serveDashboard } from '../../../cli/dashboard/server.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
 import { eventually } from '../../support/eventually.ts'
+import { DASHBOARD_ADDRESS } from '../../support/lines.ts'
 import { watchProcesses } from '../../support/process-watcher.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -35,7 +36,7 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
     LONG,
     async () => {
       await using command = await startGreenroom('watch', '--web', '--act', '--mesh', 'web', '--interval', '250ms')
-      const page = await openPage(browser, addressIn(await command.waitForLine('#token=')))
+      const page = await openPage(browser, addressIn(await command.waitForLine(DASHBOARD_ADDRESS)))
       await shows(page, 'greenroom up --mesh web')
       await using root = await startProgram(troupe, { args: ['web', '3', 'rex', 'donny', 'frank'] })
       await root.waitForLine('is ready', 30_000)
@@ -135,7 +136,7 @@ describe.skipIf(!hasChromium)('npm start -- --web', () => {
     await using demo = await startProgram(new URL('../../../examples/premiere.ts', import.meta.url), {
       args: ['--web'],
     })
-    const page = await openPage(browser, addressIn(await demo.waitForLine('#token=', 30_000)))
+    const page = await openPage(browser, addressIn(await demo.waitForLine(DASHBOARD_ADDRESS, 30_000)))
     await shows(page, 'in 4 trees')
     await shows(region(page, 'Mesh'), /^[\d.]+ calls\/s$/)
     await page.keyboard.press('3')

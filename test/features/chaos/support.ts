@@ -2,6 +2,7 @@ import { expect } from 'vitest'
 import { joinMesh, moveOnAfter, openNursery, waitForActor } from '../../../index.ts'
 import { startGreenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
 import { type Program } from '../../support/program.ts'
 import { echo, staff } from './fixtures/staff.ts'
 
@@ -11,7 +12,7 @@ export const chaos = (flags: string): string[] => `chaos --mesh studio ${flags}`
 
 export async function up(starting: Promise<Program>): Promise<AsyncDisposable> {
   const peer = await starting
-  await peer.waitForLine('is up', 30_000)
+  await peer.waitForLine(ROOT_IS_UP, 30_000)
   return {
     [Symbol.asyncDispose]: async () => {
       peer.kill('SIGTERM')

@@ -7,6 +7,7 @@ import { acceptInvitation, invite, joinMesh, observeMesh, waitForActor } from '.
 import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { greenroom, greenroomWith, type Ran, startGreenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { makeRuntimeDir, useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -20,7 +21,7 @@ const LONG = { timeout: 180_000 }
 const UP = 'up --mesh market --name peer --listen /ip4/127.0.0.1/tcp/0 --profile loopback'.split(' ')
 
 async function up(peer: Program): Promise<AsyncDisposable> {
-  await peer.waitForLine('is up', 30_000)
+  await peer.waitForLine(ROOT_IS_UP, 30_000)
   return {
     [Symbol.asyncDispose]: async () => {
       peer.kill('SIGTERM')

@@ -6,6 +6,7 @@ import { runChaos } from '../../../testing/index.ts'
 import { greenroomWith } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
 import { startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -161,7 +162,7 @@ test('the first release shares the mesh, but cannot call, borrow or host for a t
   await using _joined = await joinMesh({ name: 'shop', modules: [shop], grants: 'required', profile: 'lan' })
   const args = ['up', '--name', 'old', '--listen', '/ip4/127.0.0.1/tcp/0', '--allow-spawn']
   await using peer = await startProgram(cli, { env, args, fromModules: true })
-  await peer.waitForLine('is up', 30_000)
+  await peer.waitForLine(ROOT_IS_UP, 30_000)
   const old = await waitForActor('old')
   const [exposed] = await old.describe()
   await expect(old.call(exposed!.id, old)).rejects.toThrow(`does not expose ${exposed!.id}#portals`)

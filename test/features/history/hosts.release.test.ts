@@ -14,6 +14,7 @@ import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
 import { Machine } from '../../support/machine.ts'
 import type { Program } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
@@ -34,7 +35,7 @@ const stores = (host: Machine, text: string): boolean =>
 async function up(host: Machine, name: string, ...args: string[]): Promise<Program> {
   const flags = ['--listen', '/ip4/127.0.0.1/tcp/0', '--profile', 'loopback', '--allow-spawn']
   const program = await host.start('up', '--name', name, ...flags, ...args)
-  await program.waitForLine('is up', 30_000)
+  await program.waitForLine(ROOT_IS_UP, 30_000)
   return program
 }
 

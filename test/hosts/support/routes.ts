@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
 import type { MeshOptions } from '../../../index.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
 import type { Program } from '../../support/program.ts'
 import type { functions } from '../fixtures/routes-program.ts'
 import { openOnly, whyNoFirewall } from './firewall.ts'
@@ -80,7 +81,7 @@ export async function startUp(machines: Machines, host: Host, ...flags: string[]
   const up = await machines.start(host, 'cli/index.ts', {
     args: ['up', '--mesh', MESH, '--name', `up${host.number}`, ...flags],
   })
-  await up.waitForLine('is up', 20_000)
+  await up.waitForLine(ROOT_IS_UP, 20_000)
   return up
 }
 

@@ -6,6 +6,7 @@ import { hideFolder } from '../../hosts/support/hide-folder.ts'
 import { type Machines, startMachines } from '../../hosts/support/machines.ts'
 import type { Host } from '../../hosts/support/network.ts'
 import { eventually } from '../../support/eventually.ts'
+import { ROOT_IS_UP } from '../../support/lines.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { COMMAND } from './on-node.ts'
 
@@ -68,7 +69,7 @@ export class CodeHosts {
       await outputOf(await start('join', this.#invitation))
     this.#members.add(name)
     const peer = await start('up', '--name', name, ...flags)
-    await peer.waitForLine('is up', STEP_MS)
+    await peer.waitForLine(ROOT_IS_UP, STEP_MS)
     if (this.#invitation === undefined) {
       this.#invitation = await outputOf(await start('invite'))
       await this.greenroom('join', this.#invitation)

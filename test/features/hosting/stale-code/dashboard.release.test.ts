@@ -5,6 +5,7 @@ import { openPage } from '../../../cli/dashboard/support/open-page.ts'
 import { search, shows } from '../../../cli/dashboard/support/read-page.ts'
 import { startGreenroom } from '../../../cli/support/greenroom.ts'
 import { hasChromium, launchBrowser } from '../../../support/browser.ts'
+import { DASHBOARD_ADDRESS } from '../../../support/lines.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { OWNER, startHost } from './support/hosts.ts'
 import { captureLog, checkOut, importShop, shopFiles, write } from './support/projects.ts'
@@ -22,7 +23,7 @@ test.skipIf(!hasChromium)('the dashboard shows a difference until it is fixed', 
     await using _alpha = await startHost('alpha', there)
     await openNursery((nursery) => nursery.runInActor({ name: 'till', on: 'alpha' }, price))
     await using command = await startGreenroom('watch', '--web', '--mesh', OWNER.mesh, '--interval', '250ms')
-    const page = await openPage(browser, addressIn(await command.waitForLine('#token=')))
+    const page = await openPage(browser, addressIn(await command.waitForLine(DASHBOARD_ADDRESS)))
     await shows(page, /Stale code on alpha: .* in shop\/lib\/tax.js/)
     await search(page, 'alpha')
     await shows(page, 'Stale code on alpha')

@@ -9,6 +9,7 @@ import { type Machines, startMachines } from '../../../hosts/support/machines.ts
 import type { Host } from '../../../hosts/support/network.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { newProject } from '../../../support/installed.ts'
+import { ROOT_IS_UP } from '../../../support/lines.ts'
 import { isAlive } from '../../../support/process-watcher.ts'
 import { type Program, startProgram } from '../../../support/program.ts'
 import { STEP_MS } from '../code-hosts.ts'
@@ -159,7 +160,7 @@ export class Fleet {
     // The namespaces share one host name.
     const root = await this.#startCommand(name, ['up', ...flags, '--tag', tag, '--allow-code', '--name', name])
     this.note(`${name}$ greenroom up`, { program: root })
-    await root.waitForLine('is up', STEP_MS)
+    await root.waitForLine(ROOT_IS_UP, STEP_MS)
     this.#hosts.set(name, { tag, root })
   }
 
