@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
-import { FILES_VARIABLE, testFiles, type Tier, tierOf, TIERS } from './scripts/tests/tiers.ts'
+import { CI_TIERS, FILES_VARIABLE, testFiles, type Tier, tierOf, TIERS } from './scripts/tests/tiers.ts'
 import { groupFiles } from './scripts/tests/worker-groups.ts'
 import { deadline } from './test/support/headroom.ts'
 
@@ -14,8 +14,9 @@ const limit = deadline(60_000)
 /**
  * Each tier ends before the next begins. Tests spend about a quarter of their time waiting, so three workers fill the two
  * cores of CI. Roots in separate processes give each other 150 ms for a probe and 1.5 s for a lease, so they get fewer.
+ * Release tests wait more, and use the `lan` profile. A search loads the machine by itself.
  */
-const WORKERS: Record<Tier, number> = { quick: 3, process: 3, cluster: 2, release: 1 }
+const WORKERS: Record<Tier, number> = { quick: 3, process: 3, cluster: 2, release: 3, search: 1 }
 
 export default defineConfig({
   test: {
@@ -38,20 +39,25 @@ function chosenFiles(): string[] {
 
 /** A worker runs the files of one project only. */
 function projectsOf(tier: Tier, files: string[]): TestProjectInlineConfiguration[] {
-  // A release file runs for minutes, so its imports do not matter.
-  const { shared, isolated } =
-    tier === 'release' ? { shared: [], isolated: files } : groupFiles(files, import.meta.dirname)
-  const project = (name: string, include: string[], isolate: boolean): TestProjectInlineConfiguration => ({
-    extends: true,
-    test: {
-      name: `${tier}-${name}`,
-      include,
-      isolate,
-      maxWorkers: WORKERS[tier],
-      sequence: { groupOrder: TIERS.indexOf(tier) },
-    },
-  })
+  const alone = files.filter(needsMachineAlone)
+  const others = files.filter((file) => !alone.includes(file))
+  // A file of the slow tiers runs long, so its imports matter little.
+  const { shared, isolated } = CI_TIERS.includes(tier)
+    ? groupFiles(others, import.meta.dirname)
+    : { shared: [], isolated: others }
+  const together = { maxWorkers: WORKERS[tier], sequence: { groupOrder: 2 * TIERS.indexOf(tier) } }
+  const afterwards = { maxWorkers: 1, sequence: { groupOrder: together.sequence.groupOrder + 1 } }
   // Projects run in the order of their names. The first group is the largest and goes last, so no worker ends up idle.
-  const projects = shared.toReversed().map((group, index) => project(`shared-${index + 1}`, group, false))
-  return isolated.length === 0 ? projects : [project('isolated', isolated, true), ...projects]
+  const projects = [
+    { name: `${tier}-isolated`, include: isolated, isolate: true, ...together },
+    ...shared
+      .toReversed()
+      .map((include, index) => ({ name: `${tier}-shared-${index + 1}`, include, isolate: false, ...together })),
+    { name: `${tier}-alone`, include: alone, isolate: true, ...afterwards },
+  ]
+  return projects.filter(({ include }) => include.length > 0).map((test) => ({ extends: true, test }))
+}
+
+function needsMachineAlone(file: string): boolean {
+  return /^\/\/ Alone: /m.test(readFileSync(new URL(file, import.meta.url), 'utf8'))
 }

@@ -2,9 +2,10 @@
 //
 //   npm test                                  the static checks and the quick tier
 //   npm test -- --ci                          those, the package, and the process and cluster tiers
-//   npm run test:release                      every check and every tier
+//   npm run test:release                      every check, and the release tier too
 //   npm run test:release -- --area=entities   the test files of these areas
-//   npm run test:release -- --resume          leaves out the test files that have passed
+//   npm run test:release -- --resume          leaves out the test files that have passed at this commit
+//   npm run search                            the search tier, with new seeds
 //   npm test -- --only=types,lint             only these checks
 //   npm test -- test/rpc                      the test files of any tier whose path contains this
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,10 +15,11 @@ import { parseArgs } from 'node:util'
 import { packedTarball } from '../test/support/installed.ts'
 import { endCommands, root, runCommand } from './run-command.ts'
 import type { CommandResult } from './run-command.ts'
-import { Journal, JOURNAL_VARIABLE } from './tests/journal.ts'
+import { Journal } from './tests/journal.ts'
 import { type Counts, readReport } from './tests/read-report.ts'
 import { selectFiles } from './tests/select-files.ts'
-import { FILES_VARIABLE, testFiles, type Tier, TIERS } from './tests/tiers.ts'
+import { testedCommit } from './tests/tested-commit.ts'
+import { CI_TIERS, FILES_VARIABLE, RELEASE_TIERS, testFiles, type Tier, TIERS } from './tests/tiers.ts'
 
 /** The longest that one tool may take, in milliseconds. */
 const toolLimit = 5 * 60_000
@@ -46,6 +48,7 @@ const { values, positionals } = orExit(() =>
       only: { type: 'string' },
       ci: { type: 'boolean' },
       release: { type: 'boolean' },
+      search: { type: 'boolean' },
       area: { type: 'string', multiple: true },
       resume: { type: 'boolean' },
     },
@@ -87,7 +90,7 @@ function orExit<T>(read: () => T): T {
 function chosenChecks(): string[] {
   const all = Object.keys(checks)
   if (values.only === undefined) {
-    if (namesFiles) return ['tests']
+    if (namesFiles || values.search === true) return ['tests']
     if (values.release === true) return all
     return ['types', 'lint', 'format', 'unused', ...(values.ci === true ? ['package'] : []), 'tests']
   }
@@ -99,9 +102,12 @@ function chosenChecks(): string[] {
 }
 
 function chosenTiers(): readonly Tier[] {
-  if (values.release === true) return TIERS
-  if (values.ci === true) return ['quick', 'process', 'cluster']
-  return positionals.length > 0 ? TIERS : ['quick']
+  if (values.search === true) return ['search']
+  if (values.release === true) return RELEASE_TIERS
+  if (values.ci === true) return CI_TIERS
+  // A search takes long, so a part of a path selects one only by naming its tier.
+  if (positionals.some((part) => part.includes('.search'))) return TIERS
+  return positionals.length > 0 ? RELEASE_TIERS : ['quick']
 }
 
 /** Shells complete paths as `./test/rpc`, and editors copy them whole. */
@@ -138,8 +144,9 @@ function printSummary(): void {
   const { passed = 0, failed = 0, failures = [] } = results.get('tests')?.counts ?? {}
   for (const failure of failures) console.log(failure)
   if (failedChecks().length > 0) console.log(`failed: ${failedChecks().join(', ')}`)
-  if (values.release === true && (interrupted || failed > 0))
-    console.log('To continue, add --resume to the same command.')
+  if (values.release === true && interrupted) console.log('To continue, add --resume to the same command.')
+  if (values.search === true && failed > 0)
+    console.log('To replay a seed, run TEST_SEED=<seed> npm run search -- <file>.')
   if (selection.includes('tests')) console.log(`${passed} passed, ${failed} failed`)
 }
 
@@ -163,7 +170,8 @@ async function checkPackage(): Promise<CommandResult> {
 }
 
 async function runTests(): Promise<CheckResult> {
-  const journal = new Journal(join(root, 'node_modules', '.cache', 'passed-tests.txt'))
+  const journal = new Journal(join(root, 'node_modules', '.cache', 'test-journal.tsv'), testedCommit(root))
+  console.log(`testing ${journal.commit}; the time of each file goes to ${relative(root, journal.path)}`)
   const files = values.resume === true ? withoutPassed(chosenFiles, journal) : chosenFiles
   if (files.length === 0 && chosenFiles.length > 0) return { ok: true, output: '' }
   journal.markPending(files)
@@ -177,7 +185,7 @@ async function runTests(): Promise<CheckResult> {
 function withoutPassed(files: readonly string[], journal: Journal): string[] {
   const passed = journal.passedFiles()
   const rest = files.filter((file) => !passed.has(file))
-  console.log(`${files.length - rest.length} of ${files.length} files passed in an earlier run, and are left out.`)
+  console.log(`${files.length - rest.length} of ${files.length} files have passed at this commit, and are left out.`)
   return rest
 }
 
@@ -186,7 +194,7 @@ async function runVitest(files: readonly string[], journal: Journal, report: str
   const list = join(temporary, 'files.txt')
   writeFileSync(list, files.join('\n'))
   process.env[FILES_VARIABLE] = list
-  process.env[JOURNAL_VARIABLE] = journal.path
+  journal.passToChildren()
   const reporters = ['json', 'minimal', './scripts/tests/progress-reporter.ts'].map((name) => `--reporter=${name}`)
   return await runCommand('vitest', ['run', ...reporters, `--outputFile.json=${report}`], Infinity, true)
 }

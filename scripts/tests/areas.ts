@@ -1,4 +1,4 @@
-// The areas of the product, so that a change can run its own part of the two-hour release tier.
+// The areas of the product, so that a change can run its own part of the release tier.
 
 /** A test file belongs to each area that lists a part of its path. Every file belongs to at least one. */
 export const AREAS: Readonly<Record<string, readonly string[]>> = {

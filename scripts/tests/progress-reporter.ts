@@ -1,6 +1,6 @@
 import { relative } from 'node:path'
 import type { Reporter, TestModule } from 'vitest/node'
-import { Journal, JOURNAL_VARIABLE } from './journal.ts'
+import { Journal } from './journal.ts'
 import { type Tier, tierOf } from './tiers.ts'
 
 /** How many of the slowest files are listed at the end. */
@@ -33,7 +33,7 @@ export default class ProgressReporter implements Reporter {
     if (tier !== undefined) tier.end = performance.now()
     this.#done += 1
     printFile(file, `${this.#done}/${this.#total}`)
-    recordIfPassed(file)
+    record(file)
   }
 
   onTestRunEnd(files: readonly TestModule[]): void {
@@ -64,10 +64,12 @@ function printList(title: string, files: readonly TestModule[]): void {
 }
 
 /** A file with a skipped test has not passed, because an interruption skips the remaining tests too. */
-function recordIfPassed(file: TestModule): void {
-  const journal = process.env[JOURNAL_VARIABLE]
+function record(file: TestModule): void {
   const hasPassed = file.ok() && [...file.children.allTests()].every((test) => test.result().state === 'passed')
-  if (journal !== undefined && hasPassed) new Journal(journal).markPassed(pathOf(file))
+  Journal.inherited()?.record(pathOf(file), hasPassed ? 'passed' : 'failed', {
+    wallMs: timeOf(file),
+    cpuMs: cpuOf(file),
+  })
 }
 
 /** Milliseconds that a file's hooks and tests took. Imports are left out, because a worker's first file pays for all. */
@@ -75,12 +77,16 @@ function timeOf(file: TestModule): number {
   return file.diagnostic().duration
 }
 
+function cpuOf(file: TestModule): number {
+  return file.meta().cpuMs ?? 0
+}
+
 function pathOf(file: TestModule): string {
   return relative('.', file.moduleId).replaceAll('\\', '/')
 }
 
 function showFile(file: TestModule): string {
-  return `${showTime(timeOf(file))}  ${pathOf(file)}`
+  return `${showTime(timeOf(file))} ${showTime(cpuOf(file))} CPU  ${pathOf(file)}`
 }
 
 function showTime(ms: number): string {

@@ -2,7 +2,17 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, expect, vi } from 'vitest'
 import { permanentLogLevel, setLogLevel } from '../../node/actor/log.ts'
+import { cpuTimeMs } from './cpu-time.ts'
 import { speedUpImports } from './fast-imports.ts'
+
+declare module 'vitest' {
+  interface TaskMeta {
+    /** Milliseconds of CPU that a test file has used, with its imports. */
+    cpuMs?: number
+  }
+}
+
+const cpuBefore = cpuTimeMs()
 
 // vitest must see every import to replace a module with its mock.
 if (!/\bvi\.mock\(/.test(readFileSync(expect.getState().testPath!, 'utf8'))) speedUpImports()
@@ -11,7 +21,9 @@ const environment = { ...process.env }
 const folder = process.cwd()
 const logLevel = permanentLogLevel()
 
-afterAll(() => {
+// oxlint-disable-next-line no-empty-pattern -- vitest requires a pattern here
+afterAll(({}, file) => {
+  file.meta.cpuMs = cpuTimeMs() - cpuBefore
   vi.useRealTimers()
   vi.unstubAllGlobals()
   vi.unstubAllEnvs()
