@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { seeded } from '../simulator/rng.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
+import { searchSeeds } from '../support/seeds.ts'
 import { meshHosts } from './support/claimants.ts'
 import { drawProfile, HEAL_MS, injectFaults } from './support/host-faults.ts'
 import { monotonic } from './support/monotonic.ts'
@@ -10,9 +11,9 @@ import { tenuresOf } from './support/tenures.ts'
 import { brokenLaws, only } from './support/workload-reports.ts'
 import { HOSTS, ROOTS, Workload } from './support/workload.ts'
 
-/** `GREENROOM_STORM_MS` and `GREENROOM_STORM_SEED` ask for a longer storm, or for another one. */
+/** `GREENROOM_STORM_MS` asks for a longer storm. */
 const STORM_MS = Number(process.env['GREENROOM_STORM_MS'] ?? 60_000)
-const SEED = Number(process.env['GREENROOM_STORM_SEED'] ?? 1)
+const SEED = searchSeeds(1)[0]!
 
 expectNothingLeft(10_000)
 

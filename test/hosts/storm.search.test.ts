@@ -3,6 +3,7 @@ import { seeded } from '../simulator/rng.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { searchSeeds } from '../support/seeds.ts'
 import { expectAgreement } from './support/agreement.ts'
 import { Laws } from './support/laws.ts'
 import { type Member, startMember } from './support/member.ts'
@@ -12,9 +13,9 @@ const runtime = useRuntimeDir()
 expectNothingLeft(10_000)
 
 const ROOTS = 16
-/** `GREENROOM_STORM_MS` and `GREENROOM_STORM_SEED` ask for a longer storm, or for another one. */
+/** `GREENROOM_STORM_MS` asks for a longer storm. */
 const STORM_MS = Number(process.env['GREENROOM_STORM_MS'] ?? 15_000)
-const SEED = Number(process.env['GREENROOM_STORM_SEED'] ?? 1)
+const SEED = searchSeeds(1)[0]!
 /** Roots that start at the same time. */
 const STARTING = 2
 /** Of a mesh with declared electors. */

@@ -1,12 +1,14 @@
 import { describe, expect, test } from 'vitest'
+import { fixedSeeds, searchSeeds } from '../support/seeds.ts'
 import { makePlan, type PlanOptions } from './plan.ts'
 import { report } from './report.ts'
 import { runPlan } from './run-plan.ts'
 
 interface Campaign {
   readonly name: string
-  /** Seeds count from 1. The first `inCi` of them run in CI, and the others before a release. */
+  /** New seeds in each search. */
   readonly seeds: number
+  /** Fixed seeds in CI. */
   readonly inCi: number
   readonly options: Omit<PlanOptions, 'seed'>
 }
@@ -35,10 +37,9 @@ export function expectNoLawBroken(options: PlanOptions): void {
 }
 
 /** Defines a test for each seed of a tier. A campaign without an electorate alternates between the two. */
-export function describeCampaigns(tier: 'ci' | 'release'): void {
-  describe.each(CAMPAIGNS.filter(({ inCi }) => tier === 'release' || inCi > 0))('$name', ({ seeds, inCi, options }) => {
-    const all = Array.from({ length: seeds }, (_, index) => index + 1)
-    test.each(tier === 'ci' ? all.slice(0, inCi) : all.slice(inCi))('seed %i breaks no law', (seed) => {
+export function describeCampaigns(tier: 'ci' | 'search'): void {
+  describe.each(CAMPAIGNS.filter(({ inCi }) => tier === 'search' || inCi > 0))('$name', ({ seeds, inCi, options }) => {
+    test.each(tier === 'ci' ? fixedSeeds(inCi) : searchSeeds(seeds))('seed %i breaks no law', (seed) => {
       expectNoLawBroken({ seed, electorate: seed % 2 === 0 ? 'quorum' : 'elastic', ...options })
     })
   })

@@ -7,21 +7,28 @@ import { makePlan } from './plan.ts'
 import { runPlan } from './run-plan.ts'
 import type { CoreUnderTest } from './simulation-options.ts'
 
-let core: CoreUnderTest
-
-beforeAll(async () => {
-  const folder = join(await releasedBuild('0.2.0'), 'discovery/core')
-  const files = ['core.ts', 'state/state.ts', 'election/election.ts']
-  const modules = await Promise.all(files.map((file) => import(pathToFileURL(join(folder, file)).href)))
-  core = Object.assign({}, ...modules) as CoreUnderTest
-}, INSTALL_MS)
-
 // No firewall rejects here, because an arbiter of that release takes a refusal for a death.
 const faults = ['partition', 'isolation', 'muteArbiter', 'pausedArbiter', 'crashArbiter', 'arbiterLeaves'] as const
 
-describe.each(['loopback', 'lan', 'wan'] as const)('beside cores of 0.2.0 with profile %s', (profile) => {
-  test.each(Array.from({ length: 40 }, (_, index) => index + 1))('seed %i of mixed profiles breaks no law', (seed) => {
-    const plan = makePlan({ seed, mode: 'safety', electorate: 'quorum', profile: 'wan', mixed: true, faults })
-    expect(runPlan(plan, { older: { core, profile } }).breaches).toEqual([])
+/** Defines a test for each seed and profile, in which some roots run the core of 0.2.0. */
+export function describeReleasedCore(seeds: readonly number[]): void {
+  let core: CoreUnderTest
+
+  beforeAll(async () => {
+    core = await loadReleasedCore()
+  }, INSTALL_MS)
+
+  describe.each(['loopback', 'lan', 'wan'] as const)('beside cores of 0.2.0 with profile %s', (profile) => {
+    test.each(seeds)('seed %i of mixed profiles breaks no law', (seed) => {
+      const plan = makePlan({ seed, mode: 'safety', electorate: 'quorum', profile: 'wan', mixed: true, faults })
+      expect(runPlan(plan, { older: { core, profile } }).breaches).toEqual([])
+    })
   })
-})
+}
+
+async function loadReleasedCore(): Promise<CoreUnderTest> {
+  const folder = join(await releasedBuild('0.2.0'), 'discovery/core')
+  const files = ['core.ts', 'state/state.ts', 'election/election.ts']
+  const modules = await Promise.all(files.map((file) => import(pathToFileURL(join(folder, file)).href)))
+  return Object.assign({}, ...modules) as CoreUnderTest
+}

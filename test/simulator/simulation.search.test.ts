@@ -1,3 +1,3 @@
 import { describeCampaigns } from './campaigns.ts'
 
-describeCampaigns('release')
+describeCampaigns('search')

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { searchSeeds } from '../../support/seeds.ts'
 import { simulate } from './simulation.ts'
 
 test.each([
@@ -8,7 +9,7 @@ test.each([
 ])(
   'in %i runs of %i commands, steps and faults, the right hosts end on the newest good release',
   (seeds, events) => {
-    const counts = simulate(seeds, events)
+    const counts = simulate(searchSeeds(seeds), events)
     expect(counts['ends running']).toBeGreaterThan(seeds / 3)
     expect(counts['ends without any copy of its release'] ?? 0).toBeLessThan(seeds / 200)
   },

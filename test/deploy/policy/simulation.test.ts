@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
+import { fixedSeeds } from '../../support/seeds.ts'
 import { simulate } from './simulation.ts'
 
 test('once the faults stop, exactly the right hosts run the newest good release', () => {
-  const counts = simulate(300, 300)
+  const counts = simulate(fixedSeeds(300, 0), 300)
   const steps = [
     'run: behind',
     'run: revert',

@@ -312,9 +312,9 @@ class Simulation {
 }
 
 /** Runs some seeds, and returns how often each kind of event has happened in all. */
-export function simulate(seeds: number, events: number): Record<string, number> {
+export function simulate(seeds: readonly number[], events: number): Record<string, number> {
   const counts: Record<string, number> = {}
-  for (let seed = 0; seed < seeds; seed++) {
+  for (const seed of seeds) {
     const simulation = new Simulation(seed, counts)
     try {
       simulation.run(events)

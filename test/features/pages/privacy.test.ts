@@ -2,11 +2,12 @@ import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { fixedSeeds } from '../../support/seeds.ts'
 import { diaries } from './fixtures/diaries.ts'
 import { ID, KEYS, PrivacyModel, ROUTES, type Service, USERS } from './privacy-model.ts'
 import { openService, userOf } from './support.ts'
 
-const SEED = Number(process.env['GREENROOM_PRIVACY_SEED'] ?? 1)
+const SEED = fixedSeeds(1)[0]!
 
 const readers = fc.subarray([...USERS])
 const request = fc.record({

@@ -1,23 +1,4 @@
-import { describe, test } from 'vitest'
-import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { deadline } from '../../support/headroom.ts'
-import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { checkTopicLaw, seeds } from './support/model.ts'
-import { openMeshWorld, openProcessWorld } from './support/worlds.ts'
+import { fixedSeeds } from '../../support/seeds.ts'
+import { describeModel } from './support/describe-model.ts'
 
-useRuntimeDir()
-expectNothingLeft()
-
-describe('a subscriber receives or counts each message, once and in order', { timeout: deadline(120_000) }, () => {
-  test.each(seeds(100, 50))('in a test mesh, with small bursts (seed %i)', async (seed) => {
-    await checkTopicLaw(seed, openMeshWorld, { steps: 40, topics: 50, burstBytes: 300_000 })
-  })
-
-  test.each(seeds(200, 8))('in a test mesh, with floods (seed %i)', async (seed) => {
-    await checkTopicLaw(seed, openMeshWorld, { steps: 30, topics: 2_000, burstBytes: 24_000_000 })
-  })
-
-  test.each(seeds(300, 8))('in real processes (seed %i)', async (seed) => {
-    await checkTopicLaw(seed, openProcessWorld, { steps: 30, topics: 2_000, burstBytes: 24_000_000 })
-  })
-})
+describeModel({ bursts: fixedSeeds(3, 100), floods: fixedSeeds(1, 200), processes: fixedSeeds(1, 300) })

@@ -167,9 +167,9 @@ describe('a live actor', () => {
   }
 
   /** Nothing of a peer is left once its streams are gone; what its cases leave in memory is bounded. */
-  function expectBounded(seed: number, cases: number): void {
-    if (seed === Math.ceil(cases / 5)) before = heap()
-    if (seed === cases && before > 0) expect(heap() - before).toBeLessThan(GROWTH_BYTES)
+  function expectBounded(number: number, cases: number): void {
+    if (number === Math.ceil(cases / 5)) before = heap()
+    if (number === cases && before > 0) expect(heap() - before).toBeLessThan(GROWTH_BYTES)
   }
 
   /** One hostile peer with some streams, on which it says what it should not, in pieces. */
@@ -200,9 +200,9 @@ describe('a live actor', () => {
   fuzz(
     'answers what it must not be sent with a refusal of that stream alone, and serves others',
     SERVED,
-    async (random, seed) => {
+    async (random, number) => {
       // oxfmt-ignore
-      const streams = await misbehave(random, `hostile ${seed}`)
+      const streams = await misbehave(random, `hostile ${number}`)
       await expectServed()
       for (const stream of streams) {
         if (stream.protocol !== LANE_PROTOCOL) continue
@@ -215,12 +215,12 @@ describe('a live actor', () => {
         } else expect(types).not.toContain(REFUSAL)
       }
       await leave(random, streams)
-      expectBounded(seed, SERVED)
+      expectBounded(number, SERVED)
     },
   )
 
-  fuzz('drops only the peer that keeps sending garbage', 100, async (random, seed) => {
-    const peer = `persistent ${seed}`
+  fuzz('drops only the peer that keeps sending garbage', 100, async (random, number) => {
+    const peer = `persistent ${number}`
     for (let i = 0; i < 200 && !fake.dropped.has(peer); i++) await leave(random, await misbehave(random, peer))
     expect(fake.dropped.has(peer)).toBe(true)
     expect(fake.open(LANE_PROTOCOL, peer).status).toBe('aborted')
@@ -228,8 +228,8 @@ describe('a live actor', () => {
   })
 
   const CALLED = 1_000
-  fuzz('ends every call to a peer that answers with garbage', CALLED, async (random, seed) => {
-    const peer = `callee ${seed}`
+  fuzz('ends every call to a peer that answers with garbage', CALLED, async (random, number) => {
+    const peer = `callee ${number}`
     const opened: FakeStream[] = []
     const say = async (stream: FakeStream, frame: FrameMaker): Promise<void> => {
       // else it is over before the actor has it in hand
@@ -268,6 +268,6 @@ describe('a live actor', () => {
     for (const stream of opened) stream.reset()
     fake.onOpen = () => {}
     await expectServed()
-    expectBounded(seed, CALLED)
+    expectBounded(number, CALLED)
   })
 })

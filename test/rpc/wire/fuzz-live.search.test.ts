@@ -9,6 +9,7 @@ import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { type InProcessActor, type InProcessMesh, meshInProcess } from '../../support/mesh-in-process.ts'
+import { searchSeeds } from '../../support/seeds.ts'
 import { within } from '../../support/within.ts'
 import { attacks, type Order, type Report } from '../fixtures/hostile-worker.ts'
 import { add, count, resetStage, stage } from '../fixtures/stage.ts'
@@ -31,7 +32,7 @@ const BORNE = new Set<keyof typeof attacks>([
 ])
 /** Bytes by which the heap may grow over all attacks. */
 const GROWTH_BYTES = 48 * 1024 * 1024
-const seed = Number(process.env['GREENROOM_FUZZ_SEED'] ?? 1)
+const seed = searchSeeds(1)[0]!
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
@@ -112,7 +113,7 @@ function median(values: readonly number[]): number {
   return values.toSorted((x, y) => x - y)[values.length >> 1]!
 }
 
-describe(`a hostile peer (GREENROOM_FUZZ_SEED=${seed}) disturbs no other peer by`, () => {
+describe(`a hostile peer (seed ${seed}) disturbs no other peer by`, () => {
   test.each(Object.keys(attacks) as (keyof typeof attacks)[])('%s', async (name) => {
     log.length = 0
     let over = false

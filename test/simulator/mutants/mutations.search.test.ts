@@ -8,7 +8,7 @@ import { mutations } from './mutations.ts'
 /**
  * Seeds that may be tried for a rule, the known one first. A change of the core can make another one notice: that fails and tells
  * which.
- * `SIMULATOR_MUTANT_SEEDS=5000 npm test -- test/simulator/mutants` searches longer, and prints what it finds.
+ * `SIMULATOR_MUTANT_SEEDS=5000 npm run search -- test/simulator/mutants` searches longer, and prints what it finds.
  */
 const searched = process.env['SIMULATOR_MUTANT_SEEDS']
 const seeds = searched === undefined ? 200 : Number(searched)

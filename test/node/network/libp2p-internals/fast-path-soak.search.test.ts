@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { onBytes } from '../../../../node/network/libp2p-internals/fast-path/on-bytes.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+import { searchSeeds } from '../../../support/seeds.ts'
 import { within } from '../../../support/within.ts'
 import { type HostPair, hostPair, PAIRS } from '../../fixtures/fast-path-pair.ts'
 
@@ -93,7 +94,7 @@ async function soakStream(pair: HostPair, rng: () => number, until: number): Pro
 
 describe('random traffic on many streams, with pauses, ends and resets, arrives whole', () => {
   test.each(PAIRS)('%s', async (_, dialler, listener) => {
-    const seed = Math.floor(Math.random() * 2 ** 32)
+    const seed = searchSeeds(1)[0]!
     await using pair = await hostPair(dialler, listener)
     const until = performance.now() + SOAK_MS
     const soaks = Array.from({ length: STREAMS }, async (_each, i) => await soakStream(pair, random(seed + i), until))

@@ -39,6 +39,18 @@ export function allCombinations(): Combination[] {
   )
 }
 
+/** The fewest combinations that have each pair of choices, such as each event at each moment and in each way. */
+export function pairwiseCombinations(): Combination[] {
+  return EVENTS.flatMap((event, e) =>
+    MOMENTS.map((moment, m) => ({
+      way: WAYS[(e + m) % WAYS.length]!,
+      value: VALUES[(2 * e + m) % VALUES.length]!,
+      event,
+      moment,
+    })),
+  )
+}
+
 /** Has each pair of a way and a value, each event twice, and each moment at least three times. */
 export function sampleCombinations(seed: number): Combination[] {
   const random = randomSource(seed)
@@ -85,9 +97,4 @@ export function drawScenario(combination: Combination, seed: number): Scenario {
 
 export function titleOf({ way, value, event, moment }: Combination): string {
   return `${way}, ${value}, ${event}, ${moment}`
-}
-
-/** The seed of this run. `GREENROOM_MODEL_SEED` replaces the default. */
-export function modelSeed(): number {
-  return Number(process.env['GREENROOM_MODEL_SEED'] ?? 1)
 }

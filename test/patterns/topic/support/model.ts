@@ -46,12 +46,6 @@ interface Reader {
   readonly excluded: ReadonlyMap<Actor, Counts>
 }
 
-/** The seeds to run: `GREENROOM_TOPIC_SEED` alone, or else the given ones. */
-export function seeds(first: number, count: number): number[] {
-  const given = process.env['GREENROOM_TOPIC_SEED']
-  return given === undefined ? Array.from({ length: count }, (_, i) => first + i) : [Number(given)]
-}
-
 /** @throws Error with the seed and the steps, if the law is broken */
 export async function checkTopicLaw(seed: number, open: () => Promise<World>, size: ModelSize): Promise<void> {
   await using world = await open()
@@ -60,7 +54,7 @@ export async function checkTopicLaw(seed: number, open: () => Promise<World>, si
     await model.run()
   } catch (cause) {
     const steps = model.steps.join('\n')
-    throw new Error(`GREENROOM_TOPIC_SEED=${seed} failed: ${String(cause)}\nafter these steps:\n${steps}`, { cause })
+    throw new Error(`seed ${seed} failed: ${String(cause)}\nafter these steps:\n${steps}`, { cause })
   } finally {
     model.heal?.()
   }
