@@ -1,3 +1,4 @@
+import { evictOldest } from '../../node/async/bounded.ts'
 import { mergeFacts } from './swim/merge.ts'
 import * as claims from './leases/claims.ts'
 import { dialMoreSeeds, planDials } from './swim/dials.ts'
@@ -23,7 +24,6 @@ import { onSuspicionTimer, reviewSuspicions } from './swim/suspicion.ts'
 import * as sync from './swim/sync.ts'
 import { applyChanges, declareDead, onBanned } from './swim/verdict.ts'
 import { onPreVote, onVote } from './election/voter.ts'
-import { evictOldest } from './registry/limits.ts'
 
 /**
  * Applies one input to `state` and returns the effects to perform. It is deterministic: the same state, time, random

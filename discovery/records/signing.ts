@@ -1,6 +1,7 @@
 import { createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
+import { setNewest } from '../../node/async/bounded.ts'
 import * as v from '../../node/input/shapes.ts'
 import { decode, encode } from '../../rpc/codec/codec.ts'
 
@@ -34,9 +35,7 @@ export function publicKeyIn(text: string): Uint8Array {
   let key = knownKeys.get(text)
   if (key !== undefined) return key
   key = readKey(text)
-  const [oldest] = knownKeys.keys()
-  if (knownKeys.size >= MAX_KNOWN_KEYS) knownKeys.delete(oldest!)
-  knownKeys.set(text, key)
+  setNewest(knownKeys, text, key, MAX_KNOWN_KEYS)
   return key
 }
 

@@ -1,4 +1,4 @@
-import { setNewest } from '../../node/async/ring.ts'
+import { setNewest } from '../../node/async/bounded.ts'
 import { describeError, ProtocolError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { HeapBudget } from '../../rpc/codec/heap-budget.ts'

@@ -9,6 +9,7 @@
 import { randomUUID } from 'node:crypto'
 import { areaLog } from '../../node/actor/log.ts'
 import { backoffMs } from '../../node/async/backoff.ts'
+import { addNewest } from '../../node/async/bounded.ts'
 import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
 import {
   describeError,
@@ -107,8 +108,7 @@ class Probes {
   #passOn({ id, to, hops }: CycleProbe, waits: readonly string[]): void {
     const visit = `${id} ${to}`
     if (waits.length === 0 || hops >= MAX_CYCLE_KEYS || this.#visits.has(visit)) return
-    this.#visits.add(visit)
-    if (this.#visits.size > MAX_PROBE_VISITS) this.#visits.delete(this.#visits.values().next().value!)
+    addNewest(this.#visits, visit, MAX_PROBE_VISITS)
     for (const next of waits) this.#send({ id, from: to, to: next, hops: hops + 1 })
   }
 

@@ -1,4 +1,4 @@
-import { setNewest } from '../../node/async/ring.ts'
+import { setNewest } from '../../node/async/bounded.ts'
 import { ActorDied, describeError } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { sleep } from '../../node/scopes/timeouts.ts'

@@ -1,6 +1,7 @@
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { areaLog } from '../../node/actor/log.ts'
+import { setNewest } from '../../node/async/bounded.ts'
 import { ActorDied, GreenroomError, showActor } from '../../node/errors/errors.ts'
 import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -55,9 +56,7 @@ export class EndedSessions {
   }
 
   #remember(user: string): void {
-    this.#endedAt.delete(user)
-    this.#endedAt.set(user, Date.now())
-    if (this.#endedAt.size > ENDED_USERS) this.#endedAt.delete(this.#endedAt.keys().next().value!)
+    setNewest(this.#endedAt, user, Date.now(), ENDED_USERS)
   }
 
   /** Ends the remembered sessions at an instance that has appeared. A repeat only makes a page authenticate again. */

@@ -69,9 +69,3 @@ export class Ring<T> {
     return item
   }
 }
-
-/** Sets a key as the newest of a map, and drops the oldest one if there are then more than `max`. */
-export function setNewest<K, V>(map: Map<K, V>, key: K, value: V, max: number): void {
-  map.delete(key)
-  if (map.set(key, value).size > max) map.delete(map.keys().next().value!)
-}

@@ -1,6 +1,7 @@
 // A busy child answers no heartbeats, so its root vouches for it. If only the child's connection is lost, that would keep
 // the actor running after its owner has given it up. So the owner first takes the root's word back.
 import { targetOf } from '../../discovery/records/actor-info.ts'
+import { addNewest } from '../../node/async/bounded.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
@@ -46,8 +47,7 @@ export const vouchingBuiltins: readonly ServedBuiltin<ActorRuntime>[] = [
     if (discovery.state.registry.get(owner)?.root !== self.id || !isPlacement)
       throw new InvalidArgument(`only an actor below ${self.name} may disown a placement`)
     const { disowned, vouchedAt } = vouchingOf(runtime)
-    disowned.add(placement)
-    if (disowned.size > MAX_DISOWNED) disowned.delete(disowned.values().next().value)
+    addNewest(disowned, placement, MAX_DISOWNED)
     const at = vouchedAt.get(host)
     return at === undefined ? null : meshTime() - at
   }),

@@ -1,3 +1,4 @@
+import { setNewest } from '../../node/async/bounded.ts'
 import { ActorDied, type ActorRef } from '../../node/errors/errors.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 
@@ -22,8 +23,7 @@ export class ExitReports {
       onForget()
     }
     void death.then((how) => {
-      this.#ended.set(id, how)
-      if (this.#ended.size > MAX_EXIT_REPORTS) this.#ended.delete(this.#ended.keys().next().value!)
+      setNewest(this.#ended, id, how, MAX_EXIT_REPORTS)
       setTimeout(forget, EXIT_REPORT_MS).unref()
     })
   }

@@ -1,5 +1,5 @@
 import { truncate } from '../../node/actor/safe-text.ts'
-import { setNewest } from '../../node/async/ring.ts'
+import { setNewest } from '../../node/async/bounded.ts'
 import { describeCauses, describeError } from '../../node/errors/errors.ts'
 
 /** Different errors kept for each function, and characters of each. @limit Observing, with MAX_ERROR_TEXT */

@@ -1,4 +1,4 @@
-import { setNewest } from '../../node/async/ring.ts'
+import { setNewest } from '../../node/async/bounded.ts'
 import { describeError, ProtocolError } from '../../node/errors/errors.ts'
 import type { CallingNetwork } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'

@@ -1,5 +1,5 @@
 import type { Connection, Stream } from '@libp2p/interface'
-import { setNewest } from '../../node/async/ring.ts'
+import { setNewest } from '../../node/async/bounded.ts'
 import type { ProtocolError } from '../../node/errors/errors.ts'
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { WindowBudget } from '../flow/window-budget.ts'

@@ -1,3 +1,4 @@
+import { evictOldest } from '../../../node/async/bounded.ts'
 import { shorterProfile } from '../../records/profile.ts'
 import { profileNamed, shortestProfileWith } from '../state/peer-profiles.ts'
 import { setTimer, clearTimer, emit, ownRecord, send, type CoreState, type Turn } from '../state/state.ts'
@@ -5,7 +6,6 @@ import { incarnationKey, type ClaimState, type OwnClaim } from '../state/claim-s
 import type { ClaimLoss } from '../state/effect.ts'
 import { sweepClaims, reviewClaimTable, handleRenewal, type Reply } from './claim-table.ts'
 import type { Answer, Claims, ClaimAnswers } from '../state/claim-messages.ts'
-import { evictOldest } from '../registry/limits.ts'
 
 /*
  * The claimant's side of claims. At every change and periodically, an actor sends the arbiter a renewal that lists all

@@ -79,10 +79,3 @@ export const coreLimits = {
 
 /** The bounds that tests may lower. */
 export type CoreLimits = { readonly [Name in keyof typeof coreLimits]: number }
-
-/** Removes the first inserted entry of a map or set that is over its limit. Returns whether it did. */
-export function evictOldest(entries: Map<string, unknown> | Set<string>, limit: number): boolean {
-  if (entries.size <= limit) return false
-  const [oldest] = entries.keys()
-  return oldest !== undefined && entries.delete(oldest)
-}

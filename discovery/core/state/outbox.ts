@@ -1,6 +1,6 @@
+import { evictOldest } from '../../../node/async/bounded.ts'
 import { sizeOf, subjectOf, type Fact } from '../registry/fact.ts'
 import { setTimerBy, clearTimer, ownRecord, send, type CoreState, type Turn } from './state.ts'
-import { evictOldest } from '../registry/limits.ts'
 
 export type Audience = 'mesh' | 'children'
 

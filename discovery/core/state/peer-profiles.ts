@@ -1,3 +1,4 @@
+import { evictOldest } from '../../../node/async/bounded.ts'
 import {
   longerProfile,
   LONGEST_PROFILE,
@@ -8,7 +9,6 @@ import {
   SHORTEST_PROFILE,
 } from '../../records/profile.ts'
 import type { Change } from '../registry/change.ts'
-import { evictOldest } from '../registry/limits.ts'
 import { ownRecord, type CoreState, type Turn } from './state.ts'
 
 /*

@@ -1,6 +1,6 @@
 import { backoffMs, equalJitter } from '../../../node/async/backoff.ts'
+import { evictOldest } from '../../../node/async/bounded.ts'
 import type { ActorRecord } from '../../records/record.ts'
-import { evictOldest } from '../registry/limits.ts'
 import { dialLost, keepAddresses } from './lost-roots.ts'
 import { dialTimeoutOf } from './overload.ts'
 import { childLinks } from '../state/outbox.ts'

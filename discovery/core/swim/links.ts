@@ -1,3 +1,4 @@
+import { evictOldest } from '../../../node/async/bounded.ts'
 import type { ActorRecord } from '../../records/record.ts'
 import { claimLinks, onClaimLink } from '../leases/claims.ts'
 import { addDial, moveTo, onFailed, onRefused, planDials, wantRoot } from './dials.ts'
@@ -12,7 +13,6 @@ import { clearTimer, NeighbourLink, ownRecord, type Turn } from '../state/state.
 import { syncWithParent, startSync } from './sync.ts'
 import { sameStrings } from '../registry/version.ts'
 import { wantedLinks } from './wanted-links.ts'
-import { evictOldest } from '../registry/limits.ts'
 
 /*
  * Maintains links to neighbours. A root's neighbours are its predecessors and successors on the rings, and its fellow

@@ -1,8 +1,8 @@
 import { jitter } from '../../../node/async/backoff.ts'
+import { evictOldest } from '../../../node/async/bounded.ts'
 import { reviewSample } from './isolation.ts'
 import type { Lost } from '../state/liveness.ts'
 import { ownRecord, type Turn } from '../state/state.ts'
-import { evictOldest } from '../registry/limits.ts'
 
 /** Above this many roots, each redials lost roots proportionally less often. */
 const lostDialers = 32

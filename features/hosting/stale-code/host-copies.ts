@@ -1,6 +1,7 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import { realpathSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { setNewest } from '../../../node/async/bounded.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { type ActorRef, InvalidArgument } from '../../../node/errors/errors.ts'
 import * as v from '../../../node/input/shapes.ts'
@@ -138,9 +139,8 @@ export class HostCopies {
       if (before !== undefined) before.fixedAt ??= latest.at
       return
     }
-    this.#stale.delete(key)
-    this.#stale.set(key, { ...latest, since: Math.min(latest.since, before?.since ?? Infinity) })
-    if (this.#stale.size > MAX_STALE_MODULES) this.#stale.delete(this.#stale.keys().next().value!)
+    const since = Math.min(latest.since, before?.since ?? Infinity)
+    setNewest(this.#stale, key, { ...latest, since }, MAX_STALE_MODULES)
   }
 
   async #recheck(): Promise<void> {

@@ -1,4 +1,4 @@
-import { setNewest } from '../../async/ring.ts'
+import { setNewest } from '../../async/bounded.ts'
 
 /** Maximum temporarily blocked peers. Beyond it, the oldest block is lifted. */
 export const MAX_BLOCKED_PEERS = 1_024

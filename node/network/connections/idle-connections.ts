@@ -1,6 +1,6 @@
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import { areaLog } from '../../actor/log.ts'
-import { setNewest } from '../../async/ring.ts'
+import { setNewest } from '../../async/bounded.ts'
 import { waitAtMost } from '../../async/wait-at-most.ts'
 import { describeError } from '../../errors/errors.ts'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'

@@ -1,5 +1,5 @@
 import { hkdfSync } from 'node:crypto'
-import { setNewest } from '../../async/ring.ts'
+import { setNewest } from '../../async/bounded.ts'
 
 /** Maximum secrets valid at once: the newest, and older ones during a rotation's overlap. @limit Protocol */
 export const MAX_SECRETS = 4
