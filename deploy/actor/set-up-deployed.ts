@@ -12,7 +12,7 @@ import { MainTask } from './main-task.ts'
 import { printWarning } from './print-warning.ts'
 import { untilChildrenStarted } from './starting-children.ts'
 import type { DeployedStart } from '../builtins.ts'
-import { SETTLE_MS } from '../records/deployment.ts'
+import { scaled, SETTLE_MS } from '../waits.ts'
 
 /** A deployed actor whose children are still starting joins its groups after this much more time. @limit Deployments */
 // Their set-up may call those groups, and waits 10 s for a member by default.
@@ -30,7 +30,7 @@ export async function setUpDeployed(
   await setUpSelf(runtime, peer, groups, async () => {
     const scopes = [currentScope()]
     await beginMain(runtime, start)
-    await pause(SETTLE_MS, { scopes })
+    await pause(scaled(SETTLE_MS), { scopes })
     if (declaredReadiness() === 'nothing') {
       childrenReady = untilChildrenReady(runtime, deadline)
       await waitAtMost(JOIN_DELAY_MS, childrenReady, { scopes })

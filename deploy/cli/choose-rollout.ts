@@ -8,11 +8,9 @@ import type { Deployment } from '../status/merged-deployment.ts'
 import { type Placement, placeRollout } from '../policy/place-rollout.ts'
 import { distinctHosts, includesHost, selects } from '../policy/placement.ts'
 import { canonical, type Keep, nextStamp, type Rollout, type Selector } from '../policy/plan.ts'
+import { DEPLOYED_TRIAL_MS, scaled } from '../waits.ts'
 import type { DeployOptions } from './declare.ts'
 import { type Hosts, mentionSilent, readSelector, selectedHosts } from './hosts.ts'
-
-/** Default `--trial`. @limit Option */
-const DEPLOYED_TRIAL_MS = 10_000
 
 type Options = DeployOptions['deploy']
 
@@ -46,7 +44,7 @@ export function chooseRollout(
   // These two also stay after a rollout that was reverted.
   const isSameForm = latest !== undefined && (latest.start !== undefined) === isFolder
   const before = isSameForm ? plan.rollouts.find((rollout) => rollout.trialMs !== undefined) : undefined
-  const trialMs = option.milliseconds(0)(options.trial ?? before?.trialMs ?? DEPLOYED_TRIAL_MS, '--trial')
+  const trialMs = option.milliseconds(0)(options.trial ?? before?.trialMs ?? scaled(DEPLOYED_TRIAL_MS), '--trial')
   const reverts = options.revert ?? before?.reverts ?? isFolder
   const id = randomBytes(8).toString('hex')
   const draft: Draft = {

@@ -7,11 +7,9 @@ import { MIN_MEMORY_MB } from '../../nursery/process/limits.ts'
 import { outermost } from '../../features/code/copies/copy-spec.ts'
 import type { Release, Settings } from '../records/deployment.ts'
 import { isInnerPath, MAX_INSTANCES, MAX_PERSISTED } from '../records/shapes.ts'
+import { DEPLOYED_DRAIN_MS, scaled } from '../waits.ts'
 import type { DeployOptions } from './declare.ts'
 import type { Source } from './source.ts'
-
-/** Default `--drain`. @limit Option */
-const DEPLOYED_DRAIN_MS = 30_000
 
 type Options = DeployOptions['deploy']
 
@@ -27,7 +25,9 @@ export function chooseSettings(options: Options, source: Source, latest?: Releas
   return {
     groups: change(latest?.groups, options.group, (groups) => METADATA_OPTIONS.groups(groups, '--group')) ?? [],
     main: isFolder ? undefined : change(latest?.main, options.main, unquote) || undefined,
-    drainMs: change(latest?.drainMs, options.drain, (ms) => option.milliseconds(0)(ms, '--drain')) ?? DEPLOYED_DRAIN_MS,
+    drainMs:
+      change(latest?.drainMs, options.drain, (ms) => option.milliseconds(0)(ms, '--drain')) ??
+      scaled(DEPLOYED_DRAIN_MS),
     stopFirst: options.stopFirst ?? latest?.stopFirst ?? false,
     settings: {
       command: isFolder ? change(before.command, options.command, (text) => text.trim()) || undefined : undefined,

@@ -7,9 +7,8 @@ import { askWithin, reasonOf } from '../../nursery/inspect/ask-all.ts'
 import { CHECK_TRIAL, DEPLOYMENTS, type TrialCheck } from '../builtins.ts'
 import type { HostRef, Verdict } from '../policy/plan.ts'
 import { readDeployments, readVerdict } from '../records/shapes.ts'
+import { scaled, TRIAL_POLL_MS } from '../waits.ts'
 
-/** Time between two questions of a command to a host whose release is on trial. @limit Internal */
-const TRIAL_POLL_MS = 500
 /** During a trial, a host that does not answer a check within this time interrupts the rollout. @limit Deployments */
 const TRIAL_ANSWER_MS = 30_000
 
@@ -66,7 +65,7 @@ export class TrialWatch {
 
   async #poll(changed: ChangedHost): Promise<void> {
     for (;;) {
-      await pause(TRIAL_POLL_MS, { scopes: [currentScope()] })
+      await pause(scaled(TRIAL_POLL_MS), { scopes: [currentScope()] })
       await this.#check(changed, 'poll')
     }
   }

@@ -1,26 +1,12 @@
 // Whether a restart can cure an unhealthy instance. It cannot if the cause is outside, such as a database that is down.
 import { backoffMs } from '../../node/async/backoff.ts'
-
-/** An instance whose event loop runs must fail `--health` for this long before a restart. @limit Deployments */
-// Other instances take up to 14 s to show the same failure.
-const HEALTH_PATIENCE_MS = 16_000
-/**
- * Another instance must be healthy for this long before an unhealthy one counts as failing alone.
- * @limit Deployments
- */
-// Instances do not all reconnect at once after an outage.
-const HEALTH_RECOVERY_MS = 6_000
-/**
- * When `--health` has hung everywhere for this long, one instance is restarted to see if that helps.
- * @limit Deployments
- */
-const HEALTH_CANARY_MS = 60_000
-/**
- * The first and the longest wait after a restart that left an instance unhealthy.
- * @limit Deployments, with HEALTH_BACKOFF_MAX_MS
- */
-const HEALTH_BACKOFF_MS = 60_000
-const HEALTH_BACKOFF_MAX_MS = 1_800_000
+import {
+  HEALTH_BACKOFF_MAX_MS,
+  HEALTH_BACKOFF_MS,
+  HEALTH_CANARY_MS,
+  HEALTH_PATIENCE_MS,
+  HEALTH_RECOVERY_MS,
+} from '../waits.ts'
 
 /** `status`: it answers, but not with 2xx. `silent`: it does not answer. `blocked`: nor does its event loop run. */
 export type Symptom = 'status' | 'silent' | 'blocked'

@@ -5,16 +5,10 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { PreloadLink } from '../process/preload-link.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
+import { HEALTH_CONFIRM_MS, HEALTH_INTERVAL_MS, scaled, UNHEALTHY_AFTER_MS, unscaled } from '../waits.ts'
 import { checkHealth, type FailedCheck } from './check-health.ts'
 import { type Decision, decideRestart, type Evidence, type Symptom } from './decide-restart.ts'
 import { type OtherHost, otherHosts } from './other-hosts.ts'
-
-/** Time between two checks of a running instance. @limit Deployments */
-const HEALTH_INTERVAL_MS = 2_000
-/** An instance is unhealthy when it has failed all checks for this long, and at least two. @limit Deployments */
-const UNHEALTHY_AFTER_MS = 3_500
-/** At the end of a trial, an instance must pass a check within this time. @limit Deployments */
-const HEALTH_CONFIRM_MS = 24_000
 
 const HELD_BACK: Partial<Record<Decision, string>> = {
   hold: '; its restart is held back, because no other instance is known to be healthy',
@@ -92,8 +86,9 @@ export class HealthMonitor {
     const calledAt = performance.now()
     const isKnown = (): boolean => this.#passedAt >= calledAt || this.problem !== undefined || signal.aborted
     this.#next?.check()
-    await waitAtMost(HEALTH_CONFIRM_MS, this.#changed.until(isKnown))
-    if (!isKnown()) this.#instance.onUnhealthy(this.#describe(`it has passed no check in ${HEALTH_CONFIRM_MS} ms`))
+    const confirmMs = scaled(HEALTH_CONFIRM_MS)
+    await waitAtMost(confirmMs, this.#changed.until(isKnown))
+    if (!isKnown()) this.#instance.onUnhealthy(this.#describe(`it has passed no check in ${confirmMs} ms`))
   }
 
   #schedule(link: PreloadLink, signal: AbortSignal): void {
@@ -103,7 +98,7 @@ export class HealthMonitor {
       this.#next = undefined
       void this.#checkAndSchedule(link, signal)
     })
-    const timer = setTimeout(check, HEALTH_INTERVAL_MS).unref()
+    const timer = setTimeout(check, scaled(HEALTH_INTERVAL_MS)).unref()
     this.#next = { timer, check }
   }
 
@@ -133,7 +128,7 @@ export class HealthMonitor {
     // One late answer among errors is no hang.
     const symptom = streak.symptom === 'status' ? 'status' : failure.symptom
     streak.symptom = failure.symptom
-    if (isFirstFailure || performance.now() - streak.since < UNHEALTHY_AFTER_MS) return
+    if (isFirstFailure || performance.now() - streak.since < scaled(UNHEALTHY_AFTER_MS)) return
     this.#markUnhealthy(streak, failure.why)
     streak.decision = decideRestart(await this.#gatherEvidence(streak, symptom))
     signal.throwIfAborted()
@@ -167,9 +162,10 @@ export class HealthMonitor {
     else streak.othersHealthySince = undefined
     return {
       symptom,
-      failingMs: failedAt - streak.since,
+      failingMs: unscaled(failedAt - streak.since),
       unhealthyStarts: this.#unhealthyStarts,
-      othersHealthyMs: streak.othersHealthySince === undefined ? undefined : failedAt - streak.othersHealthySince,
+      othersHealthyMs:
+        streak.othersHealthySince === undefined ? undefined : unscaled(failedAt - streak.othersHealthySince),
       rank: this.#rank(hosts),
     }
   }

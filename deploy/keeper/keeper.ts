@@ -13,6 +13,7 @@ import { Deployer } from '../runtime/deployer.ts'
 import { type DeploymentStatus, LEAVING } from '../records/deployment.ts'
 import { findHost } from '../policy/placement.ts'
 import { MAX_DEPLOYMENTS } from '../records/shapes.ts'
+import { CATCH_UP_MS, scaled, waitScale } from '../waits.ts'
 import { Orders } from './orders.ts'
 import { otherHosts, ownHost, PEER_ANSWER_MS } from './peers.ts'
 import { announcedBy, PlanGossip } from './plan-gossip.ts'
@@ -23,12 +24,6 @@ import { Trials } from './trials.ts'
 /** Deployments that a root starts by itself at a time. @limit Internal */
 // Many boots at once would starve the root.
 const MAX_DEPLOYED_BOOTS = 8
-/**
- * A starting host waits this long for a newer release to arrive. It then runs the release that it has until the newer
- * one is there.
- * @limit Deployments
- */
-const CATCH_UP_MS = 120_000
 /** Changes of the mesh within this time are looked at together. @limit Internal */
 const MESH_BATCH_MS = 100
 
@@ -54,6 +49,8 @@ export class Keeper {
   #batch: LoopTimer | undefined
 
   constructor(runtime: ActorRuntime) {
+    // A bad value must fail the host's start, and not a timer later.
+    waitScale()
     this.#runtime = runtime
     this.deployer = new Deployer(runtime)
     this.trials = new Trials(this.deployer)
@@ -101,7 +98,7 @@ export class Keeper {
     if (records.names().length > 0) await this.#orLog('the other hosts were not asked', this.#askPeers(recorded))
     for (const name of recorded) await this.#orLog(`the trial of ${name} was not ended`, this.trials.endUnwatched(name))
     this.#hasAskedPeers = true
-    const deadline = performance.now() + CATCH_UP_MS
+    const deadline = performance.now() + scaled(CATCH_UP_MS)
     this.#lookAtMesh()
     await mapConcurrently(recorded, MAX_DEPLOYED_BOOTS, async (name) => {
       await waitAtMost(Math.max(0, deadline - performance.now()), this.#reconcilerOf(name).steps.run())

@@ -21,13 +21,12 @@ import { missingReleases, newestSpreading, nextStep, type Situation, type Step }
 import type { Host } from '../policy/placement.ts'
 import type { RunningRelease } from '../runtime/running-release.ts'
 import { readDeployments } from '../records/shapes.ts'
+import { RETIRE_POLL_MS, scaled } from '../waits.ts'
 import { describePeerError, otherHosts, ownHost, PEER_ANSWER_MS, portalToPeer } from './peers.ts'
 import { recordChange } from './record-change.ts'
 import type { ReleaseTransfers } from './release-transfers.ts'
 import { RetriedTask } from './retried-task.ts'
 
-/** Time between two looks of a surplus host at those that should take over. @limit Internal */
-const RETIRE_POLL_MS = 2_000
 /**
  * If a host had to stop its working release for a new one that then did not start, it waits this long to try again.
  * @limit Deployments
@@ -99,7 +98,7 @@ export class Reconciler {
     for (let due = this.#dueStep(); due !== undefined; due = this.#dueStep()) {
       this.#activity = activityOf(due)
       const step = due.type === 'retire' && !(await this.#othersServe(due)) ? due.meanwhile : due
-      if (step === undefined) return this.steps.runAfter(RETIRE_POLL_MS)
+      if (step === undefined) return this.steps.runAfter(scaled(RETIRE_POLL_MS))
       await (step.type === 'run' ? this.#fetchAndTake(step) : this.#take(step))
     }
     this.#activity = undefined
@@ -114,7 +113,7 @@ export class Reconciler {
       return step
     }
     this.#vacantSince ??= performance.now()
-    const leftMs = this.#vacantSince + step.afterMs - performance.now()
+    const leftMs = this.#vacantSince + scaled(step.afterMs) - performance.now()
     if (leftMs <= 0) return step
     this.steps.runAfter(Math.ceil(leftMs))
     return undefined

@@ -2,13 +2,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { equalJitter, ExponentialBackoff } from '../../node/async/backoff.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { Deployer } from '../runtime/deployer.ts'
-
-/**
- * The first and the longest delay before a host tries again to catch up.
- * @limit Deployments, with CATCH_UP_RETRY_MAX_MS
- */
-const CATCH_UP_RETRY_MS = 1_000
-const CATCH_UP_RETRY_MAX_MS = 300_000
+import { CATCH_UP_RETRY_MAX_MS, CATCH_UP_RETRY_MS, scaled } from '../waits.ts'
 
 /** Background work of a host. It runs when asked, never twice at a time, and again after a failure. */
 export class RetriedTask {
@@ -17,7 +11,7 @@ export class RetriedTask {
   readonly #deployer: Deployer
   readonly #failure: string
   readonly #work: () => Promise<void>
-  readonly #backoff = new ExponentialBackoff(CATCH_UP_RETRY_MS, CATCH_UP_RETRY_MAX_MS)
+  readonly #backoff = new ExponentialBackoff(scaled(CATCH_UP_RETRY_MS), scaled(CATCH_UP_RETRY_MAX_MS))
   #latest = Promise.resolve()
   #isQueued = false
   #timer: NodeJS.Timeout | undefined

@@ -9,10 +9,8 @@ import { rolloutChange } from '../policy/changes.ts'
 import { withPlan } from '../policy/next-record.ts'
 import { MAX_FAULT_TEXT, type Rollout, type Verdict } from '../policy/plan.ts'
 import type { RunningRelease } from '../runtime/running-release.ts'
+import { scaled, TRIAL_LEASE_MS } from '../waits.ts'
 import { ownHost } from './peers.ts'
-
-/** A rollout counts as interrupted when a host has not heard from its command for this long. @limit Deployments */
-const TRIAL_LEASE_MS = 30_000
 
 interface Trial {
   readonly rollout: Rollout
@@ -55,10 +53,11 @@ export class Trials {
   renew(name: string): void {
     const trial = this.#trials.get(name)
     if (trial === undefined) return
-    const why = `its command was silent for ${TRIAL_LEASE_MS / 1_000} s`
+    const leaseMs = scaled(TRIAL_LEASE_MS)
+    const why = `its command was silent for ${leaseMs / 1_000} s`
     trial.since ??= performance.now()
     trial.lease?.stop()
-    trial.lease = new LoopTimer(TRIAL_LEASE_MS, () => void this.#end(name, trial, 'interrupted', why)).unref()
+    trial.lease = new LoopTimer(leaseMs, () => void this.#end(name, trial, 'interrupted', why)).unref()
   }
 
   /** Serves `checkTrial`. */

@@ -1,5 +1,6 @@
 // The policy by which a host keeps a deployment. It is pure: it reads no clock, and asks no peer.
 import { type DeploymentRecord, type Release, releasesOf } from '../records/deployment.ts'
+import { REPLACE_AFTER_MS } from '../waits.ts'
 import {
   assignmentOf,
   compareHosts,
@@ -11,12 +12,6 @@ import {
   selects,
 } from './placement.ts'
 import { isBad, isGood, keptRollouts, newestFirst, type Plan, type Rollout, spreads, type Stamped } from './plan.ts'
-
-/**
- * With `--keep N`, a host is replaced once it has been gone this long. Each further candidate waits as long again.
- * @limit Deployments
- */
-const REPLACE_AFTER_MS = 10_000
 
 /** All that a host knows. */
 export interface Situation {

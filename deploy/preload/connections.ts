@@ -6,9 +6,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { makeLast } from './last-response.ts'
 import type { CutRequests } from './messages.ts'
 
-/** In a drain, an HTTP connection without a request is closed after this much silence. @limit Deployments */
-// Closing races with the client's next request. This is the time for which Node's servers promise to keep a connection.
-const DRAIN_IDLE_MS = 5_000
 const CHECK_MS = 25
 /** Of the requests that a drain cuts off, so many are named. @limit Internal */
 const MAX_NAMED_REQUESTS = 3
@@ -31,8 +28,8 @@ export class Connections {
     server.on('session', (session: Http2Session) => track(this.#sessions, session))
   }
 
-  /** Ends each connection after its next response. Returns those that are still busy after `ms`. */
-  async drain(ms: number): Promise<CutRequests> {
+  /** Ends each connection after its next response, or `idleMs` of silence. Returns those that are still busy after `ms`. */
+  async drain(ms: number, idleMs: number): Promise<CutRequests> {
     const deadline = performance.now() + ms
     subscribe('http.server.request.start', (message) => {
       const { server, response } = message as { server: Server; response: ServerResponse }
@@ -40,7 +37,7 @@ export class Connections {
     })
     while (this.#hasWork() && performance.now() < deadline) {
       for (const session of this.#sessions) session.close()
-      for (const socket of this.#sockets) this.#windDown(socket)
+      for (const socket of this.#sockets) this.#windDown(socket, idleMs)
       await delay(CHECK_MS)
     }
     const busy = [...this.#sockets].filter((socket) => stateOf(socket) === 'busy')
@@ -56,14 +53,14 @@ export class Connections {
   }
 
   /** Node's `closeIdleConnections` would not wait for silence, and cuts a response that a slow client still reads. */
-  #windDown(socket: Socket): void {
+  #windDown(socket: Socket, idleMs: number): void {
     const response = responseOf(socket)
     if (response !== undefined) makeLast(response)
     const now = performance.now()
     const last = this.#activity.get(socket)
     const isSilent = stateOf(socket) === 'idle' && last?.bytesRead === socket.bytesRead
     if (!isSilent) this.#activity.set(socket, { bytesRead: socket.bytesRead, at: now })
-    else if (now - last.at >= DRAIN_IDLE_MS) socket.destroy()
+    else if (now - last.at >= idleMs) socket.destroy()
   }
 }
 

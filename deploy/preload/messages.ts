@@ -54,7 +54,7 @@ export type PreloadMessage =
 export type RootMessage =
   /** Comes with the socket, if the root holds it. */
   | { readonly type: 'preload:accept'; readonly key: string }
-  | { readonly type: 'preload:drain'; readonly ms: number }
+  | { readonly type: 'preload:drain'; readonly ms: number; readonly idleMs: number }
   | { readonly type: 'preload:leave'; readonly why: string }
   | { readonly type: 'preload:ping' }
 

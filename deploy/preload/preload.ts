@@ -88,7 +88,7 @@ class Preload {
         return this.#tell({ type: 'preload:pong' })
       case 'preload:drain': {
         for (const server of this.#servers.values()) server.stopAccepting()
-        const cut = await this.#connections.drain(message.ms)
+        const cut = await this.#connections.drain(message.ms, message.idleMs)
         return this.#tell({ type: 'preload:drained', cut })
       }
       case 'preload:leave': {

@@ -7,12 +7,13 @@ import type { ChildExit } from '../../nursery/supervision/supervisor.ts'
 import { shellQuote } from '../../node/system/shell-quote.ts'
 import { currentDebugHooks } from '../../rpc/debug-hooks.ts'
 import type { Start } from '../records/deployment.ts'
+import { scaled, SCRIPT_GRACE_MS } from '../waits.ts'
 import { scriptEnvironment } from './instance-environment.ts'
 import { watchMemory } from './memory-limit.ts'
 import type { PreloadLink } from './preload-link.ts'
 import type { ReleaseContext } from './release-context.ts'
 import type { Runner } from './runner.ts'
-import { SCRIPT_GRACE_MS, ScriptProcess } from './script-process.ts'
+import { ScriptProcess } from './script-process.ts'
 
 /** A failed instance. Its last output is apart from the message, because the log has those lines already. */
 export class InstanceFailed extends GreenroomError {
@@ -27,7 +28,7 @@ export class InstanceFailed extends GreenroomError {
 /** Runs a folder's start script. */
 export class FolderRunner implements Runner {
   readonly id = undefined
-  readonly graceMs = SCRIPT_GRACE_MS
+  readonly graceMs = scaled(SCRIPT_GRACE_MS)
   readonly #context: ReleaseContext
   readonly #index: number
   readonly #recorder: ChildRecorder

@@ -14,6 +14,7 @@ import {
   type RootMessage,
   type SocketHandle,
 } from '../preload/messages.ts'
+import { DRAIN_IDLE_MS, scaled } from '../waits.ts'
 import type { ReleaseContext } from './release-context.ts'
 
 /** How long after its drain time an instance may answer. Then it counts as blocked. @limit Internal */
@@ -101,7 +102,8 @@ export class PreloadLink {
     this.#phase = 'draining'
     this.onDrain?.()
     if (!this.isAttached) return
-    const cut = await this.#ask({ type: 'preload:drain', ms: release.drainMs }, this.#drained.promise)
+    const drain = { type: 'preload:drain', ms: release.drainMs, idleMs: scaled(DRAIN_IDLE_MS) } as const
+    const cut = await this.#ask(drain, this.#drained.promise)
     if (cut?.count === 0) return
     const what = cut === undefined ? 'its event loop blocked' : showRequests(cut)
     note(`an instance of ${name} was stopped with ${what}, after the ${release.drainMs} ms of --drain`)

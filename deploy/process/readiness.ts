@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { SETTLE_MS } from '../records/deployment.ts'
 import { checkHealth } from '../health/check-health.ts'
+import { scaled, SETTLE_MS } from '../waits.ts'
 import type { PreloadLink } from './preload-link.ts'
 import type { ReleaseContext } from './release-context.ts'
 
@@ -43,8 +43,9 @@ export class Readiness {
     const { start, settings: { port, health } = {} } = this.#context.release
     // An actor has settled in its set-up.
     const settleMs = start === undefined ? 0 : SETTLE_MS
+    // Without a port, the time includes the start of the process, so it is not scaled.
     if (port === undefined) await this.#untilSettled(settleMs)
-    else await this.#untilListening(port, isProven ? 0 : settleMs)
+    else await this.#untilListening(port, isProven ? 0 : scaled(settleMs))
     if (health !== undefined) await this.#untilHealthy(health)
     this.lack = 'its event loop is blocked'
     this.#link.accept()

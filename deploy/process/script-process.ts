@@ -6,13 +6,11 @@ import { hasSignals } from '../../node/system/platform.ts'
 import { passOutput } from '../../nursery/process/actor-output.ts'
 import { whyNotStarted } from '../../nursery/process/actor-process.ts'
 import { closeWhenIdle } from '../../nursery/process/process-carrier.ts'
+import { scaled, SCRIPT_GRACE_MS } from '../waits.ts'
 import { projectFolder } from './instance-environment.ts'
 import { LastOutput } from './last-output.ts'
 import { spawnGroup } from './process-group.ts'
 import type { ReleaseContext } from './release-context.ts'
-
-/** A deployed folder gets SIGKILL this long after SIGTERM. @limit Deployments */
-export const SCRIPT_GRACE_MS = 10_000
 
 /** Scripts use the descriptors up to 9 as they like. Text on the channel would be an uncaught error in the root. */
 const CHANNEL_FD = 23
@@ -49,9 +47,10 @@ export class ScriptProcess {
   async stop(whom: 'program' | 'all'): Promise<void> {
     if (whom === 'program' && hasSignals) this.child.kill('SIGTERM')
     else this.#group.signalAll('SIGTERM')
-    if ((await waitAtMost(SCRIPT_GRACE_MS, this.ended)) !== undefined) return
+    const graceMs = scaled(SCRIPT_GRACE_MS)
+    if ((await waitAtMost(graceMs, this.ended)) !== undefined) return
     const { name, note } = this.#context
-    note(`a process of ${name} was killed, because it had not exited ${SCRIPT_GRACE_MS} ms after SIGTERM`)
+    note(`a process of ${name} was killed, because it had not exited ${graceMs} ms after SIGTERM`)
     this.#group.signalAll('SIGKILL')
     await this.ended
   }

@@ -4,9 +4,6 @@ import type { HostRef, Plan, Rollout } from '../policy/plan.ts'
 
 /** Default `--start-timeout`. @limit Option */
 export const DEPLOYED_START_MS = 60_000
-/** A deployed instance that cannot say when it is ready must live this long before it takes over. @limit Deployments */
-// A port in use or a missing variable shows within this time, but not during the import.
-export const SETTLE_MS = 1_000
 
 /** Why a host that drains refuses a change. That is no fault of the release. */
 export const LEAVING = 'it is leaving the mesh'

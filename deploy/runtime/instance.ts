@@ -14,6 +14,7 @@ import { PreloadLink } from '../process/preload-link.ts'
 import { Readiness } from '../process/readiness.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import type { Runner } from '../process/runner.ts'
+import { scaled, UNHEALTHY_DRAIN_MS } from '../waits.ts'
 
 /**
  * The first and the longest delay before a deployed instance is restarted.
@@ -23,12 +24,6 @@ const DEPLOYED_BACKOFF_MS = 100
 const DEPLOYED_BACKOFF_MAX_MS = 30_000
 /** Connections wait at least this long for a restart. After that, a failed start closes the port. @limit Deployments */
 const RESTART_PATIENCE_MS = 5_000
-/**
- * Before its restart, an unhealthy instance gets at most this long for its requests, and then for its calls.
- * @limit Deployments
- */
-// Its requests may never end, and new connections may be waiting.
-const UNHEALTHY_DRAIN_MS = 5_000
 
 const RESTARTS = {
   strategy: 'one-for-one',
@@ -286,8 +281,8 @@ export class Instance implements Supervised {
   }
 
   async #drainBriefly(why: string): Promise<void> {
-    await waitAtMost(UNHEALTHY_DRAIN_MS, this.finishRequests())
-    await waitAtMost(UNHEALTHY_DRAIN_MS, this.#runner.finishCalls(why))
+    await waitAtMost(scaled(UNHEALTHY_DRAIN_MS), this.finishRequests())
+    await waitAtMost(scaled(UNHEALTHY_DRAIN_MS), this.#runner.finishCalls(why))
   }
 
   /** Keeps a failure for `deploy`, `deployments` and `logs`. */

@@ -5,6 +5,7 @@ import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { greenroomCommand } from '../../cli/program.ts'
+import { DEPLOYED_DRAIN_MS } from '../../deploy/waits.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const files = globSync(
@@ -56,9 +57,8 @@ describe('the recipes for real machines', () => {
     ['compose.yaml', /stop_grace_period: (\d+)s$/m],
     ['kubernetes.yaml', /terminationGracePeriodSeconds: (\d+)$/m],
   ])('allow twice the default drain and 15 s for a stop, in %s', (file, pattern) => {
-    const drainMs = Number(/DEPLOYED_DRAIN_MS = ([\d_]+)/.exec(sources)![1]!.replaceAll('_', ''))
     const timeoutMs = 1_000 * Number(pattern.exec(texts.get(`examples/deploy/${file}`)!)?.[1])
-    expect(timeoutMs).toBeGreaterThanOrEqual(2 * drainMs + 15_000)
+    expect(timeoutMs).toBeGreaterThanOrEqual(2 * DEPLOYED_DRAIN_MS + 15_000)
   })
 
   test('have a unit that sends SIGTERM to the root alone', () => {
