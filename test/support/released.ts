@@ -1,9 +1,25 @@
-import { rm } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { cachedFolder, checkout, execute, npm } from './installed.ts'
 
 /** The commit of each release. Every later build shares a mesh with it and opens its files. */
-const RELEASES = { '0.1.0': 'ef31394', '0.2.0': '88d4574', '0.3.0': '220ada92' } as const
+const RELEASES = { '0.1.0': 'ef31394', '0.2.0': '88d4574', '0.3.0': '220ada92', '0.4.0': '4f4197bb' } as const
+
+/** Development packages that a release needs neither to run nor to build. They are most of a full install. */
+const UNUSED_TOOLS = [
+  '@arethetypeswrong/cli',
+  '@xterm/headless',
+  'fast-check',
+  'fastify',
+  'knip',
+  'node',
+  'oxfmt',
+  'oxlint',
+  'oxlint-tsgolint',
+  'playwright-core',
+  'publint',
+  'vitest',
+]
 
 export type Release = keyof typeof RELEASES
 
@@ -28,6 +44,17 @@ export async function releasedBuild(release: Release = '0.1.0'): Promise<string>
     await execute('git', ['archive', '--output', archive, commit], checkout)
     await execute('tar', ['-xf', archive], folder)
     await rm(archive)
-    await npm(['ci', '--ignore-scripts'], folder)
+    await installWithoutTools(folder)
   })
+}
+
+/** Installs the versions of the release's own lockfile. */
+async function installWithoutTools(folder: string): Promise<void> {
+  const file = join(folder, 'package.json')
+  const original = await readFile(file, 'utf8')
+  const manifest = JSON.parse(original) as { devDependencies: Record<string, string> }
+  for (const tool of UNUSED_TOOLS) delete manifest.devDependencies[tool]
+  await writeFile(file, JSON.stringify(manifest))
+  await npm(['ci', '--ignore-scripts'], folder)
+  await writeFile(file, original)
 }

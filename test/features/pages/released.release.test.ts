@@ -8,7 +8,7 @@ import { joinMesh, named } from '../../../web/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
-import { ALL_RELEASES, type Release, releasedBuild, releasesSince } from '../../support/released.ts'
+import { type Release, releasedBuild, releasesBefore } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { enter, greet, halls, MESH } from './fixtures/mixed-rooms.ts'
 import { collect, openService, patiently } from './support.ts'
@@ -51,7 +51,7 @@ async function writeFixtureFor(release: Release): Promise<string> {
 
 const untilMembers = (count: number) => expect.poll(() => groupMembers('entity:hall'), patiently).toHaveLength(count)
 
-describe.each(ALL_RELEASES)('an actor of release %s', { timeout: INSTALL_MS }, (release) => {
+describe.each(releasesBefore('0.4.0'))('an actor of release %s', { timeout: INSTALL_MS }, (release) => {
   test('runs no function for a user', async () => {
     await run(async () => {
       await using _old = await startMember(release)
@@ -63,7 +63,7 @@ describe.each(ALL_RELEASES)('an actor of release %s', { timeout: INSTALL_MS }, (
   })
 })
 
-describe.each(releasesSince('0.3.0'))('a member of release %s', { timeout: INSTALL_MS }, (release) => {
+describe.each(['0.3.0'] as const)('a member of release %s', { timeout: INSTALL_MS }, (release) => {
   // Security: Reach a replica that is too old to check users
   test("serves no user by any route, and a newer member serves that user's keys", async () => {
     await run(async () => {

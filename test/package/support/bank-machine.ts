@@ -1,12 +1,19 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { DeploymentRow } from '../../../deploy/status/deployment-rows.ts'
+import { greenroomInProcess, type Ran } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import type { Build } from './builds.ts'
 
 const STEP_MS = 30_000
+/** Each look joins the mesh, so looks without a pause would take the CPU from the hosts. */
+const POLL_MS = 200
+
+/** This build runs these subcommands in the test's process, which spares a start. None reads the working directory. */
+const IN_PROCESS = new Set(['call', 'deployments', 'entities', 'history', 'invite', 'join', 'undeploy'])
 
 /** Accounts with every kind of stored row, and a function that tells which code runs on which release. */
 const bank = (edition: string): string => `
@@ -50,7 +57,7 @@ export const accounts = entity(import.meta, 'account', functions, { initial: () 
 export const bank = expose(import.meta, { about }, 'bank')
 `
 
-/** A machine of the mesh `studio` with one build installed, and a project that has `bank.js`. */
+/** A machine of the mesh `studio` with one build installed, and a project that has `bank.js`. Run one command at a time. */
 export class BankMachine {
   readonly #project: string
   readonly #env: Record<string, string>
@@ -65,6 +72,11 @@ export class BankMachine {
     this.write('package.json', '{ "name": "bank", "type": "module" }')
     this.install(build)
     this.writeBank('one')
+  }
+
+  /** The flags with which a deploy does not wait for a trial. Release 0.3.0 has no trials. */
+  get noTrial(): string[] {
+    return this.#build.release === '0.3.0' ? [] : ['--trial', '0']
   }
 
   /** Replaces the installed build, and keeps every file that it has written. */
@@ -103,21 +115,23 @@ export class BankMachine {
 
   /** Runs a command that must succeed, and returns its stdout. */
   async greenroom(...args: string[]): Promise<string> {
-    return await outputOf(await this.start(this.#build.command, args))
+    const { code, stdout, stderr } = await this.#run(args)
+    assert.equal(code, 0, stderr)
+    return stdout
   }
 
   /** Runs a command that must succeed, and returns its stderr. */
   async warningsOf(...args: string[]): Promise<string> {
-    const program = await this.start(this.#build.command, args)
-    await outputOf(program)
-    return program.stderr.join('\n')
+    const { code, stderr } = await this.#run(args)
+    assert.equal(code, 0, stderr)
+    return stderr
   }
 
   /** Runs a command that must fail, and returns its stderr. */
   async failureOf(...args: string[]): Promise<string> {
-    const program = await this.start(this.#build.command, args)
-    assert.notEqual((await program.waitForExit(STEP_MS)).code, 0)
-    return program.stderr.join('\n')
+    const { code, stderr } = await this.#run(args)
+    assert.notEqual(code, 0)
+    return stderr
   }
 
   /** Calls a function of the actor `bank`. */
@@ -140,8 +154,36 @@ export class BankMachine {
   }
 
   async untilRunning(): Promise<void> {
-    await eventually('the deployment runs', async () => (await this.deployments())[0]?.state === 'running', STEP_MS)
+    await poll('the deployment runs', async () => (await this.deployments())[0]?.state === 'running')
   }
+
+  async #run(args: string[]): Promise<Ran> {
+    if (this.#build.release === undefined && IN_PROCESS.has(args[0]!))
+      return await withEnvironment(this.#env, async () => await greenroomInProcess(...args))
+    const program = await this.start(this.#build.command, args)
+    const { code } = await program.waitForExit(STEP_MS)
+    return { code, stdout: program.stdout.join('\n'), stderr: program.stderr.join('\n') }
+  }
+}
+
+async function withEnvironment<T>(variables: Record<string, string>, body: () => Promise<T>): Promise<T> {
+  const before = { ...process.env }
+  Object.assign(process.env, variables)
+  try {
+    return await body()
+  } finally {
+    for (const name of Object.keys(variables)) delete process.env[name]
+    Object.assign(process.env, before)
+  }
+}
+
+/** Waits for a condition that runs commands. */
+export async function poll(what: string, condition: () => Promise<boolean>): Promise<void> {
+  const afterPause = async (): Promise<boolean> => {
+    await delay(POLL_MS)
+    return await condition()
+  }
+  await eventually(what, afterPause, STEP_MS)
 }
 
 /** The stdout of a program that must succeed. */

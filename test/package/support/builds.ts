@@ -6,6 +6,8 @@ import { cachedFolder, checkout, execute, packedTarball } from '../../support/in
 import { type Release, releasedBuild } from '../../support/released.ts'
 
 export interface Build {
+  /** Undefined for this build. */
+  readonly release: Release | undefined
   readonly folder: string
   /** The file of the command. */
   readonly command: string
@@ -16,13 +18,18 @@ export interface Build {
 /** The sources of a release, or of this build. They need no compiling, but cannot be imported as `greenroom`. */
 export async function fromSources(release?: Release): Promise<Build> {
   const folder = release === undefined ? checkout : await releasedBuild(release)
-  return { folder, command: join(folder, 'cli/index.ts'), library: pathToFileURL(join(folder, 'index.ts')).href }
+  return {
+    release,
+    folder,
+    command: join(folder, 'cli/index.ts'),
+    library: pathToFileURL(join(folder, 'index.ts')).href,
+  }
 }
 
 /** The compiled package of a release, or of this build. */
 export async function asPackage(release?: Release): Promise<Build> {
   const folder = release === undefined ? await unpackThisBuild() : await compileRelease(release)
-  return { folder, command: join(folder, 'dist/cli/index.js'), library: 'greenroom' }
+  return { release, folder, command: join(folder, 'dist/cli/index.js'), library: 'greenroom' }
 }
 
 async function unpackThisBuild(): Promise<string> {
