@@ -1,4 +1,3 @@
-import { coreStep } from './core-step.ts'
 import { answer } from './timing/instruments.ts'
 import {
   ARGUMENT,
@@ -34,7 +33,6 @@ export type Command =
       readonly inFlight: number
       readonly windowMs: number
     }
-  | { readonly type: 'history'; readonly what: 'calls' | 'spawn' | 'query' }
   | { readonly type: 'entity'; readonly what: 'many' | 'one' | 'sqlite' | 'postgres'; readonly windowMs: number }
   | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
@@ -42,9 +40,7 @@ export type Command =
   | { readonly type: 'deploy'; readonly windowMs: number }
   | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
-  | { readonly type: 'programs'; readonly what: 'start' | 'idle' | 'apart'; readonly windowMs: number }
   | { readonly type: 'roots'; readonly what: 'pairs' | 'many' }
-  | { readonly type: 'step'; readonly windowMs: number }
   | { readonly type: 'profile'; readonly command: Command; readonly caller: string; readonly callee: string }
 
 /** Measured values by metric. */
@@ -106,8 +102,6 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair has no pool')
     case 'service':
       throw new Error('this pair has no service')
-    case 'history':
-      throw new Error('this pair keeps no history')
     case 'entity':
     case 'sends':
     case 'pages':
@@ -115,13 +109,10 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
     case 'ship':
     case 'deploy':
       throw new Error('this pair ships no code')
-    case 'programs':
     case 'roots':
       throw new Error('this pair starts no programs')
     case 'start':
       throw new Error('this pair has no installed package')
-    case 'step':
-      return { us: coreStep(command.windowMs) }
     case 'profile':
       return await profile(subject, command)
   }

@@ -3,19 +3,14 @@ import { ENTITY_MEASURES } from './entity/entity-measures.ts'
 import { HOSTS_MEASURES } from './hosts/hosts-measures.ts'
 import { PAGE_MEASURES } from './pages/page-measures.ts'
 import { POOL_MEASURES } from './pool/pool-measures.ts'
-import { PROGRAM_MEASURES } from './programs/program-measures.ts'
 import { ROOT_MEASURES } from './many-roots/root-measures.ts'
 import { TOPIC_MEASURES } from './topic/topic-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
-import { GRANT_MEASURES } from './grants/grant-measures.ts'
 import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
-import { HISTORY_MEASURES } from './history/history-measures.ts'
 import { DEPLOY_MEASURE } from './deploy/deploy-measures.ts'
 import { SHIP_MEASURES } from './ship/ship-measures.ts'
 import { START_MEASURES } from './start/start-measures.ts'
-import { TRANSPORT_MEASURES } from './transport/transport-measures.ts'
-import { GUEST_MEASURES } from './guest/guest-measures.ts'
 
 const BYTE_FLOORS = ['libp2p', 'tcp', 'tls'] as const
 const FLOORS = [...BYTE_FLOORS, 'ipc'] as const
@@ -147,16 +142,11 @@ export const MEASURES: readonly Measure[] = [
   meshEvent('arbiter', ['a new arbiter after a kill is known to a root', '  known to the last of 15'], {
     worst: 1_200,
   }),
-  ...PROGRAM_MEASURES,
   ...ROOT_MEASURES,
   ...POOL_MEASURES,
   ...TOPIC_MEASURES,
   ...SERVICE_MEASURES,
-  ...GUEST_MEASURES,
-  ...GRANT_MEASURES,
-  ...TRANSPORT_MEASURES,
   ...HOSTS_MEASURES,
-  ...HISTORY_MEASURES,
   ...SHIP_MEASURES,
   DEPLOY_MEASURE,
   ...START_MEASURES,
@@ -169,17 +159,6 @@ export const MEASURES: readonly Measure[] = [
     rows: [
       row('allocation-caller', 'heap that a call allocates, caller (64)', 'bytes', 'caller'),
       row('allocation-callee', 'heap that a call allocates, callee (64)', 'bytes', 'callee'),
-    ],
-  },
-  {
-    id: 'step',
-    pairs: ['greenroom'],
-    command: (windowMs) => ({ type: 'step', windowMs }),
-    rows: [
-      row('step', 'step of the discovery core, 1,000 roots', 'µs', 'us', {
-        base: 'none',
-        targets: [{ of: 'value', atMost: 5 }],
-      }),
     ],
   },
   ...CPU_MEASURES,

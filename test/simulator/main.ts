@@ -6,8 +6,7 @@ import { progressWriter } from './progress.ts'
 import { report } from './report.ts'
 import { runPlan } from './run-plan.ts'
 import type { Outcome } from './run-plan.ts'
-import { measureTargets } from './targets/results.ts'
-import { writeDocs } from './targets/write-docs.ts'
+import { measureTargets, tableOf } from './targets/results.ts'
 
 let options: Options | undefined
 try {
@@ -19,21 +18,15 @@ try {
   )
   process.exitCode = 2
 }
-if (options?.targets === true) await showTargets(options)
+if (options?.targets === true) showTargets(options)
 else if (options !== undefined) main(options)
 
-async function showTargets({ nodes, only: rows, json, write, long }: Options): Promise<void> {
-  const started = performance.now()
-  const results = await measureTargets(
-    rows,
-    nodes !== undefined ? [nodes] : long ? 'long' : 'usual',
-    ({ id, roots, text, met }) => {
-      if (!json) console.log(`${id} at ${roots}: ${text}${met ? '' : '   (target not met)'}`)
-    },
-  )
+function showTargets({ nodes, only: rows, json }: Options): void {
+  const results = measureTargets(rows, nodes === undefined ? undefined : [nodes], ({ id, roots, text, met }) => {
+    if (!json) console.log(`${id} at ${roots}: ${text}${met ? '' : '   (target not met)'}`)
+  })
   if (json) console.log(JSON.stringify(results, null, 2))
-  else console.log(`in ${((performance.now() - started) / 1_000).toFixed(0)} s`)
-  if (write) writeDocs(results)
+  else if (rows === undefined && nodes === undefined) console.log(`\n${tableOf(results)}`)
 }
 
 function main({ firstSeed, seeds, keep, trace, json, ...planOptions }: Options): void {

@@ -32,7 +32,7 @@ describe('npm run simulate', () => {
 
   test('reports an invalid argument with the valid range and no stack', () => {
     const { stderr, status } = simulate('--nodes', 'many')
-    expect(stderr).toContain("--nodes is a whole number from 1 to 10000, got 'many'")
+    expect(stderr).toContain("--nodes is a whole number from 1 to 1000, got 'many'")
     expect(stderr).not.toContain('    at ')
     expect(status).toBe(2)
   })

@@ -19,16 +19,13 @@ export interface Options extends Omit<PlanOptions, 'seed'> {
   readonly json: boolean
   /** Lines of the trace to print of a run. */
   readonly trace: number
-  /** Measure the table of targets instead; write it into the docs. */
+  /** Measure the table of targets instead. */
   readonly targets: boolean
   readonly only: readonly string[] | undefined
-  readonly write: boolean
-  /** At the largest sizes. */
-  readonly long: boolean
 }
 
-/** The most roots of one simulation. */
-const MAX_NODES = 10_000
+/** The most roots of one simulation. Each has a registry of all, so memory grows with the square of their number. */
+const MAX_NODES = 1_000
 
 export const USAGE = `npm run simulate                                  100 seeds of both modes' faults, from seed 1
 npm run simulate -- --seeds 5000                  more of them
@@ -42,9 +39,8 @@ npm run simulate -- --profile wan --mixed         roots of all three profiles, f
 npm run simulate -- --disturbed 60000             milliseconds of faults
 npm run simulate -- --warm                        children are told from the start what their parents know
 npm run simulate -- --seed 42 --keep 0,3,7        only these happenings of the plan
-npm run simulate -- --targets                     measures the table of test/simulator/README.md; --only crash,idle some rows,
-                                                  --nodes 100 at one size, --long at the largest (half an hour, 4 GB),
-                                                  --write puts what was measured into the docs
+npm run simulate -- --targets                     prints the table of docs/internals/discovery.md; --only crash,idle measures
+                                                  some rows, and --nodes 100 one size
 npm run simulate -- --json                        as JSON
 faults: ${faultNames.join(', ')}
 
@@ -75,8 +71,6 @@ export function readOptions(args: readonly string[]): Options | undefined {
       trace: { type: 'string', default: '0' },
       targets: { type: 'boolean', default: false },
       only: { type: 'string' },
-      write: { type: 'boolean', default: false },
-      long: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
@@ -85,13 +79,10 @@ export function readOptions(args: readonly string[]): Options | undefined {
   const seeds = whole('--seeds', values.seeds ?? (values.seed === undefined ? '100' : '1'), 1, 10_000_000)
   if (values.keep !== undefined && seeds > 1) throw new Error('--keep names happenings of one plan: give --seed alone')
   const rows = targets.map(({ id }) => id)
-  if (!values.targets && (values.write || values.long || values.only !== undefined))
-    throw new Error('--write, --long and --only belong to --targets')
+  if (!values.targets && values.only !== undefined) throw new Error('--only belongs to --targets')
   return {
     targets: values.targets,
     only: values.only?.split(',').map((name) => oneOf('--only', name, rows)),
-    write: values.write,
-    long: values.long,
     firstSeed: whole('--seed', values.seed ?? '1', 0, 2 ** 32 - 1),
     seeds,
     nodes: values.nodes === undefined ? undefined : whole('--nodes', values.nodes, 1, MAX_NODES),

@@ -9,9 +9,6 @@ import { pick, seeded } from './rng.ts'
 import type { Rng } from './rng.ts'
 import { Simulation } from './simulation.ts'
 import type { CoreUnderTest, SimulationOptions } from './simulation-options.ts'
-import { coreWith } from './targets/mesh.ts'
-import { Pool } from './targets/pool.ts'
-import { SharedMembers } from './targets/shared-members.ts'
 
 /** What came of a run. */
 export interface Outcome {
@@ -62,7 +59,8 @@ export function runPlan(plan: Plan, { onProgress, ...options }: RunOptions = {})
     skewed,
     warm: given.warm,
     mixed: given.mixed,
-    ...((given.nodes ?? 0) > SMALL_MESH ? forLargeMesh() : {}),
+    // A large mesh joins through seeds, as a cluster does. In a shared rendezvous, each root would dial all others.
+    ...((given.nodes ?? 0) > SMALL_MESH ? { seeds: seedsEach, wire: false } : {}),
     ...options,
   })
   const peace = timesOfPeace(simulation)
@@ -155,15 +153,6 @@ function timesOfPeace({
     noticing: 3 * lease,
     calm: peacefulLeases * lease,
   }
-}
-
-/**
- * A large mesh joins through seeds, as a cluster does: in a shared rendezvous each root would dial all others. Its
- * registries share their records, and its messages are not encoded.
- */
-function forLargeMesh(): Partial<SimulationOptions> {
-  const pool = new Pool()
-  return { seeds: seedsEach, wire: false, core: coreWith(() => new SharedMembers(pool)) }
 }
 
 /** What happens every day: actors start and end, and change what they say. */

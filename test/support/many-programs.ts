@@ -1,19 +1,18 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Host } from '../hosts/support/network.ts'
 
 /** A root that does nothing but answer each message with its CPU time. */
 const PROGRAM = `
-import { currentActor, run } from 'greenroom'
+import { run } from 'greenroom'
 import { once } from 'node:events'
 await run(async () => {
   process.on('message', () => process.send(process.cpuUsage()))
-  process.send(currentActor().addresses)
+  process.send('joined')
   await once(process, 'disconnect')
-}, { mesh: 'many', profile: 'lan', logLevel: 'warn', ...JSON.parse(process.argv[2]) })
+}, { mesh: 'many', profile: 'lan', logLevel: 'warn' })
 `
 
 /** Writes the program into a folder in which `greenroom` can be imported. */
@@ -24,23 +23,16 @@ export function writeIdleProgram(project: string): void {
 /** Idle programs of the mesh `many`, with profile `lan`. */
 export class ManyPrograms implements AsyncDisposable {
   readonly #project: string
-  readonly #host: Host | undefined
   readonly #home = mkdtempSync(join(tmpdir(), 'greenroom-many-'))
   readonly #programs: { readonly child: ChildProcess; readonly exited: Promise<unknown> }[] = []
-  #seeds: string[] = []
   /** The variables with which a command finds the programs. */
   readonly env = { XDG_RUNTIME_DIR: this.#home, XDG_STATE_HOME: this.#home }
   /** What the programs have logged. */
   stderr = ''
 
-  /**
-   * @param project see {@link writeIdleProgram}
-   * @param host if given, the programs share no files and listen on its address, as if each had its own machine
-   */
-  constructor(project: string, host?: Host) {
+  /** @param project see {@link writeIdleProgram} */
+  constructor(project: string) {
     this.#project = project
-    this.#host = host
-    writeFileSync(join(this.#home, 'secret'), 'ab'.repeat(32), { mode: 0o600 })
   }
 
   /** Starts more programs, each when the one before has joined. */
@@ -64,24 +56,16 @@ export class ManyPrograms implements AsyncDisposable {
   }
 
   async #startOne(): Promise<void> {
-    const host = this.#host
-    const home = host ? join(this.#home, String(this.#programs.length)) : this.#home
-    mkdirSync(home, { recursive: true, mode: 0o700 })
-    const options = host ? { listen: [`/ip4/${host.address}/tcp/0`], join: this.#seeds } : {}
-    const node = [process.execPath, '--import', 'greenroom/bundled', 'idle.mjs', JSON.stringify(options)]
-    const [command = '', ...args] = [...(host?.command ?? []), ...node]
-    const env = { XDG_RUNTIME_DIR: home, XDG_STATE_HOME: home, GREENROOM_SECRET_FILE: join(this.#home, 'secret') }
-    const child = spawn(command, args, {
+    const child = spawn(process.execPath, ['--import', 'greenroom/bundled', 'idle.mjs'], {
       cwd: this.#project,
-      env: { ...process.env, ...env },
+      env: { ...process.env, ...this.env },
       stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
     })
     child.stderr?.on('data', (data) => {
       this.stderr += String(data)
     })
     this.#programs.push({ child, exited: once(child, 'exit') })
-    const addresses = await this.#answerOf<string[]>(child)
-    if (this.#seeds.length === 0) this.#seeds = addresses.filter((address) => address.includes('/tcp/'))
+    await this.#answerOf(child)
   }
 
   async #answerOf<T>(child: ChildProcess): Promise<T> {

@@ -82,11 +82,6 @@ export class Members {
     return this.buckets.ranges(from, until, difference)
   }
 
-  /** Returns a mutable member. A subclass that shares members between registries copies it here. */
-  mutable(member: Member): Member {
-    return member
-  }
-
   /** Adds a new actor as hidden. */
   insert(known: VerifiedRecord, now: number): Member {
     const { peerId } = known.record

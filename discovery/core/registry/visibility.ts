@@ -38,11 +38,11 @@ export class Visibility {
     let member: Member
     if (before === undefined) member = this.#members.insert(known, now)
     else if (previous !== undefined && hasSameIndexKeys(previous, record)) {
-      this.#refresh(this.#members.mutable(before), known)
+      this.#refresh(before, known)
       changes.push({ type: 'updated', record, previous })
       return
     } else {
-      member = this.#members.mutable(before)
+      member = before
       // Keep `hiddenAt` of a hidden record, or repeated updates would stop it from expiring.
       if (member.shown) this.#hide(member, now)
       this.#members.replace(member, known)
@@ -67,8 +67,7 @@ export class Visibility {
     if (record.status === 'up') this.#oldestRoots.add(record)
   }
 
-  remove(found: Member, why: Gone, now: number, changes: Change[]): void {
-    const member = this.#members.mutable(found)
+  remove(member: Member, why: Gone, now: number, changes: Change[]): void {
     const { record } = member.known
     if (member.shown) {
       changes.push({ type: 'down', record, why })
@@ -88,10 +87,10 @@ export class Visibility {
       const alive = this.#isAlive(record)
       if (alive === member.shown) continue
       if (alive) {
-        this.#show(this.#members.mutable(member))
+        this.#show(member)
         changes.push({ type: 'up', record })
       } else {
-        this.#hide(this.#members.mutable(member), now)
+        this.#hide(member, now)
         changes.push({ type: 'down', record, why: 'subtree' })
       }
       for (const child of this.#members.children(record.peerId)) queue.push(child)

@@ -55,10 +55,10 @@ export function heal(bench: Bench, share: number): Measured {
     const ruling = all.filter((actor) => simulation.isArbiter(actor))
     return (
       ruling.length === 1 &&
-      isWhole(simulation, all.length, bench.below) &&
+      isWhole(simulation, all.length) &&
       all.every(({ core }) => arbiterOf(core)?.peerId === ruling[0]?.id)
     )
   }
   const took = timeUntil(simulation, one, 5 * minute)
-  return { text: seconds(took), p50: took, p99: took, met: took <= 10_000 }
+  return { text: seconds(took), met: took <= 10_000 }
 }

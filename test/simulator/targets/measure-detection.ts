@@ -75,8 +75,6 @@ export function sick({ simulation }: Bench, kind: 'loss' | 'flapping'): Measured
   const removed = 1 - kept / (healthy.length * Math.max(1, victims.length))
   return {
     text: `${(100 * removed).toFixed(0)} % of the views without the ${victims.length} faulty, ${wrong} without a healthy one`,
-    p50: wrong,
-    p99: kept,
     met: wrong === 0 && kept === 0,
   }
 }

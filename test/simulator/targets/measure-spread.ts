@@ -1,7 +1,6 @@
 import { distribution, minute, seconds, someRoot, times } from './bench.ts'
 import type { Bench, Measured } from './bench.ts'
-import { formLargeMesh } from './large-mesh.ts'
-import { isWhole, longId, startMesh, timeUntil } from './mesh.ts'
+import { isWhole, startMesh, timeUntil } from './mesh.ts'
 
 export function change(bench: Bench): Measured {
   const { watch, roots } = bench
@@ -16,7 +15,7 @@ export function change(bench: Bench): Measured {
     timeUntil(simulation, () => watch.count >= 0.9999 * audience, minute)
     spread.push(watch.after(0.9999))
   }
-  const bound = roots <= 100 ? 500 : roots <= 1_000 ? 1_000 : 1_500
+  const bound = roots <= 100 ? 500 : 1_000
   return distribution(spread, bound, bound)
 }
 
@@ -25,16 +24,7 @@ export function storm({ roots }: Bench): Measured {
   const simulation = startMesh({ roots: roots + 3, seed: roots })
   simulation.clock.runUntil(500)
   const took = timeUntil(simulation, () => isWhole(simulation, roots + 3), 5 * minute)
-  return { text: seconds(took), p50: took, p99: took, met: took <= (roots <= 1_000 ? 15_000 : 30_000) }
-}
-
-/** A tenth of a mesh that starts at once with three seeds, while the others are there. */
-export function latecomers({ roots }: Bench): Measured {
-  const late = roots / 10
-  const { simulation, below } = formLargeMesh({ roots: roots - late, children: 0, seed: roots })
-  for (let index = 0; index < late; index++) simulation.startRoot(longId(roots + index))
-  const took = timeUntil(simulation, () => isWhole(simulation, roots, below()), 5 * minute)
-  return { text: seconds(took), p50: took, p99: took, met: took <= 30_000 }
+  return { text: seconds(took), met: took <= 15_000 }
 }
 
 export function idle({ simulation }: Pick<Bench, 'simulation'>, most: number): Measured {
@@ -48,8 +38,6 @@ export function idle({ simulation }: Pick<Bench, 'simulation'>, most: number): M
   const busiest = Math.max(...rates)
   return {
     text: `${(mean / 1_000).toFixed(2)} KB/s (most ${(busiest / 1_000).toFixed(2)})`,
-    p50: mean,
-    p99: busiest,
     met: mean <= most,
   }
 }

@@ -1,39 +1,22 @@
 import { profiles } from '../../../discovery/records/profile.ts'
 import { minute } from './bench.ts'
-import type { Bench, Measured, Target } from './bench.ts'
-import { countFalsePositives, plainSwim, withoutLifeguard } from './false-positives.ts'
+import type { Target } from './bench.ts'
 import { heal, succession } from './measure-arbiter.ts'
 import { crash, hang, isolation, lostHost, sick } from './measure-detection.ts'
-import { change, idle, latecomers, storm } from './measure-spread.ts'
+import { change, idle, storm } from './measure-spread.ts'
 import { isWhole, startMesh, timeUntil } from './mesh.ts'
 
-/** The shares of plain SWIM's false positives that Lifeguard left, in percent: everywhere, and at healthy members. */
-const lifeguard = { all: 1.53, atHealthy: 1.89 }
-
-async function falsePositives({ roots }: Bench): Promise<Measured> {
-  const ours = countFalsePositives(roots, profiles.lan)
-  const plain = countFalsePositives(roots, plainSwim(roots), await withoutLifeguard())
-  const all = (100 * ours.all) / Math.max(1, plain.all)
-  const atHealthy = (100 * ours.atHealthy) / Math.max(1, plain.atHealthy)
-  return {
-    text: `${ours.all} against ${plain.all}: ${all.toFixed(2)} %; at healthy members ${ours.atHealthy} against ${plain.atHealthy}: ${atHealthy.toFixed(2)} %`,
-    p50: all,
-    p99: atHealthy,
-    met: all <= lifeguard.all && atHealthy <= lifeguard.atHealthy,
-  }
-}
-
-const usual = [10, 100, 1_000]
+/** The numbers of roots that the table has columns for. */
+export const SIZES: readonly number[] = [10, 100, 1_000]
 
 /** The rows of the table; those that hurt a mesh most come last. */
 export const targets: readonly Target[] = [
   {
     id: 'change',
     what: 'a change reaches 99.99 % of the nodes (p50 / p99)',
-    anchor: 'Serf 2.0 / 2.2 / 2.6 s',
-    target: '≤ 0.5 / 1 / 1.5 s at 100 / 1k / 10k',
-    sizes: usual,
-    longSizes: [10_000],
+    anchor: 'Serf 2.0 / 2.2 s at 100 / 1,000',
+    target: '≤ 0.5 / 1 s at 100 / 1,000',
+    sizes: SIZES,
     measure: change,
   },
   {
@@ -41,8 +24,7 @@ export const targets: readonly Target[] = [
     what: 'idle traffic per root (sent, with framing)',
     anchor: 'memberlist 0.54, Rapid 0.71 KB/s',
     target: '≤ 1.5 KB/s at 1 s probes',
-    sizes: usual,
-    longSizes: [10_000],
+    sizes: SIZES,
     measure: (bench) => idle(bench, 1_500),
   },
   {
@@ -50,7 +32,7 @@ export const targets: readonly Target[] = [
     what: 'the same with half as many probes',
     anchor: 'not known',
     target: '≤ 0.75 KB/s at 2 s probes',
-    sizes: usual,
+    sizes: SIZES,
     measure: ({ roots }) => {
       const { lan } = profiles
       const profile = { ...lan, probe: { ...lan.probe, interval: 2 * lan.probe.interval } }
@@ -65,8 +47,7 @@ export const targets: readonly Target[] = [
     what: 'a crash is known everywhere (p50 / p99)',
     anchor: 'actor-ts 5 s, Consul ~10 s',
     target: '≤ 0.5 / 2 s',
-    sizes: usual,
-    longSizes: [10_000],
+    sizes: SIZES,
     measure: crash,
   },
   {
@@ -74,8 +55,7 @@ export const targets: readonly Target[] = [
     what: 'a root that hangs is known everywhere (p50 / p99)',
     anchor: 'Lifeguard 12.45 / 17.9 s',
     target: '≤ 5 / 9 s',
-    sizes: usual,
-    longSizes: [10_000],
+    sizes: SIZES,
     measure: hang,
   },
   {
@@ -83,8 +63,7 @@ export const targets: readonly Target[] = [
     what: 'a host that lost power is known everywhere (p50 / p99)',
     anchor: 'Lifeguard 12.45 / 17.9 s',
     target: '≤ 5 / 9 s',
-    sizes: usual,
-    longSizes: [10_000],
+    sizes: SIZES,
     measure: lostHost,
   },
   {
@@ -92,8 +71,7 @@ export const targets: readonly Target[] = [
     what: 'a new arbiter that all follow, after a crash (p50 / p99)',
     anchor: 'Akka 25–45 s, lease locks 15 s',
     target: '≤ 4 s: a lease and a second',
-    sizes: usual,
-    longSizes: [10_000],
+    sizes: SIZES,
     measure: (bench) => succession(bench, (simulation, arbiter) => simulation.crash(arbiter), 4_000),
   },
   {
@@ -101,8 +79,7 @@ export const targets: readonly Target[] = [
     what: 'a new arbiter that all follow, after a hang (p50 / p99)',
     anchor: 'Akka 25–45 s, lease locks 15 s',
     target: '≤ 4.5 s',
-    sizes: usual,
-    longSizes: [10_000],
+    sizes: SIZES,
     measure: (bench) => succession(bench, (simulation, arbiter) => simulation.pause(arbiter, 60 * minute), 4_500),
   },
   {
@@ -110,8 +87,7 @@ export const targets: readonly Target[] = [
     what: 'an isolated root drops all others (p50 / p99)',
     anchor: 'not known',
     target: '≤ 39 s, whatever their number',
-    sizes: usual,
-    longSizes: [10_000],
+    sizes: SIZES,
     measure: isolation,
   },
   {
@@ -135,7 +111,7 @@ export const targets: readonly Target[] = [
     what: 'two halves meet: one arbiter, equal digests',
     anchor: 'Akka downs one side',
     target: '≤ 10 s (500 + 500)',
-    sizes: usual,
+    sizes: SIZES,
     measure: (bench) => heal(bench, 1 / 2),
   },
   {
@@ -147,37 +123,11 @@ export const targets: readonly Target[] = [
     measure: (bench) => heal(bench, 1 / 100),
   },
   {
-    id: 'handful',
-    what: 'a partitioned 0.1 % rejoins: one arbiter, equal digests',
-    anchor: 'not known',
-    target: '≤ 10 s',
-    sizes: [],
-    longSizes: [10_000],
-    measure: (bench) => heal(bench, 1 / 1_000),
-  },
-  {
     id: 'storm',
     what: 'all roots join at once: time to converge',
     anchor: 'Akka 155 s, Rapid ~45 s, memberlist 95 s',
-    target: '≤ 15 s (1,000), ≤ 30 s (2,000)',
-    sizes: [10, 100, 1_000, 2_000],
+    target: '≤ 15 s',
+    sizes: SIZES,
     measure: storm,
-  },
-  {
-    id: 'latecomers',
-    what: '10 % join a running mesh at once: time to converge',
-    anchor: 'not known',
-    target: '≤ 30 s',
-    sizes: [],
-    longSizes: [10_000],
-    measure: latecomers,
-  },
-  {
-    id: 'false-positives',
-    what: 'false positives on the Lifeguard grid, against plain SWIM settings',
-    anchor: 'Lifeguard 1.53 % (1.89 % at healthy members)',
-    target: 'no more than either',
-    sizes: [128],
-    measure: falsePositives,
   },
 ]

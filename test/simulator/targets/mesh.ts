@@ -1,17 +1,10 @@
-import * as discoveryCore from '../../../discovery/core/core.ts'
-import { isArbiter } from '../../../discovery/core/election/election.ts'
 import { sameDigest } from '../../../discovery/core/registry/fact.ts'
-import type { Members } from '../../../discovery/core/registry/members.ts'
-import { createCore } from '../../../discovery/core/state/state.ts'
 import type { Profile, ProfileName } from '../../../discovery/records/profile.ts'
 import type { SimulatedActor } from '../actor.ts'
 import type { LawFamily } from '../laws/law.ts'
 import type { NetworkClass } from '../network.ts'
 import { between } from '../rng.ts'
 import { Simulation } from '../simulation.ts'
-import type { CoreUnderTest } from '../simulation-options.ts'
-import { Pool } from './pool.ts'
-import { SharedMembers } from './shared-members.ts'
 
 /** A mesh to measure. */
 export interface MeshOptions {
@@ -20,7 +13,6 @@ export interface MeshOptions {
   /** `lan` when left out. */
   readonly profile?: ProfileName | Profile
   readonly network?: NetworkClass
-  readonly core?: CoreUnderTest
   readonly watch?: readonly LawFamily[]
   /** Milliseconds over which the roots start. */
   readonly within?: number
@@ -36,19 +28,9 @@ export function longId(index: number): string {
   return `12D3KooW${`${index}x`.padEnd(44, 'sim')}`
 }
 
-/** The project's own core, beginning with such members. */
-export function coreWith(members: () => Members): CoreUnderTest {
-  return {
-    step: discoveryCore.step,
-    isArbiter,
-    createCore: (options) => createCore({ ...options, members: members() }),
-  }
-}
-
 /** Starts roots that know three seeds each. */
 export function startMesh(options: MeshOptions): Simulation {
-  const { roots, seed, profile = 'lan', network = 'lan', core, watch = [], within = 10 } = options
-  const pool = new Pool()
+  const { roots, seed, profile = 'lan', network = 'lan', watch = [], within = 10 } = options
   const simulation = new Simulation({
     seed,
     profile,
@@ -57,7 +39,6 @@ export function startMesh(options: MeshOptions): Simulation {
     laws: watch,
     wire: false,
     traced: false,
-    core: core ?? coreWith(() => new SharedMembers(pool)),
   })
   for (let index = 0; index < roots; index++) {
     // seeds are there before the others

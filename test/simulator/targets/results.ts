@@ -1,6 +1,6 @@
 import { Bench } from './bench.ts'
 import type { Measured } from './bench.ts'
-import { targets } from './measures.ts'
+import { SIZES, targets } from './measures.ts'
 
 /** One measurement of the table. */
 export interface Result extends Measured {
@@ -8,56 +8,38 @@ export interface Result extends Measured {
   readonly roots: number
 }
 
-/** Measures every row at every size, or some of them; tells of each as it is done. */
-export async function measureTargets(
+/** Measures these rows at these sizes, by default all of the table, and reports each result as it is done. */
+export function measureTargets(
   ids: readonly string[] | undefined,
-  sizes: readonly number[] | 'usual' | 'long',
-  tell: (result: Result) => void,
-): Promise<Result[]> {
+  sizes: readonly number[] | undefined,
+  onResult: (result: Result) => void,
+): Result[] {
   const results: Result[] = []
   const benches = new Map<number, Bench>()
-  for (const { id, sizes: usual, longSizes, measure } of targets) {
+  for (const { id, sizes: usual, measure } of targets) {
     if (ids !== undefined && !ids.includes(id)) continue
-    for (const roots of sizes === 'usual' ? usual : sizes === 'long' ? (longSizes ?? []) : sizes) {
+    for (const roots of sizes ?? usual) {
       const bench = benches.get(roots) ?? new Bench(roots)
       benches.set(roots, bench)
-      const result = { id, roots, ...(await measure(bench)) }
+      const result = { id, roots, ...measure(bench) }
       results.push(result)
-      tell(result)
+      onResult(result)
     }
   }
   return results
 }
 
-/** All results beside their targets, as a table in Markdown. */
+/** The Markdown table of docs/internals/discovery.md, with a column for each size. */
 export function tableOf(results: readonly Result[]): string {
-  const lines = ['| what | others | target | measured |', '| --- | --- | --- | --- |']
-  for (const { id, what, anchor, target } of targets) {
-    const measured = results
-      .filter((result) => result.id === id)
-      .map((result) => `${result.roots.toLocaleString('en')}: ${cellOf(result)}`)
-    lines.push(`| ${what} | ${anchor} | ${target} | ${measured.join('<br>') || 'not measured'} |`)
-  }
-  return lines.join('\n')
-}
-
-/** The rows and mesh sizes that the user's guide shows. */
-const SUMMARY_ROWS = ['change', 'crash', 'hang', 'succession', 'heal', 'storm', 'idle']
-const SUMMARY_SIZES = [10, 100, 1_000, 10_000]
-
-/** The main results as a table in Markdown, with a column for each size. */
-export function summaryOf(results: readonly Result[]): string {
-  const head = ['roots', ...SUMMARY_SIZES.map((roots) => roots.toLocaleString('en'))]
-  const rows = SUMMARY_ROWS.map((id) => [
-    targets.find((target) => target.id === id)!.what,
-    ...SUMMARY_SIZES.map((roots) => {
-      const found = results.find((result) => result.id === id && result.roots === roots)
-      return found === undefined ? 'not measured' : cellOf(found)
-    }),
-  ])
+  const head = ['what', 'others', 'target', ...SIZES.map((roots) => `${roots.toLocaleString('en')} roots`)]
+  const rows = targets.map(({ id, what, anchor, target }) => {
+    const measured = SIZES.map((roots) => results.find((result) => result.id === id && result.roots === roots))
+    return [what, anchor, target, ...measured.map(cellOf)]
+  })
   return [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
 }
 
-function cellOf({ text, met }: Result): string {
-  return met ? text : `${text} **not met**`
+function cellOf(result: Result | undefined): string {
+  if (result === undefined) return 'not measured'
+  return result.met ? result.text : `${result.text} **not met**`
 }
