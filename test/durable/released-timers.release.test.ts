@@ -31,7 +31,7 @@ async function inMesh(body: (start: Start) => Promise<void>): Promise<void> {
   const files = { old: await writeOldFixture(), new: FIXTURE }
   const members: Program[] = []
   const start: Start = async (age, ...extras) => {
-    const member = await startProgram(files[age], { args: [age, storeUrl(), ...extras], fromModules: true })
+    const member = await startProgram(files[age], { args: [age, storeUrl(), ...extras], fromModules: age === 'old' })
     members.push(member)
     await eventually(`${age} serves`, () => groupMembers('entity:job').some(({ name }) => name === age), STEP_MS)
     return member

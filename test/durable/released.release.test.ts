@@ -1,4 +1,4 @@
-// A release knows nothing of entities, but shares a mesh with their members.
+// Every release uses entities by their function ids, also one that has no entities of its own.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

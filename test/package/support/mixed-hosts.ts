@@ -2,13 +2,18 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { eventually } from '../../support/eventually.ts'
-import { BankMachine } from './bank-machine.ts'
+import { REPLACE_AFTER_MS, WAIT_SCALE_VARIABLE } from '../../../deploy/waits.ts'
+import { BankMachine, poll } from './bank-machine.ts'
 import type { Build } from './builds.ts'
 
-const STEP_MS = 40_000
+/** Hosts of this build shorten their waits by this factor. Released builds ignore it. */
+const WAIT_SCALE = 0.3
 /** Long enough for a host to hear of a plan and act on it. No condition shows that it will not. */
-const QUIET_MS = 4_000
+const QUIET_MS = 2_000
+/** Above the time after which a spare takes over. */
+export const TAKEOVER_MS: number = WAIT_SCALE * REPLACE_AFTER_MS + QUIET_MS
+
+export const EVERYWHERE: readonly string[] = ['--on', 'name=*']
 
 /** Notes each start in the host's working directory. It crashes on one host, well after it is ready. */
 const till = (edition: string, crashesOn: string): string => `
@@ -26,10 +31,10 @@ interface Host {
   root?: AsyncDisposable | undefined
 }
 
-/** Hosts of any build, and a laptop with two builds' commands and the file `till.js`. The first host must stay up. */
+/** Hosts of any build, and a laptop for each of two builds, with the file `till.js`. The first host must stay up. */
 export class MixedHosts implements AsyncDisposable {
   readonly laptop: BankMachine
-  readonly olderLaptop: BankMachine
+  readonly #olderLaptop: BankMachine
   readonly #folder: string
   readonly #hosts = new Map<string, Host>()
   #invitation: string | undefined
@@ -37,7 +42,7 @@ export class MixedHosts implements AsyncDisposable {
   constructor(folder: string, current: Build, older: Build) {
     this.#folder = folder
     this.laptop = new BankMachine(join(folder, 'laptop'), current)
-    this.olderLaptop = new BankMachine(join(folder, 'older'), older)
+    this.#olderLaptop = new BankMachine(join(folder, 'older'), older)
   }
 
   /** Starts each host with its build. One that has run before keeps its files. */
@@ -45,9 +50,9 @@ export class MixedHosts implements AsyncDisposable {
     for (const [name, build] of Object.entries(builds)) {
       const host = this.#hosts.get(name) ?? (await this.#add(name, build))
       host.machine.install(build)
-      const root = await host.machine.up(name, { HOST_NAME: name })
+      const root = await host.machine.up(name, { HOST_NAME: name, [WAIT_SCALE_VARIABLE]: String(WAIT_SCALE) })
       host.root = root
-      if (this.#invitation === undefined) await this.#inviteLaptops(host.machine, root.address)
+      if (this.#invitation === undefined) await this.#inviteLaptop(host.machine, root.address)
     }
   }
 
@@ -57,9 +62,28 @@ export class MixedHosts implements AsyncDisposable {
     host.root = undefined
   }
 
+  /** Joins the laptop that has the older command. Call it once, when a host is up. */
+  async joinOlderLaptop(): Promise<BankMachine> {
+    await this.#olderLaptop.greenroom('join', this.#invitation!)
+    return this.#olderLaptop
+  }
+
+  /** Deploys with this build's command, without a trial. Returns the warnings. */
+  async deploy(edition: string, ...flags: string[]): Promise<string> {
+    return await this.laptop.warningsOf('deploy', this.write(edition), '--trial', '0', ...flags)
+  }
+
+  /** Deploys the edition `bad`, which must fail its trial on that host. Returns stderr. */
+  async failTrialOn(host: string, ...flags: string[]): Promise<string> {
+    const file = this.write('bad', { crashesOn: host })
+    const stderr = await this.laptop.failureOf('deploy', file, '--trial', '6s', ...flags)
+    assert.match(stderr, new RegExp(`failed its trial on ${host}: [^]*the till is jammed`))
+    return stderr
+  }
+
   /** Returns the file's name. */
   write(edition: string, { crashesOn = '' } = {}): string {
-    for (const laptop of [this.laptop, this.olderLaptop]) laptop.write('till.js', till(edition, crashesOn))
+    for (const laptop of [this.laptop, this.#olderLaptop]) laptop.write('till.js', till(edition, crashesOn))
     return 'till.js'
   }
 
@@ -74,7 +98,7 @@ export class MixedHosts implements AsyncDisposable {
       assert.deepEqual(await this.#editions(), editions)
       return true
     }
-    await eventually('the hosts run the expected editions', check, STEP_MS)
+    await poll('the hosts run the expected editions', check)
   }
 
   /** As {@link untilRunning}, and then no host starts or stops anything. */
@@ -99,9 +123,9 @@ export class MixedHosts implements AsyncDisposable {
     return host
   }
 
-  async #inviteLaptops(first: BankMachine, address: string): Promise<void> {
+  async #inviteLaptop(first: BankMachine, address: string): Promise<void> {
     this.#invitation = await first.greenroom('invite', '--address', address)
-    for (const laptop of [this.laptop, this.olderLaptop]) await laptop.greenroom('join', this.#invitation)
+    await this.laptop.greenroom('join', this.#invitation)
   }
 
   /** Asks the deployed actors themselves. */
