@@ -242,7 +242,7 @@ describe.each(releasesSince('0.4.0'))('the work that release %s has stored', { t
       expect(await jobs.failing()).toEqual(failing.slice(0, 2))
       await newer.greenroom('entities', 'retry', 'job', 'a', '--store', store)
       await poll('the parked work has run', async () => (await jobs.stateOf('a')).length === 4)
-      expect((await jobs.stateOf('a')).toSorted()).toEqual([
+      expect((await jobs.stateOf('a')).map(String).toSorted()).toEqual([
         'failing send',
         'failing timer',
         'parked send',
