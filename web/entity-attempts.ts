@@ -1,7 +1,7 @@
 import { type ActorRef, GreenroomError, LimitExceeded } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
-import { isMemberLost, PAGE_MEMBER_WAIT_MS, pagePauseMs } from '../durable/entity/retry-policy.ts'
+import { isReplicaLost, PAGE_REPLICA_WAIT_MS, pagePauseMs } from '../durable/entity/retry-policy.ts'
 import type { CallScope } from '../rpc/caller/call-scope.ts'
 import { refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
 import type { Directory } from './directory.ts'
@@ -38,9 +38,9 @@ export class EntityAttempts {
       } catch (error) {
         scope.throwIfCancelled()
         if (error instanceof GreenroomError && error.code === 'NO_MEMBER') {
-          waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS
+          waitsUntil ??= performance.now() + PAGE_REPLICA_WAIT_MS
           if (!mayHaveRun && performance.now() > waitsUntil) throw error
-        } else if (isMemberLost(error)) mayHaveRun ||= !wasRefused(error)
+        } else if (isReplicaLost(error)) mayHaveRun ||= !wasRefused(error)
         // After a reconnect, the lost connection's watches count until the gateway notices.
         else if (!(hasBegun && error instanceof LimitExceeded)) throw error
       }
@@ -70,7 +70,7 @@ export class EntityAttempts {
         if (member !== undefined)
           return await this.#whileAnswering(member, scope, (portal) => attempt(portal, onProgress))
         if (members[0] !== undefined) throw refusals.get(members[0].id)
-        waitsUntil ??= performance.now() + PAGE_MEMBER_WAIT_MS
+        waitsUntil ??= performance.now() + PAGE_REPLICA_WAIT_MS
         // NO_MEMBER says that the call has not run.
         if (!mayHaveRun && performance.now() > waitsUntil)
           throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${this.#kind}': start one that has it`)
@@ -78,11 +78,11 @@ export class EntityAttempts {
         await this.#portalOf({ name: this.#kind, id: '' }, scope).call(functionId)
       } catch (error) {
         // Also after a timeout, which may mean a frozen member.
-        if (isMemberLost(error) || scope.cancelled || member === undefined) this.#directory.forget(this.#kind, member)
+        if (isReplicaLost(error) || scope.cancelled || member === undefined) this.#directory.forget(this.#kind, member)
         scope.throwIfCancelled()
         // During a deploy, only some members have a new function.
         if (member !== undefined && refusesFunction(error)) refusals.set(member.id, error)
-        else if (!isMemberLost(error)) throw error
+        else if (!isReplicaLost(error)) throw error
         mayHaveRun ||= member !== undefined && !wasRefused(error)
       }
       const ms = pagePauseMs(pauses)

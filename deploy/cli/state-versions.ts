@@ -66,15 +66,15 @@ function chooseActors(
   if (instances.length === 0) {
     // A folder may set a version of its own, and then nothing tells its releases apart.
     const namesakes = actors.filter((actor) => actor.name === name && actor.parent === null)
-    return entityMembersUnder(namesakes, actors).length === 0 ? [] : undefined
+    return entityReplicasUnder(namesakes, actors).length === 0 ? [] : undefined
   }
   // An instance joins the groups of its kinds last, so even its host may not know them yet.
-  const candidates = [...instances, ...entityMembersUnder(instances, actors)]
+  const candidates = [...instances, ...entityReplicasUnder(instances, actors)]
   return [...new Map(candidates.map((actor) => [actor.modules.join(), actor])).values()]
 }
 
 /** The actors that serve entities, among `tops` and their descendants. */
-function entityMembersUnder(tops: readonly MemberSnapshot[], actors: readonly MemberSnapshot[]): MemberSnapshot[] {
+function entityReplicasUnder(tops: readonly MemberSnapshot[], actors: readonly MemberSnapshot[]): MemberSnapshot[] {
   const children = Map.groupBy(actors, ({ parent }) => parent)
   const found = new Set(tops)
   // The loop also visits the actors that it adds.

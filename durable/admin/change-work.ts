@@ -62,7 +62,7 @@ async function loadTargets(store: Store, targets: readonly Target[], needsState:
 /** Returns the ids of the timers that are due now. */
 async function makeDue(store: Store, timers: readonly TimerEntry[]): Promise<string[]> {
   const now = Math.floor(wallTime())
-  // A member may be about to begin work that is due, so that is left as it is.
+  // A replica may be about to begin work that is due, so that is left as it is.
   const dueIds = timers.filter(({ due }) => due <= now).map(({ id }) => id)
   const swaps = timers
     .filter(({ due }) => due > now)

@@ -1,4 +1,4 @@
-// An operator writes beside running members. The store refuses a write if one of them came first.
+// An operator writes beside running replicas. The store refuses a write if one of them came first.
 import { randomInt } from 'node:crypto'
 import { pause } from '../../node/async/wait-at-most.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -23,7 +23,7 @@ export async function untilAccepted<T>(tryOnce: () => Promise<T | undefined>): P
   return undefined
 }
 
-/** A write on top of a loaded row. Its new revision makes the store refuse what members have computed from the old one. */
+/** A write on top of a loaded row. Its new revision makes the store refuse what replicas have computed from the old one. */
 export function writeOver(path: string, row: StoreResult, changes: Partial<StoreWrite>): StoreWrite {
   const { rev: base, version, state } = row
   const nothingElse = { receipts: [], clearsTimers: false, deleteTimers: [], setTimers: [] }

@@ -52,7 +52,7 @@ export async function* failingPages(store: Store, kinds: readonly string[]): Asy
   }
 }
 
-/** Up to 1,000 parked and 1,000 failing timers of each kind. It reads no others, so a member can ask often. */
+/** Up to 1,000 parked and 1,000 failing timers of each kind. It reads no others, so a replica can ask often. */
 export async function firstFailing(store: Store, kinds: readonly string[]): Promise<FoundTimers> {
   const first = await store.failing(kinds)
   if (first.length < STORE_PAGE) return { timers: first.toSorted(parkedFirst), isComplete: true }

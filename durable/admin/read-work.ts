@@ -34,7 +34,7 @@ export async function reloadTimers(
   return found
 }
 
-/** The store cannot tell that a member has died, so an attempt counts as running until its timeout. */
+/** The store cannot tell that a replica has died, so an attempt counts as running until its timeout. */
 export function statusOf(timer: TimerEntry): WorkStatus {
   if (isParked(timer)) return 'parked'
   if ((claimOf(timer)?.until ?? 0) > wallTime()) return 'running'

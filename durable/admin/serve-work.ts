@@ -4,7 +4,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
-import { entityHosts } from '../entity/feature.ts'
+import { replicaState } from '../entity/feature.ts'
 import { kinds } from '../entity/kind.ts'
 import { pathOf, storedText } from '../store/format.ts'
 import type { Store } from '../store/store.ts'
@@ -63,9 +63,9 @@ export async function repair(runtime: ActorRuntime, peer: string, request: Repai
 /** A store also holds the kinds of other trees, for which this tree's grants do not count. @throws InvalidArgument */
 function storeOf(runtime: ActorRuntime, kind: string): Store {
   const { discovery, self } = runtime
-  const host = entityHosts.of(runtime)
+  const replica = replicaState.of(runtime)
   const modules = discovery.state.registry.get(self.id)?.modules ?? []
-  if (host !== undefined && kinds.has(kind) && modules.includes(kind)) return host.store
+  if (replica !== undefined && kinds.has(kind) && modules.includes(kind)) return replica.store
   throw new InvalidArgument(`${self.name} does not serve the entities ${showGiven(kind)}: ask a replica of that kind`)
 }
 

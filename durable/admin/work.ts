@@ -1,6 +1,6 @@
 // "Work" is a timer or a send, as an operator sees it. The dashboard's page uses this file, so it imports nothing.
 
-/** Failing and parked work in one answer of a member. @limit Internal */
+/** Failing and parked work in one answer of a replica. @limit Internal */
 export const WORK_PAGE = 10
 /** The command calls a timer or send overdue when it has been due this long. @limit Entities */
 export const OVERDUE_MS = 60_000
@@ -30,9 +30,9 @@ export interface Work {
 
 export interface WorkList<Item = Work> {
   readonly items: readonly Item[]
-  /** How many the member has found. `items` is a part of them. */
+  /** How many the replica has found. `items` is a part of them. */
   readonly total: number
-  /** False if the member has stopped searching at a limit. */
+  /** False if the replica has stopped searching at a limit. */
   readonly isComplete: boolean
 }
 
@@ -41,6 +41,6 @@ export interface WorkList<Item = Work> {
  *
  * - `running`: an attempt is under way.
  * - `gone`: it has succeeded or was replaced since it was listed.
- * - `busy`: members have changed it or its key during every try.
+ * - `busy`: replicas have changed it or its key during every try.
  */
 export type WorkOutcome = 'done' | 'running' | 'gone' | 'busy'

@@ -3,33 +3,33 @@ import type { MeshView } from '../../cli/mesh/mesh-view.ts'
 import { askWithin } from '../../nursery/inspect/ask-all.ts'
 import { NotExposed, NotGranted, type Portal, RemoteActorError } from '../../index.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { type EntityMember, entityMembers } from './store-faults.ts'
+import { type EntityReplica, entityReplicas } from './store-faults.ts'
 
-/** Replicas of a kind that the dashboard asks in turn, and its wait for each. @limit Dashboard, with ASKED_MEMBER_MS */
-const MAX_ASKED_MEMBERS = 8
-const ASKED_MEMBER_MS = 5_000
+/** Replicas of a kind that the dashboard asks in turn, and its wait for each. @limit Dashboard, with ASKED_REPLICA_MS */
+const MAX_ASKED_REPLICAS = 8
+const ASKED_REPLICA_MS = 5_000
 
 /**
- * Asks the members of a kind until one answers. They share a store, but may differ in release and in grants.
+ * Asks the replicas of a kind until one answers. They share a store, but may differ in release and in grants.
  *
- * @param mayGoOn whether the next member may be asked after this failure
+ * @param mayGoOn whether the next replica may be asked after this failure
  * @throws the first error that is not due to an old release, if there is one
  */
-export async function askMember<T>(
+export async function askReplica<T>(
   meshView: MeshView,
   kind: string,
   ask: (portal: Portal) => Promise<T>,
   mayGoOn: (error: unknown) => boolean = () => true,
 ): Promise<T> {
-  const members = entityMembers(meshView.members()).filter(({ kinds }) => kinds.includes(kind))
-  if (members.length === 0)
+  const replicas = entityReplicas(meshView.members()).filter(({ kinds }) => kinds.includes(kind))
+  if (replicas.length === 0)
     throw new Error(`no actor serves '${kind}' now: 'greenroom entities' opens the store itself`)
-  // In a rolling deploy, the youngest members have the newest release.
-  const inOrder = members.toReversed().toSorted((a, b) => Number(isFit(b)) - Number(isFit(a)))
+  // In a rolling deploy, the youngest replicas have the newest release.
+  const inOrder = replicas.toReversed().toSorted((a, b) => Number(isFit(b)) - Number(isFit(a)))
   const errors: unknown[] = []
-  for (const member of inOrder.slice(0, MAX_ASKED_MEMBERS)) {
+  for (const replica of inOrder.slice(0, MAX_ASKED_REPLICAS)) {
     try {
-      return await askWithin(ASKED_MEMBER_MS, async () => await ask(meshView.portal(member)))
+      return await askWithin(ASKED_REPLICA_MS, async () => await ask(meshView.portal(replica)))
     } catch (error) {
       currentScope().throwIfCancelled()
       if (!mayGoOn(error)) throw error
@@ -50,7 +50,7 @@ export function missingRight(error: unknown): string | undefined {
   return cause instanceof NotGranted ? cause.right : undefined
 }
 
-/** Says why {@link askMember} has failed. It is escaped. */
+/** Says why {@link askReplica} has failed. It is escaped. */
 export function whyUnanswered(error: unknown): string {
   if (isTooOld(error)) return "the replicas or the gateway run an older release: use 'greenroom entities'"
   const right = missingRight(error)
@@ -61,6 +61,6 @@ function causeOf(error: unknown): unknown {
   return error instanceof RemoteActorError ? error.cause : error
 }
 
-function isFit({ status, fault }: EntityMember): boolean {
+function isFit({ status, fault }: EntityReplica): boolean {
   return status === 'up' && fault === undefined
 }

@@ -9,13 +9,13 @@ const CHECK = 'timers'
 /** Waiting work is reported this soon if a function has held a key for as long. A hung call loses its key after a minute. */
 const BLOCKED_MS = 10_000
 
-/** One member's part of a kind. */
+/** One replica's part of a kind. */
 interface Share extends EntityStats {
   /** Escaped. */
-  readonly member: string
+  readonly replica: string
 }
 
-/** Judges the timers and sends of each kind, across the members that have answered. */
+/** Judges the timers and sends of each kind, across the replicas that have answered. */
 export function judgeTimers(all: readonly Share[]): Finding[] {
   return [...Map.groupBy(all, ({ kind }) => visible(kind))].flatMap(([kind, shares]) => {
     const findings = [...judgeParked(kind, shares), ...judgeFailing(kind, shares), ...judgeOverdue(kind, shares)]
@@ -45,9 +45,9 @@ function judgeOverdue(kind: string, shares: readonly Share[]): Finding[] {
   const remedy =
     "a slow function or a backlog holds it up: lower that function's timeoutMs in 'retries', spread the work over more keys, or add replicas"
   return shares.filter(isOverdue).map((share) => {
-    const { member, timerDelayMs, waitingTimers = 1 } = share
+    const { replica, timerDelayMs, waitingTimers = 1 } = share
     const [held] = heldKeyLines(share)
-    const what = `'${kind}' has ${showWork(waitingTimers, 'waiting')} at ${member}`
+    const what = `'${kind}' has ${showWork(waitingTimers, 'waiting')} at ${replica}`
     return warning(
       CHECK,
       `${what}, overdue by up to ${showMs(timerDelayMs)}${held === undefined ? '' : ` (${held})`}`,
@@ -68,7 +68,7 @@ function howToOpenStore(shares: readonly Share[]): string {
     : 'These commands open the store, so give them its URL with --store or GREENROOM_STORE'
 }
 
-/** Members count one page of the store. */
+/** Replicas count one page of the store. */
 function showWork(count: number, state: string): string {
   return `${count >= STORE_PAGE ? 'at least ' : ''}${count} ${state} ${count === 1 ? 'timer or send' : 'timers and sends'}`
 }

@@ -2,7 +2,7 @@
 import { showRef, visible } from '../../cli/output/text.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import type { ActorRef, ActorVitals, MemberSnapshot } from '../../index.ts'
-import { type EntityMember, entityMembers, type StoreFault } from './store-faults.ts'
+import { type EntityReplica, entityReplicas, type StoreFault } from './store-faults.ts'
 import { storeReport } from './store-report.ts'
 
 /** An actor of this machine that cannot serve its entities, as `health --json` prints it. */
@@ -13,7 +13,7 @@ export interface LocalStoreFault extends ActorRef {
   readonly fault: StoreFault
   /** Its own explanation, or null if it gave none. */
   readonly problem: string | null
-  /** Whether another member of one of its kinds has the store that it lacks. A restart may then help. */
+  /** Whether another replica of one of its kinds has the store that it lacks. A restart may then help. */
   readonly worksElsewhere: boolean
 }
 
@@ -26,12 +26,12 @@ export async function localStoreFaults(
   localRoots: ReadonlySet<string>,
   readVitals: (actor: MemberSnapshot) => Promise<ActorVitals>,
 ): Promise<LocalStoreFault[]> {
-  const members = entityMembers(actors)
-  const working = members.filter(({ storeGroup, status }) => storeGroup !== undefined && status === 'up')
+  const replicas = entityReplicas(actors)
+  const working = replicas.filter(({ storeGroup, status }) => storeGroup !== undefined && status === 'up')
   const workingKinds = new Set(working.flatMap(({ kinds }) => kinds))
-  const faulty = members.filter(({ fault, root }) => fault !== undefined && localRoots.has(root))
+  const faulty = replicas.filter(({ fault, root }) => fault !== undefined && localRoots.has(root))
   // The records decide, so an actor that does not answer is only listed without a reason.
-  const answers = await askAll(faulty, async (member: EntityMember) => storeReport(await readVitals(member)))
+  const answers = await askAll(faulty, async (replica: EntityReplica) => storeReport(await readVitals(replica)))
   return answers.map(({ actor: { name, id, root, kinds, fault }, value }) => ({
     name,
     id,

@@ -1,4 +1,4 @@
-// The dashboard's requests about entities. Members check the rights. Their text is escaped here.
+// The dashboard's requests about entities. Replicas check the rights. Their text is escaped here.
 import type { IncomingMessage } from 'node:http'
 import { inspect } from 'node:util'
 import { HttpError } from '../../cli/dashboard/guard.ts'
@@ -17,7 +17,7 @@ import { ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK } from '../admin/builtins.ts
 import { type Work, WORK_ACTS, WORK_PAGE, WORK_STATUSES, type WorkList } from '../admin/work.ts'
 import { READ, WATCH } from '../entity/protocol.ts'
 import { showKey } from '../store/cli/show-stored.ts'
-import { askMember, isTooOld, missingRight, whyUnanswered } from './ask-replica.ts'
+import { askReplica, isTooOld, missingRight, whyUnanswered } from './ask-replica.ts'
 import type { RepairRequest, StateAnswer, WorkQuery, WorkRow } from './messages.ts'
 
 /** Characters of an entity's state on the page. It says how many more there are. @limit Dashboard */
@@ -57,7 +57,7 @@ async function listWork(meshView: MeshView, request: IncomingMessage): Promise<W
     const list = shape.read(WORK_LIST, answer, (why) => new Error(`the answer of ${portal.name} is malformed: ${why}`))
     return { ...list, items: list.items.map((work) => rowOf(work, withErrors)) }
   }
-  return await askMember(meshView, kind, async (portal) => {
+  return await askReplica(meshView, kind, async (portal) => {
     try {
       return await read(portal, true)
     } catch (error) {
@@ -83,7 +83,7 @@ function rowOf(item: Work, withErrors: boolean): WorkRow {
 async function showState(meshView: MeshView, request: IncomingMessage): Promise<StateAnswer> {
   const query = await readBody<{ kind: string; key: string }>(request, { kind: text, key: text }, 'kind', 'key')
   const key = readKey(query.key, 'the key')
-  const state = await askMember(meshView, query.kind, (portal) => readState(portal, query.kind, key)).catch(refuse)
+  const state = await askReplica(meshView, query.kind, (portal) => readState(portal, query.kind, key)).catch(refuse)
   const shown = inspect(state, STATE_FORMAT)
   return { state: visibleLines(shown.slice(0, MAX_SHOWN_STATE)), omitted: Math.max(0, shown.length - MAX_SHOWN_STATE) }
 }
@@ -111,7 +111,7 @@ async function repair(meshView: MeshView, request: IncomingMessage): Promise<{ m
   const args = [act, kind, readKey(key, 'the key'), work, id, operatorName()] as const
   // After any other failure, the act may have taken effect.
   const wasRefused = (error: unknown): boolean => isTooOld(error) || missingRight(error) !== undefined
-  const outcome = await askMember(meshView, kind, (portal) => ask(portal, ENTITY_REPAIR, ...args), wasRefused).catch(
+  const outcome = await askReplica(meshView, kind, (portal) => ask(portal, ENTITY_REPAIR, ...args), wasRefused).catch(
     refuse,
   )
   const what = visible(`${work} of ${kind} ${key}`)

@@ -1,7 +1,7 @@
 import type { ActorVitals } from '../../index.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
 
-/** What a member says of its store. The texts are not escaped yet. */
+/** What a replica says of its store. The texts are not escaped yet. */
 export interface StoreReport {
   /** Names the store. Undefined if the vitals list no kind. */
   readonly store: string | undefined

@@ -9,7 +9,7 @@ export function quoted(text: string): string {
   return `'${fit(visible(text), KEY_COLUMNS)}'`
 }
 
-/** It leaves out the counts that a member of release 0.3.0 lacks. */
+/** It leaves out the counts that a replica of release 0.3.0 lacks. */
 export function showTimerCounts(stats: EntityStats): string {
   const { timersFired, timersFailed, runningTimers, waitingTimers, timerDelayMs, failingTimers, parkedTimers } = stats
   const counts = [

@@ -58,17 +58,17 @@ export interface TimerNotice {
   readonly name: string
   readonly id: string
   readonly due: number
-  /** The peer ids of members that are silent, or whose code cannot run it. */
+  /** The peer ids of replicas that are silent, or whose code cannot run it. */
   readonly passed?: readonly string[]
   /** The packed body of a small timer that has just been committed. */
   readonly call?: string | undefined
 }
 
-/** What one member tells another about the timers of a kind. */
+/** What one replica tells another about the timers of a kind. */
 export interface TimerNews {
   readonly kind: string
   readonly timers: readonly TimerNotice[]
-  /** Whether the sender has just polled the store for all members. */
+  /** Whether the sender has just polled the store for all replicas. */
   readonly hasPolled: boolean
   /** Whether earlier notices were dropped or lost. */
   readonly hasMissed: boolean

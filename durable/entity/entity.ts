@@ -19,9 +19,9 @@ import type {
   EntityListOptions,
   EntityOptions,
 } from './entity-types.ts'
-import { entityClients, entityHosts } from './feature.ts'
+import { entityClients, replicaState } from './feature.ts'
 import type { EntityClient } from './client/client.ts'
-import type { EntityHost } from '../replica/replica.ts'
+import type { Replica } from '../replica/replica.ts'
 import { Kind, KIND, kinds } from './kind.ts'
 import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, PRESENCE, READ, WATCH } from './protocol.ts'
 import { retriesOf, schedulesOf } from './timer-options.ts'
@@ -175,23 +175,23 @@ function loadClient(): Promise<EntityClient> {
 }
 
 /**
- * The functions that a member exposes. Their first argument is a list if the caller has routed the call. Otherwise, as
- * from the command or a page, this member acts as the caller.
+ * The functions that a replica exposes. Their first argument is a list if the caller has routed the call. Otherwise, as
+ * from the command or a page, this replica acts as the caller.
  */
 function servedFunctions(kind: Kind): Record<string, AnyFunction> {
   const served = [...kind.functions.keys()].map((name): [string, AnyFunction] => [
     name,
     async (to: unknown, ...args: unknown[]) =>
-      await (Array.isArray(to) ? hostHere().call(kind, name, to, args) : handleOf(kind, to).call(name, args)),
+      await (Array.isArray(to) ? replicaHere().call(kind, name, to, args) : handleOf(kind, to).call(name, args)),
   ])
   return {
     ...Object.fromEntries(served),
     async [READ](to: unknown) {
-      return await (Array.isArray(to) ? hostHere().read(kind, to[0]) : handleOf(kind, to).read())
+      return await (Array.isArray(to) ? replicaHere().read(kind, to[0]) : handleOf(kind, to).read())
     },
     async *[WATCH](to: unknown) {
       refuseUser()
-      yield* Array.isArray(to) ? hostHere().watch(kind, to[0]) : handleOf(kind, to).follow(WATCH, true)
+      yield* Array.isArray(to) ? replicaHere().watch(kind, to[0]) : handleOf(kind, to).follow(WATCH, true)
     },
     async *[PRESENCE](to: unknown) {
       const isRouted = Array.isArray(to)
@@ -204,7 +204,7 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
         (Array.isArray(range) ? range[0] : range) as {},
         LIST_OPTIONS,
       )
-      if (Array.isArray(range)) return yield* hostHere().list(kind, checked)
+      if (Array.isArray(range)) return yield* replicaHere().list(kind, checked)
       refuseUser()
       yield* list(kind, checked)
     },
@@ -224,9 +224,9 @@ function refuseUser(): void {
     throw new InvalidArgument("a user reaches an entity through its handle, and not through a replica's portal")
 }
 
-function hostHere(): EntityHost {
+function replicaHere(): Replica {
   const runtime = currentRuntime()
-  const host = entityHosts.of(runtime)
-  if (host !== undefined) return host
+  const replica = replicaState.of(runtime)
+  if (replica !== undefined) return replica
   throw new InvalidArgument(`${runtime.self.name} has not opened its store yet: call it with a key`)
 }

@@ -8,12 +8,12 @@ import { serve } from '../../rpc/functions/define-builtin.ts'
 import { ENTITY_CHANGED, ENTITY_FEED, ENTITY_MARK, ENTITY_PROBE, ENTITY_TIMERS, ENTITY_WAITS } from './builtins.ts'
 import type { EntityClient } from './client/client.ts'
 import type { GatewayEntities } from './client/gateway-entities.ts'
-import type { EntityHost } from '../replica/replica.ts'
+import type { Replica } from '../replica/replica.ts'
 import { kinds } from './kind.ts'
 import type { FeedChange, FeedNews } from './protocol.ts'
 
 /** Set in an actor that serves entities. */
-export const entityHosts: RuntimeState<EntityHost> = new RuntimeState()
+export const replicaState: RuntimeState<Replica> = new RuntimeState()
 
 export const entityClients: LazyState<EntityClient> = new LazyState(
   async () => (await import('./client/client.ts')).EntityClient,
@@ -26,16 +26,19 @@ const gatewayEntities = new LazyState<GatewayEntities, [EntityClient]>(
 /** Serves the kinds of entities that are among an actor's modules. */
 export const entities: Feature = {
   builtins: [
-    serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => entityHosts.of(runtime)?.waitsOf(path) ?? []),
+    serve(ENTITY_WAITS, (runtime: ActorRuntime, _peer, path) => replicaState.of(runtime)?.waitsOf(path) ?? []),
     serve(ENTITY_FEED, serveFeed),
     serve(ENTITY_PROBE, serveProbe),
-    serve(ENTITY_MARK, (runtime: ActorRuntime, peer, id) => entityHosts.of(runtime)?.hasMark(peer, id) ?? null),
-    serve(ENTITY_TIMERS, (runtime: ActorRuntime, peer, news) => entityHosts.of(runtime)?.takeNews(peer, news) ?? false),
-    serve(ENTITY_CHANGED, (runtime: ActorRuntime, _peer, paths) => entityHosts.of(runtime)?.takeChanges(paths)),
+    serve(ENTITY_MARK, (runtime: ActorRuntime, peer, id) => replicaState.of(runtime)?.hasMark(peer, id) ?? null),
+    serve(
+      ENTITY_TIMERS,
+      (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.takeNews(peer, news) ?? false,
+    ),
+    serve(ENTITY_CHANGED, (runtime: ActorRuntime, _peer, paths) => replicaState.of(runtime)?.takeChanges(paths)),
   ],
   start: () => ({ attach: offerToGateways, afterSync: serveKinds }),
-  afterSetup: (runtime) => entityHosts.of(runtime)?.join(),
-  vitals: (runtime) => entityHosts.of(runtime)?.vitals(),
+  afterSetup: (runtime) => replicaState.of(runtime)?.join(),
+  vitals: (runtime) => replicaState.of(runtime)?.vitals(),
 }
 
 function offerToGateways(runtime: ActorRuntime): void {
@@ -48,24 +51,24 @@ function serveFeed(
   functionId: string,
   changes: unknown,
 ): AsyncIterable<FeedNews> {
-  const host = entityHosts.of(runtime)
-  if (host === undefined) throw new InvalidArgument(`${runtime.self.name} serves no entities`)
-  return host.feed(functionId, changes as AsyncIterable<readonly FeedChange[]>)
+  const replica = replicaState.of(runtime)
+  if (replica === undefined) throw new InvalidArgument(`${runtime.self.name} serves no entities`)
+  return replica.feed(functionId, changes as AsyncIterable<readonly FeedChange[]>)
 }
 
 async function serveProbe(runtime: ActorRuntime, _peer: string, probe: unknown): Promise<void> {
-  const host = entityHosts.of(runtime)
-  if (host === undefined) return
+  const replica = replicaState.of(runtime)
+  if (replica === undefined) return
   const { receiveProbe } = await import('../replica/cycles.ts')
-  receiveProbe(await entityClients.load(runtime), probe, (path) => host.waitsOf(path))
+  receiveProbe(await entityClients.load(runtime), probe, (path) => replica.waitsOf(path))
 }
 
 async function serveKinds(runtime: ActorRuntime): Promise<void> {
   const { discovery, self, scope, options } = runtime
   const served = (discovery.state.registry.get(self.id)?.modules ?? []).flatMap((name) => kinds.get(name) ?? [])
   if (served.length === 0) return
-  const { EntityHost } = await import('../replica/replica.ts')
-  const host = await scope.run(async () => await EntityHost.open(runtime, served, await entityClients.load(runtime)))
-  entityHosts.set(runtime, host)
-  if (options.hasSetup !== true) host.join()
+  const { Replica } = await import('../replica/replica.ts')
+  const replica = await scope.run(async () => await Replica.open(runtime, served, await entityClients.load(runtime)))
+  replicaState.set(runtime, replica)
+  if (options.hasSetup !== true) replica.join()
 }

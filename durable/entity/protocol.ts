@@ -1,4 +1,4 @@
-// What callers and members of a kind send each other. See "Entities" in docs/internals/protocol.md.
+// What callers and replicas of a kind send each other. See "Entities" in docs/internals/protocol.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 
 /** The default timeout of a call, and of each attempt of a timer or send. @limit Entities */
@@ -38,7 +38,7 @@ export type Envelope = readonly [
   chain: readonly string[],
 ]
 
-/** A member's reason for not answering. It is a value, so that no error of a function can be taken for one. */
+/** A replica's reason for not answering. It is a value, so that no error of a function can be taken for one. */
 export interface Refusal {
   /**
    * - `STALE`: this attempt has not committed and never will, because the row was changed elsewhere.
@@ -46,7 +46,7 @@ export interface Refusal {
    * - `EXPIRED`: the store has purged receipts up to `purged`, which is past this round's.
    * - `UNAVAILABLE`: the store failed for now, and the attempt may have committed.
    * - `STORE_FAILED`: the same, but it will not pass by itself.
-   * - `CLOSED`: this member's code has no `allow`, and so serves no user.
+   * - `CLOSED`: this replica's code has no `allow`, and so serves no user.
    * - `NOT_ALLOWED`: `allow` has refused the user.
    * - `UNREADABLE`: `view` has failed, or a migration in a feed.
    * - The others are codes of errors.

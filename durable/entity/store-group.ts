@@ -1,15 +1,15 @@
-// A member is in its store's group while it can use the store. So its record tells callers whether it is fit to serve,
-// and tells other members whether they share a store.
+// A replica is in its store's group while it can use the store. So its record tells callers whether it is fit to serve,
+// and tells other replicas whether they share a store.
 import type { ActorRecord } from '../../discovery/records/record.ts'
 
 const PREFIX = 'greenroom:store:'
 
-/** @param suffix sets a member apart that has found a copy of its store. No id has a slash. */
+/** @param suffix sets a replica apart that has found a copy of its store. No id has a slash. */
 export function storeGroup(storeId: string, suffix?: string): string {
   return suffix === undefined ? PREFIX + storeId : `${PREFIX}${storeId}/${suffix}`
 }
 
-/** Undefined while the member cannot use its store. */
+/** Undefined while the replica cannot use its store. */
 export function storeGroupOf({ meta }: ActorRecord): string | undefined {
   return meta.groups?.find((group) => group.startsWith(PREFIX))
 }

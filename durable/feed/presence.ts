@@ -20,8 +20,8 @@ class KeyPresence {
 }
 
 /**
- * Who watches the keys of this member. All gateways send a key's watches to the same member, so it sees them all. Nothing
- * is stored or gossiped: the next member learns it from the watches that move there.
+ * Who watches the keys of this replica. All gateways send a key's watches to the same replica, so it sees them all. Nothing
+ * is stored or gossiped: the next replica learns it from the watches that move there.
  */
 export class Presence {
   readonly #keys = new Map<string, KeyPresence>()

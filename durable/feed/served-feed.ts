@@ -38,7 +38,7 @@ export interface FeedOptions {
   readonly counter: CallCounter
   readonly watches: Watches
   readonly presence: Presence
-  /** Why the member takes no such watch now: null in a drain. */
+  /** Why the replica takes no such watch now: null in a drain. */
   readonly refuse: (user: string | undefined) => Refusal | null | undefined
 }
 

@@ -6,7 +6,7 @@ export const ENTITY_CACHE_BYTES = 64 * 1024 * 1024
 /** What a map entry and its two strings take beside their characters. */
 const ENTRY_BYTES = 100
 
-/** An entity as a member knows it. Without a state it has no row. */
+/** An entity as a replica knows it. Without a state it has no row. */
 export interface Row {
   /** The last revision that is known to be durable. */
   rev: number

@@ -1,4 +1,4 @@
-// Runs the calls of one member. docs/internals/commit-once.md explains why each commits at most once.
+// Runs the calls of one replica. docs/internals/commit-once.md explains why each commits at most once.
 import { pause } from '../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { Kind } from '../entity/kind.ts'
@@ -9,7 +9,7 @@ import { IdleCache, rowOf } from './cache.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
-import { refuseNewer, stateOf, type TransactionHost } from './transaction.ts'
+import { refuseNewer, stateOf, type TransactionContext } from './transaction.ts'
 import { refuseUser } from './user-access.ts'
 
 export interface Outcome {
@@ -38,12 +38,12 @@ export class Calls {
   readonly loads: Loads
   readonly commits: Commits
   readonly #options: CallsOptions
-  readonly #host: TransactionHost
+  readonly #context: TransactionContext
 
   constructor(options: CallsOptions) {
     this.#options = options
     this.loads = new Loads(options.store)
-    this.#host = { checkTarget: options.checkTarget, loadTimer: (timer) => this.loads.loadTimer(timer) }
+    this.#context = { checkTarget: options.checkTarget, loadTimer: (timer) => this.loads.loadTimer(timer) }
     this.commits = new Commits(options.store, { committed: options.committed, release: (one) => this.#release(one) })
   }
 
@@ -127,7 +127,7 @@ export class Calls {
   async runFunction(activation: Activation, call: Call, scope: CancelScope): Promise<Outcome> {
     const run = new FunctionRun(activation, call, scope)
     try {
-      const returned = run.start(this.#host)
+      const returned = run.start(this.#context)
       const value = isThenable(returned) ? await run.untilReturned(returned) : returned
       // A function that blocks past its deadline gives the timer no chance.
       if (run.isPastDeadline) await pause(1, { scopes: [scope] })

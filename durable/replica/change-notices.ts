@@ -11,17 +11,17 @@ import type { EntityClient } from '../entity/client/client.ts'
 import { hasStore } from '../entity/store-group.ts'
 import { splitPath } from '../store/format.ts'
 
-/** Changed keys that wait to be sent to one member. Its poll finds any others. @limit Internal */
+/** Changed keys that wait to be sent to one replica. Its poll finds any others. @limit Internal */
 const MAX_WAITING_CHANGES = 10_000
 
 class Outbox {
   readonly paths = new Set<string>()
   isSending = false
-  /** A member of release 0.3.0 takes no notices. It needs none, because it polls all its watched rows. */
+  /** A replica of release 0.3.0 takes no notices. It needs none, because it polls all its watched rows. */
   isRefused = false
 }
 
-/** Tells a key's usual member, which has its watches, of a commit that was made here. A lost notice only delays them. */
+/** Tells a key's usual replica, which has its watches, of a commit that was made here. A lost notice only delays them. */
 export class ChangeNotices {
   readonly #runtime: ActorRuntime
   readonly #client: EntityClient
@@ -32,11 +32,11 @@ export class ChangeNotices {
     this.#client = client
   }
 
-  /** A key's usual member, unless that is this one. A silent member counts, because watchers may still hear it. */
+  /** A key's usual replica, unless that is this one. A silent replica counts, because watchers may still hear it. */
   otherOwnerOf(path: string): Member | undefined {
     const { kind, key } = splitPath(path)
-    const members = this.#client.membersOf(kind).router.members.select()
-    const withStore = members.filter(({ record }) => hasStore(record))
+    const replicas = this.#client.replicasOf(kind).router.members.select()
+    const withStore = replicas.filter(({ record }) => hasStore(record))
     const owner = choose(withStore, key)
     return owner?.record.peerId === this.#runtime.self.id ? undefined : owner
   }
@@ -49,7 +49,7 @@ export class ChangeNotices {
     if (outbox.isRefused || outbox.paths.size >= MAX_WAITING_CHANGES) return
     outbox.paths.add(path)
     if (outbox.isSending) return
-    // A request is never cancelled, because an unanswered cancel would get a member killed that is only busy.
+    // A request is never cancelled, because an unanswered cancel would get a replica killed that is only busy.
     const scope = CancelScope.beside(this.#runtime.scope)
     void outsideScopes(() => scope.run(async () => await this.#sendAll(owner, outbox)))
   }
@@ -67,7 +67,7 @@ export class ChangeNotices {
     } catch (error) {
       outbox.paths.clear()
       outbox.isRefused = refusesFunction(error)
-      // The changes are in the store, where that member's poll finds them.
+      // The changes are in the store, where that replica's poll finds them.
       areaLog('store').debug(`${owner.record.name} was not told of changed entities: ${describeError(error)}`)
     } finally {
       outbox.isSending = false

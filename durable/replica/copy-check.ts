@@ -1,8 +1,8 @@
-// Finds out whether members whose stores have one id really share a store. A copied file or a restored dump keeps the id.
+// Finds out whether replicas whose stores have one id really share a store. A copied file or a restored dump keeps the id.
 //
-// A member writes a mark, and asks another whether it can read it. Each asks the next in the order of their peer ids. If
+// A replica writes a mark, and asks another whether it can read it. Each asks the next in the order of their peer ids. If
 // there are two stores, that ring crosses from each to the other somewhere. No server's identity is compared, so a
-// restored backup and a promoted standby pass as soon as all members use them.
+// restored backup and a promoted standby pass as soon as all replicas use them.
 import { targetOf } from '../../discovery/records/actor-info.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -17,12 +17,12 @@ import { storeGroup, storeIdOf } from '../entity/store-group.ts'
 import type { Store } from '../store/store.ts'
 import { hasMark, writeMark } from './marks.ts'
 
-/** The wait for another member's answer. The next one is then asked. @limit Internal */
+/** The wait for another replica's answer. The next one is then asked. @limit Internal */
 const MARK_ANSWER_MS = 2_000
-/** Members that one check asks in vain before it gives up until the next. @limit Internal */
+/** Replicas that one check asks in vain before it gives up until the next. @limit Internal */
 const MAX_SILENT_PEERS = 3
 
-/** `shared` if there is nobody to ask. `unknown` if nobody has answered. Otherwise the member that has a copy. */
+/** `shared` if there is nobody to ask. `unknown` if nobody has answered. Otherwise the replica that has a copy. */
 export type CopyVerdict = 'shared' | 'unknown' | CopyMismatch
 
 export interface CopyMismatch {
@@ -33,9 +33,9 @@ export interface CopyMismatch {
 export class CopyCheck {
   readonly #runtime: ActorRuntime
   readonly #store: Store
-  /** The peer ids of members that have not answered yet. */
+  /** The peer ids of replicas that have not answered yet. */
   readonly #asked = new Set<string>()
-  /** Those of members of release 0.3.0, which cannot answer. */
+  /** Those of replicas of release 0.3.0, which cannot answer. */
   #tooOld = new Set<string>()
 
   constructor(runtime: ActorRuntime, store: Store) {
@@ -43,7 +43,7 @@ export class CopyCheck {
     this.#store = store
   }
 
-  /** The next member in the ring, among those that have found no copy. It reads only an index, so it is quick. */
+  /** The next replica in the ring, among those that have found no copy. It reads only an index, so it is quick. */
   nextPeer(): ActorRecord | undefined {
     return this.#inRing(this.#runtime.discovery.directory.members(storeGroup(this.#store.id)))[0]
   }
@@ -73,17 +73,17 @@ export class CopyCheck {
     return peers.filter(({ peerId }) => !this.#tooOld.has(peerId))
   }
 
-  /** Orders the other members, beginning with the next. */
-  #inRing(members: readonly ActorRecord[]): ActorRecord[] {
+  /** Orders the other replicas, beginning with the next. */
+  #inRing(replicas: readonly ActorRecord[]): ActorRecord[] {
     const { id } = this.#runtime.self
-    const sorted = members.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1))
+    const sorted = replicas.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1))
     return [...sorted.filter(({ peerId }) => peerId > id), ...sorted.filter(({ peerId }) => peerId < id)]
   }
 
   async #askWithinLimit(peer: ActorRecord, mark: string): Promise<boolean | undefined> {
     const { scope } = this.#runtime
     if (this.#asked.has(peer.peerId)) return undefined
-    // The question is never cancelled, because an unanswered cancel would get a member killed that is only busy.
+    // The question is never cancelled, because an unanswered cancel would get a replica killed that is only busy.
     const answer = CancelScope.beside(scope).run(async () => await this.#ask(peer, mark))
     return await waitAtMost(MARK_ANSWER_MS, answer, { scopes: [scope] })
   }
@@ -95,7 +95,7 @@ export class CopyCheck {
       return typeof answer === 'boolean' ? answer : undefined
     } catch (error) {
       if (refusesFunction(error)) this.#tooOld.add(peer.peerId)
-      // A member that is gone or lacks its store proves nothing. The next one is asked.
+      // A replica that is gone or lacks its store proves nothing. The next one is asked.
       areaLog('store').debug(`${peer.name} did not say whether it shares the store: ${describeError(error)}`)
       return undefined
     } finally {

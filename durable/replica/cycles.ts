@@ -1,9 +1,9 @@
 // Finds calls that wait for each other, by edge chasing (Chandy, Misra and Haas, 1983).
 //
-// A nested call that waits for a key sends a probe to that key. The key's member passes the probe on to each key that
+// A nested call that waits for a key sends a probe to that key. The key's replica passes the probe on to each key that
 // its running call is calling. If the probe returns along the call that sent it, that call waits for itself.
 //
-// A probe names only the two keys of one nested call, and goes to the member that this call went to. Its answer is
+// A probe names only the two keys of one nested call, and goes to the replica that this call went to. Its answer is
 // empty. So no member learns a key or can test a guess, and probes need no grant. Asking for a key's waits would not
 // do, even as hashes: keys are often easy to guess.
 import { randomUUID } from 'node:crypto'
@@ -37,7 +37,7 @@ const PROBE_RETURN_MS = 500
 const MAX_PROBE_RETURN_MS = 4_000
 /** Entities that one search for a call cycle passes in a row. A longer cycle ends at its deadline. @limit Entities */
 const MAX_CYCLE_KEYS = 256
-/** Visits of probes that a member remembers, so that it passes each on once. The oldest is forgotten. @limit Internal */
+/** Visits of probes that a replica remembers, so that it passes each on once. The oldest is forgotten. @limit Internal */
 const MAX_PROBE_VISITS = 4_096
 /** Above the longest kind with the longest escaped key. @limit Internal */
 const MAX_PROBED_PATH = 8_192
@@ -73,10 +73,10 @@ function probesOf(client: EntityClient): Probes {
   return actorProbes.ensure(currentRuntime(), () => new Probes(client))
 }
 
-/** The probes that one member sends and passes on. */
+/** The probes that one replica sends and passes on. */
 class Probes {
   readonly #client: EntityClient
-  /** This member's own probes that are under way, by id. */
+  /** This replica's own probes that are under way, by id. */
   readonly #awaited = new Map<string, { readonly first: CycleProbe; readonly onReturn: () => void }>()
   readonly #visits = new Set<string>()
 
@@ -113,25 +113,25 @@ class Probes {
   }
 
   #send(probe: CycleProbe): void {
-    // A probe is not cancelled, because a busy member would not acknowledge that in time.
+    // A probe is not cancelled, because a busy replica would not acknowledge that in time.
     CancelScope.beside(currentScope())
       .run(async () => await this.#deliver(probe))
       .catch((error: unknown) => {
-        // The waiting call sends another probe. If the member is gone, the calls that it held up have ended too.
+        // The waiting call sends another probe. If the replica is gone, the calls that it held up have ended too.
         areaLog('store').debug(`a probe for call cycles was lost: ${describeError(error)}`)
       })
   }
 
   async #deliver(probe: CycleProbe): Promise<void> {
     const { kind, key } = splitPath(probe.to)
-    const member = this.#client.membersOf(kind).choose(key)
-    // Without a member, no call holds the key.
-    if (member === undefined) return
+    const replica = this.#client.replicasOf(kind).choose(key)
+    // Without a replica, no call holds the key.
+    if (replica === undefined) return
     try {
-      await ask(member.portal, ENTITY_PROBE, probe)
+      await ask(replica.portal, ENTITY_PROBE, probe)
     } catch (error) {
       if (!isUnknownBuiltin(error)) throw error
-      this.arrive(probe, await askWaits(member.portal, probe.to))
+      this.arrive(probe, await askWaits(replica.portal, probe.to))
     }
   }
 }
@@ -141,7 +141,7 @@ function isUnknownBuiltin(error: unknown): boolean {
   return isNotGranted(error) || (error instanceof RemoteActorError ? error.cause : error) instanceof NotExposed
 }
 
-/** A member of release 0.3.0 takes no probes, but tells every member its waits. */
+/** A replica of release 0.3.0 takes no probes, but tells every member its waits. */
 async function askWaits(portal: Portal, path: string): Promise<string[]> {
   const waits = await ask(portal, ENTITY_WAITS, path)
   return v.read(v.list(PATH), waits, (why) => new ProtocolError(`the waits of an entity are malformed: ${why}`))

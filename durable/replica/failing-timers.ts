@@ -10,7 +10,7 @@ import { MAX_SHOWN_KEYS } from './kind-counts.ts'
 
 /** The wait of the vitals for the failing timers. After it they show the last ones known. */
 const FAILING_WAIT_MS = 250
-/** The first failures of a kind, whose functions are loaded. They are those of all members, and each shows 5. */
+/** The first failures of a kind, whose functions are loaded. They are those of all replicas, and each shows 5. */
 const NAMED_FAILURES = 100
 
 /** Reads the parked and failing timers for the vitals, at most once a second. */
@@ -53,7 +53,7 @@ export class FailingTimers {
   }
 }
 
-/** @param timers the failing and parked timers of one member and kind */
+/** @param timers the failing and parked timers of one replica and kind */
 export function failureStats(
   timers: readonly TimerWithFunction[],
 ): Pick<EntityStats, 'failingTimers' | 'parkedTimers' | 'failures'> {

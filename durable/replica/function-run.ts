@@ -10,7 +10,7 @@ import type { Activation } from './batches.ts'
 import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
 import { storesResult } from './receipts.ts'
-import { type Changes, checkSize, Transaction, type TransactionHost } from './transaction.ts'
+import { type Changes, checkSize, Transaction, type TransactionContext } from './transaction.ts'
 
 /**
  * A function that ignores a cancel keeps its key for the first time in a timer, and for the second in a call. It is
@@ -54,9 +54,9 @@ export class FunctionRun {
   }
 
   /** Calls the function. Returns its value, which may be a promise. */
-  start(host: TransactionHost): unknown {
+  start(context: TransactionContext): unknown {
     const { kind, name, args } = this.call
-    this.#self = new Transaction(this.call, this.row, this.#turn, host)
+    this.#self = new Transaction(this.call, this.row, this.#turn, context)
     return this.#turn.run(kind.functions.get(name)!, this.#self, ...args)
   }
 
@@ -97,7 +97,7 @@ export class FunctionRun {
   /** Records an error as the call's outcome. @throws Cancelled if the call itself is cancelled */
   fail(error: unknown): void {
     this.#scope.throwIfCancelled()
-    // The caller would take a cancel for this member's end, and repeat the call.
+    // The caller would take a cancel for this replica's end, and repeat the call.
     const isCancel = isAnyCancellationError(error)
     this.failure = { error: isCancel ? new Error(`${this.call.name} was cancelled`, { cause: error }) : error }
   }

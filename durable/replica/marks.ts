@@ -1,4 +1,4 @@
-// A mark is an empty receipt under a member's own path. It tests a store with what every store can do, and is purged
+// A mark is an empty receipt under a replica's own path. It tests a store with what every store can do, and is purged
 // like any other receipt.
 import { randomUUID } from 'node:crypto'
 import { wallTime } from '../../node/scopes/clock.ts'
@@ -8,7 +8,7 @@ import { type Store, StoreFailed } from '../store/store.ts'
 /** Far longer than any check takes. */
 const MARK_MS = 60_000
 
-/** Writes a new mark, and returns its id. @param owner a member's peer id @throws StoreFailed */
+/** Writes a new mark, and returns its id. @param owner a replica's peer id @throws StoreFailed */
 export async function writeMark(store: Store, owner: string): Promise<string> {
   const expires = Math.max(Math.ceil(wallTime()), await readPurged(store)) + MARK_MS
   const id = await tryMark(store, owner, expires)

@@ -3,7 +3,7 @@
 // A store's `purged` only rises, because safety rests on it. A clock that was far ahead can leave it weeks in the
 // future. Until the real time has caught up, receipts then expire relative to `purged`, which is moved on in small steps.
 // A step is taken only after `purged` has stood still for twice as long, so no receipt is purged early, however many
-// members take steps.
+// replicas take steps.
 import { areaLog } from '../../node/actor/log.ts'
 import { pause } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
@@ -26,7 +26,7 @@ export class Purger {
   /** The store's `purged`, as last read or set here. */
   #purged = 0
 
-  /** @param owner this member's peer id */
+  /** @param owner this replica's peer id */
   constructor(store: Store, owner: string) {
     this.#store = store
     this.#owner = owner

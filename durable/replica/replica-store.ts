@@ -23,11 +23,11 @@ const COPY_CHECK_MS = 10_000
 /** How often a replica looks for pending migrations, and for other meshes in its store. @limit Entities */
 const STORE_REVIEW_MS = 60_000
 
-/** A member's store, with the work that keeps it in order. It shows the store's condition in the member's groups. */
-export class MemberStore {
+/** A replica's store, with the work that keeps it in order. It shows the store's condition in the replica's groups. */
+export class ReplicaStore {
   readonly store: Store
   readonly purger: Purger
-  /** Set while another member has a copy of this store. */
+  /** Set while another replica has a copy of this store. */
   copyMismatch: CopyMismatch | undefined
   readonly #runtime: ActorRuntime
   readonly #schema: StoreSchema | undefined
@@ -35,7 +35,7 @@ export class MemberStore {
   readonly #copies: CopyCheck
   #reviewed: readonly string[] = []
   #joined: { readonly group: string; readonly leave: () => void } | undefined
-  /** The member that the copy check asks first. */
+  /** The replica that the copy check asks first. */
   #nextPeer = ''
   #copyCheckIsDue = Promise.withResolvers<void>()
 
@@ -43,8 +43,8 @@ export class MemberStore {
    * @param from module URLs from which a driver is also resolved
    * @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store
    */
-  static async open(runtime: ActorRuntime, from: readonly string[]): Promise<MemberStore> {
-    const opened = new MemberStore(runtime, await openActorStore(runtime, from))
+  static async open(runtime: ActorRuntime, from: readonly string[]): Promise<ReplicaStore> {
+    const opened = new ReplicaStore(runtime, await openActorStore(runtime, from))
     try {
       await untilCancelled(runtime.scope, opened.#checkAtStart())
       return opened
@@ -68,7 +68,7 @@ export class MemberStore {
     return this.#health.problem
   }
 
-  /** A member that has found a copy takes a group of its own. To all members, also older ones, that is a mismatch. */
+  /** A replica that has found a copy takes a group of its own. To all replicas, also older ones, that is a mismatch. */
   get group(): string {
     return storeGroup(this.store.id, this.copyMismatch === undefined ? undefined : this.#runtime.self.id)
   }
@@ -97,7 +97,7 @@ export class MemberStore {
       await this.#review()
     } catch (error) {
       if (!(error instanceof StoreFailed && error.isTransient)) throw error
-      // The member starts, as it would go on running. The checks are repeated.
+      // The replica starts, as it would go on running. The checks are repeated.
       areaLog('store').warn(`the store could not be checked yet, because ${error.message}`)
     }
   }

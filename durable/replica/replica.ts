@@ -38,7 +38,7 @@ import { heldKeys } from './held-keys.ts'
 import { KindCounts } from './kind-counts.ts'
 import { listPage, listPageFor } from './list-page.ts'
 import { hasMark } from './marks.ts'
-import { MemberStore } from './replica-store.ts'
+import { ReplicaStore } from './replica-store.ts'
 import { readNews } from '../timers/notices.ts'
 import type { Scheduler } from '../timers/scheduler.ts'
 import { Timers } from '../timers/timers.ts'
@@ -48,7 +48,7 @@ import { Watches } from './watches.ts'
 
 /** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
-/** A stopping member's wait for its last commit, and for the records of its last attempts. */
+/** A stopping replica's wait for its last commit, and for the records of its last attempts. */
 const LAST_COMMIT_MS = 500
 /** The refusals that a repeat would meet too. */
 const FAILURES: ReadonlySet<Refusal['code']> = new Set(['STORE_FAILED', 'CLOSED', 'NOT_ALLOWED'])
@@ -56,17 +56,17 @@ const FAILURES: ReadonlySet<Refusal['code']> = new Set(['STORE_FAILED', 'CLOSED'
 interface Served {
   readonly stateVersion: number
   readonly counts: KindCounts
-  /** The peer ids of its members, with their stores. */
-  members: string
+  /** The peer ids of its replicas, with their stores. */
+  replicas: string
   /** Set while one of them has another store. */
   mismatch: Refusal | undefined
 }
 
 /** An actor's part in serving entities. */
-export class EntityHost {
+export class Replica {
   readonly #runtime: ActorRuntime
   readonly #client: EntityClient
-  readonly #memberStore: MemberStore
+  readonly #replicaStore: ReplicaStore
   readonly #store: Store
   readonly #served: ReadonlyMap<string, Served>
   readonly #calls: Calls
@@ -77,10 +77,10 @@ export class EntityHost {
   #presence: Presence | undefined
 
   /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store or a schedule is invalid */
-  static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<EntityHost> {
+  static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<Replica> {
     const urls = served.map(({ meta }) => meta.url)
     const schedulers = await schedulersOf(served)
-    return new EntityHost(runtime, served, client, schedulers, await MemberStore.open(runtime, urls))
+    return new Replica(runtime, served, client, schedulers, await ReplicaStore.open(runtime, urls))
   }
 
   private constructor(
@@ -88,18 +88,18 @@ export class EntityHost {
     served: readonly Kind[],
     client: EntityClient,
     schedulers: readonly Scheduler[],
-    memberStore: MemberStore,
+    replicaStore: ReplicaStore,
   ) {
-    const { store } = memberStore
+    const { store } = replicaStore
     this.#runtime = runtime
     this.#client = client
-    this.#memberStore = memberStore
+    this.#replicaStore = replicaStore
     this.#store = store
     this.#schedulers = schedulers
     this.#served = new Map(
       served.map(({ name, migrations }) => [
         name,
-        { stateVersion: migrations.length, counts: new KindCounts(), members: '', mismatch: undefined },
+        { stateVersion: migrations.length, counts: new KindCounts(), replicas: '', mismatch: undefined },
       ]),
     )
     this.#calls = new Calls({
@@ -120,7 +120,7 @@ export class EntityHost {
       calls: this.#calls,
       kinds: () => [...this.#served.keys()].filter((name) => this.#served.get(name)!.mismatch === undefined),
       countsOf: (kind) => this.#served.get(kind)!.counts,
-      receiptTime: () => memberStore.purger.now(),
+      receiptTime: () => replicaStore.purger.now(),
     })
     runtime.atEnd(async () => {
       await waitAtMost(LAST_COMMIT_MS, Promise.all([this.#calls.commits.idle(), this.#timers.idle()]))
@@ -132,20 +132,20 @@ export class EntityHost {
     return this.#store
   }
 
-  /** Lets callers find this member. @throws GreenroomError `STORE_MISMATCH`, or LimitExceeded */
+  /** Lets callers find this replica. @throws GreenroomError `STORE_MISMATCH`, or LimitExceeded */
   join(): void {
     const { discovery, drain, actor, scope } = this.#runtime
     const names = [...this.#served.keys()]
     for (const name of names) this.#requireSameStore(name)
     const groups = names.map(groupOf)
-    if (new Set([...actor.groups, this.#memberStore.group, ...groups]).size > MAX_GROUPS)
+    if (new Set([...actor.groups, this.#replicaStore.group, ...groups]).size > MAX_GROUPS)
       throw new LimitExceeded(
         'MAX_GROUPS',
         `${actor.name} needs a group for its store and for each of its ${names.length} kinds, but may be in ${MAX_GROUPS}: serve some kinds from another actor`,
       )
-    this.#runtime.atEnd(discovery.onEvent(() => this.#followMembers()))
-    // The store's group comes first, because a member without it counts as unfit.
-    this.#memberStore.start()
+    this.#runtime.atEnd(discovery.onEvent(() => this.#followReplicas()))
+    // The store's group comes first, because a replica without it counts as unfit.
+    this.#replicaStore.start()
     for (const group of groups) discovery.metadata.join(group)
     drain.participants.add({
       onBegin: async () => {
@@ -162,7 +162,7 @@ export class EntityHost {
     checkEnvelope(envelope)
     const call = callOf(kind, name, envelope, args, currentUser())
     const { key, user, lastRun, isRepeat, receipt } = call
-    const { purger } = this.#memberStore
+    const { purger } = this.#replicaStore
     if (lastRun > purger.now() + MAX_EXPIRY_MS)
       throw new InvalidArgument(`the caller's clock is days ahead of that of ${this.#runtime.self.name}: correct one`)
     const { counts, mismatch } = this.#served.get(kind.name)!
@@ -238,7 +238,7 @@ export class EntityHost {
     yield page
   }
 
-  /** Whether the store has the mark that another member has written. @throws StoreFailed */
+  /** Whether the store has the mark that another replica has written. @throws StoreFailed */
   async hasMark(peer: string, id: string): Promise<boolean> {
     return await untilCancelled(
       currentScope(),
@@ -263,13 +263,13 @@ export class EntityHost {
 
   async vitals(): Promise<{ entities: EntityStats[] }> {
     const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
-    const storeWarnings = this.#memberStore.warnings()
+    const storeWarnings = this.#replicaStore.warnings()
     const entities = [...this.#served].map(([kind, { stateVersion, counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
       const timers = failing.filter(({ path }) => isOfKind(path))
       const active = [...this.#calls.active.values()].filter(({ path }) => isOfKind(path))
       const { succeeded, failed, repeated, timersFired, timersFailed } = counts
-      const storeProblem = this.#memberStore.problem ?? mismatch?.message
+      const storeProblem = this.#replicaStore.problem ?? mismatch?.message
       return {
         kind,
         stateVersion,
@@ -294,13 +294,13 @@ export class EntityHost {
     return { entities }
   }
 
-  #followMembers(): void {
+  #followReplicas(): void {
     const { discovery, self } = this.#runtime
     for (const [kind, served] of this.#served) {
       const records = discovery.directory.members(groupOf(kind))
-      const members = records.map((record) => `${record.peerId} ${record.inc} ${storeGroupOf(record)}`).join()
-      if (members === served.members) continue
-      served.members = members
+      const replicas = records.map((record) => `${record.peerId} ${record.inc} ${storeGroupOf(record)}`).join()
+      if (replicas === served.replicas) continue
+      served.replicas = replicas
       const message = this.#describeMismatch(kind)
       if (message !== undefined && served.mismatch === undefined) areaLog('store').error(message)
       served.mismatch = message === undefined ? undefined : { code: 'STORE_MISMATCH', message }
@@ -309,9 +309,9 @@ export class EntityHost {
       this.#watches.end((path) => {
         const watched = splitPath(path)
         if (watched.kind !== kind) return false
-        return message !== undefined || this.#client.membersOf(kind).choose(watched.key)?.record.peerId !== self.id
+        return message !== undefined || this.#client.replicasOf(kind).choose(watched.key)?.record.peerId !== self.id
       })
-      this.#watches.noteMembersChanged()
+      this.#watches.noteReplicasChanged()
       this.#timers.wake()
     }
   }
@@ -320,13 +320,13 @@ export class EntityHost {
     return (user === undefined ? undefined : refuseClosed(kind)) ?? this.#refuseForStore(kind)
   }
 
-  /** Callers of release 0.3.0 do not pass over a member without its store, so it sends them on at once. */
+  /** Callers of release 0.3.0 do not pass over a replica without its store, so it sends them on at once. */
   #refuseForStore(kind: Kind): Refusal | undefined {
     const { mismatch } = this.#served.get(kind.name)!
-    const { problem } = this.#memberStore
+    const { problem } = this.#replicaStore
     if (mismatch !== undefined || problem === undefined) return mismatch
-    const hasFitMember = this.#runtime.discovery.directory.members(kind.group).some(hasStore)
-    return hasFitMember ? { code: 'UNAVAILABLE', message: problem } : undefined
+    const hasFitReplica = this.#runtime.discovery.directory.members(kind.group).some(hasStore)
+    return hasFitReplica ? { code: 'UNAVAILABLE', message: problem } : undefined
   }
 
   #requireSameStore(kind: string): void {
@@ -336,7 +336,7 @@ export class EntityHost {
 
   #describeMismatch(kind: string): string | undefined {
     const { discovery, self } = this.#runtime
-    const { group, copyMismatch } = this.#memberStore
+    const { group, copyMismatch } = this.#replicaStore
     if (copyMismatch !== undefined) return copyMismatch.message
     const other = discovery.directory
       .members(groupOf(kind))
@@ -354,7 +354,7 @@ export class EntityHost {
   }
 }
 
-/** Only a member with schedules loads the cron library. */
+/** Only a replica with schedules loads the cron library. */
 async function schedulersOf(served: readonly Kind[]): Promise<Scheduler[]> {
   if (served.every(({ schedules }) => schedules.length === 0)) return []
   const { Scheduler } = await import('../timers/scheduler.ts')

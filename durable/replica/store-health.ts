@@ -7,7 +7,7 @@ import type { BulkStore } from '../store/format.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { writeMark } from './marks.ts'
 
-/** A member tests its store when a request has failed or has run this long, and at most this often. */
+/** A replica tests its store when a request has failed or has run this long, and at most this often. */
 const SUSPECT_MS = 1_000
 /** A replica whose store does not take a test write in this time leaves its keys to the others. @limit Entities */
 const STORE_PROBE_MS = 3_000
@@ -39,8 +39,8 @@ interface Failure {
 }
 
 /**
- * Watches all requests of a member to its store. A failed or slow one leads to a test write. If that fails too, the
- * member has a problem. Otherwise the failure is a warning. So whoever makes a request need not report its failure.
+ * Watches all requests of a replica to its store. A failed or slow one leads to a test write. If that fails too, the
+ * replica has a problem. Otherwise the failure is a warning. So whoever makes a request need not report its failure.
  */
 export class StoreHealth {
   /** The store, with its requests watched. */
@@ -53,7 +53,7 @@ export class StoreHealth {
   readonly #failures = new Map<Method, Failure>()
   #hasFailed = false
 
-  /** @param owner this member's peer id */
+  /** @param owner this replica's peer id */
   constructor(store: ListingStore, owner: string) {
     this.#unwatched = store
     this.#owner = owner

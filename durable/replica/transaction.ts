@@ -27,8 +27,8 @@ const MAX_CALL_TIMERS = 10_000
 /** The encoded arguments of all timers and sends that one call sets. @limit Entities */
 const MAX_CALL_TIMER_BYTES = 16 * 1024 * 1024
 
-/** What a transaction needs of its member. */
-export interface TransactionHost {
+/** What a transaction needs of its replica. */
+export interface TransactionContext {
   /** Throws if sends cannot reach a kind. */
   checkTarget(kind: string): void
   loadTimer(timer: Pick<TimerEntry, 'path' | 'name'>): Promise<TimerEntry | undefined>
@@ -59,7 +59,7 @@ export class Transaction implements Self<unknown> {
   readonly #fired: TimerEntry | undefined
   readonly #kind: Kind
   readonly #turn: Turn
-  readonly #host: TransactionHost
+  readonly #context: TransactionContext
   /** The state that needs no write, and whether there is a row for it. */
   #before: string
   #hasRow: boolean
@@ -69,7 +69,7 @@ export class Transaction implements Self<unknown> {
   #count = 0
   #bytes = 0
 
-  constructor({ kind, key, user, timer }: Call, row: Row, turn: Turn, host: TransactionHost) {
+  constructor({ kind, key, user, timer }: Call, row: Row, turn: Turn, context: TransactionContext) {
     this.key = key
     this.user = user
     this.callId = turn.of.callId
@@ -78,7 +78,7 @@ export class Transaction implements Self<unknown> {
     this.#fired = timer
     this.#kind = kind
     this.#turn = turn
-    this.#host = host
+    this.#context = context
     this.#hasRow = row.state !== undefined
     // A call that only reads does not store a migration, so that older code can still open the row.
     this.#before =
@@ -98,7 +98,7 @@ export class Transaction implements Self<unknown> {
   send(to: Entity<never>, fn: unknown, ...args: unknown[]): void {
     const kind = (to as { [KIND]?: Kind } | undefined)?.[KIND]
     if (kind === undefined) throw new InvalidArgument(`send takes the result of get(key) first, got ${showGiven(to)}`)
-    this.#host.checkTarget(kind.name)
+    this.#context.checkTarget(kind.name)
     const timer = this.#schedule(pathOf(kind.name, to.key), undefined, this.now, [kind.nameOf(fn), args])
     this.#sends ??= []
     this.#sends.push(timer)
@@ -164,7 +164,7 @@ export class Transaction implements Self<unknown> {
     if (!this.#hasRow || name === this.#fired?.name) return undefined
     const turn = this.#turn
     if (turn.isDurable !== undefined) await untilCancelled(turn, turn.isDurable)
-    return await untilCancelled(turn, this.#host.loadTimer({ path: turn.of.path, name }))
+    return await untilCancelled(turn, this.#context.loadTimer({ path: turn.of.path, name }))
   }
 
   #schedule(path: string, name: string | undefined, due: number, call: [string, unknown[]]): StoredTimer {

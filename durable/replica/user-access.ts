@@ -61,7 +61,7 @@ export function readAsUser(request: UserRequest, row: Omit<Row, 'rev'>): Reply {
 
 function requireSynchronous(returned: unknown): void {
   if (!(returned instanceof Promise)) return
-  // The error below is reported instead. An unhandled rejection would end the member.
+  // The error below is reported instead. An unhandled rejection would end the replica.
   returned.catch(() => {})
   throw new InvalidArgument('it must not return a promise: keep what it needs in the state')
 }

@@ -1,4 +1,4 @@
-// A member knows its own commits, and hears of others' by change-notices.ts. This poll finds all the rest: writes from
+// A replica knows its own commits, and hears of others' by change-notices.ts. This poll finds all the rest: writes from
 // outside the mesh, lost notices, a failover, and a store that is down.
 import { ENTITY_POLL_MS } from '../entity/protocol.ts'
 import type { Store } from '../store/store.ts'
@@ -8,13 +8,13 @@ import type { Store } from '../store/store.ts'
  * @limit Entities
  */
 export const WATCH_POLL_KEYS = 100
-/** Polls that check all watched keys after the members of a kind have changed. @limit Internal */
-// Until gossip has reached all members, two may take a key for their own, and neither tells the other.
+/** Polls that check all watched keys after the replicas of a kind have changed. @limit Internal */
+// Until gossip has reached all replicas, two may take a key for their own, and neither tells the other.
 export const SETTLING_POLLS = 5
 
 interface PolledWatches {
   paths(): Iterable<string>
-  /** Whether a key's calls and notices usually go to another member. */
+  /** Whether a key's calls and notices usually go to another replica. */
   isElsewhere(path: string): boolean
   refresh(path: string): void
   fail(error: unknown): void
@@ -49,7 +49,7 @@ export class WatchPoll {
     this.#unchecked.delete(path)
   }
 
-  noteMembersChanged(): void {
+  noteReplicasChanged(): void {
     this.#settlingPolls = SETTLING_POLLS
   }
 
@@ -74,7 +74,7 @@ export class WatchPoll {
 
   #queueAll(): void {
     for (const path of this.#watches.paths()) {
-      // Nothing else shows the commits of another member's key, so it cannot wait its turn.
+      // Nothing else shows the commits of another replica's key, so it cannot wait its turn.
       if (this.#watches.isElsewhere(path)) this.#check(path)
       else this.#unchecked.add(path)
     }

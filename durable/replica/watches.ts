@@ -94,14 +94,14 @@ export class Watches {
     if (!watched.isLoading) void this.#keepLoading(path, watched)
   }
 
-  /** Shows a commit of this member to the key's watchers, here and at its usual member. */
+  /** Shows a commit of this replica to the key's watchers, here and at its usual replica. */
   noteCommit(path: string): void {
     this.refresh(path)
     this.#notices.tell(path)
   }
 
-  noteMembersChanged(): void {
-    this.#poll.noteMembersChanged()
+  noteReplicasChanged(): void {
+    this.#poll.noteReplicasChanged()
   }
 
   /** Ends streams, which their callers then open elsewhere. */

@@ -25,7 +25,7 @@ export const MAX_STATE_BYTES = 1024 * 1024
 export const TIMER_PREFIX = 'timer:'
 export const SEND_PREFIX = 'send:'
 
-/** Under such paths members test their store, and keep the times of schedules. No kind can have this name. */
+/** Under such paths replicas test their store, and keep the times of schedules. No kind can have this name. */
 export const OWN_PREFIX = 'greenroom/'
 
 /** One item of a store's content. */

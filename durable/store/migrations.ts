@@ -6,8 +6,8 @@ export interface Migration {
   /** Counts from 1, which creates the store. */
   readonly number: number
   /**
-   * A compatible migration is applied by the first member that may. Members must work with it and without it. A breaking
-   * one is applied only by the command, and raises the store's format, so that older members refuse the store.
+   * A compatible migration is applied by the first replica that may. Replicas must work with it and without it. A breaking
+   * one is applied only by the command, and raises the store's format, so that older replicas refuse the store.
    */
   readonly isBreaking: boolean
   readonly summary: string

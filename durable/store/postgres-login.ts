@@ -105,7 +105,7 @@ export class Login {
       )
   }
 
-  /** Reads the file for each login, so that a password can change while members run. */
+  /** Reads the file for each login, so that a password can change while replicas run. */
   #passwordFromFile(): string {
     const { passwordFile, database, user } = this.#settings
     const missing = (why: string, cure: string): Fault => new Fault(`the server asks for a password, and ${why}`, cure)

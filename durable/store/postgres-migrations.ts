@@ -133,7 +133,7 @@ function writeOne(schema: string): string {
   end if;`
 }
 
-/** The function keeps its arguments and its rights, so members of any release call it without knowing which one it is. */
+/** The function keeps its arguments and its rights, so replicas of any release call it without knowing which one it is. */
 function fasterApply(schema: string): string {
   const write = `  if cardinality(paths) = 1 and cardinality(ids) <= 1 then
 ${indent(writeOne(schema))}

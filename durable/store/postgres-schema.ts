@@ -9,7 +9,7 @@ import { StoreFailed } from './store.ts'
 /** The first with `gen_random_uuid()`. */
 const OLDEST_POSTGRES = 13
 const DEFAULT_SCHEMA = 'greenroom'
-/** A migration's wait for a table, as behind a backup. All members wait with it. It is tried again later. @limit Internal */
+/** A migration's wait for a table, as behind a backup. All replicas wait with it. It is tried again later. @limit Internal */
 const MIGRATION_LOCK_MS = 500
 
 export class PostgresSchema implements StoreSchema {

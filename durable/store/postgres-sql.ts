@@ -161,7 +161,7 @@ function swapTimers(schema: string): string {
     returning id`
 }
 
-/** The server's clock restrains a member whose clock is ahead. If the server's own was ahead, purges go on in steps. */
+/** The server's clock restrains a replica whose clock is ahead. If the server's own was ahead, purges go on in steps. */
 function purge(schema: string): string {
   const latest = `(select case when purged > ${SERVER_TIME} + ${PURGE_STEP_MS} then purged + ${PURGE_STEP_MS} else ${SERVER_TIME} end
     from ${schema}.meta)`

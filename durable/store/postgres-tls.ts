@@ -100,7 +100,7 @@ function statedMode(parameters: Parameters): SslMode | undefined {
 }
 
 /**
- * The options for one handshake. It reads the files each time, so that certificates can change while members run.
+ * The options for one handshake. It reads the files each time, so that certificates can change while replicas run.
  *
  * @throws Fault
  */

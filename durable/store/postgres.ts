@@ -1,4 +1,4 @@
-// The store in Postgresql. A commit is one statement, so a member that freezes holds no lock.
+// The store in Postgresql. A commit is one statement, so a replica that freezes holds no lock.
 import { type BulkStore, type DumpEntry, existsAlready, STORE_PAGE_BYTES } from './format.ts'
 import { migrate, SCHEMA, type StoreSchema } from './migrations.ts'
 import { PostgresSchema } from './postgres-schema.ts'

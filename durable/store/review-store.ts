@@ -1,4 +1,4 @@
-// What a member checks of its store when it starts, and now and then afterwards.
+// What a replica checks of its store when it starts, and now and then afterwards.
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { migrate, pendingMigrations, type StoreSchema } from './migrations.ts'
@@ -44,7 +44,7 @@ export async function refuseForeignFallback(schema: StoreSchema, mesh: string | 
   )
 }
 
-/** A member works without a compatible migration, so a failure is only a warning. */
+/** A replica works without a compatible migration, so a failure is only a warning. */
 async function tryMigrations(schema: StoreSchema): Promise<string[]> {
   try {
     for (const { number, summary } of await migrate(schema))

@@ -188,7 +188,7 @@ export class SqliteDatabase {
   }
 
   purge(before: number): number {
-    // Every member asks, mostly in vain, and should not take the write lock for that.
+    // Every replica asks, mostly in vain, and should not take the write lock for that.
     if (this.#get('select 1 from receipts where expires <= ?', before) === undefined) return 0
     const oldest = 'from receipts where expires <= ? order by expires limit ?'
     const values = [before, this.#settings.purgeRows]

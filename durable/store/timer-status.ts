@@ -1,4 +1,4 @@
-// How a timer's row says that it is running or parked. Both use the columns of release 0.3.0, so that its members and
+// How a timer's row says that it is running or parked. Both use the columns of release 0.3.0, so that its replicas and
 // users' own stores keep working.
 import { SEND_PREFIX } from './format.ts'
 import type { StoredTimer, TimerEntry, TimerSwap } from './store.ts'
@@ -9,7 +9,7 @@ export const PARKED_DUE: number = Date.UTC(9999, 0, 1)
 /** Says who has begun an attempt. It precedes the last failure in the timer's `error`. */
 export interface TimerClaim {
   readonly peerId: string
-  /** The member's incarnation. */
+  /** The replica's incarnation. */
   readonly inc: number
   /** When the attempt times out, in milliseconds since 1970. */
   readonly until: number

@@ -1,6 +1,6 @@
 import type { FoundTimer, Work } from './work.ts'
 
-/** Due timers of one key that a member holds in memory. The rest waits in the store. @limit Internal */
+/** Due timers of one key that a replica holds in memory. The rest waits in the store. @limit Internal */
 const MAX_DUE_OF_KEY = 10_000
 /** Keys with a due timer of one function that it holds. @limit Internal */
 const MAX_DUE_KEYS = 10_000
@@ -27,7 +27,7 @@ export interface Backlog {
   readonly refillAt: number
 }
 
-/** The due timers in a member's memory. Each key and each function has its own bound, so none can crowd out another. */
+/** The due timers in a replica's memory. Each key and each function has its own bound, so none can crowd out another. */
 export class DueQueues {
   readonly #queues = new Map<string, KeyQueue>()
   readonly #keysByFunction = new Map<string, number>()

@@ -24,7 +24,7 @@ import type { FoundTimer, Work } from './work.ts'
 const MAX_SEND_BATCH = 256
 /** A batch has at most this many times the sends that the last one had time for. */
 const BATCH_GROWTH = 4
-/** How often a member looks whether another's attempt has ended. */
+/** How often a replica looks whether another's attempt has ended. */
 const CLAIM_CHECK_MS = 250
 
 const INTERRUPTED: Failure = {
@@ -32,7 +32,7 @@ const INTERRUPTED: Failure = {
   wasInterrupted: true,
 }
 
-/** What the runners of one member share. */
+/** What the runners of one replica share. */
 export interface RunnerContext {
   readonly runtime: ActorRuntime
   readonly queues: DueQueues
@@ -60,7 +60,7 @@ export class KeyRunner {
     this.#queue = queue
   }
 
-  /** Closes the queue when it is empty, or the member begins no more timers. @throws Cancelled when the actor stops */
+  /** Closes the queue when it is empty, or the replica begins no more timers. @throws Cancelled when the actor stops */
   async run(): Promise<void> {
     const { owners, queues } = this.#context
     const { works } = this.#queue
@@ -96,7 +96,7 @@ export class KeyRunner {
     await this.#pause(CLAIM_CHECK_MS)
   }
 
-  /** Passes a timer that this member's code cannot run to the next. The last one records that. */
+  /** Passes a timer that this replica's code cannot run to the next. The last one records that. */
   async #handOver(work: Work, why: string): Promise<void> {
     const { owners, queues, runtime } = this.#context
     const destination = owners.route(work.timer, [...work.passed, runtime.self.id])

@@ -8,12 +8,12 @@ import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { Member } from '../../patterns/service/member.ts'
 import { ENTITY_TIMERS, type TimerNews, type TimerNotice } from '../entity/builtins.ts'
-import type { KindMembers } from '../entity/client/kind-replicas.ts'
+import type { KindReplicas } from '../entity/client/kind-replicas.ts'
 import { ENTITY_POLL_MS } from '../entity/protocol.ts'
 import { fromBytes, STORE_PAGE } from '../store/format.ts'
 import { type FoundTimer, MAX_KEPT_BODY_BYTES } from './work.ts'
 
-/** Notices in each of the two queues for one member of a kind. Beyond that, it is told to look in the store. @limit Internal */
+/** Notices in each of the two queues for one replica of a kind. Beyond that, it is told to look in the store. @limit Internal */
 const MAX_WAITING_NOTICES = 10_000
 /** A timer that has been due for longer is part of a backlog. */
 const BACKLOG_MS = 2 * ENTITY_POLL_MS
@@ -38,22 +38,22 @@ const NEWS: v.Shape<TimerNews> = v.object({
   hasMissed: v.boolean,
 })
 
-/** The members in this process, by peer id. A fake clock does not wait for a connection, so they are then told directly. */
-export const localMembers: Map<string, (peer: string, news: TimerNews) => Promise<void>> = new Map()
+/** The replicas in this process, by peer id. A fake clock does not wait for a connection, so they are then told directly. */
+export const localReplicas: Map<string, (peer: string, news: TimerNews) => Promise<void>> = new Map()
 
 /** @throws InvalidArgument */
 export function readNews(sent: unknown): TimerNews {
   return v.read(NEWS, sent, (why) => new InvalidArgument(`news of timers are malformed: ${why}`))
 }
 
-/** Tells one member of a kind about its timers, one request at a time. A lost notice only delays its timer. */
+/** Tells one replica of a kind about its timers, one request at a time. A lost notice only delays its timer. */
 export class Outbox {
-  /** Set if the member takes no notices, as those of release 0.3.0, to the wall time at which that was found. */
+  /** Set if the replica takes no notices, as those of release 0.3.0, to the wall time at which that was found. */
   refusedAt: number | undefined
   readonly #runtime: ActorRuntime
   readonly #kind: string
-  readonly #members: KindMembers
-  readonly #member: Member
+  readonly #replicas: KindReplicas
+  readonly #replica: Member
   /** By path, the first notice of each key that is on time. These leave first, so that a backlog delays no other key. */
   readonly #prompt = new Map<string, TimerNotice>()
   readonly #bulk: TimerNotice[] = []
@@ -61,11 +61,11 @@ export class Outbox {
   #hasMissed = false
   #sendingSince: number | undefined
 
-  constructor(runtime: ActorRuntime, kind: string, members: KindMembers, member: Member) {
+  constructor(runtime: ActorRuntime, kind: string, replicas: KindReplicas, replica: Member) {
     this.#runtime = runtime
     this.#kind = kind
-    this.#members = members
-    this.#member = member
+    this.#replicas = replicas
+    this.#replica = replica
   }
 
   tell({ path, name, id, due, error, body }: FoundTimer, passed: readonly string[]): void {
@@ -86,12 +86,12 @@ export class Outbox {
 
   #flush(): void {
     if (this.#sendingSince !== undefined) {
-      // A frozen member loses its keys by the probe.
-      if (performance.now() - this.#sendingSince > ENTITY_POLL_MS / 2) this.#members.probe(this.#member)
+      // A frozen replica loses its keys by the probe.
+      if (performance.now() - this.#sendingSince > ENTITY_POLL_MS / 2) this.#replicas.probe(this.#replica)
       return
     }
     this.#sendingSince = performance.now()
-    // A request is never cancelled, because an unanswered cancel would get a member killed that is only busy.
+    // A request is never cancelled, because an unanswered cancel would get a replica killed that is only busy.
     const scope = CancelScope.beside(this.#runtime.scope)
     void outsideScopes(() => scope.run(async () => await this.#sendAll()))
   }
@@ -120,10 +120,10 @@ export class Outbox {
   }
 
   async #send(news: TimerNews): Promise<void> {
-    const local = isClockFaked() ? localMembers.get(this.#member.record.peerId) : undefined
+    const local = isClockFaked() ? localReplicas.get(this.#replica.record.peerId) : undefined
     if (local !== undefined) return await local(this.#runtime.self.id, news)
-    const isMember = await ask(this.#member.portal, ENTITY_TIMERS, news)
-    if (!isMember) this.refusedAt = wallTime()
+    const isReplica = await ask(this.#replica.portal, ENTITY_TIMERS, news)
+    if (!isReplica) this.refusedAt = wallTime()
   }
 
   #noteFailure(error: unknown): void {
@@ -131,8 +131,8 @@ export class Outbox {
     this.#bulk.length = 0
     this.#hasMissed = true
     if (refusesFunction(error)) this.refusedAt = wallTime()
-    else if (!this.#runtime.scope.cancelled) this.#members.probe(this.#member)
+    else if (!this.#runtime.scope.cancelled) this.#replicas.probe(this.#replica)
     // The timers are in the store, where a poll finds them.
-    areaLog('store').debug(`${this.#member.record.name} was not told of its timers: ${describeError(error)}`)
+    areaLog('store').debug(`${this.#replica.record.name} was not told of its timers: ${describeError(error)}`)
   }
 }

@@ -10,22 +10,22 @@ import { Outbox } from './notices.ts'
 import { lackedCode } from './retries.ts'
 import type { FoundTimer } from './work.ts'
 
-/** The owner of this key polls for all members of its kind. */
+/** The owner of this key polls for all replicas of its kind. */
 const POLLER_KEY = ''
 /**
  * One replica polls the store for all. Another polls for itself when it has not heard of a poll for this long.
  * @limit Entities
  */
 const POLLER_SILENCE_MS = 2_500
-/** A member that takes no notices loses a timer that has stayed due this long. */
+/** A replica that takes no notices loses a timer that has stayed due this long. */
 const TAKE_OVER_MS = 2 * ENTITY_CALL_MS
-/** A living member has this long after an attempt's timeout to record its failure. */
+/** A living replica has this long after an attempt's timeout to record its failure. */
 const CLAIM_GRACE_MS = 10_000
 
-/** Where a timer has gone. If it is this member's, the peer ids of those that were passed over. */
+/** Where a timer has gone. If it is this replica's, the peer ids of those that were passed over. */
 type Destination = readonly string[] | 'elsewhere' | 'nowhere'
 
-/** Decides which member runs a timer, and which polls. A wrong answer costs only time. */
+/** Decides which replica runs a timer, and which polls. A wrong answer costs only time. */
 export class Owners {
   readonly #runtime: ActorRuntime
   readonly #client: EntityClient
@@ -40,11 +40,11 @@ export class Owners {
     this.#servedKinds = servedKinds
   }
 
-  /** Whether this member begins timers of a kind now. */
+  /** Whether this replica begins timers of a kind now. */
   isActive(kind: string): boolean {
     const { scope, drain } = this.#runtime
     if (scope.cancelled || drain.hasBegun || !this.#servedKinds().includes(kind)) return false
-    return this.#candidates(kind).some((member) => this.#isSelf(member))
+    return this.#candidates(kind).some((replica) => this.#isSelf(replica))
   }
 
   activeKinds(): string[] {
@@ -57,14 +57,14 @@ export class Owners {
 
   /** A text that changes when keys of these kinds may have moved. */
   describeLayout(kinds: readonly string[]): string {
-    const members = kinds.flatMap((kind) => this.#candidates(kind))
-    return [...kinds, ...members.map(({ record }) => `${record.peerId} ${record.inc}`)].join()
+    const replicas = kinds.flatMap((kind) => this.#candidates(kind))
+    return [...kinds, ...replicas.map(({ record }) => `${record.peerId} ${record.inc}`)].join()
   }
 
   announcePoll(kinds: readonly string[]): void {
     for (const kind of kinds.filter((one) => this.#isSelf(this.#pollerOf(one))))
-      for (const member of this.#candidates(kind))
-        if (!this.#isSelf(member)) this.#outboxOf(kind, member).announcePoll()
+      for (const replica of this.#candidates(kind))
+        if (!this.#isSelf(replica)) this.#outboxOf(kind, replica).announcePoll()
   }
 
   notePoll(kind: string, peer: string): void {
@@ -77,14 +77,14 @@ export class Owners {
     return this.#isSelf(choose(this.#candidates(kind), key))
   }
 
-  /** Whether a timer's owner takes no notices, as a member of release 0.3.0. */
+  /** Whether a timer's owner takes no notices, as a replica of release 0.3.0. */
   hasOldOwner({ path }: FoundTimer): boolean {
     const { kind, key } = splitPath(path)
     const owner = choose(this.#candidates(kind), key)
     return owner !== undefined && this.#outboxes.get(owner)?.refusedAt !== undefined
   }
 
-  /** Tells a timer's owner of it, unless that is this member. @param passed the peer ids of members that cannot run it */
+  /** Tells a timer's owner of it, unless that is this replica. @param passed the peer ids of replicas that cannot run it */
   route(timer: FoundTimer, passed: readonly string[]): Destination {
     const { kind, key } = splitPath(timer.path)
     const able = this.#candidates(kind).filter(({ record }) => !passed.includes(record.peerId))
@@ -96,27 +96,29 @@ export class Owners {
       outbox.tell(timer, this.#withUnfitOwner(kind, key, passed))
       return 'elsewhere'
     }
-    // Such a member polls for its own keys, and hands nothing over.
+    // Such a replica polls for its own keys, and hands nothing over.
     const lateMs = wallTime() - Math.max(timer.due, outbox.refusedAt)
     if (passed.length > 0 || lackedCode(timer) || lateMs > TAKE_OVER_MS)
       return this.route(timer, [...passed, owner.record.peerId])
-    if (lateMs > 2 * ENTITY_POLL_MS) this.#client.membersOf(kind).probe(owner)
+    if (lateMs > 2 * ENTITY_POLL_MS) this.#client.replicasOf(kind).probe(owner)
     return 'elsewhere'
   }
 
-  /** Whether another member may still be running the attempt that it has claimed. */
+  /** Whether another replica may still be running the attempt that it has claimed. */
   isRunningElsewhere(kind: string, { peerId, inc, until }: TimerClaim): boolean {
     const { self, discovery } = this.#runtime
     if (peerId === self.id || wallTime() > until + CLAIM_GRACE_MS) return false
-    const members = this.#client.membersOf(kind)
-    const member = members.router.members.select().find(({ record }) => record.peerId === peerId && record.inc === inc)
-    // A draining member has left its groups, and finishes its attempts.
-    if (member === undefined) return discovery.state.registry.get(peerId)?.inc === inc
-    members.probe(member)
-    return this.#candidates(kind).includes(member)
+    const replicas = this.#client.replicasOf(kind)
+    const replica = replicas.router.members
+      .select()
+      .find(({ record }) => record.peerId === peerId && record.inc === inc)
+    // A draining replica has left its groups, and finishes its attempts.
+    if (replica === undefined) return discovery.state.registry.get(peerId)?.inc === inc
+    replicas.probe(replica)
+    return this.#candidates(kind).includes(replica)
   }
 
-  /** Offers a timer to the member that has claimed it. That one ignores it while it runs, and otherwise ends the claim. */
+  /** Offers a timer to the replica that has claimed it. That one ignores it while it runs, and otherwise ends the claim. */
   remindClaimant(kind: string, timer: FoundTimer, { peerId }: TimerClaim): void {
     const peers = this.#candidates(kind).map(({ record }) => record.peerId)
     const others = peers.filter((peer) => peer !== peerId)
@@ -127,13 +129,13 @@ export class Owners {
     const heard = this.#heard.get(kind)
     if (heard === undefined || heard.poller !== this.#pollerOf(kind)) return false
     const silentMs = performance.now() - heard.at
-    if (silentMs > POLLER_SILENCE_MS / 2) this.#client.membersOf(kind).probe(heard.poller)
+    if (silentMs > POLLER_SILENCE_MS / 2) this.#client.replicasOf(kind).probe(heard.poller)
     return silentMs < POLLER_SILENCE_MS
   }
 
-  /** The next member may not know yet that a key's usual owner is silent, and would pass the timer back to it. */
+  /** The next replica may not know yet that a key's usual owner is silent, and would pass the timer back to it. */
   #withUnfitOwner(kind: string, key: string, passed: readonly string[]): readonly string[] {
-    const usual = choose(this.#client.membersOf(kind).router.members.select(), key)
+    const usual = choose(this.#client.replicasOf(kind).router.members.select(), key)
     if (usual === undefined || this.#candidates(kind).includes(usual)) return passed
     return [...new Set(passed).add(usual.record.peerId)]
   }
@@ -143,16 +145,17 @@ export class Owners {
   }
 
   #candidates(kind: string): readonly Member[] {
-    return this.#client.membersOf(kind).candidates('')
+    return this.#client.replicasOf(kind).candidates('')
   }
 
-  #isSelf(member: Member | undefined): boolean {
-    return member?.record.peerId === this.#runtime.self.id
+  #isSelf(replica: Member | undefined): boolean {
+    return replica?.record.peerId === this.#runtime.self.id
   }
 
-  #outboxOf(kind: string, member: Member): Outbox {
-    const outbox = this.#outboxes.get(member) ?? new Outbox(this.#runtime, kind, this.#client.membersOf(kind), member)
-    this.#outboxes.set(member, outbox)
+  #outboxOf(kind: string, replica: Member): Outbox {
+    const outbox =
+      this.#outboxes.get(replica) ?? new Outbox(this.#runtime, kind, this.#client.replicasOf(kind), replica)
+    this.#outboxes.set(replica, outbox)
     return outbox
   }
 }

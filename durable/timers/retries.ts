@@ -16,11 +16,11 @@ export interface Failure {
   readonly text: string
   /** The file and line at which it was thrown. */
   readonly place?: string | undefined
-  /** Whether the member ended or fell silent during the attempt. */
+  /** Whether the replica ended or fell silent during the attempt. */
   readonly wasInterrupted?: boolean
 }
 
-/** Whether the timer did not run last time, because a member lacked its function or a migration. */
+/** Whether the timer did not run last time, because a replica lacked its function or a migration. */
 export function lackedCode({ error = '' }: { readonly error?: string }): boolean {
   return LACKED_CODE.test(error)
 }

@@ -25,7 +25,7 @@ export interface ScannerOptions {
   readonly store: Store
   readonly owners: Owners
   readonly queues: DueQueues
-  /** Resolves when this member's own timers among them are queued. */
+  /** Resolves when this replica's own timers among them are queued. */
   readonly found: (timers: readonly TimerEntry[]) => Promise<void>
 }
 
@@ -41,7 +41,7 @@ export class Scanner {
   readonly #sweeps = new Repeater(async () => await this.#sweep())
   readonly #options: ScannerOptions
   #pollFrom = Infinity
-  /** The polled kinds with their members, at the last poll. */
+  /** The polled kinds with their replicas, at the last poll. */
   #layout = ''
   #hasMissed = false
 
@@ -55,7 +55,7 @@ export class Scanner {
     scope.onCancel(onClockChange(() => this.polls.wake()))
   }
 
-  /** Looks for timers that this member has missed, also of kinds that another member polls. */
+  /** Looks for timers that this replica has missed, also of kinds that another replica polls. */
   findMissed(): void {
     this.#hasMissed = true
     this.#sweeps.wake()

@@ -1,5 +1,5 @@
-// A schedule is a row that says up to when it has run. For each time, a member moves the row on and stores a send, in one
-// write. The row's revision lets only one member do so. Each follows its own code, so a deploy needs no clean-up.
+// A schedule is a row that says up to when it has run. For each time, a replica moves the row on and stores a send, in one
+// write. The row's revision lets only one replica do so. Each follows its own code, so a deploy needs no clean-up.
 import { areaLog } from '../../node/actor/log.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
@@ -15,14 +15,14 @@ import { cronTimes, type NextTime } from './cron-times.ts'
 import { Repeater } from './repeater.ts'
 import type { Timers } from './timers.ts'
 
-/** Other members leave a time to the owner of the schedule's key for this long. */
+/** Other replicas leave a time to the owner of the schedule's key for this long. */
 const OWNER_FIRST_MS = 250
 /** A schedule that has run further ahead than this has met a wrong clock. */
 const WRONG_CLOCK_MS = 3_600_000
 
 /** The state of a schedule's row. */
 interface Progress {
-  /** The cron pattern and the time zone of the member that wrote it. */
+  /** The cron pattern and the time zone of the replica that wrote it. */
   readonly rule: string
   /** No time up to this one may run again. */
   readonly last: number
@@ -46,7 +46,7 @@ export class Scheduler {
   readonly #rule: string
   readonly #path: string
   readonly #target: string
-  /** This member's rule applies to times after this one. */
+  /** This replica's rule applies to times after this one. */
   #since = 0
   #hasRegistered = false
 
@@ -67,7 +67,7 @@ export class Scheduler {
     const alarm = new Alarm(context.scope, () => repeater.wake())
     const repeater: Repeater = new Repeater(async () => {
       if (!owners.isActive(this.kind)) return ENTITY_POLL_MS
-      // If another member was first, the second try reads what it wrote.
+      // If another replica was first, the second try reads what it wrote.
       const isDone = (await this.#catchUp(context)) || (await this.#catchUp(context))
       if (!isDone) return OWNER_FIRST_MS
       alarm.set(this.next + (owners.isOwn({ path: this.#target }) ? 0 : OWNER_FIRST_MS))
@@ -77,7 +77,7 @@ export class Scheduler {
     repeater.start(context.scope)
   }
 
-  /** Stores a send if a time has come, and this member's rule if it is new. Returns false if the store refuses that. */
+  /** Stores a send if a time has come, and this replica's rule if it is new. Returns false if the store refuses that. */
   async #catchUp(context: SchedulerContext): Promise<boolean> {
     const [row] = await context.store.load([{ path: this.#path }])
     const stored = row!.state && (unpack(fromBytes(row!.state)) as Progress)

@@ -21,13 +21,13 @@ export class Swaps {
   async #swapAll(swaps: readonly TimerSwap[]): Promise<boolean[]> {
     if (this.#store.swapTimers === undefined)
       return await Promise.all(swaps.map(async (one) => await this.#emulate(one)))
-    // A claim must only outlast its member, so it need not wait for the disk.
+    // A claim must only outlast its replica, so it need not wait for the disk.
     const mustSync = swaps.some(({ from, to }) => from.attempts !== to.attempts || from.due !== to.due)
     const swapped = new Set(await this.#store.swapTimers(swaps, mustSync))
     return swaps.map(({ from }) => swapped.has(from.id))
   }
 
-  /** This is not atomic, so two members may begin one attempt. Only one of them can commit. */
+  /** This is not atomic, so two replicas may begin one attempt. Only one of them can commit. */
   async #emulate(swap: TimerSwap): Promise<boolean> {
     if (!maySwap(swap, await this.#loads.loadTimer(swap.from))) return false
     await this.#store.postpone(swap.to)

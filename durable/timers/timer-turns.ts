@@ -32,7 +32,7 @@ export type Ending =
 export interface Attempt {
   readonly work: Work
   body: string | undefined
-  /** The timer with this member's claim, once the store may have that. */
+  /** The timer with this replica's claim, once the store may have that. */
   claimed?: TimerEntry
   ending: Ending | Promise<Ending>
 }
@@ -147,7 +147,7 @@ export class TimerTurns {
     else attempt.ending = GONE
   }
 
-  /** An absent row has no revision, and so could not keep a second member from firing the same send. */
+  /** An absent row has no revision, and so could not keep a second replica from firing the same send. */
   async #createRow(activation: Activation, work: Work): Promise<Ending | undefined> {
     const kind = kinds.get(work.kind)!
     try {

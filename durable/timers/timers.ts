@@ -1,4 +1,4 @@
-// Brings timers and sends to the member that runs them. docs/internals/timers.md describes the whole way.
+// Brings timers and sends to the replica that runs them. docs/internals/timers.md describes the whole way.
 import { areaLog } from '../../node/actor/log.ts'
 import { Condition } from '../../node/async/condition.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
@@ -18,7 +18,7 @@ import type { Calls } from '../replica/calls.ts'
 import type { KindCounts } from '../replica/kind-counts.ts'
 import { DueQueues } from './due-queues.ts'
 import { KeyRunner, type RunnerContext } from './key-runner.ts'
-import { localMembers } from './notices.ts'
+import { localReplicas } from './notices.ts'
 import { Owners } from './owners.ts'
 import { lackedCode } from './retries.ts'
 import { horizon, Scanner } from './scanner.ts'
@@ -38,14 +38,14 @@ export interface TimersOptions {
   readonly client: EntityClient
   readonly store: Store
   readonly calls: Calls
-  /** The kinds that this member serves now. */
+  /** The kinds that this replica serves now. */
   readonly kinds: () => string[]
   readonly countsOf: (kind: string) => KindCounts
   /** The time from which new receipts count. */
   readonly receiptTime: () => number
 }
 
-/** Fires the timers and sends of this member's keys. */
+/** Fires the timers and sends of this replica's keys. */
 export class Timers {
   readonly owners: Owners
   readonly #runtime: ActorRuntime
@@ -85,8 +85,8 @@ export class Timers {
   /** Runs until the actor is cancelled. */
   start(): void {
     const { scope, self } = this.#runtime
-    localMembers.set(self.id, async (peer, news) => await scope.run(async () => await this.receive(peer, news)))
-    scope.onCancel(() => localMembers.delete(self.id))
+    localReplicas.set(self.id, async (peer, news) => await scope.run(async () => await this.receive(peer, news)))
+    scope.onCancel(() => localReplicas.delete(self.id))
     this.#scanner.start()
   }
 

@@ -3,7 +3,7 @@ import { isClockFaked, wallTime } from '../../node/scopes/clock.ts'
 import { Alarm } from './alarm.ts'
 import type { FoundTimer, Work } from './work.ts'
 
-/** Timers of the next seconds that a member holds in memory. Others are read when they are due. @limit Internal */
+/** Timers of the next seconds that a replica holds in memory. Others are read when they are due. @limit Internal */
 const MAX_UPCOMING_TIMERS = 100_000
 
 /** Holds the timers of the next seconds until they are due, so that none costs a poll of its own. */

@@ -8,7 +8,7 @@ export const MAX_KEPT_BODY_BYTES = 512
 /** A timer or send as a notice, a scan or a commit shows it. Only a commit has all fields. */
 export type FoundTimer = TimerNotice & Partial<StoredTimer>
 
-/** A timer or send that this member will run. */
+/** A timer or send that this replica will run. */
 export interface Work {
   /** As it was read. The store may have changed since. */
   readonly timer: TimerEntry
@@ -20,7 +20,7 @@ export interface Work {
   readonly bodyBytes: number
   /** Whether it is known only from a peer's notice. Its claim must then compare the body too. */
   readonly isUnverified?: boolean
-  /** The peer ids of members that cannot run it. */
+  /** The peer ids of replicas that cannot run it. */
   readonly passed: readonly string[]
 }
 

@@ -16,8 +16,8 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
     // This runs after the meshes have ended, which an afterEach would not.
     beforeEach(({ onTestFinished }) => onTestFinished(watchLeftovers()))
 
-    test('calls to a key run in turn, and their state outlives all members', async () => {
-      const { mesh, members } = await meshOf(await newStore())
+    test('calls to a key run in turn, and their state outlives all replicas', async () => {
+      const { mesh, replicas } = await meshOf(await newStore())
       await mesh.act(async () => {
         const counts = await Promise.all(range(200).map(async () => await boxes.get('ada').run(add, 1)))
         expect(counts).toEqual(range(200).map((i) => i + 1))
@@ -28,7 +28,7 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
         })
         await Promise.all(range(10).map(async () => await boxes.get('ada').run(act, slowly)))
       })
-      for (const member of members) await member.die()
+      for (const replica of replicas) await replica.die()
       await mesh.startActor('new', { modules: [boxes] })
       expect(await mesh.act(() => countOf('ada'))).toBe(210)
     })
@@ -76,8 +76,8 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
       })
     })
 
-    test('a call whose member dies is repeated elsewhere with the same callId, and so is its nested call, once', async () => {
-      const { mesh, members } = await meshOf(await newStore())
+    test('a call whose replica dies is repeated elsewhere with the same callId, and so is its nested call, once', async () => {
+      const { mesh, replicas } = await meshOf(await newStore())
       await mesh.act(async () => {
         const [key, other] = [await keyAt('a'), await keyAt('b')]
         const callIds: string[] = []
@@ -88,7 +88,7 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
           return currentActor().name
         })
         await eventually('the first run', () => callIds.length === 1)
-        await members[0]!.die()
+        await replicas[0]!.die()
         expect(await result).toBe('b')
         expect(callIds).toEqual([callIds[0], callIds[0]])
         expect([await countOf(key), await countOf(other)]).toEqual([5, 5])
@@ -114,8 +114,8 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
       })
     })
 
-    test('timers are replaced and cleared by name, and those of dead members fire once', async () => {
-      const { mesh, members } = await meshOf(await newStore())
+    test('timers are replaced and cleared by name, and those of dead replicas fire once', async () => {
+      const { mesh, replicas } = await meshOf(await newStore())
       using clock = fakeClock()
       await mesh.act(async () => {
         for (const key of range(20))
@@ -129,7 +129,7 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
             self.clearTimer('cleared')
           })
       })
-      for (const member of members) await member.die()
+      for (const replica of replicas) await replica.die()
       await clock.advance(5_000)
       for (const next of ['c', 'd']) await mesh.startActor(next, { modules: [boxes] })
       await mesh.act(async () => {
@@ -150,7 +150,7 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
     })
 
     test('a failing timer is shown, and tried again with the same callId until it succeeds', async () => {
-      const { mesh, members } = await meshOf(await newStore(), 1)
+      const { mesh, replicas } = await meshOf(await newStore(), 1)
       using clock = fakeClock()
       const callIds: string[] = []
       const flaky = hook((self) => {
@@ -159,7 +159,7 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
       })
       await mesh.act(() => inBox('ada', (self) => self.setTimer('mail', 0, act, flaky)))
       const failures = async (): Promise<unknown> =>
-        (await members[0]!.act(() => readVitals())).entities![0]!.failures[0]
+        (await replicas[0]!.act(() => readVitals())).entities![0]!.failures[0]
       expect(await eventually('the failure shows', failures)).toEqual({
         key: 'ada',
         name: 'mail',
@@ -223,7 +223,7 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
     })
 
     test('watch yields committed states, skips for a slow reader, and follows a drain and a death', async () => {
-      const { mesh, members } = await meshOf(await newStore(), 3)
+      const { mesh, replicas } = await meshOf(await newStore(), 3)
       await mesh.act(async () => {
         const key = await keyAt('a')
         const states = boxes.get(key).watch()
@@ -241,15 +241,15 @@ export function entityBehaviour(name: string, newStore: () => Promise<string> | 
         for (const _ of range(30)) await boxes.get(key).run(add, 1)
         await until(30)
         expect(seen.length).toBeLessThan(5)
-        expect(await members[0]!.portal.drainActor()).toEqual({ complete: true })
+        expect(await replicas[0]!.portal.drainActor()).toEqual({ complete: true })
         await boxes.get(key).run(add, 1)
         await until(31)
-        await members[1]!.die()
+        await replicas[1]!.die()
         await boxes.get(key).run(add, 1)
         await until(32)
         expect(seen).toEqual([...new Set(seen)].toSorted((a, b) => a - b))
         await states.return()
-        const streams = async (): Promise<number> => (await members[2]!.act(() => readVitals())).streams.length
+        const streams = async (): Promise<number> => (await replicas[2]!.act(() => readVitals())).streams.length
         await eventually('no stream is left', async () => (await streams()) === 0)
       })
     })

@@ -51,7 +51,7 @@ describe('entity()', () => {
 })
 
 describe('a call', () => {
-  test('sends the arguments that it was given, also if it has to wait for a member', async () => {
+  test('sends the arguments that it was given, also if it has to wait for a replica', async () => {
     const { mesh } = await meshOf('memory:', 0)
     const amounts = [1]
     const sum = (self: Self<Box>, all: number[]): number => {
@@ -105,10 +105,10 @@ describe('a call', () => {
     })
   })
 
-  test('with a plain key is routed by whichever member gets it', async () => {
-    const { mesh, members } = await meshOf('memory:')
+  test('with a plain key is routed by whichever replica gets it', async () => {
+    const { mesh, replicas } = await meshOf('memory:')
     const key = await mesh.act(() => keyAt('b'))
-    const { portal } = members[0]!
+    const { portal } = replicas[0]!
     await mesh.act(async () => {
       expect(await portal.call('box#where', key)).toBe('b')
       for (const _ of [1, 2]) expect(await portal.call('box#add', { key: '7', id: 'x' }, 2)).toBe(2)
@@ -209,7 +209,7 @@ test('list yields the keys before a state whose migration throws, and then names
   })
 })
 
-describe('members', () => {
+describe('replicas', () => {
   test('with another store do not start, and sends to their kinds are refused', async () => {
     const { mesh } = await meshOf('memory:', 1)
     const store = `sqlite:${newFile()}`
@@ -232,8 +232,8 @@ describe('members', () => {
     expect(await mesh.act(() => countOf('a'))).toBe(0)
   })
 
-  test('answer the nested calls of their last calls when no other member is left', async () => {
-    const { mesh, members } = await meshOf('memory:', 1)
+  test('answer the nested calls of their last calls when no other replica is left', async () => {
+    const { mesh, replicas } = await meshOf('memory:', 1)
     await mesh.act(async () => {
       const running = Promise.withResolvers<void>()
       const last = inBox('a', async () => {
@@ -242,7 +242,7 @@ describe('members', () => {
         return await boxes.get('b').run(add, 1)
       })
       await running.promise
-      expect(await members[0]!.portal.drainActor()).toEqual({ complete: true })
+      expect(await replicas[0]!.portal.drainActor()).toEqual({ complete: true })
       expect(await last).toBe(1)
     })
   })
@@ -271,13 +271,13 @@ describe('members', () => {
 })
 
 describe('with a fake clock', () => {
-  test('a watch throws after 30 s without a member, also within a later deadline', async () => {
-    const { mesh, members } = await meshOf('memory:', 1)
+  test('a watch throws after 30 s without a replica, also within a later deadline', async () => {
+    const { mesh, replicas } = await meshOf('memory:', 1)
     using clock = fakeClock()
     await mesh.act(async () => {
       const states = boxes.get('a').with({ timeoutMs: 3_600_000 }).watch()
       await states.next()
-      await members[0]!.leave()
+      await replicas[0]!.leave()
       const error = failureOf(states.next())
       await advanceUntil(clock, 'the watch fails', error, 90_000)
       expect(await error).toBeInstanceOf(GreenroomError)
@@ -285,7 +285,7 @@ describe('with a fake clock', () => {
     })
   })
 
-  test('advance fires a day of timers and their sends, in all members', async () => {
+  test('advance fires a day of timers and their sends, in all replicas', async () => {
     const { mesh } = await meshOf('memory:')
     using clock = fakeClock()
     await mesh.act(async () => {
@@ -305,7 +305,7 @@ describe('with a fake clock', () => {
 
 describe('a failing store', () => {
   test('is ridden out, and a commit whose answer was lost is not doubled', async () => {
-    const { mesh, members } = await meshOf(FAULTY, 1)
+    const { mesh, replicas } = await meshOf(FAULTY, 1)
     let commits = 0
     using _ = faults(async (commit) => {
       if (++commits === 2) await commit()
@@ -314,7 +314,7 @@ describe('a failing store', () => {
     })
     expect(await mesh.act(() => boxes.get('a').run(add, 1))).toBe(1)
     expect(await mesh.act(() => countOf('a'))).toBe(1)
-    expect((await members[0]!.act(() => readVitals())).entities).toMatchObject([{ succeeded: 2, repeated: 2 }])
+    expect((await replicas[0]!.act(() => readVitals())).entities).toMatchObject([{ succeeded: 2, repeated: 2 }])
   })
 
   test.each([

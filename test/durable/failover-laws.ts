@@ -1,4 +1,4 @@
-// What holds in a failover to a synchronous standby, however the members find the primary.
+// What holds in a failover to a synchronous standby, however the replicas find the primary.
 import { expect, test } from 'vitest'
 import type { Self } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
@@ -68,9 +68,9 @@ function addAndSend(slow: SlowAdd): (self: Self<Box>) => number {
   }
 }
 
-export function failoverLaws(route: Route, members = 1): void {
+export function failoverLaws(route: Route, replicas = 1): void {
   const withSite = async (body: (site: FailoverSite) => Promise<void>): Promise<void> =>
-    await onSite(route, body, members)
+    await onSite(route, body, replicas)
 
   test('a repeat does not report a commit that the standby lacks, and the failover keeps its result', async () =>
     await withSite(async (site) => {

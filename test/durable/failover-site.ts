@@ -7,14 +7,14 @@ import { startTcpProxy, type TcpProxy } from '../support/tcp-proxy.ts'
 import { within } from '../support/within.ts'
 import { add, boxes } from './support.ts'
 
-/** How the members find the primary. With PgBouncer, each server has its own, behind the load balancer. */
+/** How the replicas find the primary. With PgBouncer, each server has its own, behind the load balancer. */
 export type Route = 'a load balancer' | 'PgBouncer' | 'a URL with two hosts'
 
 /** A wrong answer has this long to appear. Callers repeat a call after at most 250 ms. */
 const REPEAT_MS = 500
-/** The same for what members find by polling, once a second. */
+/** The same for what replicas find by polling, once a second. */
 export const POLL_MS = 1_300
-/** For the members to get over a fault. */
+/** For the replicas to get over a fault. */
 const RECOVERY_MS = 15_000
 
 /** Work that goes on while the test changes the servers. */
@@ -35,10 +35,10 @@ export class Pending<T> {
   }
 }
 
-/** Runs `body` as an actor beside the members, and then ends all. The keys ada and bob begin with the count 1. */
-export async function onSite(route: Route, body: (site: FailoverSite) => Promise<void>, members = 1): Promise<void> {
+/** Runs `body` as an actor beside the replicas, and then ends all. The keys ada and bob begin with the count 1. */
+export async function onSite(route: Route, body: (site: FailoverSite) => Promise<void>, replicas = 1): Promise<void> {
   // Only processes crash here, so the page cache is as good as a disk.
-  // The members must override a default that neither waits for the standby nor shows warnings.
+  // The replicas must override a default that neither waits for the standby nor shows warnings.
   const settings = { synchronous_commit: 'local', client_min_messages: 'error' }
   await using pair = await PostgresPair.start({ fsync: false, settings })
   const ports = new Map<Postgres, number>()
@@ -46,7 +46,7 @@ export async function onSite(route: Route, body: (site: FailoverSite) => Promise
   await using balancer = await startTcpProxy(ports.get(pair.primary)!)
   const store = route === 'a URL with two hosts' ? pair.url : balancer.through(pair.primary.url)
   await using mesh = await openTestMesh({ store, logLevel: 'silent' })
-  for (const name of 'abc'.slice(0, members)) await mesh.startActor(name, { modules: [boxes] })
+  for (const name of 'abc'.slice(0, replicas)) await mesh.startActor(name, { modules: [boxes] })
   await mesh.act(async () => {
     for (const key of ['ada', 'bob']) await boxes.get(key).run(add, 1)
     await body(new FailoverSite(mesh, pair, balancer, ports))
@@ -93,38 +93,38 @@ export class FailoverSite {
     await this.pair.primary.start()
   }
 
-  /** Gives the members the chance to act on a commit that the standby lacks. Ends early if they do. */
+  /** Gives the replicas the chance to act on a commit that the standby lacks. Ends early if they do. */
   async tempt(hasActed: () => boolean, ms = REPEAT_MS): Promise<void> {
     await giveChance(hasActed, async () => await this.#waitsForStandby(), ms)
   }
 
-  /** Ends the primary, and sends the members to the standby, which is still read-only. */
+  /** Ends the primary, and sends the replicas to the standby, which is still read-only. */
   async losePrimary(): Promise<void> {
     await this.pair.primary.crash()
     if (this.#isStandbyAway) await this.startStandby()
-    this.sendMembersTo(this.pair.standby)
+    this.sendReplicasTo(this.pair.standby)
   }
 
-  /** Moves the load balancer. With two hosts in the URL, the members choose for themselves. */
-  sendMembersTo(server: Postgres): void {
+  /** Moves the load balancer. With two hosts in the URL, the replicas choose for themselves. */
+  sendReplicasTo(server: Postgres): void {
     this.#balancer.moveTo(this.#ports.get(server)!)
   }
 
-  /** Gives the members the chance to act on what the read-only standby says. Ends early if they do. */
+  /** Gives the replicas the chance to act on what the read-only standby says. Ends early if they do. */
   async temptWithStandby(hasActed: () => boolean, ms = REPEAT_MS): Promise<void> {
-    // A member may hang up at once, so this counts past transactions. The superuser asks in another database.
+    // A replica may hang up at once, so this counts past transactions. The superuser asks in another database.
     const { standby } = this.pair
     const elsewhere = new URL('postgres', standby.url).href
     const ofPast = "select from pg_stat_database where datname = 'greenroom' and xact_commit + xact_rollback > 0"
     await giveChance(hasActed, async () => (await standby.sql(ofPast, elsewhere)).length > 0, ms)
   }
 
-  /** Ends the primary and promotes the standby. The members meet no read-only server at the load balancer. */
+  /** Ends the primary and promotes the standby. The replicas meet no read-only server at the load balancer. */
   async failOver(): Promise<void> {
     await this.pair.primary.crash()
     if (this.#isStandbyAway) await this.startStandby()
     await this.pair.promote()
-    this.sendMembersTo(this.pair.primary)
+    this.sendReplicasTo(this.pair.primary)
   }
 
   async untilTimersHaveFired(): Promise<void> {
@@ -144,9 +144,9 @@ async function portOf(server: Postgres, route: Route): Promise<number> {
   return Number(new URL(through(server.url)).port)
 }
 
-/** No event shows that something will not happen. So this waits until the members are at the server, and then `ms`. */
+/** No event shows that something will not happen. So this waits until the replicas are at the server, and then `ms`. */
 async function giveChance(hasActed: () => boolean, haveArrived: () => Promise<boolean>, ms: number): Promise<void> {
-  await eventually('the members are at the server', async () => hasActed() || (await haveArrived()), RECOVERY_MS)
+  await eventually('the replicas are at the server', async () => hasActed() || (await haveArrived()), RECOVERY_MS)
   const end = performance.now() + ms
-  await eventually('the members have had their chance', () => hasActed() || performance.now() > end)
+  await eventually('the replicas have had their chance', () => hasActed() || performance.now() > end)
 }

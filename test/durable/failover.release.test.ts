@@ -6,8 +6,8 @@ import { ADD_ONE, commitOnPrimaryAlone, counts, failoverLaws, firstWatched, list
 import { type FailoverSite, onSite, Pending, POLL_MS, type Route } from './failover-site.ts'
 import { act, add, boxes, countOf, hook, inBox, keyAt } from './support.ts'
 
-/** A repeat then goes to another member than the first attempt did. */
-const MEMBERS = 2
+/** A repeat then goes to another replica than the first attempt did. */
+const REPLICAS = 2
 
 const ROUTES: [Route, string | undefined][] = [
   ['a load balancer', whyNoPostgres()],
@@ -20,9 +20,9 @@ expectNothingLeft()
 for (const [route, reason] of ROUTES)
   describe.skipIf(reason !== undefined)(`a failover with ${route}${reason === undefined ? '' : `: ${reason}`}`, () => {
     const withSite = async (body: (site: FailoverSite) => Promise<void>): Promise<void> =>
-      await onSite(route, body, MEMBERS)
+      await onSite(route, body, REPLICAS)
 
-    failoverLaws(route, MEMBERS)
+    failoverLaws(route, REPLICAS)
 
     test('a repeat reports its first commit when the standby is back, and the failover keeps it', async () =>
       await withSite(async (site) => {
@@ -168,12 +168,12 @@ for (const [route, reason] of ROUTES)
         const waiting = "select from pg_stat_activity where wait_event = 'SyncRep'"
         await eventually('a commit waits', async () => call.isSettled || (await deposed.sql(waiting)).length > 0)
         await deposed.crash()
-        site.sendMembersTo(site.pair.primary)
+        site.sendReplicasTo(site.pair.primary)
 
         expect({ result: await call.result(), stored: await countOf('ada') }).toEqual({ result: 2, stored: 2 })
       }))
 
-    test('new members serve beside the old ones after a failover, and all follow the next one', async () =>
+    test('new replicas serve beside the old ones after a failover, and all follow the next one', async () =>
       await withSite(async (site) => {
         await site.failOver()
         await site.mesh.startActor('late', { modules: [boxes] })

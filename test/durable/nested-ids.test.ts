@@ -1,7 +1,7 @@
 // The ids in this file may never change. They are those of release 0.3.0.
 //
 // A nested call's id is a hash of the encoded arguments, and its receipt is stored under that id. During an upgrade, an
-// outer call can run first on an old member and then again on a new one. If the new member derived another id, it would
+// outer call can run first on an old replica and then again on a new one. If the new replica derived another id, it would
 // miss the receipt, and the nested call would commit twice. Users also pass the id to other systems as an idempotency key.
 //
 // If a change to the codec fails this test, keep the old encoding for `Turn.idOf`. Do not update the ids.

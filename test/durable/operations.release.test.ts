@@ -75,7 +75,7 @@ test.skipIf(whyNoPostgres() !== undefined)(
   async () => {
     const { url } = await postgres()
     const file = newFile('shop.dump')
-    const { mesh, members } = await meshOf(url, 1)
+    const { mesh, replicas } = await meshOf(url, 1)
     const once = boxes.get('ada').with({ id: 'first' })
     await mesh.act(async () => {
       await once.run(add, 1)
@@ -83,7 +83,7 @@ test.skipIf(whyNoPostgres() !== undefined)(
       execFileSync(postgresProgram('pg_dump'), ['--format', 'custom', '--schema', 'greenroom', '--file', file, url])
       await inBox('ada', (self) => self.delete())
     })
-    await members[0]!.leave()
+    await replicas[0]!.leave()
     const flags = ['--clean', '--if-exists', '--no-owner', '--single-transaction']
     execFileSync(postgresProgram('pg_restore'), [...flags, '--dbname', url, file])
     await mesh.startActor('restored', { modules: [boxes] })

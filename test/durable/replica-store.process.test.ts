@@ -1,4 +1,4 @@
-// These wait for a member's own checks, which run in real time.
+// These wait for a replica's own checks, which run in real time.
 import { copyFileSync } from 'node:fs'
 import { afterEach, describe, expect, test } from 'vitest'
 import { currentActor, readVitals, StoreFailed } from '../../index.ts'
@@ -14,12 +14,12 @@ const WAIT_MS = 30_000
 
 afterEach(() => links.clear())
 
-const statsOf = async (member: TestActor) => (await member.act(() => readVitals())).entities![0]!
+const statsOf = async (replica: TestActor) => (await replica.act(() => readVitals())).entities![0]!
 const serverOf = async (key: string): Promise<unknown> => await inBox(key, () => currentActor().name)
 
-describe('a member without its store', () => {
+describe('a replica without its store', () => {
   test('leaves its calls, sends and watches to another, says why, and takes them back', async () => {
-    const { mesh, members } = await meshOf(SWITCHED)
+    const { mesh, replicas } = await meshOf(SWITCHED)
     await mesh.act(async () => {
       const [own, other] = [await keyAt('b'), await keyAt('a')]
       const states = boxes.get(own).watch()
@@ -27,8 +27,8 @@ describe('a member without its store', () => {
       links.set('b', { before: refuse })
       await inBox(other, (self) => self.send(boxes.get(own), add, 1))
       expect((await states.next()).value).toEqual({ count: 1 })
-      expect(await statsOf(members[1]!)).toMatchObject({ storeProblem: 'the link is down' })
-      expect(await statsOf(members[0]!)).not.toHaveProperty('storeProblem')
+      expect(await statsOf(replicas[1]!)).toMatchObject({ storeProblem: 'the link is down' })
+      expect(await statsOf(replicas[0]!)).not.toHaveProperty('storeProblem')
       links.clear()
       await eventually('the key is back', async () => (await serverOf(own)) === 'b', WAIT_MS)
       await states.return()
@@ -36,13 +36,13 @@ describe('a member without its store', () => {
   })
 
   test('loses a call that hangs in its store, which then commits once', async () => {
-    const { mesh, members } = await meshOf(SWITCHED)
+    const { mesh, replicas } = await meshOf(SWITCHED)
     await mesh.act(async () => {
       const own = await keyAt('b')
       const silence = Promise.withResolvers<void>()
       links.set('b', { before: () => silence.promise })
       expect(await boxes.get(own).run(add, 1)).toBe(1)
-      expect((await statsOf(members[1]!)).storeProblem).toContain('has not answered')
+      expect((await statsOf(replicas[1]!)).storeProblem).toContain('has not answered')
       silence.resolve()
       await eventually('the key is back', async () => (await serverOf(own)) === 'b', WAIT_MS)
       expect(await countOf(own)).toBe(1)
@@ -59,10 +59,10 @@ describe('a member without its store', () => {
   })
 
   test('is only warned of if just one kind of request fails', async () => {
-    const { members } = await meshOf(SWITCHED, 1)
+    const { replicas } = await meshOf(SWITCHED, 1)
     links.set('a', { before: (method) => method === 'due' && refuse() })
-    await eventually('a warning', async () => (await statsOf(members[0]!)).storeWarnings !== undefined, WAIT_MS)
-    const stats = await statsOf(members[0]!)
+    await eventually('a warning', async () => (await statsOf(replicas[0]!)).storeWarnings !== undefined, WAIT_MS)
+    const stats = await statsOf(replicas[0]!)
     expect(stats.storeWarnings).toEqual([expect.stringContaining('could not look for due timers')])
     expect(stats).not.toHaveProperty('storeProblem')
   })
@@ -73,27 +73,27 @@ describe('a copy of a store', () => {
     const [original, copy] = [newFile(), newFile()]
     await (await openStore(`sqlite:${original}`))[Symbol.asyncDispose]()
     copyFileSync(original, copy)
-    const { mesh, members } = await meshOf(`sqlite:${original}`, 1)
+    const { mesh, replicas } = await meshOf(`sqlite:${original}`, 1)
     const options = { modules: [boxes], store: `sqlite:${copy}` }
     expect(await failureOf(mesh.startActor('early', options))).toMatchObject({
       code: 'STORE_MISMATCH',
       message: expect.stringContaining('a copy of the store'),
     })
-    await members[0]!.leave()
+    await replicas[0]!.leave()
     await mesh.startActor('later', options)
     expect(await mesh.act(() => boxes.get('a').run(add, 1))).toBe(1)
   })
 
-  test('that a running member gets makes all refuse calls, until that member stops', async () => {
-    const { mesh, members } = await meshOf(SWITCHED, 3)
+  test('that a running replica gets makes all refuse calls, until that replica stops', async () => {
+    const { mesh, replicas } = await meshOf(SWITCHED, 3)
     links.set('c', { usesCopy: true })
     const allRefuse = async (): Promise<boolean> =>
-      (await Promise.all(members.map(statsOf))).every(({ storeProblem }) => storeProblem?.includes('copy'))
+      (await Promise.all(replicas.map(statsOf))).every(({ storeProblem }) => storeProblem?.includes('copy'))
     await eventually('all have noticed', allRefuse, WAIT_MS)
     expect(await mesh.act(() => failureOf(countOf('a')))).toMatchObject({ code: 'STORE_MISMATCH' })
-    await members[2]!.leave()
+    await replicas[2]!.leave()
     const noneRefuses = async (): Promise<boolean> =>
-      (await Promise.all(members.slice(0, 2).map(statsOf))).every(({ storeProblem }) => storeProblem === undefined)
+      (await Promise.all(replicas.slice(0, 2).map(statsOf))).every(({ storeProblem }) => storeProblem === undefined)
     await eventually('the others serve again', noneRefuses, WAIT_MS)
     expect(await mesh.act(() => countOf('a'))).toBe(0)
   })

@@ -1,4 +1,4 @@
-// Members in processes of their own.
+// Replicas in processes of their own.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Nursery, openNursery, run } from '../../index.ts'
 import { newFile } from './store/support.ts'
@@ -33,7 +33,7 @@ async function keyAt(name: string): Promise<{ key: string; pid: number }> {
 describe('on SQLite', () => {
   expectNothingLeft()
 
-  test('a call passes over a member with older code, and fails when no other is left', async () => {
+  test('a call passes over a replica with older code, and fails when no other is left', async () => {
     await inNursery(`sqlite:${newFile()}`, async (nursery) => {
       await nursery.startActor('old', { modules })
       const keys = Array.from({ length: 40 }, (_, i) => counters.get(`user ${i}`))
@@ -42,7 +42,7 @@ describe('on SQLite', () => {
       onTestFinished(() => void vi.unstubAllEnvs())
       const newer = await nursery.startActor('new', { modules })
       await keyAt('new')
-      // A key that goes to the old member gets the newer version through a member that is called directly.
+      // A key that goes to the old replica gets the newer version through a replica that is called directly.
       const [moved] = (
         await Promise.all(keys.map(async (key) => ((await key.run(add, 0)).name === 'old' ? [key] : [])))
       ).flat()
@@ -53,7 +53,7 @@ describe('on SQLite', () => {
     })
   })
 
-  test('three times more due timers than a member holds each take effect once', async () => {
+  test('three times more due timers than a replica holds each take effect once', async () => {
     await inNursery(`sqlite:${newFile()}`, async (nursery) => {
       await nursery.startActor('a', { modules })
       const keys = Array.from({ length: 1_000 }, (_, i) => counters.get(`${i}`))
@@ -65,7 +65,7 @@ describe('on SQLite', () => {
   })
 })
 
-// A frozen member could hold SQLite's lock.
+// A frozen replica could hold SQLite's lock.
 describe.skipIf(whyNoPostgres() !== undefined)('with PostgreSQL installed', () => {
   let server: Postgres
   beforeAll(async () => {

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { groupMembers, invite, issueGrant, readVitals, waitForActor } from '../../index.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { entityHosts } from '../../durable/entity/feature.ts'
+import { replicaState } from '../../durable/entity/feature.ts'
 import { pack, toBytes } from '../../durable/store/format.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../testing/index.ts'
 import { refusalOf } from '../features/grants/support/members.ts'
@@ -36,25 +36,27 @@ function closeGate(): () => void {
 
 const nextOf = (i: number) => RING[(i + 1) % RING.length]!
 
-/** One member for each kind. Each requires grants, and may call one function of the next. */
+/** One replica for each kind. Each requires grants, and may call one function of the next. */
 async function startRing(mesh: TestMesh): Promise<TestActor[]> {
-  const members: TestActor[] = []
+  const replicas: TestActor[] = []
   for (const side of RING)
-    members.push(await mesh.startActor(side, { modules: [sides[side].kind], grants: 'required' }))
-  for (const [i, member] of members.entries()) {
-    await grant(members[(i + 1) % RING.length]!, member, [`call ${nextOf(i)}#touch`])
-    await member.act(() => eventually('it knows the next kind', () => groupMembers(`entity:${nextOf(i)}`).length === 1))
+    replicas.push(await mesh.startActor(side, { modules: [sides[side].kind], grants: 'required' }))
+  for (const [i, replica] of replicas.entries()) {
+    await grant(replicas[(i + 1) % RING.length]!, replica, [`call ${nextOf(i)}#touch`])
+    await replica.act(() =>
+      eventually('it knows the next kind', () => groupMembers(`entity:${nextOf(i)}`).length === 1),
+    )
   }
-  return members
+  return replicas
 }
 
 // Security: Learn other callers' keys from a call cycle
 test("a cycle is found with only the rights of its calls, and its error names no other caller's key", async () => {
   await using mesh = await openBank()
-  const members = await startRing(mesh)
+  const replicas = await startRing(mesh)
   const open = closeGate()
   const calls = RING.map((side, i) =>
-    members[i]!.act(() => sides[side].pass(`key ${side}`, nextOf(i), `key ${nextOf(i)}`)),
+    replicas[i]!.act(() => sides[side].pass(`key ${side}`, nextOf(i), `key ${nextOf(i)}`)),
   )
   await eventually('all hold their key', () => holding.size === RING.length)
   open()
@@ -71,10 +73,10 @@ test("a cycle is found with only the rights of its calls, and its error names no
 
 test('a call that waits for a cycle without being part of it does not fail', async () => {
   await using mesh = await openBank()
-  const member = await mesh.startActor('member', { modules: [sides.north.kind] })
+  const replica = await mesh.startActor('replica', { modules: [sides.north.kind] })
   const { north } = sides
   const open = closeGate()
-  await member.act(async () => {
+  await replica.act(async () => {
     const bystander = north.pass('c', 'north', 'a')
     const cycle = Promise.allSettled([north.pass('a', 'north', 'b'), north.pass('b', 'north', 'a')])
     await eventually('all hold their key', () => holding.size === 3)
@@ -87,22 +89,22 @@ test('a call that waits for a cycle without being part of it does not fail', asy
 // Security: Ask which keys an entity is calling
 test('the keys that an entity is calling need the right see, and a probe tells nothing', async () => {
   await using mesh = await openBank()
-  const member = await mesh.startActor('member', { modules: [sides.north.kind], grants: 'required' })
+  const replica = await mesh.startActor('replica', { modules: [sides.north.kind], grants: 'required' })
   const visitor = await mesh.startActor('visitor')
   const ask = async (name: string, argument: unknown): Promise<unknown> =>
-    await visitor.act(async () => await (await waitForActor('member')).call(`greenroom#${name}`, argument))
+    await visitor.act(async () => await (await waitForActor('replica')).call(`greenroom#${name}`, argument))
   const release = closeGate()
-  const held = member.act(() => sides.north.hold('clinic'))
+  const held = replica.act(() => sides.north.hold('clinic'))
   await eventually('the clinic is held', () => holding.has('north/clinic'))
   gate.isOpen = Promise.resolve()
-  const paying = member.act(() => sides.north.pass('ada', 'north', 'clinic'))
+  const paying = replica.act(() => sides.north.pass('ada', 'north', 'clinic'))
   await eventually('ada calls it', () => holding.has('north/ada'))
 
-  await grant(member, visitor, ['call north#*'])
+  await grant(replica, visitor, ['call north#*'])
   expect(await refusalOf(ask('entityWaits', 'north/ada'))).toMatchObject({ right: 'see' })
   expect(await ask('entityProbe', { id: 'guess', from: 'north/clinic', to: 'north/ada', hops: 0 })).toBeUndefined()
   await expect(ask('entityProbe', { id: 7 })).rejects.toThrow('a probe is malformed')
-  await grant(member, visitor, ['see'])
+  await grant(replica, visitor, ['see'])
   expect(await ask('entityWaits', 'north/ada')).toEqual(['north/clinic'])
   release()
   await Promise.all([held, paying])
@@ -154,14 +156,14 @@ test("a guest needs the right logs for a timer's error, although its gateway has
 // Security: Make up a timer
 test('a notice needs no grant, and can neither make up a timer nor bring one forward', async () => {
   await using mesh = await openBank()
-  const member = await mesh.startActor('member', { modules: [boxes], grants: 'required' })
+  const replica = await mesh.startActor('replica', { modules: [boxes], grants: 'required' })
   const visitor = await mesh.startActor('visitor')
   const tell = async (timer: object): Promise<unknown> => {
     const news = { kind: 'box', timers: [timer], hasPolled: true, hasMissed: false }
-    return await visitor.act(async () => await (await waitForActor('member')).call('greenroom#entityTimers', news))
+    return await visitor.act(async () => await (await waitForActor('replica')).call('greenroom#entityTimers', news))
   }
-  const { store } = await member.act(() => entityHosts.of(currentRuntime())!)
-  await member.act(async () => {
+  const { store } = await replica.act(() => replicaState.of(currentRuntime())!)
+  await replica.act(async () => {
     await inBox('ada', (self) => self.setTimer('later', 3_600_000, add, 1_000))
     await inBox('bob', (self) => self.setTimer('now', 0, add, 1))
     await eventually('add is known to be plain', () => countOf('bob'))
@@ -174,7 +176,7 @@ test('a notice needs no grant, and can neither make up a timer nor bring one for
   for (const forged of [{}, { due: 0 }, { due: 0, name: 'send:1' }, { ...due, body }])
     expect(await tell({ ...stored, body, call, passed: [], ...forged })).toBe(true)
   await expect(tell({ ...stored, path: 'box/\0', passed: [] })).rejects.toThrow('malformed')
-  await member.act(async () => {
+  await replica.act(async () => {
     await inBox('ada', (self) => self.setTimer('now', 0, add, 1))
     expect(await eventually('a later timer has fired', () => countOf('ada'))).toBe(1)
   })
@@ -182,11 +184,11 @@ test('a notice needs no grant, and can neither make up a timer nor bring one for
 
 test('read() needs its own right', async () => {
   await using mesh = await openBank()
-  const member = await mesh.startActor('member', { modules: [boxes], grants: 'required' })
+  const replica = await mesh.startActor('replica', { modules: [boxes], grants: 'required' })
   const visitor = await mesh.startActor('visitor')
   const read = async (): Promise<unknown> => await visitor.act(() => boxes.get('ada').read())
-  await grant(member, visitor, ['call box#add'])
+  await grant(replica, visitor, ['call box#add'])
   expect(await refusalOf(read())).toMatchObject({ right: 'call box#$read' })
-  await grant(member, visitor, ['call box#$read'])
+  await grant(replica, visitor, ['call box#$read'])
   expect(await read()).toEqual({ count: 0 })
 })

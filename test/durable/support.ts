@@ -58,16 +58,16 @@ export async function thrownBy(call: Promise<unknown>): Promise<unknown> {
   return error instanceof RemoteActorError ? error.cause : new Error('not thrown by a function', { cause: error })
 }
 
-/** A mesh with members named a, b and so on, which ends with the test. */
-export async function meshOf(store: string, count = 2): Promise<{ mesh: TestMesh; members: TestActor[] }> {
+/** A mesh with replicas named a, b and so on, which ends with the test. */
+export async function meshOf(store: string, count = 2): Promise<{ mesh: TestMesh; replicas: TestActor[] }> {
   const mesh = await openTestMesh({ store, logLevel: 'silent' })
   onTestFinished(async () => await mesh[Symbol.asyncDispose]())
-  const members = []
-  for (const name of 'abcd'.slice(0, count)) members.push(await mesh.startActor(name, { modules: [boxes] }))
-  return { mesh, members }
+  const replicas = []
+  for (const name of 'abcd'.slice(0, count)) replicas.push(await mesh.startActor(name, { modules: [boxes] }))
+  return { mesh, replicas }
 }
 
-/** A key that the member of this name serves. */
+/** A key that the replica of this name serves. */
 export async function keyAt(name: string, prefix = 'key'): Promise<string> {
   for (let i = 0; i < 200; i++) if ((await boxes.get(`${prefix} ${i}`).run(where)) === name) return `${prefix} ${i}`
   throw new Error(`${name} serves no key`)

@@ -28,15 +28,15 @@ const declare = (kind: string) =>
     { deal, whoCalls },
     { initial, allow: (request) => rules.allow(request), view: (state, user) => rules.view(state, user) },
   )
-// A member remembers that a kind's view changes its state, so each such test has a kind.
+// A replica remembers that a kind's view changes its state, so each such test has a kind.
 const [tables, filtered, reversed] = [declare('table'), declare('filtered'), declare('reversed')]
 
-let mesh: TestMesh, member: TestActor, expectNothingLeft: () => Promise<void>
+let mesh: TestMesh, replica: TestActor, expectNothingLeft: () => Promise<void>
 
 beforeAll(async () => {
   expectNothingLeft = watchLeftovers()
   mesh = await openTestMesh({ logLevel: 'silent' })
-  member = await mesh.startActor('member', { modules: [tables, filtered, reversed, boxes, desk] })
+  replica = await mesh.startActor('replica', { modules: [tables, filtered, reversed, boxes, desk] })
 })
 afterAll(async () => {
   await mesh[Symbol.asyncDispose]()
@@ -58,7 +58,7 @@ test('actAs names the user to entities and exposed functions, and act does not',
     callId: 'deWdjr1O8q8RJ1diLIxoi-6DF2ZKzpZz_eu4gQbKtxw',
   })
   expect(await mesh.act(call)).toEqual({ callId: 'order-1' })
-  expect(await mesh.actAs('ada', () => member.portal.run(whoAmI))).toBe('ada')
+  expect(await mesh.actAs('ada', () => replica.portal.run(whoAmI))).toBe('ada')
   await expect(mesh.actAs('', call)).rejects.toThrow('user must be a text of 1 to 256 characters')
 })
 
@@ -75,14 +75,14 @@ test('a kind without allow is closed to users by every route, and stays open to 
   expect(await mesh.act(() => box.run(add, 1))).toBe(1)
 })
 
-test("a member forwards no user's request with its own authority", async () => {
+test("a replica forwards no user's request with its own authority", async () => {
   const requests: (() => Promise<unknown>)[] = [
-    () => member.portal.call('box#add', 'key', 1),
-    () => member.portal.call('box#$read', 'key'),
-    () => Array.fromAsync(member.portal.stream('box#$list', {})),
+    () => replica.portal.call('box#add', 'key', 1),
+    () => replica.portal.call('box#$read', 'key'),
+    () => Array.fromAsync(replica.portal.stream('box#$list', {})),
     ...['key', ['key']].flatMap((to) => [
-      () => Array.fromAsync(member.portal.stream('box#$watch', to)),
-      () => Array.fromAsync(member.portal.stream('box#$presence', to)),
+      () => Array.fromAsync(replica.portal.stream('box#$watch', to)),
+      () => Array.fromAsync(replica.portal.stream('box#$presence', to)),
     ]),
   ]
   for (const request of requests) await expect(mesh.actAs('ada', request)).rejects.toThrow('through its handle')

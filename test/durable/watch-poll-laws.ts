@@ -1,4 +1,4 @@
-// Members poll with setInterval, which these tests fake. So a poll runs only when a test says so.
+// Replicas poll with setInterval, which these tests fake. So a poll runs only when a test says so.
 import { randomUUID } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -12,23 +12,23 @@ import { CountedStore } from './fixtures/counted-store.ts'
 import { opened, write } from './store/support.ts'
 import { add, type Box, boxes, meshOf } from './support.ts'
 
-/** The polls that one member needs for all keys. */
+/** The polls that one replica needs for all keys. */
 const ROUND = 3
 const KEYS = Array.from({ length: ROUND * WATCH_POLL_KEYS }, (_, index) => `key ${index}`)
 const ALL_AT_ONE = KEYS.map(() => ({ count: 1 }))
 
-type Body = (watches: AsyncGenerator<Box, void>[], members: TestActor[]) => Promise<void>
+type Body = (watches: AsyncGenerator<Box, void>[], replicas: TestActor[]) => Promise<void>
 
-/** Runs a test while all keys are watched, and the members have settled. */
-async function whileWatching(store: CountedStore, memberCount: number, body: Body): Promise<void> {
-  const { mesh, members } = await meshOf(store.url, memberCount)
+/** Runs a test while all keys are watched, and the replicas have settled. */
+async function whileWatching(store: CountedStore, replicaCount: number, body: Body): Promise<void> {
+  const { mesh, replicas } = await meshOf(store.url, replicaCount)
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'], shouldClearNativeTimers: true })
   onTestFinished(() => void vi.useRealTimers())
   await mesh.act(async () => {
     const watches = KEYS.map((key) => boxes.get(key).watch())
     await nextOf(watches)
     await poll(store, SETTLING_POLLS)
-    await body(watches, members)
+    await body(watches, replicas)
     await Promise.all(watches.map((watch) => watch.return()))
   })
 }
@@ -59,7 +59,7 @@ async function setAllFromOutside({ innerUrl }: CountedStore): Promise<void> {
   await outside.commit(KEYS.map((key) => write(`box/${key}`, { state })))
 }
 
-/** Calls as a caller does that has passed over the key's usual member. */
+/** Calls as a caller does that has passed over the key's usual replica. */
 async function addAt({ portal }: TestActor, key: string): Promise<void> {
   const envelope: Envelope = [key, randomUUID(), 0, Date.now() + 60_000, false, null, []]
   expect(await portal.call('box#add', envelope, 1)).toEqual([1])
@@ -89,9 +89,9 @@ export function watchPollLaws(name: string, newUrl: () => Promise<string> | stri
       })
     })
 
-    test('show the commits of another member without a poll', async () => {
-      await whileWatching(new CountedStore(await newUrl()), 2, async (watches, [member]) => {
-        await Promise.all(KEYS.map((key) => addAt(member!, key)))
+    test('show the commits of another replica without a poll', async () => {
+      await whileWatching(new CountedStore(await newUrl()), 2, async (watches, [replica]) => {
+        await Promise.all(KEYS.map((key) => addAt(replica!, key)))
         expect(await nextOf(watches)).toEqual(ALL_AT_ONE)
       })
     })
@@ -105,10 +105,10 @@ export function watchPollLaws(name: string, newUrl: () => Promise<string> | stri
       })
     })
 
-    test("show the usual member's commits after one poll, if they are open at another", async () => {
+    test("show the usual replica's commits after one poll, if they are open at another", async () => {
       const store = new CountedStore(await newUrl())
-      await whileWatching(store, 2, async (_, [member]) => {
-        const strays = KEYS.map((key) => member!.portal.stream('box#$watch', [key])[Symbol.asyncIterator]())
+      await whileWatching(store, 2, async (_, [replica]) => {
+        const strays = KEYS.map((key) => replica!.portal.stream('box#$watch', [key])[Symbol.asyncIterator]())
         await nextOf(strays)
         await Promise.all(KEYS.map((key) => boxes.get(key).run(add, 1)))
         await poll(store, 1)
@@ -117,10 +117,10 @@ export function watchPollLaws(name: string, newUrl: () => Promise<string> | stri
       })
     })
 
-    test('show unannounced commits after one poll, while a change of members settles', async () => {
+    test('show unannounced commits after one poll, while a change of replicas settles', async () => {
       const store = new CountedStore(await newUrl())
-      await whileWatching(store, 2, async (watches, [member]) => {
-        await member!.portal.drainActor()
+      await whileWatching(store, 2, async (watches, [replica]) => {
+        await replica!.portal.drainActor()
         await poll(store, 1)
         await setAllFromOutside(store)
         await poll(store, 1)

@@ -22,22 +22,22 @@ import { LookUp } from './look-up.tsx'
 const CARDS_A_PAGE = 12
 const ROWS_A_CARD = 5
 
-/** A member has no figures before its first poll, or while it is silent. */
-interface Member {
+/** A replica has no figures before its first poll, or while it is silent. */
+interface Replica {
   readonly actor: ActorRow
   readonly figures: EntityRow | undefined
 }
 
 interface Kind {
   readonly name: string
-  readonly members: readonly Member[]
+  readonly replicas: readonly Replica[]
 }
 
 type HotKey = EntityRow['hotKeys'][number]
 
 /** The kinds of entities that are served or have been called, by name. */
 const entityKinds = computed((): Kind[] => {
-  const found = new Map<string, Member[]>()
+  const found = new Map<string, Replica[]>()
   for (const actor of actors.value.values()) {
     const reading: EntityReading | undefined = actor.reading
     for (const name of reading?.calledKinds ?? []) if (!found.has(name)) found.set(name, [])
@@ -47,7 +47,7 @@ const entityKinds = computed((): Kind[] => {
       found.get(name)!.push({ actor, figures: actor.silent === undefined ? reported.get(name) : undefined })
     }
   }
-  return Array.from(found, ([name, members]) => ({ name, members })).sort(byName)
+  return Array.from(found, ([name, replicas]) => ({ name, replicas })).sort(byName)
 })
 
 export const entityPage: FeaturePage = {
@@ -81,7 +81,7 @@ function ServedKinds({ actor }: { actor: ActorRow }): VNode | null {
 
 function Entities(): VNode {
   const { q } = route.value.choices
-  const rank = ({ members }: Kind): number => (figuresOf(members).some(hasFailures) ? 0 : 1)
+  const rank = ({ replicas }: Kind): number => (figuresOf(replicas).some(hasFailures) ? 0 : 1)
   const failingFirst = matchingKinds(textMatcher(q)).toSorted((a, b) => rank(a) - rank(b))
   const [shown, pager] = paged(failingFirst, CARDS_A_PAGE, 'page')
   return (
@@ -97,8 +97,8 @@ function Entities(): VNode {
           </p>
         </Empty>
       )}
-      {shown.map(({ name, members }) => (
-        <Failures key={name} kind={name} shares={figuresOf(members)} />
+      {shown.map(({ name, replicas }) => (
+        <Failures key={name} kind={name} shares={figuresOf(replicas)} />
       ))}
       {shown.length > 0 && <LookUp revision={timerActivity()} kinds={entityKinds.value.map(({ name }) => name)} />}
       <div class="cards patterns">
@@ -113,16 +113,16 @@ function Entities(): VNode {
 
 /** Changes when any timer has ended an attempt. */
 function timerActivity(): string {
-  const all = entityKinds.value.flatMap(({ members }) => figuresOf(members))
+  const all = entityKinds.value.flatMap(({ replicas }) => figuresOf(replicas))
   return all.map(({ timersFired, timersFailed = 0 }) => timersFired + timersFailed).join()
 }
 
-function figuresOf(members: readonly Member[]): EntityRow[] {
-  return members.flatMap(({ figures }) => figures ?? [])
+function figuresOf(replicas: readonly Replica[]): EntityRow[] {
+  return replicas.flatMap(({ figures }) => figures ?? [])
 }
 
-function KindCard({ name, members }: Kind): VNode {
-  const all = figuresOf(members)
+function KindCard({ name, replicas }: Kind): VNode {
+  const all = figuresOf(replicas)
   const sum = (read: (one: EntityRow) => number | undefined): number | undefined => {
     const known = all.flatMap((one) => read(one) ?? [])
     return known.length === 0 ? undefined : known.reduce((a, b) => a + b)
@@ -132,16 +132,16 @@ function KindCard({ name, members }: Kind): VNode {
   const parked = sum(({ parkedTimers }) => parkedTimers)
   const delays = all.flatMap(({ timerDelayMs }) => timerDelayMs ?? [])
   const delayMs = delays.length === 0 ? undefined : Math.max(...delays)
-  // One store can have several addresses, so only the ids in the groups tell whether members disagree.
-  const storeIds = new Set(members.flatMap(({ actor }) => actor.groups.filter(isStoreGroup)))
-  const withoutStore = members.filter(
+  // One store can have several addresses, so only the ids in the groups tell whether replicas disagree.
+  const storeIds = new Set(replicas.flatMap(({ actor }) => actor.groups.filter(isStoreGroup)))
+  const withoutStore = replicas.filter(
     ({ actor }) => servedKinds(actor).includes(name) && !actor.groups.some(isStoreGroup),
   )
   const stores = [...new Set(all.map(({ store }) => store))].join(', ')
   const trendOf = ({ id }: ActorRow): (number | undefined)[] =>
     readings.get(id)?.map(({ entities }: EntityReading) => entities?.find(({ kind }) => kind === name)?.rates?.calls) ??
     []
-  const memberColumns: Column<Member>[] = [
+  const replicaColumns: Column<Replica>[] = [
     { title: 'Replica', cell: ({ actor }) => <Located actor={actor} /> },
     { title: 'Trend', cell: ({ actor }) => <Sparkline values={trendOf(actor)} /> },
     numeric('Calls/s', ({ figures }) => figures?.rates?.calls, rate),
@@ -156,12 +156,12 @@ function KindCard({ name, members }: Kind): VNode {
       <header>
         <Icon name="entity" />
         <h2 class="clip">{name}</h2>
-        {members.length === 0 && <Badge tone="bad">no replicas</Badge>}
+        {replicas.length === 0 && <Badge tone="bad">no replicas</Badge>}
         {storeIds.size > 1 && <Badge tone="bad">stores differ</Badge>}
         {withoutStore.length > 0 && <Badge tone="bad">{count(withoutStore.length)} without store</Badge>}
-        {all.length < members.length && (
+        {all.length < replicas.length && (
           <Badge tone="warn">
-            {count(all.length)} of {count(members.length)} measured
+            {count(all.length)} of {count(replicas.length)} measured
           </Badge>
         )}
         <span>
@@ -169,7 +169,7 @@ function KindCard({ name, members }: Kind): VNode {
         </span>
       </header>
       <dl class="figures">
-        <Figure label="replicas">{count(members.length)}</Figure>
+        <Figure label="replicas">{count(replicas.length)}</Figure>
         <Figure label="active keys">{count(sum(({ active }) => active))}</Figure>
         <Figure label="failed/s" bad={Boolean(failed)}>
           {rate(failed)}
@@ -188,12 +188,12 @@ function KindCard({ name, members }: Kind): VNode {
           {duration(delayMs)}
         </Figure>
       </dl>
-      <StoreTexts members={members} />
+      <StoreTexts replicas={replicas} />
       <Schedules all={all} />
       <Table
         name={`${name}-members`}
-        columns={memberColumns}
-        rows={members}
+        columns={replicaColumns}
+        rows={replicas}
         size={ROWS_A_CARD}
         empty="No actor serves it now."
       />
@@ -211,12 +211,12 @@ function KindCard({ name, members }: Kind): VNode {
   )
 }
 
-/** Each problem and warning of the store, once, with the members that report it. */
-function StoreTexts({ members }: Pick<Kind, 'members'>): VNode | null {
-  const problems = members.flatMap(({ actor, figures }) =>
+/** Each problem and warning of the store, once, with the replicas that report it. */
+function StoreTexts({ replicas }: Pick<Kind, 'members'>): VNode | null {
+  const problems = replicas.flatMap(({ actor, figures }) =>
     figures?.storeProblem === undefined ? [] : [{ actor, text: figures.storeProblem, tone: 'bad' }],
   )
-  const warnings = members.flatMap(({ actor, figures }) =>
+  const warnings = replicas.flatMap(({ actor, figures }) =>
     (figures?.storeWarnings ?? []).map((text) => ({ actor, text, tone: 'warn' })),
   )
   const byText = Map.groupBy([...problems, ...warnings], ({ text }) => text)
@@ -235,7 +235,7 @@ function StoreTexts({ members }: Pick<Kind, 'members'>): VNode | null {
   )
 }
 
-/** Several members report one key while it moves between them. */
+/** Several replicas report one key while it moves between them. */
 function hottest(all: readonly EntityRow[]): HotKey[] {
   const sums = new Map<string, number>()
   for (const { key, callsPerSecond } of all.flatMap(({ hotKeys }) => hotKeys))
@@ -245,7 +245,7 @@ function hottest(all: readonly EntityRow[]): HotKey[] {
     .slice(0, ROWS_A_CARD)
 }
 
-/** During a deploy, members may differ. Each version of a schedule is then listed. */
+/** During a deploy, replicas may differ. Each version of a schedule is then listed. */
 function Schedules({ all }: { all: readonly EntityRow[] }): VNode | null {
   const reported = all.flatMap(({ schedules = [] }) => schedules)
   const distinct = new Map(reported.map((one) => [JSON.stringify([one.name, one.cron, one.timeZone, one.key]), one]))

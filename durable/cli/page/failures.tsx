@@ -8,7 +8,7 @@ export function hasFailures({ failingTimers, parkedTimers = 0 }: EntityRow): boo
   return failingTimers + parkedTimers > 0
 }
 
-/** A kind's parked and failing work. @param props `shares` are the figures of its members */
+/** A kind's parked and failing work. @param props `shares` are the figures of its replicas */
 export function Failures({ kind, shares }: { kind: string; shares: readonly EntityRow[] }): VNode | null {
   if (!shares.some(hasFailures)) return null
   const parked = shares.reduce((sum, { parkedTimers = 0 }) => sum + parkedTimers, 0)

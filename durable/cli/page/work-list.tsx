@@ -20,11 +20,11 @@ interface PagedWorkProps {
   readonly choice: string
   /** The list is read again when this changes. */
   readonly revision: string
-  /** Shown if no member gives the list. */
+  /** Shown if no replica gives the list. */
   readonly fallback?: readonly WorkRow[]
 }
 
-/** Timers and sends, which a member reads from the store a page at a time. */
+/** Timers and sends, which a replica reads from the store a page at a time. */
 export function PagedWork({ query, choice, revision, fallback = [] }: PagedWorkProps): VNode {
   const page = Math.max(1, Math.floor(Number(route.value.choices[choice])) || 1) - 1
   const { value, error } = useQuery<WorkList<WorkRow>>('/entities/work', { ...query, page }, revision)

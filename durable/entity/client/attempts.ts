@@ -16,10 +16,10 @@ import type { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
 import type { Member } from '../../../patterns/service/member.ts'
 import { ENTITY_CALL_MS, type Refusal } from '../protocol.ts'
-import { actorPauseMs, isMemberLost, NEWER_MEMBER_MS } from '../retry-policy.ts'
-import type { KindMembers } from './kind-replicas.ts'
+import { actorPauseMs, isReplicaLost, NEWER_REPLICA_MS } from '../retry-policy.ts'
+import type { KindReplicas } from './kind-replicas.ts'
 
-/** An older member refuses users and feeds, but serves the same function to actors. So its refusals are kept apart. */
+/** An older replica refuses users and feeds, but serves the same function to actors. So its refusals are kept apart. */
 export function forPages(functionId: string): string {
   return `${functionId} for pages`
 }
@@ -29,48 +29,48 @@ export function purposeOf(functionId: string, scope: CancelScope): string {
   return actingUser(scope) === undefined ? functionId : forPages(functionId)
 }
 
-/** Decides for one call or stream which member is tried next, and when to give up. */
+/** Decides for one call or stream which replica is tried next, and when to give up. */
 export class Attempts {
-  readonly #members: KindMembers
+  readonly #replicas: KindReplicas
   readonly #functionId: string
   readonly #key: string | undefined
   readonly #scope: CallScope
   readonly #isStream: boolean
-  /** The members that have failed since the last pause. */
+  /** The replicas that have failed since the last pause. */
   #passed: Set<Member> | undefined
   #pauses = 0
   #failingSince: number | undefined
   #tooNewSince: number | undefined
   /** Why the last attempt failed. */
   #last: Error | undefined
-  #isWithoutMember = false
+  #isWithoutReplica = false
   /** Whether some attempt has an unknown outcome. */
   #mayHaveRun = false
 
-  constructor(members: KindMembers, functionId: string, key: string | undefined, scope: CallScope, isStream = false) {
+  constructor(replicas: KindReplicas, functionId: string, key: string | undefined, scope: CallScope, isStream = false) {
     this.#isStream = isStream
-    this.#members = members
+    this.#replicas = replicas
     this.#functionId = functionId
     this.#key = key
     this.#scope = scope
   }
 
-  /** A member that can be called at once. Without one, use {@link next}. */
+  /** A replica that can be called at once. Without one, use {@link next}. */
   nextNow(): Member | undefined {
-    const member = this.#members.choose(this.#key, this.#functionId, this.#passed)
-    return member?.isRegistered === true && !this.#scope.cancelled ? member : undefined
+    const replica = this.#replicas.choose(this.#key, this.#functionId, this.#passed)
+    return replica?.isRegistered === true && !this.#scope.cancelled ? replica : undefined
   }
 
-  /** Waits for a member that will tell this actor before it drains. */
+  /** Waits for a replica that will tell this actor before it drains. */
   async next(): Promise<Member> {
-    const members = this.#members
+    const replicas = this.#replicas
     for (;;) {
       this.#scope.throwIfCancelled()
-      const member = members.choose(this.#key, this.#functionId, this.#passed)
-      this.#isWithoutMember = members.candidates(this.#functionId).length === 0
-      if (member?.isRegistered === true) return member
-      if (member !== undefined) await this.#register(member)
-      else if (this.#isWithoutMember) await this.#waitForMember()
+      const replica = replicas.choose(this.#key, this.#functionId, this.#passed)
+      this.#isWithoutReplica = replicas.candidates(this.#functionId).length === 0
+      if (replica?.isRegistered === true) return replica
+      if (replica !== undefined) await this.#register(replica)
+      else if (this.#isWithoutReplica) await this.#waitForReplica()
       else await this.pause()
     }
   }
@@ -85,40 +85,40 @@ export class Attempts {
     this.#mayHaveRun = false
   }
 
-  /** Passes over a member that was lost or has refused the call. Throws any other error. */
-  failed(member: Member, error: unknown): void {
+  /** Passes over a replica that was lost or has refused the call. Throws any other error. */
+  failed(replica: Member, error: unknown): void {
     this.#mayHaveRun ||= !wasRefused(error)
-    // A member may be found silent while a cancelled call waits for its answer.
+    // A replica may be found silent while a cancelled call waits for its answer.
     if (error instanceof ActorDied) this.#scope.throwIfCancelled()
-    if (this.#scope.cancelled || !(isMemberLost(error) || wasRefused(error))) throw error
-    this.#pass(member, error as Error)
-    if (refusesFunction(error)) this.#noteLack(member, error)
+    if (this.#scope.cancelled || !(isReplicaLost(error) || wasRefused(error))) throw error
+    this.#pass(replica, error as Error)
+    if (refusesFunction(error)) this.#noteLack(replica, error)
   }
 
-  /** Passes over a member whose store or code is at fault. Throws if another will not do better. */
-  refused(member: Member, refusal: Refusal): void {
+  /** Passes over a replica whose store or code is at fault. Throws if another will not do better. */
+  refused(replica: Member, refusal: Refusal): void {
     const { code, message } = refusal ?? {}
     this.#mayHaveRun ||= code === 'UNAVAILABLE' || code === 'STORE_FAILED'
-    if (code === 'UNAVAILABLE') return this.#pass(member, new StoreFailed(message, { isTransient: true }))
-    if (code === 'STORE_FAILED') return this.#passOrThrow(member, new StoreFailed(message))
+    if (code === 'UNAVAILABLE') return this.#pass(replica, new StoreFailed(message, { isTransient: true }))
+    if (code === 'STORE_FAILED') return this.#passOrThrow(replica, new StoreFailed(message))
     if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
     if (code === 'NOT_ALLOWED') throw new NotGranted(undefined, message)
     if (code === 'UNREADABLE') throw new Error(message)
     if (code === 'CLOSED') {
       const closed = new NotGranted(undefined, message)
-      this.#pass(member, closed)
-      return this.#noteLack(member, closed)
+      this.#pass(replica, closed)
+      return this.#noteLack(replica, closed)
     }
     if (code !== 'STATE_TOO_NEW')
-      throw new ProtocolError(`${member.portal.name} does not serve ${this.#functionId} as an entity`)
+      throw new ProtocolError(`${replica.portal.name} does not serve ${this.#functionId} as an entity`)
     const error = new GreenroomError('STATE_TOO_NEW', message)
-    this.#pass(member, error)
+    this.#pass(replica, error)
     // Real time, because gossip takes real time.
     this.#tooNewSince ??= performance.now()
-    if (performance.now() - this.#tooNewSince > NEWER_MEMBER_MS) throw error
+    if (performance.now() - this.#tooNewSince > NEWER_REPLICA_MS) throw error
   }
 
-  /** Waits a little longer each time, and then tries all members again. */
+  /** Waits a little longer each time, and then tries all replicas again. */
   async pause(): Promise<void> {
     this.#checkPatience()
     const ms = actorPauseMs(this.#pauses)
@@ -133,45 +133,45 @@ export class Attempts {
     return explained instanceof DeadlineExceeded ? (this.#cause(explained.ms) ?? explained) : explained
   }
 
-  async #register(member: Member): Promise<void> {
+  async #register(replica: Member): Promise<void> {
     try {
-      await untilCancelled(this.#scope, member.register())
-      if (!member.isRegistered) this.#members.probe(member)
-      if (member.isDraining) this.#members.router.members.changed()
+      await untilCancelled(this.#scope, replica.register())
+      if (!replica.isRegistered) this.#replicas.probe(replica)
+      if (replica.isDraining) this.#replicas.router.members.changed()
     } catch (error) {
       this.#scope.throwIfCancelled()
-      member.avoid(true)
-      this.#pass(member, error as Error)
+      replica.avoid(true)
+      this.#pass(replica, error as Error)
     }
-    if (!member.isRegistered) this.#checkPatience()
+    if (!replica.isRegistered) this.#checkPatience()
   }
 
-  async #waitForMember(): Promise<void> {
+  async #waitForReplica(): Promise<void> {
     this.#checkPatience()
-    const refusal = this.#members.refuseGuest(this.#functionId, this.#scope)
+    const refusal = this.#replicas.refuseGuest(this.#functionId, this.#scope)
     if (refusal !== undefined) await refusal
-    const { members } = this.#members.router
+    const { members } = this.#replicas.router
     const what = `waiting for an actor that serves ${this.#functionId}`
     await withNamedWait(what, async () => await members.untilChanged(ENTITY_CALL_MS, this.#scope))
   }
 
-  #pass(member: Member, error: Error): void {
-    this.#passed = (this.#passed ?? new Set()).add(member)
+  #pass(replica: Member, error: Error): void {
+    this.#passed = (this.#passed ?? new Set()).add(replica)
     this.#last = error
   }
 
-  /** Remembers that a member does not serve this call. Throws once none does. */
-  #noteLack(member: Member, error: unknown): void {
-    member.refused(this.#functionId)
-    // A member that has refused an earlier call may have granted the right since.
+  /** Remembers that a replica does not serve this call. Throws once none does. */
+  #noteLack(replica: Member, error: unknown): void {
+    replica.refused(this.#functionId)
+    // A replica that has refused an earlier call may have granted the right since.
     const hasRefused = (one: Member): boolean => one.lacks(this.#functionId) && this.#passed!.has(one)
-    if (this.#members.candidates(this.#functionId).every(hasRefused)) throw error
+    if (this.#replicas.candidates(this.#functionId).every(hasRefused)) throw error
   }
 
-  /** A lasting fault may be this member's own, such as a wrong password. So each member is tried once. */
-  #passOrThrow(member: Member, error: Error): void {
-    this.#pass(member, error)
-    if (this.#members.choose(this.#key, this.#functionId, this.#passed) === undefined) throw error
+  /** A lasting fault may be this replica's own, such as a wrong password. So each replica is tried once. */
+  #passOrThrow(replica: Member, error: Error): void {
+    this.#pass(replica, error)
+    if (this.#replicas.choose(this.#key, this.#functionId, this.#passed) === undefined) throw error
   }
 
   /** A stream may have no deadline, but must not fail in silence for ever. */
@@ -189,7 +189,7 @@ export class Attempts {
     if (last instanceof StoreFailed || (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')) return last
     // A refusal and NO_MEMBER say that the call has not run.
     if (this.#mayHaveRun) return undefined
-    if (!this.#isWithoutMember) return last instanceof RemoteActorError && wasRefused(last) ? last : undefined
+    if (!this.#isWithoutReplica) return last instanceof RemoteActorError && wasRefused(last) ? last : undefined
     const [kind] = this.#functionId.split('#')
     return new GreenroomError(
       'NO_MEMBER',

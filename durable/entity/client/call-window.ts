@@ -33,7 +33,7 @@ interface FunctionKeys {
 }
 
 /**
- * Shares the lane to one member among keys and functions. Each may use only a part of what is free, so a stuck one leaves
+ * Shares the lane to one replica among keys and functions. Each may use only a part of what is free, so a stuck one leaves
  * room for the others (Choudhury and Hahne, 1998). The calls of a key keep their order.
  */
 export class CallWindow {

@@ -33,7 +33,7 @@ import { showKey } from '../show-key.ts'
 import { newId, Turn } from '../turn.ts'
 import { Attempts, purposeOf } from './attempts.ts'
 import { CallWindow } from './call-window.ts'
-import { KindMembers } from './kind-replicas.ts'
+import { KindReplicas } from './kind-replicas.ts'
 import type { SharedWatches } from './shared-watches.ts'
 
 type Options = Layered<EntityCallOptions>
@@ -55,12 +55,12 @@ const sharedWatches = new LazyState<SharedWatches>(async () => (await import('./
 /** Stands in for the scope of a portal, which an entity's handle does not have. */
 const NEVER = new CancelScope()
 
-/** An actor's calls to entities. It repeats them until one member has answered. */
+/** An actor's calls to entities. It repeats them until one replica has answered. */
 export class EntityClient {
   readonly #runtime: ActorRuntime
   readonly #routers: Routers
-  readonly #members = new Map<string, KindMembers>()
-  /** By peer id, for the members that have calls now. */
+  readonly #replicas = new Map<string, KindReplicas>()
+  /** By peer id, for the replicas that have calls now. */
   readonly #windows = new Map<string, CallWindow>()
   /** By kind, the time up to which its store is known to have purged. It is in the future only after a wrong clock. */
   readonly #purged = new Map<string, number>()
@@ -70,13 +70,13 @@ export class EntityClient {
     this.#routers = new Routers(runtime)
   }
 
-  membersOf(kind: string): KindMembers {
-    let members = this.#members.get(kind)
-    if (members === undefined) {
-      members = new KindMembers(this.#runtime, this.#routers, kind)
-      this.#members.set(kind, members)
+  replicasOf(kind: string): KindReplicas {
+    let replicas = this.#replicas.get(kind)
+    if (replicas === undefined) {
+      replicas = new KindReplicas(this.#runtime, this.#routers, kind)
+      this.#replicas.set(kind, replicas)
     }
-    return members
+    return replicas
   }
 
   async run({ kind, key, path }: Target, name: string, args: readonly unknown[], options: Options): Promise<unknown> {
@@ -86,11 +86,11 @@ export class EntityClient {
     const chain = parent?.chainTo(path) ?? []
     const id = options.id ?? parent?.idOf(path, name, args)
     const callId = newId()
-    const members = this.membersOf(kind)
+    const replicas = this.replicasOf(kind)
     // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
     const doing = parent === undefined ? `calling ${functionId} of ${showKey(key)}` : `calling ${functionId}`
     const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, doing)
-    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope)
+    const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
     // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.
     let round = 0
     let expires = 0
@@ -100,26 +100,26 @@ export class EntityClient {
       // A nested call commits by itself, so it must not follow from a state that may yet be refused.
       if (parent?.isDurable !== undefined) await untilCancelled(scope, parent.isDurable)
       for (;;) {
-        const member = attempts.nextNow() ?? (await attempts.next())
+        const replica = attempts.nextNow() ?? (await attempts.next())
         if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
         const idExpires = options.id === undefined ? (parent?.of.lastRun ?? 0) : expires - timeoutMs + IDEMPOTENT_MS
         const withId = id === undefined ? null : ([id, Math.max(expires, Math.ceil(idExpires))] as const)
         const envelope: Envelope = [key, callId, round, expires, isRepeat, withId, chain]
-        const window = this.#windowOf(member)
+        const window = this.#windowOf(replica)
         const held = window.acquire(path, functionId, parent !== undefined, scope)
         if (held !== undefined) await held
         let reply: Reply
         try {
-          // The member may have drained or fallen silent meanwhile.
-          if (held !== undefined && attempts.nextNow() !== member) continue
-          reply = await this.#send(members, member, functionId, [envelope, ...args], scope)
+          // The replica may have drained or fallen silent meanwhile.
+          if (held !== undefined && attempts.nextNow() !== replica) continue
+          reply = await this.#send(replicas, replica, functionId, [envelope, ...args], scope)
         } catch (error) {
-          attempts.failed(member, error)
+          attempts.failed(replica, error)
           isRepeat ||= !wasRefused(error)
           continue
         } finally {
           window.release(path)
-          if (window.isIdle) this.#windows.delete(member.record.peerId)
+          if (window.isIdle) this.#windows.delete(replica.record.peerId)
         }
         if (isAnswer(reply)) return reply[0]
         if (reply?.code === 'SPENT') {
@@ -132,12 +132,12 @@ export class EntityClient {
           if (isRepeat) throw new StoreFailed(reply.message)
           await attempts.pause()
         } else {
-          attempts.refused(member, reply)
+          attempts.refused(replica, reply)
           isRepeat ||= reply.code === 'UNAVAILABLE' || reply.code === 'STORE_FAILED'
         }
       }
     } catch (error) {
-      throw atCallSite(members.router.count(attempts.explain(error)))
+      throw atCallSite(replicas.router.count(attempts.explain(error)))
     } finally {
       parent?.waits.splice(parent.waits.indexOf(path), 1)
       scope.close()
@@ -149,7 +149,7 @@ export class EntityClient {
     try {
       return await this.#read(kind, key, scope)
     } catch (error) {
-      // Members of release 0.3.0 cannot read, but the first state of a watch is the same.
+      // Replicas of release 0.3.0 cannot read, but the first state of a watch is the same.
       const isUnknown = refusesFunction(error) && (error as Error).cause instanceof NotExposed
       if (isUnknown && actingUser(scope) === undefined)
         for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) return state
@@ -209,10 +209,10 @@ export class EntityClient {
     scope: CallScope,
     onValue: (bytes: Uint8Array) => void,
   ): Promise<never> {
-    // At the member, an invalid key would fail the whole stream.
+    // At the replica, an invalid key would fail the whole stream.
     pathOf(kind, key)
     const shared = await sharedWatches.load(this.#runtime)
-    return await shared.follow({ members: this.membersOf(kind), functionId: `${kind}#${name}`, key, onValue }, scope)
+    return await shared.follow({ replicas: this.replicasOf(kind), functionId: `${kind}#${name}`, key, onValue }, scope)
   }
 
   async *list(kind: string, range: EntityListOptions): AsyncGenerator<{ key: string; state: unknown }, void> {
@@ -247,32 +247,38 @@ export class EntityClient {
 
   async #read(kind: string, key: string, scope: CallScope): Promise<unknown> {
     const functionId = `${kind}#${READ}`
-    const members = this.membersOf(kind)
-    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope)
+    const replicas = this.replicasOf(kind)
+    const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
     try {
       for (;;) {
-        const member = await attempts.next()
-        const sent = this.#send(members, member, functionId, [[key]], scope)
-        const reply = await sent.catch((error: unknown) => attempts.failed(member, error))
+        const replica = await attempts.next()
+        const sent = this.#send(replicas, replica, functionId, [[key]], scope)
+        const reply = await sent.catch((error: unknown) => attempts.failed(replica, error))
         if (reply === undefined) continue
         if (isAnswer(reply)) return reply[0]
-        attempts.refused(member, reply)
+        attempts.refused(replica, reply)
       }
     } catch (error) {
       throw attempts.explain(error)
     }
   }
 
-  #send(members: KindMembers, member: Member, functionId: string, args: unknown[], scope: CallScope): Promise<Reply> {
-    const { router } = members
-    const outcome = scope.run(() => member.portal[CALL_BY_ID](functionId, args))
-    return router.follow(member, members.whileAnswering(member, outcome), async (error) => {
-      await scope.run(async () => await router.fail(member, purposeOf(functionId, scope), error))
+  #send(
+    replicas: KindReplicas,
+    replica: Member,
+    functionId: string,
+    args: unknown[],
+    scope: CallScope,
+  ): Promise<Reply> {
+    const { router } = replicas
+    const outcome = scope.run(() => replica.portal[CALL_BY_ID](functionId, args))
+    return router.follow(replica, replicas.whileAnswering(replica, outcome), async (error) => {
+      await scope.run(async () => await router.fail(replica, purposeOf(functionId, scope), error))
       throw error
     }) as Promise<Reply>
   }
 
-  /** Yields the items of a member's stream, and opens another whenever one ends. */
+  /** Yields the items of a replica's stream, and opens another whenever one ends. */
   async *#stream(
     kind: string,
     name: string,
@@ -281,18 +287,18 @@ export class EntityClient {
     argument: () => unknown,
   ): AsyncGenerator<unknown, never> {
     const functionId = `${kind}#${name}`
-    const members = this.membersOf(kind)
-    const attempts = new Attempts(members, purposeOf(functionId, scope), key, scope, true)
+    const replicas = this.replicasOf(kind)
+    const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope, true)
     try {
       for (;;) {
-        const member = await attempts.next()
-        const stream = scope.run(() => member.portal.stream(functionId, [argument()]))[Symbol.asyncIterator]()
+        const replica = await attempts.next()
+        const stream = scope.run(() => replica.portal.stream(functionId, [argument()]))[Symbol.asyncIterator]()
         let reading: Promise<IteratorResult<unknown>> | undefined
         let end: Refusal | undefined
         try {
           while (end === undefined) {
             reading = stream.next()
-            const { done, value } = await members.whileAnswering(member, reading)
+            const { done, value } = await replicas.whileAnswering(replica, reading)
             reading = undefined
             const reply = value as Reply
             if (done === true) break
@@ -302,15 +308,15 @@ export class EntityClient {
             } else end = reply
           }
         } catch (error) {
-          attempts.failed(member, error)
+          attempts.failed(replica, error)
           continue
         } finally {
-          // A silent member's stream is closed when it speaks again. If it fails instead, nobody reads it any more.
+          // A silent replica's stream is closed when it speaks again. If it fails instead, nobody reads it any more.
           if (reading === undefined) await stream.return?.()
           else reading.then(async () => await stream.return?.()).catch(() => {})
         }
         if (end === undefined) await attempts.pause()
-        else attempts.refused(member, end)
+        else attempts.refused(replica, end)
       }
     } catch (error) {
       throw attempts.explain(error)

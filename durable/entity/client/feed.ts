@@ -5,9 +5,9 @@ import { askStream } from '../../../rpc/functions/define-builtin.ts'
 import type { Member } from '../../../patterns/service/member.ts'
 import { ENTITY_FEED } from '../builtins.ts'
 import { FEED_BEAT_MS, type FeedChange, type FeedNews, MAX_FEED_WATCHES, type Refusal } from '../protocol.ts'
-import type { KindMembers } from './kind-replicas.ts'
+import type { KindReplicas } from './kind-replicas.ts'
 
-/** Changes in one item. With the longest keys, they still fit what a member decodes for a built-in. */
+/** Changes in one item. With the longest keys, they still fit what a replica decodes for a built-in. */
 const CHANGES_AT_ONCE = 500
 
 export interface FeedWatcher {
@@ -16,7 +16,7 @@ export interface FeedWatcher {
   /** Receives an encoded value. Watchers with equal values get the same bytes. */
   readonly onValue: (bytes: Uint8Array) => void
   /** Asked at each heartbeat. */
-  readonly hasBetterMember: (member: Member) => boolean
+  readonly hasBetterReplica: (replica: Member) => boolean
 }
 
 interface Entry {
@@ -24,9 +24,9 @@ interface Entry {
   readonly ended: PromiseWithResolvers<Refusal | null>
 }
 
-/** One stream to a member, for any number of watches of a kind. It closes at a heartbeat that finds it unused. */
+/** One stream to a replica, for any number of watches of a kind. It closes at a heartbeat that finds it unused. */
 export class Feed {
-  readonly #member: Member
+  readonly #replica: Member
   readonly #onClose: () => void
   readonly #entries = new Map<number, Entry>()
   readonly #unsent = new Map<number, FeedChange>()
@@ -37,17 +37,17 @@ export class Feed {
   #isClosed = false
 
   /** Opens the stream in the current scope. @param functionId `KIND#$watch` or `KIND#$presence` */
-  constructor(members: KindMembers, member: Member, functionId: string, onClose: () => void) {
-    this.#member = member
+  constructor(replicas: KindReplicas, replica: Member, functionId: string, onClose: () => void) {
+    this.#replica = replica
     this.#onClose = onClose
-    members.whileAnswering(member, this.#read(functionId)).then(
+    replicas.whileAnswering(replica, this.#read(functionId)).then(
       () => this.#close(({ resolve }) => resolve(null)),
       (error: unknown) => this.#close(({ reject }) => reject(error)),
     )
   }
 
   /**
-   * Follows a key. Returns the member's refusal, or null if the watch should be opened again.
+   * Follows a key. Returns the replica's refusal, or null if the watch should be opened again.
    *
    * @throws Cancelled, LimitExceeded, or the error of the stream
    */
@@ -74,7 +74,7 @@ export class Feed {
     this.#changed.notify()
   }
 
-  /** Its end ends the stream. A cancel would get a member killed that is too busy to answer it. */
+  /** Its end ends the stream. A cancel would get a replica killed that is too busy to answer it. */
   async *#changes(): AsyncGenerator<FeedChange[], void> {
     const hasWork = (): boolean => this.#isClosed || this.#owesBeat || this.#unsent.size > 0
     for (;;) {
@@ -91,7 +91,7 @@ export class Feed {
     const changes = this.#changes()
     // A call waits for its arguments to close, and a generator's own `return` would wait for the next change.
     const argument = { [Symbol.asyncIterator]: () => ({ next: () => changes.next() }) }
-    for await (const news of askStream(this.#member.portal, ENTITY_FEED, functionId, argument)) this.#deliver(news)
+    for await (const news of askStream(this.#replica.portal, ENTITY_FEED, functionId, argument)) this.#deliver(news)
   }
 
   #deliver({ values, ends }: FeedNews): void {
@@ -104,7 +104,7 @@ export class Feed {
     this.#owesBeat = true
     this.#changed.notify()
     for (const { watcher, ended } of this.#entries.values())
-      if (watcher.hasBetterMember(this.#member)) ended.resolve(null)
+      if (watcher.hasBetterReplica(this.#replica)) ended.resolve(null)
   }
 
   #close(settle: (ended: Entry['ended']) => void): void {

@@ -72,7 +72,7 @@ export class GatewayEntities implements GuestEntities {
     }
   }
 
-  /** The page waits for a first member by itself, so that invented kinds cost nothing here. */
+  /** The page waits for a first replica by itself, so that invented kinds cost nothing here. */
   #requireServed(functionId: string): { readonly kind: string; readonly name: string } {
     const [kind = '', name = ''] = functionId.split('#')
     if (this.#runtime.discovery.directory.members(groupOf(kind)).length > 0) return { kind, name }

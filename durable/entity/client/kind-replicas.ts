@@ -10,29 +10,29 @@ import type { Routers } from '../../../patterns/service/routers.ts'
 import { groupOf } from '../kind.ts'
 import { hasStore } from '../store-group.ts'
 
-/** A member is asked for a sign of life when a call has waited for it this long, and at most this often. */
+/** A replica is asked for a sign of life when a call has waited for it this long, and at most this often. */
 const PROBE_MS = 1_000
 /** A replica that gives no sign of life for this long loses its calls to the next one. @limit Entities */
-const MEMBER_SILENCE_MS = 2_000
+const REPLICA_SILENCE_MS = 2_000
 
 interface Waiter {
-  readonly member: Member
+  readonly replica: Member
   readonly since: number
   readonly reject: (error: unknown) => void
 }
 
 /**
- * Chooses among the members of a kind, and passes over those that are silent or lack their store. Nothing declares a frozen
+ * Chooses among the replicas of a kind, and passes over those that are silent or lack their store. Nothing declares a frozen
  * child dead, but a repeat is safe, so a suspicion is enough here.
  */
-export class KindMembers {
+export class KindReplicas {
   readonly #runtime: ActorRuntime
   readonly #routers: Routers
   readonly #group: string
   readonly #waiters = new Set<Waiter>()
   readonly #probed = new Set<Member>()
   readonly #silent = new Set<Member>()
-  readonly #isFit = (member: Member): boolean => !this.#silent.has(member) && hasStore(member.record)
+  readonly #isFit = (replica: Member): boolean => !this.#silent.has(replica) && hasStore(replica.record)
   #self: Member | undefined
   #timer: NodeJS.Timeout | undefined
   /** Counts half of {@link PROBE_MS}, so that calls need not read a clock. */
@@ -49,24 +49,24 @@ export class KindMembers {
     return this.#routers.of(this.#group)
   }
 
-  /** The member for a key. @param passed members that have failed the call */
+  /** The replica for a key. @param passed replicas that have failed the call */
   choose(key: string | undefined, functionId = '', passed?: ReadonlySet<Member>): Member | undefined {
-    const members = this.candidates(functionId)
-    return choose(passed === undefined ? members : members.filter((member) => !passed.has(member)), key)
+    const replicas = this.candidates(functionId)
+    return choose(passed === undefined ? replicas : replicas.filter((replica) => !passed.has(replica)), key)
   }
 
-  /** The members that serve a function and are fit, or else those that answer, or else all. */
+  /** The replicas that serve a function and are fit, or else those that answer, or else all. */
   candidates(functionId: string): readonly Member[] {
     const all = serving(this.router.members.select(), functionId)
     if (all.length === 0) return this.#drainingSelf()
     if (all.every(this.#isFit)) return all
     const fit = all.filter(this.#isFit)
     if (fit.length > 0) return fit
-    const answering = all.filter((member) => !this.#silent.has(member))
+    const answering = all.filter((replica) => !this.#silent.has(replica))
     return answering.length > 0 ? answering : all
   }
 
-  /** A guest sees no members of a kind that it may not call. Its gateway then rejects with the right that it lacks. */
+  /** A guest sees no replicas of a kind that it may not call. Its gateway then rejects with the right that it lacks. */
   refuseGuest(functionId: string, scope: CancelScope): Promise<unknown> | undefined {
     const link = gatewayLinkOf(this.#runtime)
     if (link?.lacks(`call ${functionId}`) !== true) return undefined
@@ -78,12 +78,12 @@ export class KindMembers {
   }
 
   /**
-   * Settles like `work`, or rejects with ActorDied if the member falls silent or loses its store, and there is another.
-   * The work is not cancelled, because an unanswered cancel would get a member killed that is only busy.
+   * Settles like `work`, or rejects with ActorDied if the replica falls silent or loses its store, and there is another.
+   * The work is not cancelled, because an unanswered cancel would get a replica killed that is only busy.
    */
-  whileAnswering<T>(member: Member, work: Promise<T>): Promise<T> {
+  whileAnswering<T>(replica: Member, work: Promise<T>): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>()
-    const waiter: Waiter = { member, since: this.#ticks, reject }
+    const waiter: Waiter = { replica, since: this.#ticks, reject }
     this.#waiters.add(waiter)
     this.#timer ??= setInterval(() => this.#tick(), PROBE_MS / 2).unref()
     work.then(
@@ -99,21 +99,21 @@ export class KindMembers {
     return promise
   }
 
-  /** Finds out whether a member answers. One that does not is passed over until it does. */
-  probe(member: Member): void {
-    if (this.#probed.has(member)) return
-    this.#probed.add(member)
+  /** Finds out whether a replica answers. One that does not is passed over until it does. */
+  probe(replica: Member): void {
+    if (this.#probed.has(replica)) return
+    this.#probed.add(replica)
     // A probe is never cancelled, for the same reason as a call. It rejects only when this actor ends.
     CancelScope.beside(this.#runtime.scope)
-      .run(async () => await this.#probeUntilAnswered(member))
+      .run(async () => await this.#probeUntilAnswered(replica))
       .catch(() => {})
       .finally(() => {
-        this.#silent.delete(member)
-        this.#probed.delete(member)
+        this.#silent.delete(replica)
+        this.#probed.delete(replica)
       })
   }
 
-  /** The last member has left its group when it drains, but its calls may still need entities. */
+  /** The last replica has left its group when it drains, but its calls may still need entities. */
   #drainingSelf(): Member[] {
     const { drain, discovery, self } = this.#runtime
     const record = drain.hasBegun ? discovery.state.registry.get(self.id) : undefined
@@ -122,44 +122,44 @@ export class KindMembers {
     return [this.#self]
   }
 
-  async #probeUntilAnswered(member: Member): Promise<void> {
+  async #probeUntilAnswered(replica: Member): Promise<void> {
     const scopes = [this.#runtime.scope]
     let answer: Promise<boolean> | undefined
     do {
       // Unlike a ping, this request does not queue behind calls.
-      answer ??= member.portal.describe().then(
+      answer ??= replica.portal.describe().then(
         () => true,
         (error: unknown) => !(error instanceof ActorDied),
       )
-      const hasAnswered = await waitAtMost(MEMBER_SILENCE_MS, answer, { scopes })
-      if (hasAnswered === true) this.#silent.delete(member)
-      else this.#silent.add(member)
+      const hasAnswered = await waitAtMost(REPLICA_SILENCE_MS, answer, { scopes })
+      if (hasAnswered === true) this.#silent.delete(replica)
+      else this.#silent.add(replica)
       if (hasAnswered === undefined) continue
       answer = undefined
       await pause(PROBE_MS, { scopes })
-    } while (this.#silent.has(member) && this.router.members.known().includes(member))
+    } while (this.#silent.has(replica) && this.router.members.known().includes(replica))
   }
 
-  /** A draining member has left all its groups, but is no longer among `members`, and finishes its calls. */
-  #whyToLeave(member: Member, members: readonly Member[]): string | undefined {
-    if (this.#silent.has(member))
-      return members.every((one) => this.#silent.has(one))
+  /** A draining replica has left all its groups, but is no longer among `replicas`, and finishes its calls. */
+  #whyToLeave(replica: Member, replicas: readonly Member[]): string | undefined {
+    if (this.#silent.has(replica))
+      return replicas.every((one) => this.#silent.has(one))
         ? undefined
-        : `it has not answered for ${MEMBER_SILENCE_MS} ms`
-    const lacksStore = !hasStore(member.record) && members.includes(member)
-    return lacksStore && members.some(this.#isFit) ? 'it cannot use its store' : undefined
+        : `it has not answered for ${REPLICA_SILENCE_MS} ms`
+    const lacksStore = !hasStore(replica.record) && replicas.includes(replica)
+    return lacksStore && replicas.some(this.#isFit) ? 'it cannot use its store' : undefined
   }
 
   #tick(): void {
     this.#ticks += 1
-    const members = this.router.members.select()
+    const replicas = this.router.members.select()
     for (const waiter of this.#waiters) {
-      const { member, since, reject } = waiter
-      if (this.#ticks - since >= 2) this.probe(member)
-      const why = this.#whyToLeave(member, members)
+      const { replica, since, reject } = waiter
+      if (this.#ticks - since >= 2) this.probe(replica)
+      const why = this.#whyToLeave(replica, replicas)
       if (why === undefined) continue
       this.#waiters.delete(waiter)
-      reject(new ActorDied(member.portal, why, { lost: true }))
+      reject(new ActorDied(replica.portal, why, { lost: true }))
     }
     if (this.#waiters.size > 0) return
     clearInterval(this.#timer)

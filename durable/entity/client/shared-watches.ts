@@ -7,17 +7,17 @@ import type { Member } from '../../../patterns/service/member.ts'
 import { pagePauseMs } from '../retry-policy.ts'
 import { Attempts, forPages } from './attempts.ts'
 import { Feed, type FeedWatcher } from './feed.ts'
-import type { KindMembers } from './kind-replicas.ts'
+import type { KindReplicas } from './kind-replicas.ts'
 
 export interface SharedWatch {
-  readonly members: KindMembers
+  readonly replicas: KindReplicas
   /** `KIND#$watch` or `KIND#$presence`. */
   readonly functionId: string
   readonly key: string
   readonly onValue: FeedWatcher['onValue']
 }
 
-/** Keeps each watch of a page, and of presence, on the feed of its key's member. */
+/** Keeps each watch of a page, and of presence, on the feed of its key's replica. */
 export class SharedWatches {
   readonly #runtime: ActorRuntime
   /** By function id. */
@@ -27,11 +27,11 @@ export class SharedWatches {
     this.#runtime = runtime
   }
 
-  /** Follows a key for the scope's user, if it has one, until the scope is cancelled or no member will serve it. */
-  async follow({ members, functionId, key, onValue }: SharedWatch, scope: CallScope): Promise<never> {
+  /** Follows a key for the scope's user, if it has one, until the scope is cancelled or no replica will serve it. */
+  async follow({ replicas, functionId, key, onValue }: SharedWatch, scope: CallScope): Promise<never> {
     const purpose = forPages(functionId)
-    const attempts = new Attempts(members, purpose, key, scope, true)
-    /** The members whose code or grants cannot serve it. */
+    const attempts = new Attempts(replicas, purpose, key, scope, true)
+    /** The replicas whose code or grants cannot serve it. */
     let unable: Set<Member> | undefined
     let failures = 0
     const watcher: FeedWatcher = {
@@ -42,37 +42,37 @@ export class SharedWatches {
         failures = 0
         onValue(bytes)
       },
-      hasBetterMember: (member) => isBetter(members.choose(key, purpose, unable), member),
+      hasBetterReplica: (replica) => isBetter(replicas.choose(key, purpose, unable), replica),
     }
     for (;;) {
-      const member = await attempts.next()
-      const following = this.#feedOf(members, member, functionId).follow(watcher, scope)
+      const replica = await attempts.next()
+      const following = this.#feedOf(replicas, replica, functionId).follow(watcher, scope)
       const end = await following.catch((error: unknown) => {
-        if (refusesFunction(error)) unable = new Set(unable).add(member)
-        attempts.failed(member, error)
+        if (refusesFunction(error)) unable = new Set(unable).add(replica)
+        attempts.failed(replica, error)
       })
-      if (end?.code === 'CLOSED' || end?.code === 'STATE_TOO_NEW') unable = new Set(unable).add(member)
+      if (end?.code === 'CLOSED' || end?.code === 'STATE_TOO_NEW') unable = new Set(unable).add(replica)
       if (end === null) await attempts.pause()
-      else if (end !== undefined) attempts.refused(member, end)
+      else if (end !== undefined) attempts.refused(replica, end)
       // Thousands of watches fail together, so they pause longer than an actor's.
       if (failures > 0) await pause(pagePauseMs(failures), { scopes: [scope] })
       failures += 1
     }
   }
 
-  #feedOf(members: KindMembers, member: Member, functionId: string): Feed {
-    const feeds = this.#feeds.get(member) ?? new Map<string, Feed>()
-    const open = (): Feed => new Feed(members, member, functionId, () => feeds.delete(functionId))
+  #feedOf(replicas: KindReplicas, replica: Member, functionId: string): Feed {
+    const feeds = this.#feeds.get(replica) ?? new Map<string, Feed>()
+    const open = (): Feed => new Feed(replicas, replica, functionId, () => feeds.delete(functionId))
     const feed = feeds.get(functionId) ?? this.#runtime.scope.run(open)
-    this.#feeds.set(member, feeds.set(functionId, feed))
+    this.#feeds.set(replica, feeds.set(functionId, feed))
     return feed
   }
 }
 
-/** Presence needs all watches of a key at one member. So a watch returns to a member that it has passed over. */
+/** Presence needs all watches of a key at one replica. So a watch returns to a replica that it has passed over. */
 function isBetter(chosen: Member | undefined, current: Member): boolean {
   if (chosen === undefined || chosen === current) return false
-  // A member that cannot be reached stays unregistered, and the next heartbeat tries again.
+  // A replica that cannot be reached stays unregistered, and the next heartbeat tries again.
   if (!chosen.isRegistered) chosen.register().catch(() => {})
   return chosen.isRegistered
 }

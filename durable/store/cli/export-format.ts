@@ -207,7 +207,7 @@ function entryOf(line: Exclude<shape.Infer<typeof LINE>, { type: 'end' }>): Dump
     return { type: 'receipt', path, id: line.id, expires: line.expires, result: line.resultBytes }
   if (line.type === 'entity') {
     const state = bytesOf('state', line.state, line.stateBytes)
-    // No member may take a cached state for this one.
+    // No replica may take a cached state for this one.
     return { type: 'entity', path, rev: randomInt(1, 2 ** 48), version: line.version, state }
   }
   const body = bytesOf('call', line.call, line.callBytes)

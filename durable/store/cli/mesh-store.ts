@@ -1,4 +1,4 @@
-// A machine's own file is the mesh's store only if the members use it. A laptop that has only joined has none.
+// A machine's own file is the mesh's store only if the replicas use it. A laptop that has only joined has none.
 import { existsSync } from 'node:fs'
 import { openMeshView } from '../../../cli/mesh/mesh-view.ts'
 import { showName, visible } from '../../../cli/output/text.ts'
@@ -8,7 +8,7 @@ import { askAll, askWithin, reasonOf } from '../../../nursery/inspect/ask-all.ts
 import { readVitals } from '../../../index.ts'
 import { readEnv } from '../../../node/input/environment.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
-import { entityMembers } from '../../cli/store-faults.ts'
+import { entityReplicas } from '../../cli/store-faults.ts'
 import { storeReport } from '../../cli/store-report.ts'
 import { defaultStore, showStore } from '../store-url.ts'
 import { StoreFailed } from '../store.ts'
@@ -20,19 +20,19 @@ import { StoreFailed } from '../store.ts'
 const MESH_STORE_MS = 5_000
 const MAX_ASKED_FOR_STORE = 16
 
-/** A store that running members use. */
+/** A store that running replicas use. */
 interface MeshStore {
   /** Without a password. */
   readonly location: string
-  /** The root of one of those members. */
+  /** The root of one of those replicas. */
   readonly host: string
 }
 
 /**
- * Checks that a command may use this machine's file for a mesh. It never opens a store that a member names, because the
- * user's password would go to a server of that member's choice.
+ * Checks that a command may use this machine's file for a mesh. It never opens a store that a replica names, because the
+ * user's password would go to a server of that replica's choice.
  *
- * @returns a warning, if the file exists although the members use another store
+ * @returns a warning, if the file exists although the replicas use another store
  * @throws StoreFailed if there is no file, and the entities are elsewhere
  */
 export async function checkOwnFile(mesh: string, create: boolean): Promise<string | undefined> {
@@ -60,7 +60,7 @@ async function knowsOtherMachines(mesh: string): Promise<boolean> {
 
 async function findStores(mesh: string): Promise<{ stores: MeshStore[]; whyNone: string }> {
   try {
-    const stores = await askWithin(MESH_STORE_MS, async () => await askMembers(mesh))
+    const stores = await askWithin(MESH_STORE_MS, async () => await askReplicas(mesh))
     return { stores, whyNone: 'no running actor names one' }
   } catch (error) {
     currentScope().throwIfCancelled()
@@ -69,12 +69,12 @@ async function findStores(mesh: string): Promise<{ stores: MeshStore[]; whyNone:
   }
 }
 
-async function askMembers(mesh: string): Promise<MeshStore[]> {
+async function askReplicas(mesh: string): Promise<MeshStore[]> {
   await using meshView = await openMeshView(mesh)
   const actors = meshView.members()
   const answers = await askAll(
-    entityMembers(actors).slice(0, MAX_ASKED_FOR_STORE),
-    async (member) => storeReport(await readVitals(meshView.portal(member), { brief: true })).store,
+    entityReplicas(actors).slice(0, MAX_ASKED_FOR_STORE),
+    async (replica) => storeReport(await readVitals(meshView.portal(replica), { brief: true })).store,
     MESH_STORE_MS / 2,
   )
   const stores = new Map<string, MeshStore>()

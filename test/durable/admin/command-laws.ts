@@ -121,7 +121,7 @@ export function commandLaws(newStore: () => Promise<string>): void {
     expect(await store.kinds()).toEqual([])
   })
 
-  test('repairs of a key that a member keeps changing lose no call', async () => {
+  test('repairs of a key that a replica keeps changing lose no call', async () => {
     const { entities, store, url } = await storeWith(parked('a'), parked('a', { name: 'send:1' }))
     await using mesh = await openTestMesh({ store: url, logLevel: 'silent' })
     const shop = await mesh.startActor('shop', { modules: [tills] })

@@ -72,7 +72,7 @@ test.each(['member', 'guest'])("a %s's dashboard shows and does only what its ri
 })
 
 // Security: Reach another kind in a replica's store
-test('a member sends no unasked error, and changes neither another kind nor a timer that was set again', async () => {
+test('a replica sends no unasked error, and changes neither another kind nor a timer that was set again', async () => {
   await using mesh = await meshWith(parked('ada'), parked('ada', { path: 'vault/ada', id: ADA.id }))
   await mesh.startActor('shop', { modules: [tills] })
   await mesh.act(async () => {

@@ -4,7 +4,7 @@ import { judgeTimers } from '../../../durable/cli/judge-timers.ts'
 function judged(timerDelayMs: number, heldMs: number): string {
   const heldKeys = [{ key: 'lot-7', function: 'bid', heldMs }]
   const share = {
-    member: 'auction',
+    replica: 'auction',
     kind: 'lot',
     store: 'memory',
     failures: [],

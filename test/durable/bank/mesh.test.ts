@@ -4,7 +4,7 @@ import { runInMesh, seeds } from './support/in-mesh.ts'
 
 expectNothingLeft()
 
-test.each(seeds(1))('the bank is right although members die and commits go astray (seed %i)', async (seed) => {
+test.each(seeds(1))('the bank is right although replicas die and commits go astray (seed %i)', async (seed) => {
   const { findings, counts, storeFaults } = await runInMesh(seed, 1)
   expect(findings).toEqual({})
   expect(storeFaults).not.toEqual([])

@@ -1,4 +1,4 @@
-// The actors here have only the records of members. Those alone decide what the commands report.
+// The actors here have only the records of replicas. Those alone decide what the commands report.
 import { expect, test } from 'vitest'
 import type { DoctorReport } from '../../../cli/commands/doctor.ts'
 import type { HealthReport } from '../../../cli/commands/health.ts'
@@ -20,7 +20,7 @@ async function storeFindings(): Promise<string[]> {
   return findings.filter(({ check }) => check === 'stores').map(({ severity, what }) => `${severity}: ${what}`)
 }
 
-test('health warns while no member has the store, and fails once another has it', async () => {
+test('health warns while no replica has the store, and fails once another has it', async () => {
   await using _ = await joinMesh({ ...ROOT, groups: ['entity:other'] })
   expect(await json<HealthReport[]>('health')).toMatchObject([{ storeFaults: [] }])
   await openNursery(async (nursery) => {

@@ -1,4 +1,4 @@
-// A root with two members of the kind `account`, both named bank. Its argument is their start method.
+// A root with two replicas of the kind `account`, both named bank. Its argument is their start method.
 import { entity, expose, openNursery, run, type Self, sleep } from '../../../index.ts'
 
 function deposit(self: Self<{ cents: number }>, cents: number): number {

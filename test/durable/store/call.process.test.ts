@@ -24,7 +24,7 @@ afterAll(async () => {
 const greenroom = async (...args: string[]): Promise<Ran> => await greenroomInProcess(...args, '--mesh', 'shop')
 const deposit = async (key: string): Promise<Ran> => await greenroom('call', 'bank', 'account#deposit', key, '5')
 
-test('call takes a key as the text typed or as a JSON string, at any member of that name', async () => {
+test('call takes a key as the text typed or as a JSON string, at any replica of that name', async () => {
   const keys = ['007', '12345678901234567890', '1e3', '[1]', 'true']
   for (const key of keys) expect(await deposit(key)).toEqual({ code: 0, stdout: '5', stderr: '' })
   expect((await deposit('"1e3"')).stdout).toBe('10')

@@ -41,7 +41,7 @@ it('migrations never change, and the format counts the breaking ones', () => {
   }
 })
 
-it('members migrate a released file, which keeps its format and its data', async () => {
+it('replicas migrate a released file, which keeps its format and its data', async () => {
   const file = releasedFile()
   await meshOf(`sqlite:${file}`)
   expect(metaOf(file)).toMatchObject({ format: 1, id: 'format-1', migration: 2 })
@@ -72,12 +72,12 @@ it("a later release's compatible migration keeps a store open, and its breaking 
   await expect(openStore(url)).rejects.toThrow('upgrade greenroom')
 })
 
-it('a member warns of another mesh in its store, but not of its own', async () => {
+it('a replica warns of another mesh in its store, but not of its own', async () => {
   const store = `sqlite:${newFile()}`
   const warningsIn = async (name: string): Promise<unknown> => {
     await using mesh = await openTestMesh({ mesh: name, store, logLevel: 'silent' })
-    const member = await mesh.startActor('a', { modules: [boxes] })
-    return (await member.act(() => readVitals())).entities![0]!.storeWarnings
+    const replica = await mesh.startActor('a', { modules: [boxes] })
+    return (await replica.act(() => readVitals())).entities![0]!.storeWarnings
   }
   expect([await warningsIn('production'), await warningsIn('production')]).toEqual([undefined, undefined])
   expect(await warningsIn('staging')).toEqual([expect.stringContaining("the mesh 'production'")])

@@ -107,7 +107,7 @@ describe.skipIf(process.platform !== 'linux' || whyNoPostgres())("a store's pass
         if (isRight) {
           await search([0], '5', ...DEPOSIT)
           await search([0], '"cents":5', 'entities', 'export')
-          // The server now refuses a running member.
+          // The server now refuses a running replica.
           await postgres.sql("alter user greenroom password 'other'")
           await postgres.sql("select pg_terminate_backend(pid) from pg_stat_activity where usename = 'greenroom'")
           await search([5], REFUSED, ...DEPOSIT, '--stack', '--json')

@@ -15,9 +15,9 @@ const reason = whyNoPostgres()
 /** Runs a mesh for one call. */
 async function visit(name: string, store: string): Promise<{ count: number; warnings: string }> {
   await using mesh = await openTestMesh({ mesh: name, store, logLevel: 'silent' })
-  const member = await mesh.startActor('a', { modules: [boxes] })
+  const replica = await mesh.startActor('a', { modules: [boxes] })
   const count = await mesh.act(() => boxes.get('ada').run(add, 1))
-  return { count, warnings: (await member.act(() => readVitals())).entities![0]!.storeWarnings?.join() ?? '' }
+  return { count, warnings: (await replica.act(() => readVitals())).entities![0]!.storeWarnings?.join() ?? '' }
 }
 
 describe.skipIf(reason !== undefined)(`a store in PostgreSQL${reason === undefined ? '' : `: ${reason}`}`, () => {

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { currentActor } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { entityHosts } from '../../../durable/entity/feature.ts'
+import { replicaState } from '../../../durable/entity/feature.ts'
 import { pack, toBytes } from '../../../durable/store/format.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -28,14 +28,14 @@ function gated() {
 
 test('a function that hangs on 11,000 keys delays no other, and all of them run once it returns', async () => {
   const { jobs, hang, open } = gated()
-  const { members, inJob, untilNotes } = await serve(jobs, 1, `sqlite:${newFile()}`)
+  const { replicas, inJob, untilNotes } = await serve(jobs, 1, `sqlite:${newFile()}`)
   for (const half of 'ab')
     await inJob('from', (self) => range(5_500).forEach((n) => self.send(jobs.get(half + n), hang)))
-  await eventually('they hang', async () => (await statsOf(members[0]!)).runningTimers === 1_024)
+  await eventually('they hang', async () => (await statsOf(replicas[0]!)).runningTimers === 1_024)
   await inJob('other', (self) => self.setTimer('t', 0, note, 'fired'))
   expect(await untilNotes('other', 1)).toEqual(['fired'])
   open()
-  await eventually('all have run', async () => (await statsOf(members[0]!)).timersFired === 11_001, 20_000)
+  await eventually('all have run', async () => (await statsOf(replicas[0]!)).timersFired === 11_001, 20_000)
 })
 
 test('a backlog of 24,000 sends to one key delays no other key, and each takes effect once', async () => {
@@ -84,7 +84,7 @@ test('calls of a function that hangs on 4,500 keys delay no other function', asy
   })
 })
 
-test('sends reach other members without any poll', async () => {
+test('sends reach other replicas without any poll', async () => {
   const pass = (self: Notes, left: number, way: string[]): void => {
     if (left === 0) self.state = way
     else self.send(jobs.get(`${left - 1}`), pass, left - 1, [...way, currentActor().name])
@@ -97,7 +97,7 @@ test('sends reach other members without any poll', async () => {
   expect(new Set(await untilNotes('0', 60))).toEqual(new Set('abc'))
 })
 
-test('one member polls for all, and the others take over when its polls fail', async () => {
+test('one replica polls for all, and the others take over when its polls fail', async () => {
   const polls: string[] = []
   onTestFinished(() => links.clear())
   for (const name of 'abc') links.set(name, { before: (method) => method === 'due' && polls.push(name) })
@@ -112,9 +112,9 @@ test('one member polls for all, and the others take over when its polls fail', a
 
 test('sends that wait for 1,024 busy keys delay no send of that function to an idle key', async () => {
   const { jobs, hang, open } = gated()
-  const { mesh, members, inJob, untilNotes } = await serve(jobs)
+  const { mesh, replicas, inJob, untilNotes } = await serve(jobs)
   const hanging = mesh.act(() => Promise.all(range(1_024).map((n) => jobs.get(`${n}`).run(hang))))
-  await eventually('they hang', async () => (await statsOf(members[0]!)).active === 1_024)
+  await eventually('they hang', async () => (await statsOf(replicas[0]!)).active === 1_024)
   await inJob('from', (self) => [...range(1_024), 'idle'].forEach((key) => self.send(jobs.get(`${key}`), count)))
   expect(await untilNotes('idle', 1)).toEqual([1])
   open()
@@ -125,8 +125,8 @@ test('10,000 keys that go on to a hanging function do not delay the function bef
   const { hang, open } = gated()
   const place = (self: Notes) => self.setTimer('t', 0, hang)
   const jobs = declareJobs({ hang, place }, PATIENT)
-  const { members, inJob } = await serve(jobs)
-  const fired = async () => (await statsOf(members[0]!)).timersFired
+  const { replicas, inJob } = await serve(jobs)
+  const fired = async () => (await statsOf(replicas[0]!)).timersFired
   await inJob('from', (self) => range(10_000).forEach((n) => self.send(jobs.get(`${n}`), place)))
   await eventually('all are placed', async () => (await fired()) === 10_000, 20_000)
   await inJob('from', (self) => self.send(jobs.get('idle'), place))
@@ -135,15 +135,15 @@ test('10,000 keys that go on to a hanging function do not delay the function bef
   open()
 })
 
-test('a claim that a living member has abandoned does not stop its key', async () => {
-  const { members, untilNotes } = await serve(declareJobs({}), 2)
-  await members[1]!.act(async () => {
+test('a claim that a living replica has abandoned does not stop its key', async () => {
+  const { replicas, untilNotes } = await serve(declareJobs({}), 2)
+  await replicas[1]!.act(async () => {
     const runtime = currentRuntime()
     const { peerId, inc } = runtime.discovery.state.registry.get(runtime.self.id)!
     const error = `[running at ${peerId}/${inc} until ${Date.now() + 600_000}] `
     const left = { error, due: Date.now(), body: toBytes(pack(['note', ['run']], 'args')) }
     const setTimers = range(20).map((n) => timer(`job/${n}`, 'send:1', left))
-    await entityHosts.of(runtime)!.store.commit([write('other/1', { setTimers })])
+    await replicaState.of(runtime)!.store.commit([write('other/1', { setTimers })])
   })
   for (const n of range(20)) expect(await untilNotes(`${n}`, 1)).toEqual(['run'])
 })

@@ -29,9 +29,9 @@ async function signatures(key: string): Promise<string[]> {
 test('a timer that kills its process, or crashes it, uses up its attempts', async () => {
   const file = newFile('attempts')
   await supervised(async (nursery) => {
-    await nursery.startActor('member', { modules, stdio: 'log' })
+    await nursery.startActor('replica', { modules, stdio: 'log' })
     await invoices.get('17').run(crashSoon, file)
-    expect(await signatures('17')).toEqual(['member 1'])
+    expect(await signatures('17')).toEqual(['replica 1'])
   })
   expect(readFileSync(file, 'utf8')).toMatch(/^1 (\S+)\n2 \1\n$/)
 })
@@ -50,7 +50,7 @@ test('the log line of an interrupted attempt names its function, file and line',
 test.each([
   ['a function', 'old', ''],
   ['a migration', '', 'migrated'],
-])('a member that lacks %s hands its timers over, which uses no attempt', async (_, older, newer) => {
+])('a replica that lacks %s hands its timers over, which uses no attempt', async (_, older, newer) => {
   await supervised(async (nursery) => {
     onTestFinished(() => void vi.unstubAllEnvs())
     vi.stubEnv('INVOICES', newer)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { currentActor, sleep, StoreFailed } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { entityHosts } from '../../../durable/entity/feature.ts'
+import { replicaState } from '../../../durable/entity/feature.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -53,15 +53,15 @@ describe.each([
     },
   )
 
-  test('work without otherwise is parked, also for later members, until its timer is set again', async () => {
+  test('work without otherwise is parked, also for later replicas, until its timer is set again', async () => {
     const jobs = declareJobs({ decline }, { retries: { decline: { attempts: 2 } } })
-    const { mesh, members, inJob, untilNotes, log } = await serve(jobs, 1, store)
+    const { mesh, replicas, inJob, untilNotes, log } = await serve(jobs, 1, store)
     using clock = fakeClock()
     await inJob('17', (self) => self.setTimer('t', 0, decline))
     await clock.advance(DAY)
     expect(log.at(-1)).toContain('attempt 2 of 2, and is parked')
     const next = await mesh.startActor('next', { modules: [jobs] })
-    await members[0]!.leave()
+    await replicas[0]!.leave()
     await clock.advance(DAY)
     expect(await statsOf(next)).toMatchObject({ parkedTimers: 1, failingTimers: 0, timersFailed: 0 })
     expect(await inJob('17', (self) => self.timerDue('t'))).toBeUndefined()
@@ -90,7 +90,7 @@ test('a timer that never returns fails at its timeout, frees its key, and cannot
   }
   const giveUp = (self: Notes) => note(self, self.lastError)
   const retries = { hang: { attempts: 1, timeoutMs: 120_000, otherwise: giveUp } }
-  const { members, inJob, notesOf, log } = await serve(declareJobs({ hang, giveUp }, { retries }))
+  const { replicas, inJob, notesOf, log } = await serve(declareJobs({ hang, giveUp }, { retries }))
   using clock = fakeClock()
   await inJob('17', (self) => {
     self.setTimer('first', 0, hang)
@@ -98,7 +98,7 @@ test('a timer that never returns fails at its timeout, frees its key, and cannot
   })
   await clock.advance(119_000)
   expect(await notesOf('17')).toEqual([])
-  expect(await statsOf(members[0]!)).toMatchObject({
+  expect(await statsOf(replicas[0]!)).toMatchObject({
     runningTimers: 1,
     waitingTimers: 1,
     timerDelayMs: 118_000,
@@ -124,20 +124,20 @@ test('waiting behind a call uses no attempt, and a call that never returns loses
 })
 
 test('a call that holds its key is named with that key, in the vitals and in its timeout', async () => {
-  const { members, inJob } = await serve(declareJobs({}))
+  const { replicas, inJob } = await serve(declareJobs({}))
   using clock = fakeClock()
   const gate = Promise.withResolvers<void>()
   const key = `\u001B[2J${'x'.repeat(200)}`
   const stuck = failureOf(inJob(key, () => gate.promise))
   await clock.advance(500)
-  expect((await statsOf(members[0]!)).heldKeys).toEqual([])
+  expect((await statsOf(replicas[0]!)).heldKeys).toEqual([])
   await clock.advance(11_500)
-  expect((await statsOf(members[0]!)).heldKeys).toEqual([{ key, function: 'perform', heldMs: 12_000 }])
+  expect((await statsOf(replicas[0]!)).heldKeys).toEqual([{ key, function: 'perform', heldMs: 12_000 }])
   await clock.advance(18_000)
   expect(String(await stuck)).toMatch(/30000 ms, while calling job#perform of '\\x1b\[2Jx{95}…'$/)
   gate.resolve()
   await clock.advance(1_000)
-  expect((await statsOf(members[0]!)).heldKeys).toEqual([])
+  expect((await statsOf(replicas[0]!)).heldKeys).toEqual([])
 })
 
 test("the timeout of a nested call does not tell the outer caller the inner call's key", async () => {
@@ -165,7 +165,7 @@ test('an outage of the store uses no attempt', async () => {
   expect(commits).toBe(3)
 })
 
-test('a new member leaves an attempt to the member that drains', async () => {
+test('a new replica leaves an attempt to the replica that drains', async () => {
   const gate = Promise.withResolvers<void>()
   const runs: string[] = []
   const charge = async (self: Notes) => {
@@ -174,18 +174,18 @@ test('a new member leaves an attempt to the member that drains', async () => {
     note(self, 'paid')
   }
   const jobs = declareJobs({ charge }, { retries: { charge: { attempts: 1 } } })
-  const { mesh, members, inJob, untilNotes, log } = await serve(jobs)
+  const { mesh, replicas, inJob, untilNotes, log } = await serve(jobs)
   await inJob('17', (self) => self.setTimer('t', 0, charge))
   await eventually('it runs', () => runs.length > 0)
-  const drained = mesh.act(() => members[0]!.portal.drainActor())
+  const drained = mesh.act(() => replicas[0]!.portal.drainActor())
   const next = await mesh.startActor('next', { modules: [jobs] })
-  await eventually('the new member has found it', async () => (await statsOf(next)).waitingTimers === 1)
+  await eventually('the new replica has found it', async () => (await statsOf(next)).waitingTimers === 1)
   gate.resolve()
   expect(await drained).toEqual({ complete: true })
   expect([await untilNotes('17', 1), runs, log]).toEqual([['paid'], ['a'], []])
 })
 
-test('a function that no member has is reported, and has all its attempts when it returns', async () => {
+test('a function that no replica has is reported, and has all its attempts when it returns', async () => {
   const count = (self: Notes) => note(self, self.attempt)
   const withCount = () => declareJobs({ count }, { retries: { count: { attempts: 1 } } })
   const { inJob, notesOf, log } = await serve(withCount(), 2)
@@ -206,12 +206,12 @@ test('of sends that share a commit, one that throws or turns async changes nothi
     return n === 150 ? sleep(1) : undefined
   }
   const jobs = declareJobs({ take }, { retries: { take: { attempts: 2 } } })
-  const { members, inJob, notesOf } = await serve(jobs)
+  const { replicas, inJob, notesOf } = await serve(jobs)
   using clock = fakeClock()
   await inJob('from', (self) => range(200).forEach((n) => self.send(jobs.get('to'), take, n)))
   await clock.advance(DAY)
   expect(await notesOf('to')).toEqual(range(200).filter((n) => n % 50 !== 7))
-  expect(await statsOf(members[0]!)).toMatchObject({ timersFired: 196, timersFailed: 8, parkedTimers: 4 })
+  expect(await statsOf(replicas[0]!)).toMatchObject({ timersFired: 196, timersFailed: 8, parkedTimers: 4 })
 })
 
 test('a retry gets a fresh state from read(), and the first result from a nested call', async () => {
@@ -251,7 +251,7 @@ test('the error of an async function counts, although its row has changed elsewh
   const attempts: number[] = []
   const charge = async (self: Notes) => {
     attempts.push(self.attempt)
-    const { store } = entityHosts.of(currentRuntime())!
+    const { store } = replicaState.of(currentRuntime())!
     const [row] = await store.load([{ path: 'job/17' }])
     await store.commit([write('job/17', { base: row!.rev, state: row!.state })])
     decline()

@@ -38,19 +38,19 @@ export function declareJobs(
   )
 }
 
-/** A mesh whose members a, b and so on serve a kind. It ends with the test, and must leave nothing behind. */
+/** A mesh whose replicas a, b and so on serve a kind. It ends with the test, and must leave nothing behind. */
 export async function serve(jobs: EntityKind<unknown[]>, count = 1, store = 'memory:') {
   const log: string[] = []
   onTestFinished(watchLeftovers())
   onTestFinished(redirectLogs((line) => log.push(line)))
   const mesh = await openTestMesh({ store, logLevel: 'warn' })
   onTestFinished(async () => await mesh[Symbol.asyncDispose]())
-  const members: TestActor[] = []
-  for (const name of 'abcd'.slice(0, count)) members.push(await mesh.startActor(name, { modules: [jobs] }))
+  const replicas: TestActor[] = []
+  for (const name of 'abcd'.slice(0, count)) replicas.push(await mesh.startActor(name, { modules: [jobs] }))
   const notesOf = async (key: string) => await mesh.act(() => jobs.get(key).read())
   return {
     mesh,
-    members,
+    replicas,
     log,
     notesOf,
     /** Runs code as a function of this key. */
@@ -63,8 +63,8 @@ export async function serve(jobs: EntityKind<unknown[]>, count = 1, store = 'mem
   }
 }
 
-export async function statsOf(member: TestActor): Promise<EntityStats> {
-  return (await member.act(() => readVitals())).entities![0]!
+export async function statsOf(replica: TestActor): Promise<EntityStats> {
+  return (await replica.act(() => readVitals())).entities![0]!
 }
 
 /** A fake clock that begins at this time. */

@@ -69,7 +69,7 @@ describe('a timer', () => {
 })
 
 describe('a schedule', () => {
-  test('needs no call, runs once for each time on three members, and follows a fake clock that is made later', async () => {
+  test('needs no call, runs once for each time on three replicas, and follows a fake clock that is made later', async () => {
     const { notesOf } = await serve(scheduled({ cron: '@hourly', key: 'all' }), 3)
     using clock = fakeClock()
     await clock.advance(0)
@@ -96,9 +96,9 @@ describe('a schedule', () => {
   test('runs once after downtime, for the first time that it has missed', async () => {
     using clock = clockAt('2031-01-01T00:00Z')
     const jobs = scheduled({ cron: '0 3 * * *' })
-    const { mesh, members, notesOf } = await serve(jobs)
+    const { mesh, replicas, notesOf } = await serve(jobs)
     await clock.advance(HOUR)
-    await members[0]!.die()
+    await replicas[0]!.die()
     await clock.advance(5 * DAY)
     for (const name of ['b', 'c']) await mesh.startActor(name, { modules: [jobs] })
     await clock.advance(DAY)
@@ -107,16 +107,16 @@ describe('a schedule', () => {
 
   test('follows deploys that change its time, move it and remove it', async () => {
     using clock = clockAt('2031-01-01T12:00Z')
-    const { mesh, members, notesOf } = await serve(scheduled({ cron: '0 3 * * *' }))
+    const { mesh, replicas, notesOf } = await serve(scheduled({ cron: '0 3 * * *' }))
     const deploy = async (schedule: EntityScheduleOptions | undefined, overlapMs: number) => {
-      members.push(await mesh.startActor(`v${members.length}`, { modules: [scheduled(schedule)] }))
+      replicas.push(await mesh.startActor(`v${replicas.length}`, { modules: [scheduled(schedule)] }))
       await clock.advance(overlapMs)
-      await members.at(-2)!.leave()
+      await replicas.at(-2)!.leave()
       await clock.advance(DAY)
     }
     await clock.advance(DAY)
     await deploy({ cron: '0 4 * * *' }, 0)
-    expect((await statsOf(members[1]!)).schedules).toEqual([
+    expect((await statsOf(replicas[1]!)).schedules).toEqual([
       { name: 'report', cron: '0 4 * * *', timeZone: 'UTC', key: 'report', next: Date.parse('2031-01-04T04:00Z') },
     ])
     await deploy({ cron: '0 0 4 * * *', key: 'moved' }, DAY)
@@ -141,10 +141,10 @@ describe('a schedule', () => {
       { daily },
       { schedules: { daily: { cron: '0 3 * * *' } }, retries: { daily: { attempts: 2 } } },
     )
-    const { members, notesOf } = await serve(jobs)
+    const { replicas, notesOf } = await serve(jobs)
     await clock.advance(3 * DAY)
     expect(await notesOf('daily')).toEqual(['01-03T03:00'])
-    expect(await statsOf(members[0]!)).toMatchObject({ parkedTimers: 1, timersFired: 2 })
+    expect(await statsOf(replicas[0]!)).toMatchObject({ parkedTimers: 1, timersFired: 2 })
   })
 
   test('that is invalid gets an error with the cure', async () => {

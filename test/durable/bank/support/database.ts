@@ -8,14 +8,14 @@ import { eventually } from '../../../support/eventually.ts'
 import { PostgresPair } from '../../../support/postgres-pair.ts'
 import type { Place, Postgres } from '../../../support/postgres.ts'
 
-/** How the members find the primary. */
+/** How the replicas find the primary. */
 export type Route = 'a floating address' | 'a URL with two hosts'
 
 export const TABLES = ['entities', 'receipts', 'timers', 'meta']
 
 /** No host has this address. The router of the test's network translates it. */
 const FLOATING: Endpoint = { address: '198.19.0.1', port: 5432 }
-/** After the first commit waits, the other members have this long to send theirs. */
+/** After the first commit waits, the other replicas have this long to send theirs. */
 const GATHER_MS = 500
 
 /** It ends with the test. Each fault leaves a primary with a running synchronous standby. */
@@ -56,7 +56,7 @@ export class Database {
     await this.#pair.standby.start()
   }
 
-  /** The members find only a read-only server for a while. */
+  /** The replicas find only a read-only server for a while. */
   async failOver(readOnlyMs: number): Promise<void> {
     await this.primary.crash()
     pointFloatingAddress(this.#router, FLOATING, this.#pair.standby)
@@ -77,7 +77,7 @@ export class Database {
     await this.#pair.rebuildStandby()
   }
 
-  /** Promotes the standby while the members are still connected to the primary. For a while, both accept writes. */
+  /** Promotes the standby while the replicas are still connected to the primary. For a while, both accept writes. */
   async depose(overlapMs: number): Promise<void> {
     await this.#promote()
     await delay(overlapMs)
@@ -90,7 +90,7 @@ export class Database {
     await administrator.query(`begin; lock greenroom.${table}`)
     const isWaitedFor = async (): Promise<boolean> =>
       (await administrator.query('select from pg_locks where not granted')).rows.length > 0
-    await eventually('a member waits for the lock', isWaitedFor, STEP_MS)
+    await eventually('a replica waits for the lock', isWaitedFor, STEP_MS)
     await delay(ms)
   }
 

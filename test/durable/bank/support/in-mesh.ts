@@ -22,7 +22,7 @@ import {
 } from './timer-audit.ts'
 
 const KINDS = ['account', 'archive', 'ledger']
-const MEMBERS = 3
+const REPLICAS = 3
 const TELLERS = 12
 /** Calls that end during a fault, and that return between two. */
 const STEP_CALLS = 24
@@ -57,8 +57,8 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
       store: UnreliableStore.url,
       drainMs: 1_000,
     })
-  const members: TestActor[] = []
-  while (members.length < MEMBERS) members.push(await start())
+  const replicas: TestActor[] = []
+  while (replicas.length < REPLICAS) replicas.push(await start())
   const branch = await mesh.startActor('branch')
 
   const calls = new Map<string, Call>()
@@ -89,23 +89,23 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
       deployed.version++
       declareLedgers(ledgers.url, deployed.version)
       const leaving: Promise<void>[] = []
-      for (const [at, old] of members.entries()) {
-        members[at] = await start()
+      for (const [at, old] of replicas.entries()) {
+        replicas[at] = await start()
         leaving.push(old.leave())
       }
       await Promise.all(leaving)
       deployed.at = Date.now()
     },
     async (at) => {
-      using _ = cutOff(members[at]!, branch)
+      using _ = cutOff(replicas[at]!, branch)
       await someCalls()
     },
-    // The commit lands after its member may have died, and others have served its keys.
+    // The commit lands after its replica may have died, and others have served its keys.
     async (at) => {
       using _ = await store.holdCommit()
       await someCalls()
-      await members[at]!.die()
-      members[at] = await start()
+      await replicas[at]!.die()
+      replicas[at] = await start()
       await someCalls()
     },
   ]
@@ -114,7 +114,7 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
     for (let round = 0; round < rounds; round++)
       for (const fault of shuffled(random, faults)) {
         await someCalls('returned')
-        await fault(wholeBetween(random, 0, MEMBERS - 1))
+        await fault(wholeBetween(random, 0, REPLICAS - 1))
       }
   } finally {
     isOver = true

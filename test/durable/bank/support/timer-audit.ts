@@ -34,7 +34,7 @@ export interface TimerHistory {
   /** Each parked timer, as its last attempt. */
   readonly parked: readonly Run[]
   readonly ticks: readonly Tick[]
-  /** The last deploy, and when the members before it had ended. */
+  /** The last deploy, and when the replicas before it had ended. */
   readonly deployed: { readonly version: number; readonly at: number }
   /** When the last fault had ended. */
   readonly calmAt: number
