@@ -1,5 +1,5 @@
 // What runs from the installed package is what is in its files, and tools can see it.
-import { globSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { chmodSync, globSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Profiler } from 'node:inspector'
@@ -87,4 +87,23 @@ test('coverage shows the branches that a program, a process and a thread never r
     return ranges.filter(({ startOffset, endOffset }) => PROGRAM.slice(startOffset, endOffset).includes('NEVER')).length
   })
   expect(missed).toEqual([2, 2, 2])
+})
+
+// Security: Plant code in a cache
+test.skipIf(process.platform === 'win32')('a cache that other users can write is not read', async () => {
+  // An updated package is linked into the cache. The stack then shows from where its code was loaded.
+  const file = join(project, 'node_modules/libp2p/dist/src/libp2p.js')
+  const code = readFileSync(file, 'utf8')
+  onTestFinished(() => writeFileSync(file, code))
+  writeFileSync(file, `${code}\nconsole.log(new Error().stack.includes('/packages-') ? 'cache' : 'package')\n`)
+  const cache = join(dist, 'boot/compile-cache')
+  const { mode } = statSync(cache)
+  const node = async (...args: string[]): Promise<string> =>
+    await execute(process.execPath, args, project, { env: { XDG_CACHE_HOME: cache } })
+
+  await node(join(dist, 'boot/link.mjs'))
+  expect(await node('-e', "import('greenroom')")).toBe('cache\n')
+  onTestFinished(() => chmodSync(cache, mode))
+  chmodSync(cache, 0o777)
+  expect(await node('-e', "import('greenroom')")).toBe('package\n')
 })

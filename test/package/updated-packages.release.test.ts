@@ -213,8 +213,7 @@ test.runIf(process.platform === 'linux')("a disk without room for the script lea
   expect(leftovers()).toEqual([expect.stringMatching(/\.txt$/)])
 })
 
-// Security: Plant code in a cache
-test.skipIf(process.platform === 'win32')('a cache that other users can write is not read', async () => {
+test.skipIf(process.platform === 'win32')('actors, too, do not read a cache that other users can write', async () => {
   await link()
   expect(await start()).toBe(LINKED)
   chmodSync(own, 0o777)
