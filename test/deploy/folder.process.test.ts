@@ -3,10 +3,12 @@ import { expect, test } from 'vitest'
 import { joinMesh } from '../../index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
 import { freePort, Site } from './site.ts'
 import { command, rows } from './support.ts'
 
 const directory = useRuntimeDir()
+useScaledWaits()
 expectNothingLeft()
 
 test('a plain server loses no request to a rollout, a broken version or a rollback', async () => {

@@ -1,17 +1,15 @@
-import { execFileSync } from 'node:child_process'
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, test } from 'vitest'
-import { DEPLOY, DEPLOY_RELEASE, DEPLOYMENT_VARIABLES, DEPLOYMENTS } from '../../deploy/builtins.ts'
-import { findActors, service, waitForActor } from '../../index.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
+import { findActors, service } from '../../index.ts'
 import { startInProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import { Machine } from '../support/machine.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { freePort, Site } from './site.ts'
-import { Host, LISTEN, useStudio } from './studio.ts'
+import { Host, hostHere, LISTEN, useStudio } from './studio.ts'
 import { command, price, rows } from './support.ts'
 
 const studio = useStudio()
@@ -25,21 +23,8 @@ const deploy = async (code: number, ...args: string[]): Promise<string> =>
 
 const variables = async (): Promise<Record<string, string>> => JSON.parse(await site.get('/env'))
 
-/** A server that also serves `shop#price` in the mesh. */
-function writeMember(edition: string): string {
-  site.script('node member.mjs')
-  site.put(
-    'member.mjs',
-    `const { expose, joinMesh, sleep } = await import(String('${new URL('../../index.ts', import.meta.url).href}'))
-    const price = async (ms = 0) => (await sleep(ms), '${edition}')
-    await joinMesh({ mesh: process.env.UNSET, modules: [expose(import.meta, { price }, 'shop')] })
-    await import('./server.js')`,
-  )
-  return site.write(edition)
-}
-
 test('a folder runs as under npm start, and the first part of its script once for all instances', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   site.script('echo migrated >> runs.txt && ACT="act $PORT" node server.js')
   const routes = "runs: () => fs.readFileSync('runs.txt'), channel: () => typeof process.send"
   await deploy(0, site.write('one', { routes }), ...site.flags, '--instances', '3')
@@ -53,14 +38,14 @@ test('a folder runs as under npm start, and the first part of its script once fo
 })
 
 test('a script that names a .env file starts with the variables in its place', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   site.script('node --env-file=.env server.js')
   await deploy(0, site.write('one'), ...site.flags, '--env-file', site.put('.env', 'A=1'))
   expect(await variables()).toMatchObject({ A: '1' })
 })
 
 test('a build in the start script leaves the files of the running release alone', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   site.script('rm -rf dist && sleep 1 && mkdir dist && touch dist/page && node server.js')
   await deploy(0, site.write('one', { routes: "page: () => fs.existsSync('dist/page')" }), ...site.flags)
   expect(await site.underLoad(() => deploy(0, site.folder, '--env', 'A=1'), '/page')).toEqual(['true'])
@@ -86,7 +71,7 @@ test.each([
 })
 
 test("logs has a failed first deploy's output, and why does not take a running folder for dead", async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   await deploy(1, site.write('one', { top: "throw new Error('no stage')" }), ...site.flags)
   expect((await command(0, 'logs', 'site')).stdout).toContain('Error: no stage')
   await deploy(0, site.write('two'), ...site.flags)
@@ -112,70 +97,21 @@ test('variables stay, are merged or replaced, return with a rollback, and reach 
   expect((await printed())!.at(-1)).toBe('has undefined undefined')
 })
 
-// Security: Read a deployment's variables
-test.each(['folder', 'file'])(
-  "a %s's secret is in its record and nowhere else, though it prints and throws it",
-  async (form) => {
-    await using alpha = await up()
-    const file = site.put('settings.txt', 'DATABASE_URL=postgres://ada:s3cr3t-w0rd@db/shop')
-    const top =
-      "console.log(process.env.DATABASE_URL); setTimeout(() => { throw new Error('bad password ' + new URL(process.env.DATABASE_URL).password) }, 4000)"
-    const source = form === 'folder' ? site.write('one', { top, listen: '' }) : studio.project.write('one', { top })
-    const said = [await deploy(0, source, '--on', 'alpha', '--name', 'site', '--env-file', file)]
-    await eventually('it has crashed', async () => (await rows())[0]!.problem?.includes('[DATABASE_URL]'), 20_000)
-    for (const words of ['deployments', 'logs', 'logs site', 'history', 'tree'])
-      said.push((await command(0, ...words.split(' '), '--json')).stdout)
-    said.push(JSON.stringify(await ask(await waitForActor('alpha'), DEPLOYMENTS)))
-    said.push(...alpha.program.stdout, ...alpha.program.stderr)
-    expect(said.flatMap((text) => text.split('\n')).filter((line) => line.includes('s3cr3t'))).toEqual([])
-    const record = join(alpha.kept, 'deployments/site.json')
-    const holders = execFileSync('grep', ['-rl', 's3cr3t', alpha.machine.state], { encoding: 'utf8' })
-    expect(holders.trim()).toBe(record)
-    expect(statSync(record).mode & 0o777).toBe(0o600)
-  },
-)
-
-// Security: Run a script or set a variable with only the right to roll back
-test('without the right to ship code, a member can roll a folder back, but neither change nor call it', async () => {
-  await using alpha = await up('alpha', '--grants', 'required')
-  await alpha.machine.run('deploy', writeMember('one'), ...site.flags, '--trial', '0', '--env', 'A=1')
-  await alpha.machine.run('deploy', writeMember('two'))
-  const [holder] = /12D3\w+/.exec((await command(0, 'can')).stdout)!
-  await alpha.machine.run('grant', holder, 'see,deploy')
-  const portal = await waitForActor('alpha')
-  const [status] = await eventually('it holds the grant', async () => await ask(portal, DEPLOYMENTS))
-  const current = status!.current!
-  const script = { ...current, start: { ...current.start!, run: 'node -e 0' } }
-  const variable = { ...current, settings: { ...current.settings, variables: { id: 'new', names: ['A'] } } }
-  const later = { ...current.rollout!, id: 'later', serial: 9, stamp: Date.now() }
-  // The command of 0.3.0 sends no rollout.
-  const releases = [script, variable].flatMap((one) => [later, undefined].map((rollout) => ({ ...one, rollout })))
-  for (const release of releases) {
-    const order = { ...status!, serial: 9, release, variables: [['A', '2']] as const }
-    await expect(ask(portal, DEPLOY_RELEASE, order)).rejects.toThrow("'code'")
-    await expect(ask(portal, DEPLOY, order)).rejects.toThrow("'code'")
-  }
-  await expect(ask(portal, DEPLOYMENT_VARIABLES, 'site', current.settings!.variables!.id)).rejects.toThrow("'code'")
-  await expect((await waitForActor('site')).run(price)).rejects.toThrow("'call shop#price'")
-  await deploy(0, 'site', '--rollback')
-  expect(await site.get()).toBe('one')
-})
-
 test("joinMesh() is in the host's mesh, and a rollout fails none of its calls", async () => {
-  await using _alpha = await up()
-  await deploy(0, writeMember('one'), ...site.flags, '--group', 'shops')
+  await hostHere(studio)
+  await deploy(0, site.writeMember('one'), ...site.flags, '--group', 'shops')
   const answers = new Set<string>()
   const callers = [0, 300, 1_500].map(async (ms) => {
     while (!answers.has('over')) answers.add(await service('shops').run(price, ms).catch(String))
   })
-  await deploy(0, writeMember('two')).finally(() => answers.add('over'))
+  await deploy(0, site.writeMember('two')).finally(() => answers.add('over'))
   await Promise.all(callers)
   expect([...answers].toSorted()).toEqual(['one', 'over', 'two'])
   await eventually('the old one has left', () => findActors('site').length === 1, 1_000)
 })
 
 test('a later crash shows its file and line, and that the missing file stayed behind', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   site.put('.gitignore', 'data\n')
   site.put('data/prices.json', '{}')
   await deploy(0, site.write('one', { routes: "prices: () => fs.readFileSync('data/prices.json')" }), ...site.flags)
@@ -189,10 +125,10 @@ test('a later crash shows its file and line, and that the missing file stayed be
 })
 
 test('a past crash is one line in doctor, and no part of a failed deploy', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   await deploy(0, site.write('one', { routes: "crash: () => { throw new Error('long ago') }" }), ...site.flags)
   await expect(site.get('/crash')).rejects.toThrow('hang up')
-  await eventually('it runs again', async () => (await rows()).some((row) => row.problem && row.state === 'running'))
+  await pollSlowly('it runs again', async () => (await rows()).some((row) => row.problem && row.state === 'running'))
 
   const doctor = startInProcess('doctor', '--mesh', 'studio')
   await doctor.waitForExit(60_000)
@@ -210,7 +146,7 @@ test('an instance over --memory is restarted, and its helper ends with it and wi
   await deploy(0, site.write('one', { top, routes }), ...site.flags, '--memory', '200M')
   const first = Number(await site.get('/helper'))
   await site.get('/grow')
-  await eventually('it is over', async () => (await rows())[0]!.problem?.includes('--memory allows 200 MiB'), 20_000)
+  await pollSlowly('it is over', async () => (await rows())[0]!.problem?.includes('--memory allows 200 MiB'), 20_000)
   expect(isAlive(first)).toBe(false)
   const pids = [await site.get('/helper'), await site.get('/pid')].map(Number)
   await alpha.stop('SIGKILL')
@@ -222,7 +158,7 @@ test('an instance over --memory is restarted, and its helper ends with it and wi
 test.each(['node hang.js', 'node hang.js && node server.js'])(
   'Ctrl-C during %j ends it, and leaves the old version',
   async (script) => {
-    await using _alpha = await up()
+    await hostHere(studio)
     const file = join(studio.folder, 'pid')
     site.put(
       'hang.js',

@@ -4,8 +4,10 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { beforeEach, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
+import { setWaitScale } from '../support/scaled-waits.ts'
 import { freePort, Site } from './site.ts'
-import { Host, useStudio } from './studio.ts'
+import { Host, hostHere, useStudio } from './studio.ts'
 import { command, rows } from './support.ts'
 
 const studio = useStudio()
@@ -23,7 +25,7 @@ const deploy = async (code: number, ...args: string[]): Promise<string> =>
   (await command(code, 'deploy', ...args)).stderr
 
 test('a server that sets Connection: keep-alive itself, as proxies do, loses no request', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const top = `const ways = [
     (response) => response.setHeader('Connection', 'keep-alive'),
     (response) => response.writeHead(200, { connection: 'keep-alive' }),
@@ -42,26 +44,28 @@ test('a server that sets Connection: keep-alive itself, as proxies do, loses no 
 })
 
 test('a server that has closed and listens again finishes its earlier requests', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const routes = `again: (response) => {
     server.close().listen(process.env.PORT, () => response.flushHeaders())
-    return delay(6000, 'whole')
+    return delay(4000, 'whole')
   }`
-  await deploy(0, site.write('one', { routes }), ...site.flags)
+  await deploy(0, site.write('one', { routes }), ...site.flags, '--drain', '1m')
   const long = text(await site.open('/again')).catch(String)
   expect(await site.underLoad(() => deploy(0, site.write('two')))).toEqual(['one', 'two'])
   expect(await long).toBe('whole')
 })
 
 test('a version that passes its health check and crashes at once gets no request', async () => {
-  await using _alpha = await up()
+  // The crash must come while the instance settles.
+  setWaitScale(1)
+  await hostHere(studio)
   await deploy(0, site.write('one'), ...site.flags, '--health', '/')
   const listen = 'server.listen(process.env.PORT, () => setTimeout(() => process.exit(3), 700))'
   expect(await site.underLoad(() => deploy(1, site.write('two', { listen })))).toEqual(['one'])
 })
 
 test('an instance that crashes while the others start fails the deploy, also if it is back by then', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const routes = 'crash: () => process.exit(3)'
   const listen = `if (process.env.GREENROOM_INSTANCE_INDEX === '0') server.listen(process.env.PORT)
     else require('http').get('http://127.0.0.1:${site.port}/crash').on('error', () => setTimeout(() => server.listen(process.env.PORT), 2000))`
@@ -80,11 +84,11 @@ test('a version that has been unhealthy since its host started can be replaced',
 })
 
 test('a crash loop lets no client wait for ever, and ends with its cause', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   await deploy(0, site.write('one', { top: `if (${hasOutage}) process.exit(3)` }), ...site.flags)
   writeFileSync(outage, '')
   process.kill(Number(await site.get('/pid')), 'SIGKILL')
-  await eventually('it restarts', async () => (await rows())[0]!.restarts > 0)
+  await pollSlowly('it restarts', async () => (await rows())[0]!.restarts > 0)
   let answer: string | undefined
   void site.get().catch((error: unknown) => {
     answer = String(error)
@@ -92,24 +96,24 @@ test('a crash loop lets no client wait for ever, and ends with its cause', async
   await eventually('the waiting client is let go', () => answer, 30_000)
   await expect(site.get()).rejects.toThrow('ECONNREFUSED')
   rmSync(outage)
-  await eventually('it runs', async () => (await rows())[0]!.state === 'running', 40_000)
+  await pollSlowly('it runs', async () => (await rows())[0]!.state === 'running', 40_000)
   expect(await site.underLoad(() => deploy(0, site.write('two')))).toEqual(['one', 'two'])
 })
 
 test("an operator's drain of a deployed file finishes its requests", async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const serve =
     "(await import('node:http')).createServer((_, r) => setTimeout(() => r.end('one'), 500)).listen(process.env.PORT)"
   await deploy(0, studio.project.write('one', { serve }), ...site.flags, '--main', 'serve')
   const answers = await site.underLoad(async () => {
     await command(0, 'drain', 'shop')
-    await eventually('it restarts', async () => (await rows())[0]!.restarts === 1, 20_000)
+    await pollSlowly('it restarts', async () => (await rows())[0]!.restarts === 1, 20_000)
   })
   expect(answers).toEqual(['one'])
 })
 
 test('a version that crashes while the old one drains fails its trial, and is reverted', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const top = `process.on('SIGTERM', () => fetch('http://127.0.0.1:${site.port}/crash').catch(() => setTimeout(process.exit, 1000)))`
   await deploy(0, site.write('one', { top }), ...site.flags)
   const stderr = await deploy(1, site.write('two', { routes: 'crash: () => process.exit(3)' }))

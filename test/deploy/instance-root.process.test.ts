@@ -3,11 +3,14 @@ import type { ActorReport } from '../../cli/commands/actors.ts'
 import { findActors, joinMesh } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
 import { freePort, Site } from './site.ts'
 import { command } from './support.ts'
 
 const directory = useRuntimeDir()
+useScaledWaits()
 expectNothingLeft()
 
 const MEMBER = `const { joinMesh } = await import(String('${new URL('../../index.ts', import.meta.url).href}'))
@@ -62,6 +65,6 @@ test("commands tie a folder's instance to its host, and explain its end", async 
   expect(await stdout('history', '--type', 'up')).not.toMatch(/site \(\w+\) saw/)
 
   await site.get('/crash')
-  await eventually('why names the error', async () => /first cause: .*no till/.test(await stdout('why', second!.id)))
+  await pollSlowly('why names the error', async () => /first cause: .*no till/.test(await stdout('why', second!.id)))
   await command(0, 'undeploy', 'site')
 }, 120_000)

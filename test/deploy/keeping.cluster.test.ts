@@ -1,14 +1,17 @@
-import { expect, test } from 'vitest'
-import { crashing, edition, expectEditions } from './keeping.ts'
+import { expect, test, vi } from 'vitest'
+import { crashing, edition, expectEditions, HOST } from './keeping.ts'
 import { Host, useStudio } from './studio.ts'
 import { command } from './support.ts'
 
 const studio = useStudio()
+vi.setConfig({ testTimeout: 180_000 })
+
+const up = async (name: string): Promise<Host> => await new Host(studio, name, ['--tag', 'web']).start()
 
 test('an empty host gets a deployment from its peer, a bad release stops at the first host, and an undeploy lasts', async () => {
-  await using _alpha = await new Host(studio, 'alpha', ['--tag', 'web']).start()
+  await using _alpha = await up('alpha')
   await command(0, 'deploy', edition(studio, 'one'), '--on', 'tag=web', '--keep', 'all', '--env', 'MOTTO=!')
-  await using beta = await new Host(studio, 'beta', ['--tag', 'web']).start()
+  await using beta = await up('beta')
   await expectEditions(studio, { alpha: 'one', beta: 'one' })
 
   const failed = await command(1, 'deploy', edition(studio, 'two', crashing()), '--revert', '--trial', '1m')
@@ -19,7 +22,19 @@ test('an empty host gets a deployment from its peer, a bad release stops at the 
   await command(0, 'undeploy', 'shop')
   await beta.start()
   await expect
-    .poll(async () => (await command(0, 'deployments')).stderr, { timeout: 30_000 })
+    .poll(async () => (await command(0, 'deployments')).stderr, { timeout: 30_000, interval: 300 })
     .toContain('nothing is deployed')
   expect(studio.project.notes().filter((line) => line.includes('beta'))).toEqual(['one on beta!'])
-}, 180_000)
+})
+
+test('with --keep 1, a spare that can start replaces a lost host, and drains when that returns', async () => {
+  await using alpha = await up('alpha')
+  await using _beta = await up('beta')
+  await using _gamma = await up('gamma')
+  const file = edition(studio, 'one', `if (${HOST} === 'beta') throw new Error('no disk')`)
+  await command(0, 'deploy', file, '--on', 'tag=web', '--keep', '1')
+  await alpha.stop('SIGKILL')
+  await expectEditions(studio, { gamma: 'one' })
+  await alpha.start()
+  await expectEditions(studio, { alpha: 'one' })
+})

@@ -1,10 +1,11 @@
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { CATCH_UP } from '../../deploy/builtins.ts'
 import { waitForActor } from '../../index.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { eventually } from '../support/eventually.ts'
+import { setWaitScale } from '../support/scaled-waits.ts'
 import { edition, expectEditions, HOST } from './keeping.ts'
 import { Host, useStudio } from './studio.ts'
 import { command, rows } from './support.ts'
@@ -34,18 +35,6 @@ test('a returning host never starts its old release, and runs what it has when i
   await expectEditions(studio, { beta: 'two' })
   await alpha.start()
   await expectEditions(studio, { alpha: 'three', beta: 'three' })
-})
-
-test('with --keep 1, a spare that can start replaces a lost host, and drains when that returns', async () => {
-  await using alpha = await up('alpha')
-  await using _beta = await up('beta')
-  await using _gamma = await up('gamma')
-  const file = edition(studio, 'one', `if (${HOST} === 'beta') throw new Error('no disk')`)
-  await deploy(0, file, '--on', 'tag=web', '--keep', '1')
-  await alpha.stop('SIGKILL')
-  await expectEditions(studio, { gamma: 'one' })
-  await alpha.start()
-  await expectEditions(studio, { alpha: 'one' })
 })
 
 test('--keep follows a new count and new conditions, an excluded host, one host ahead, and --no-keep', async () => {
@@ -104,6 +93,8 @@ test('a host that cannot start the new release serves its old one, says why, and
 })
 
 test('--keep N prefers the hosts with the fewest deployments, and a deploy names those that are away', async () => {
+  // No spare may replace the host that is away before the last deploy.
+  setWaitScale(1)
   await using _alpha = await up('alpha')
   await using beta = await up('beta')
   const flags = [edition(studio, 'one'), '--on', 'tag=web', '--keep', '1']
@@ -135,54 +126,4 @@ test('a host stops its working release only once for a --stop-first release that
   const starts = startsOn('beta')
   await expect(ask(await waitForActor('beta'), CATCH_UP, 'shop')).rejects.toThrow('no disk')
   expect(startsOn('beta')).toEqual(starts)
-})
-
-// Security: Have a command carry a rule of `--keep` to a guarded host
-test("an operator's deploy does not move a guarded host's deployment to a member that has its own --keep", async () => {
-  await using alpha = await up('alpha', '--grants', 'required')
-  await using beta = await up('beta')
-  await alpha.machine.run('deploy', edition(studio, 'one'), '--on', 'alpha', '--trial', '0')
-  await beta.machine.run('deploy', edition(studio, 'other'), '--on', 'beta', '--keep', '1', '--trial', '0')
-  await alpha.machine.run('deploy', edition(studio, 'two'))
-  expect(startsOn('alpha')).toEqual(['one on alpha', 'two on alpha'])
-  expect(recordOn(alpha)).not.toContain('"keep"')
-})
-
-async function grant(at: Host, to: Host, rights: string): Promise<void> {
-  const [holder] = /12D3\w+/.exec(await to.machine.run('can'))!
-  await to.machine.run('grant', '--accept', await at.machine.run('grant', holder, rights))
-}
-
-async function expectRefusal(host: Host, right: string): Promise<void> {
-  const isLogged = (): boolean => host.program.stderr.some((line) => line.includes(`the right '${right}' is missing`))
-  await eventually(`it is refused the right ${right}`, isLogged, 60_000)
-  expect(readdirSync(join(host.kept, 'code/trees'))).toEqual([])
-}
-
-// Security: Claim a tag to get a deployment's code and variables
-test('a matching host gets code and variables only once it holds the right to them', async () => {
-  await using alpha = await up('alpha', '--grants', 'required')
-  const flags = ['--on', 'tag=web', '--keep', 'all', '--env', 'MOTTO=!hunter22', '--trial', '0']
-  await alpha.machine.run('deploy', edition(studio, 'one'), ...flags)
-  await using beta = await up('beta')
-  await expectRefusal(beta, 'see')
-  await grant(alpha, beta, 'all,deploy')
-  await alpha.machine.run('deploy', edition(studio, 'two'))
-  await expectRefusal(beta, 'code')
-  expect(recordOn(beta)).not.toContain('hunter22')
-  await grant(alpha, beta, 'code')
-  await expect.poll(() => startsOn('beta'), { timeout: 30_000 }).toEqual(['two on beta!hunter22'])
-})
-
-// Security: Deploy or undeploy on a guarded host through an open one
-test('a host that requires grants takes plans and releases only from a peer that may deploy on it', async () => {
-  await using alpha = await up('alpha')
-  await deploy(0, edition(studio, 'one'), '--on', 'tag=web', '--keep', 'all')
-  await using beta = await up('beta', '--grants', 'required')
-  await expectRefusal(beta, 'deploy')
-  expect(readdirSync(beta.kept)).not.toContain('deployments')
-  await grant(beta, alpha, 'deploy')
-  await expectRefusal(beta, 'code')
-  await grant(beta, alpha, 'code')
-  await expect.poll(() => startsOn('beta'), { timeout: 30_000 }).toEqual(['one on beta'])
 })

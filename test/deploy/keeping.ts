@@ -1,6 +1,6 @@
 // What the tests of trials, catching up and --keep share.
 import { expect } from 'vitest'
-import { eventually } from '../support/eventually.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
 import type { Studio } from './studio.ts'
 import { rows } from './support.ts'
 
@@ -14,7 +14,7 @@ export function edition({ project }: Studio, name: string, top = ''): string {
 
 /** Code that crashes once it has been ready for a while. */
 export function crashing(where = 'true'): string {
-  return `if (${where}) setTimeout(() => { throw new Error('no database') }, 4_000)`
+  return `if (${where}) setTimeout(() => { throw new Error('no database') }, 3_000)`
 }
 
 /** Waits until exactly these hosts run the shop, and the last that each has started is the given edition. */
@@ -30,5 +30,5 @@ export async function expectEditions({ project }: Studio, expected: Record<strin
     expect(new Set(running.map(({ version }) => version)).size).toBe(new Set(Object.values(expected)).size)
     return true
   }
-  await eventually('the hosts run the expected editions', check, 90_000)
+  await pollSlowly('the hosts run the expected editions', check, 90_000)
 }

@@ -3,12 +3,14 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { joinMesh, readHistory, service } from '../../index.ts'
-import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
 import { command, price, rows, ShopProject } from './support.ts'
 
 const directory = useRuntimeDir()
+useScaledWaits()
 expectNothingLeft()
 
 const ALPHA = { mesh: 'studio', name: 'alpha', allowCode: true, history: true } as const
@@ -31,7 +33,7 @@ test('a deployment is replaced, outlasts a broken version and its root, and is r
     expect(await ask()).toBe('two')
   }
   await using _alpha = await joinMesh(ALPHA)
-  await eventually('it runs again', async () => (await rows())[0]?.state === 'running', 20_000)
+  await pollSlowly('it runs again', async () => (await rows())[0]?.state === 'running', 20_000)
   expect(await ask()).toBe('two')
   await command(0, 'deploy', '--rollback')
   expect(await ask()).toBe('one')

@@ -2,9 +2,11 @@ import { expect, test } from 'vitest'
 import { joinMesh } from '../../index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
 import { command, ShopProject } from './support.ts'
 
 const directory = useRuntimeDir()
+useScaledWaits()
 expectNothingLeft()
 
 test('a main function says when it is ready, uses its pool in the drain, and cleans up before its SIGTERM handler', async () => {

@@ -1,33 +1,29 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { findActors, waitForActor } from '../../index.ts'
 import { type Ran, startInProcess } from '../cli/support/greenroom.ts'
 import { freePort } from './site.ts'
-import { Host, useStudio } from './studio.ts'
+import { Host, hostHere, useStudio } from './studio.ts'
 import { command } from './support.ts'
 
 const studio = useStudio()
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 
-/** Half of the default `--drain`, and of a pool's wait for a host. */
+/** Half of the tests' `--drain`, and of a pool's wait for a host. */
 const PROMPT_MS = 15_000
 const TOP = [
   "import { setTimeout as delay } from 'node:timers/promises'",
-  "const tidy = async () => { await delay(3_000); note('tidied') }",
+  "const tidy = async () => { await delay(2_000); note('tidied') }",
 ].join('; ')
 const KIND =
   "const bump = (self) => ++self.state.n; export const tallies = entity(import.meta, 'tally', { bump }, { initial: () => ({ n: 0 }) })"
 
-let alpha: Host
-beforeEach(async () => {
-  alpha = await new Host(studio, 'alpha', []).start()
-})
-afterEach(async () => await alpha.stop())
+const up = async (): Promise<Host> => await new Host(studio, 'alpha', []).start()
 
 async function deployMain(serve: string, { top = '', code = 0, flags = [] as string[] } = {}): Promise<Ran> {
   const file = studio.project.write('one', { top: `${TOP}; ${top}`, serve })
-  return await command(code, 'deploy', file, '--on', 'alpha', '--main', 'serve', ...flags)
+  return await command(code, 'deploy', file, '--on', 'alpha', '--main', 'serve', '--drain', '30s', ...flags)
 }
 
 async function expectPrompt(action: () => Promise<unknown>): Promise<void> {
@@ -63,18 +59,20 @@ describe('clean-up', () => {
       "setInterval(() => {}, 99); await new Promise((go) => process.once('SIGTERM', go)); await tidy()",
     ],
   ] as const)('gets the time that it needs, and no more, in %s', async ([, serve]) => {
+    await hostHere(studio)
     await deployMain(serve)
     await undeploy()
     expect(studio.project.notes()).toEqual(['tidied'])
   })
 
   test.for([
-    ['SIGTERM to the root', async () => await alpha.stop()],
+    ['SIGTERM to the root', async (alpha: Host) => await alpha.stop()],
     ["an operator's drain", async () => await command(0, 'drain', 'shop')],
   ] as const)('runs in order after %s', async ([, stop]) => {
+    await using alpha = await up()
     const handlers = `onDrain(() => note('draining')); currentActor().onExit(() => note('exit')); ${EXITS}`
     await deployMain(`${handlers}; ${tidyAfter('await sleep(1e9)')}`)
-    await stop()
+    await stop(alpha)
     const expected = ['draining', 'tidied', 'exit', 'tidied']
     await expect.poll(() => studio.project.notes(), { timeout: PROMPT_MS }).toEqual(expected)
   })
@@ -83,6 +81,7 @@ describe('clean-up', () => {
     ['onDrain', 'onDrain(close)'],
     ['a SIGTERM handler', "process.on('SIGTERM', close)"],
   ] as const)('closes a server on a shared port in %s', async ([, register]) => {
+    await hostHere(studio)
     const serve = `
       const server = process.getBuiltinModule('http').createServer((_, response) => response.end('open'))
       server.listen(Number(process.env.PORT), '127.0.0.1', deferReady())
@@ -96,6 +95,7 @@ describe('clean-up', () => {
   })
 
   test("can call the last member's entities", async () => {
+    await hostHere(studio)
     const count = "async () => note(await tallies.get('a').run(bump))"
     await deployMain(`onDrain(${count}); try { await sleep(1e9) } finally { await shield(20_000, ${count}) }`, {
       top: KIND,
@@ -108,6 +108,7 @@ describe('clean-up', () => {
     ['finally', 'try { await sleep(1e9) } finally { await delay(1e9) }'],
     ['a SIGTERM handler', "process.on('SIGTERM', () => delay(1e9))"],
   ] as const)('that never ends in %s is cut off, with a warning that names --drain', async ([, serve]) => {
+    await using alpha = await up()
     await deployMain(serve, { flags: ['--drain', '2s'] })
     await undeploy()
     await expect.poll(() => alpha.program.stderr.join('\n')).toMatch(/\[shop\] greenroom: .*--drain/)
@@ -120,12 +121,14 @@ test.for([
   ['an endless promise in a pool', inPool('await pool.run(price); await new Promise(() => {})')],
   ['a loop that catches everything', 'for (;;) await sleep(500).catch(() => {})'],
 ] as const)('a main that ignores its cancel in %s does not use up the drain', async ([, serve]) => {
+  await hostHere(studio)
   await deployMain(serve, { flags: ['--group', 'shops'] })
   await undeploy()
 })
 
 describe('the start', () => {
   test("waits for children that start in turn, whose set-up may call their parent's group", async () => {
+    await hostHere(studio)
     const top =
       "const connect = async () => note(await service('shops').run(price, 1_000)); const replicas = expose(import.meta, { connect }, 'replica')"
     const start =
@@ -135,16 +138,19 @@ describe('the start', () => {
   })
 
   test('does not wait for a pool that has no host', async () => {
+    await hostHere(studio)
     await expectPrompt(async () => await deployMain("await openPool({ modules: [shop], on: 'beta' }, () => {})"))
   })
 
   test('shows the error and line of a main whose process is slow to exit', async () => {
+    await hostHere(studio)
     const top = "process.on('exit', () => { for (const end = Date.now() + 900; Date.now() < end; ); })"
     const { stderr } = await deployMain("throw new Error('no till')", { top, code: 1 })
     expect(stderr).toMatch(/no till[^]*shop\.ts:3/)
   })
 
   test.for(['broken.js', 'broken.ts', 'broken.cjs'])('shows the line of a syntax error in %s', async (name) => {
+    await hostHere(studio)
     writeFileSync(join(studio.project.folder, name), '\nconst a = = 1')
     const { stderr } = await deployMain('', { top: `import './${name}'`, code: 1 })
     expect(stderr).toContain(`${name}:2`)
@@ -152,6 +158,7 @@ describe('the start', () => {
 })
 
 test('a file serves what it re-exports and not what it imports, and --main takes the exported name', async () => {
+  await hostHere(studio)
   const top = `${KIND}; export { serve }; export const hidden = expose(import.meta, { peek() {} }, 'hidden')`
   studio.project.write('one', { top, serve: 'note(arguments.length)' })
   const file = join(studio.project.folder, 'app.ts')
@@ -165,6 +172,7 @@ test('a file serves what it re-exports and not what it imports, and --main takes
 })
 
 test('logs --follow shows old and new output of a deployment that has no actor', async () => {
+  await hostHere(studio)
   const flag = join(studio.folder, 'stuck')
   const count = "for (let tick = 0; ; tick++) { console.log('tick', tick); await delay(100) }"
   const top = `if (process.getBuiltinModule('fs').existsSync(${JSON.stringify(flag)})) ${count}`

@@ -7,9 +7,10 @@ import { text } from 'node:stream/consumers'
 import { beforeEach, expect, test } from 'vitest'
 import { findActors } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { freePort, Site } from './site.ts'
-import { Host, useStudio } from './studio.ts'
+import { Host, hostHere, useStudio } from './studio.ts'
 import { command, rows } from './support.ts'
 
 const studio = useStudio()
@@ -25,7 +26,7 @@ const untilServed = async (edition: string): Promise<unknown> =>
   await eventually(`${edition} is served`, async () => (await site.get()) === edition, 30_000)
 
 test('a version that fails its health check gets no request', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   await deploy(0, site.write('one'), ...site.flags, '--health', '/healthz')
   const answers = await site.underLoad(async () => {
     site.write('sick', { routes: 'healthz: (response) => (response.statusCode = 503)' })
@@ -46,7 +47,7 @@ test.each([
   ],
   ['a second port', "server.listen(process.env.PORT); require('http').createServer(answer).listen(process.env.OTHER)"],
 ])('a server that listens with %s loses no request', async (_how, listen) => {
-  await using _alpha = await up()
+  await hostHere(studio)
   await deploy(
     0,
     site.write('one', { listen }),
@@ -61,7 +62,7 @@ test.each([
 })
 
 test('a server on the loopback address is reached on no other', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const listen = "server.listen(process.env.PORT, '127.0.0.1')"
   await deploy(0, site.write('one', { listen }), ...site.flags)
   await deploy(0, site.write('two', { listen }))
@@ -69,7 +70,7 @@ test('a server on the loopback address is reached on no other', async () => {
 })
 
 test('a slow server with a fixed port and no --port loses no request', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const listen = `setTimeout(() => server.listen(${site.port}), 2000)`
   await deploy(0, site.write('one', { listen }), '--on', 'alpha')
   await eventually('it listens', async () => await site.get().catch(() => false), 20_000)
@@ -77,7 +78,7 @@ test('a slow server with a fixed port and no --port loses no request', async () 
 })
 
 test('a long request and a slow download outlast a rollout, and a WebSocket gets its goodbye', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const listen = `server.listen(process.env.PORT).on('upgrade', (_, socket) => {
     socket.write('hello ')
     process.on('SIGTERM', () => { socket.end('goodbye'); server.close((error) => console.log('closed with', error)) })
@@ -103,7 +104,7 @@ test('a long request and a slow download outlast a rollout, and a WebSocket gets
 })
 
 test('a rollout reports the request that --drain cuts, and kills a server that ignores SIGTERM', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const routes = 'endless: (response) => new Promise(() => response.flushHeaders())'
   await deploy(0, site.write('one', { routes, top: "process.on('SIGTERM', () => {})" }), ...site.flags, '--drain', '1s')
   const endless = text(await site.open('/endless')).catch(String)
@@ -114,7 +115,7 @@ test('a rollout reports the request that --drain cuts, and kills a server that i
 })
 
 test('a stream of HTTP/2 over TLS outlasts a rollout, and its session is told to go', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const pem = execFileSync('openssl', 'req -x509 -newkey rsa:2048 -nodes -subj /CN=site -keyout -'.split(' '), {
     stdio: 'pipe',
   })
@@ -130,11 +131,11 @@ test('a stream of HTTP/2 over TLS outlasts a rollout, and its session is told to
 })
 
 test('connections wait while a killed instance restarts', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   await deploy(0, site.write('one'), ...site.flags)
   const pid = Number(await site.get('/pid'))
   process.kill(pid, 'SIGKILL')
-  await eventually('the root has seen it', async () => (await rows())[0]!.restarts === 1)
+  await pollSlowly('the root has seen it', async () => (await rows())[0]!.restarts === 1)
   expect(Number(await site.get('/pid'))).not.toBe(pid)
   expect((await rows())[0]!.problem).toContain('SIGKILL')
 })
@@ -142,7 +143,7 @@ test('connections wait while a killed instance restarts', async () => {
 test('a host that stops refuses new connections, finishes its requests, and serves again when it is back', async () => {
   await using alpha = await up()
   const routes = "long: (response) => (response.flushHeaders(), delay(4000, 'whole'))"
-  await deploy(0, site.write('one', { routes }), ...site.flags, '--env', 'MOTTO=break a leg')
+  await deploy(0, site.write('one', { routes }), ...site.flags, '--env', 'MOTTO=break a leg', '--drain', '1m')
   const pid = Number(await site.get('/pid'))
   const long = text(await site.open('/long'))
   const stopping = alpha.stop()
@@ -156,7 +157,7 @@ test('a host that stops refuses new connections, finishes its requests, and serv
 })
 
 test('a new --port closes the old one', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   await deploy(0, site.write('one'), ...site.flags)
   const moved = new Site(studio.folder, await freePort())
   await deploy(0, site.folder, ...moved.flags)
@@ -165,7 +166,7 @@ test('a new --port closes the old one', async () => {
 })
 
 test('a port that another program has, or that the server ignores, fails the deploy', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const other = await freePort()
   site.write('one', { listen: `server.listen(${other})` })
   expect(await deploy(1, site.folder, ...site.flags, '--start-timeout', '4s')).toContain(`give --port ${other}`)
@@ -183,7 +184,7 @@ test.each([
   ['node server.js | cat', undefined],
   ['node server.js', "require('cluster').isPrimary ? require('cluster').fork() : server.listen(process.env.PORT)"],
 ])('a server in a further process is stopped first, and the deploy says so: %s', async (script, listen) => {
-  await using _alpha = await up()
+  await hostHere(studio)
   site.script(script)
   expect(await deploy(0, site.write('one', { listen }), ...site.flags, '--health', '/')).toContain('cannot be shared')
   expect(await deploy(0, site.write('two', { listen }))).toContain('cannot be shared')
@@ -192,14 +193,14 @@ test.each([
 })
 
 test('a server in a further process is told that it must listen on localhost', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   site.script('node server.js | cat')
   site.write('one', { listen: "server.listen(process.env.PORT, '127.0.0.2')" })
   expect(await deploy(1, site.folder, ...site.flags, '--start-timeout', '2s')).toContain(`${site.port} of localhost`)
 })
 
 test('the --main of a file shares its port too, and gets its variables', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const write = (edition: string): string =>
     studio.project.write(edition, {
       serve: `(await import('node:http')).createServer((_, r) => setTimeout(() => r.end('${edition} ' + process.env.ACT), 50)).listen(process.env.PORT)`,
@@ -210,7 +211,7 @@ test('the --main of a file shares its port too, and gets its variables', async (
 })
 
 test('twenty instances are replaced without a lost request', async () => {
-  await using _alpha = await up()
+  await hostHere(studio)
   const write = (edition: string): string => site.write(edition, { routes: `page: () => delay(20, '${edition}')` })
   await deploy(0, write('one'), ...site.flags, '--instances', '20', '--health', '/')
   expect(await site.underLoad(() => deploy(0, write('two')), '/page')).toEqual(['one', 'two'])

@@ -5,6 +5,10 @@ import { Agent, get, type IncomingMessage } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { setTimeout as delay } from 'node:timers/promises'
+
+/** Between two requests of a client. It leaves CPU time for the rollout. */
+const PAUSE_MS = 3
 
 export async function freePort(): Promise<number> {
   // Ports that the system hands out could go to a connection before the site takes them.
@@ -55,6 +59,19 @@ export class Site {
     return this.folder
   }
 
+  /** A server that also serves `shop#price` in the mesh. */
+  writeMember(edition: string): string {
+    this.script('node member.mjs')
+    this.put(
+      'member.mjs',
+      `const { expose, joinMesh, sleep } = await import(String('${new URL('../../index.ts', import.meta.url).href}'))
+      const price = async (ms = 0) => (await sleep(ms), '${edition}')
+      await joinMesh({ mesh: process.env.UNSET, modules: [expose(import.meta, { price }, 'shop')] })
+      await import('./server.js')`,
+    )
+    return this.write(edition)
+  }
+
   async open(path: string, agent: Agent | false = false): Promise<IncomingMessage> {
     const [response] = await once(get({ host: '127.0.0.1', port: this.port, path, agent }), 'response')
     return response as IncomingMessage
@@ -64,7 +81,7 @@ export class Site {
     return await text(await this.open(path, agent))
   }
 
-  /** Runs `during` while clients ask without a break, half of them with keep-alive. Returns every answer and error. */
+  /** Runs `during` while clients keep asking, half of them with keep-alive. Returns every answer and error. */
   async underLoad(during: () => Promise<unknown>, path = '/'): Promise<string[]> {
     const seen = new Set<string>()
     const agent = new Agent({ keepAlive: true })
@@ -72,7 +89,10 @@ export class Site {
     const ask = async (index: number): Promise<unknown> =>
       seen.add(await this.get(path, index % 2 === 0 && agent).catch(String))
     const clients = Array.from({ length: 6 }, async (_, index) => {
-      while (!isOver) await ask(index)
+      while (!isOver) {
+        await ask(index)
+        await delay(PAUSE_MS)
+      }
       await ask(index)
     })
     try {

@@ -10,6 +10,7 @@ import { ROOT_IS_UP } from '../support/lines.ts'
 import { Machine } from '../support/machine.ts'
 import type { Program } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
 import { command, price, ShopProject } from './support.ts'
 
 export const LISTEN = '/ip4/127.0.0.1/tcp/0'
@@ -21,9 +22,10 @@ export interface Studio {
   project: ShopProject
 }
 
-/** Gives each test a mesh with only the laptop, and a project to deploy. */
+/** Gives each test a mesh with only the laptop, a project to deploy, and short waits. */
 export function useStudio(): Studio {
   const directory = useRuntimeDir()
+  useScaledWaits()
   expectNothingLeft(10_000)
   const studio = {} as Studio
   beforeEach(async () => {
@@ -39,6 +41,12 @@ export function useStudio(): Studio {
     vi.unstubAllEnvs()
   })
   return studio
+}
+
+/** Makes this process the host `alpha`. That is cheaper than a {@link Host}, for a test that never stops or reads it. */
+export async function hostHere(studio: Studio): Promise<void> {
+  await studio.laptop.leave()
+  studio.laptop = await joinMesh({ mesh: 'studio', name: 'alpha', listen: [LISTEN], profile: 'lan', allowCode: true })
 }
 
 export class Host implements AsyncDisposable {
@@ -98,7 +106,7 @@ export async function expectRedeploysFailNoCall(
   })
   try {
     for (let round = 1; round <= rounds; round++) {
-      const top = round === broken ? "setTimeout(() => { throw new Error('broken') }, 200)" : ''
+      const top = round === broken ? "setTimeout(() => { throw new Error('broken') }, 100)" : ''
       await command(round === broken ? 1 : 0, 'deploy', studio.project.write(String(round), { top }))
     }
     await eventually('the last edition answers', () => seen.has(String(rounds)))

@@ -11,6 +11,9 @@ export async function price(_waitMs?: number): Promise<string> {
 }
 expose(import.meta, { price }, 'shop')
 
+/** Code that prints `loading`, and then holds up its import. */
+export const NEVER_LOADS = "console.log('loading'); await new Promise((go) => setTimeout(go, 1e6))"
+
 const IMPORTED =
   'currentActor, currentSignal, deferReady, entity, expose, onDrain, openNursery, openPool, service, shield, sleep, topic'
 

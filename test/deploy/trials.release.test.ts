@@ -3,11 +3,13 @@ import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { service } from '../../index.ts'
 import { startInProcess } from '../cli/support/greenroom.ts'
-import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { HOST_RUNS_RELEASE } from '../support/lines.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
+import { setWaitScale } from '../support/scaled-waits.ts'
 import { crashing, edition, HOST } from './keeping.ts'
 import { freePort, Site } from './site.ts'
-import { Host, useStudio } from './studio.ts'
+import { Host, hostHere, useStudio } from './studio.ts'
 import { command, price, rows } from './support.ts'
 
 const studio = useStudio()
@@ -22,13 +24,13 @@ test('a crash on a later host fails the rollout, and all changed hosts are back 
   await using _beta = await up('beta')
   await deploy(0, edition(studio, 'one'), '--on', 'alpha', 'beta', '--revert')
   const good = await versions()
-  const { stderr } = await deploy(1, edition(studio, 'two', crashing(`${HOST} === 'beta'`)), '--trial', '6s', '--json')
+  const { stderr } = await deploy(1, edition(studio, 'two', crashing(`${HOST} === 'beta'`)), '--trial', '4s', '--json')
   expect(stderr).toMatch(/TRIAL_FAILED[^]*failed its trial on beta: .*no database/)
   expect(await versions()).toEqual(good)
 })
 
 test('a file stays on a failed release by default, and one rollback skips all failed ones', async () => {
-  await using _alpha = await up('alpha')
+  await hostHere(studio)
   await deploy(0, edition(studio, 'one'), '--on', 'alpha')
   const good = await versions()
   for (const name of ['two', 'three']) {
@@ -41,7 +43,7 @@ test('a file stays on a failed release by default, and one rollback skips all fa
 })
 
 test('without a good release, a rollback takes the earlier one with a warning, and gives it another trial', async () => {
-  await using _alpha = await up('alpha')
+  await hostHere(studio)
   await deploy(1, edition(studio, 'one', crashing()), '--on', 'alpha', '--trial', '1m')
   await deploy(0, edition(studio, 'two'))
   const good = await versions()
@@ -85,23 +87,23 @@ test('a rollback brings no host a release that was meant only for another', asyn
 })
 
 test('a folder whose health fails late in its trial is reverted by default, and loses no request', async () => {
-  await using _alpha = await up('alpha')
+  await hostHere(studio)
   const site = new Site(studio.folder, await freePort())
   await deploy(0, site.write('one'), ...site.flags, '--health', '/healthz')
-  const routes = 'healthz: (response) => { if (process.uptime() > 6) response.statusCode = 500 }'
+  const routes = 'healthz: (response) => { if (process.uptime() > 4) response.statusCode = 500 }'
   const answers = await site.underLoad(async () => {
-    expect((await deploy(1, site.write('two', { routes }), '--trial', '6s')).stderr).toMatch(/failed its trial.*500/)
+    expect((await deploy(1, site.write('two', { routes }), '--trial', '4s')).stderr).toMatch(/failed its trial.*500/)
   })
   expect(answers).toEqual(['one', 'two'])
   expect(await site.get()).toBe('one')
 })
 
 test('a revert and a rollback work while the health check fails for all releases, and a deploy does not', async () => {
-  await using _alpha = await up('alpha')
+  await hostHere(studio)
   const site = new Site(studio.folder, await freePort())
   const outage = join(studio.folder, 'outage')
   const routes = `healthz: (response) => { if (fs.existsSync(${JSON.stringify(outage)})) response.statusCode = 503 }`
-  await deploy(0, site.write('one', { routes }), ...site.flags, '--health', '/healthz', '--start-timeout', '12s')
+  await deploy(0, site.write('one', { routes }), ...site.flags, '--health', '/healthz', '--start-timeout', '6s')
   await deploy(0, site.write('two', { routes }), '--persist', 'uploads')
   const running = startInProcess('deploy', site.write('three', { routes }), '--trial', '1h', '--mesh', 'studio')
   await running.waitForLine(HOST_RUNS_RELEASE, 60_000)
@@ -114,7 +116,7 @@ test('a revert and a rollback work while the health check fails for all releases
 })
 
 test('a start that fails beside another deployment with its port names that one', async () => {
-  await using _alpha = await up('alpha')
+  await hostHere(studio)
   const site = new Site(studio.folder, await freePort())
   await deploy(0, site.write('one'), ...site.flags)
   expect((await deploy(1, site.folder, ...site.flags, '--name', 'twin')).stderr).toContain(
@@ -123,7 +125,7 @@ test('a start that fails beside another deployment with its port names that one'
 })
 
 test('a first release that fails its trial is stopped, and its output stays', async () => {
-  await using _alpha = await up('alpha')
+  await hostHere(studio)
   const site = new Site(studio.folder, await freePort())
   const { stderr } = await deploy(1, site.write('one', { top: crashing() }), ...site.flags, '--trial', '1m')
   expect(stderr).toContain('so it is stopped')
@@ -133,6 +135,8 @@ test('a first release that fails its trial is stopped, and its output stays', as
 })
 
 test.each(['SIGINT', 'SIGKILL'] as const)('a host reverts by itself after %s to the command', async (signal) => {
+  // After Ctrl-C, the host must not need the end of the lease.
+  if (signal === 'SIGINT') setWaitScale(1)
   await using alpha = await up('alpha')
   await deploy(0, edition(studio, 'one'), '--on', 'alpha', '--revert')
   const good = await versions()
@@ -140,7 +144,7 @@ test.each(['SIGINT', 'SIGKILL'] as const)('a host reverts by itself after %s to 
   await running.waitForLine(HOST_RUNS_RELEASE, 60_000)
   running.kill(signal)
   await running.waitForExit()
-  await expect.poll(versions, { timeout: signal === 'SIGINT' ? 20_000 : 90_000, interval: 500 }).toEqual(good)
+  await expect.poll(versions, { timeout: signal === 'SIGINT' ? 20_000 : deadline(20_000), interval: 500 }).toEqual(good)
 })
 
 test('a host that is killed in a trial fails the command, and comes back on the good release', async () => {
@@ -152,7 +156,7 @@ test('a host that is killed in a trial fails the command, and comes back on the 
   expect((await running.waitForExit(90_000)).code).toBe(1)
   expect(running.stderr.join()).toContain('was interrupted on alpha')
   await alpha.start()
-  await eventually('it runs again', async () => (await rows())[0]!.state === 'running', 30_000)
+  await pollSlowly('it runs again', async () => (await rows())[0]!.state === 'running', 30_000)
   expect(studio.project.notes()).toEqual(['one on alpha', 'two on alpha', 'one on alpha'])
 })
 
@@ -174,7 +178,7 @@ test('any of the last five releases comes back with its variables, also on a hos
 })
 
 test('a rollback and a revert past a migration of entities warn before they begin', async () => {
-  await using _alpha = await up('alpha')
+  await hostHere(studio)
   const carts = (migrations: string): string =>
     `function add() {}; export const carts = entity(import.meta, 'cart', { add }, { initial: () => 0, migrations: [${migrations}] });`
   await deploy(0, edition(studio, 'one', carts('')), '--on', 'alpha')

@@ -1,22 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { globSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import {
-  ActorDied,
-  type ActorOptions,
-  BootFailed,
-  joinMesh,
-  machineId,
-  openNursery,
-  openPool,
-  readHistory,
-  waitForActor,
-} from '../../../index.ts'
+import { type ActorOptions, joinMesh, openNursery, openPool, readHistory } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { joinAsLaptop, newShop, type Shop, startHost } from './support/shipping.ts'
+import { bootFailure, joinAsLaptop, newShop, startHost } from './support/shipping.ts'
 
 const directory = useRuntimeDir()
 expectNothingLeft()
@@ -25,30 +15,7 @@ async function once<T>(on: NonNullable<ActorOptions['on']>, task: () => T): Prom
   return await openNursery(async (nursery) => await (await nursery.runInActor({ name: 'till', on }, task)).result())
 }
 
-async function bootFailure(shop: Shop, on = 'alpha'): Promise<string> {
-  const error = await failureOf(openNursery((nursery) => nursery.startActor('till', { modules: shop.modules, on })))
-  expect(error).toBeInstanceOf(BootFailed)
-  return (error as Error).message
-}
-
 describe('placement', () => {
-  // Security: Ship code to a root without `allowCode`
-  test('never chooses a root that only allows spawns', async () => {
-    const shop = await newShop(directory.path)
-    await using alpha = await startHost(directory.path, 'alpha', {
-      allowCode: false,
-      allowSpawn: { directory: shop.folder },
-    })
-    await using beta = await startHost(directory.path, 'beta')
-    await using _laptop = await joinAsLaptop(directory.path, [alpha, beta])
-    expect(await bootFailure(shop)).toContain('--allow-code')
-    await openPool({ modules: shop.modules, on: ['alpha', 'beta'], size: 2 }, (pool) => {
-      expect(pool.workers.map(({ hostingRoot }) => hostingRoot?.name)).toEqual(['beta', 'beta'])
-    })
-    const portal = await waitForActor('alpha')
-    await expect(portal.call('greenroom#codeOffer', [])).rejects.toThrow('accepts no code')
-  })
-
   test('tries the next host when a store is too small', async () => {
     const shop = await newShop(directory.path, { 'data/model.bin': randomBytes(2 * 2 ** 20) })
     await using alpha = await startHost(directory.path, 'alpha', { allowCode: { cacheMb: 1 } })
@@ -159,25 +126,6 @@ describe('a shipped actor', () => {
           .join() === 'alpha,laptop'
       )
     })
-  })
-
-  // Security: Ship code with only `spawn` or `all`
-  test('needs the right code, and stops when that is revoked', async () => {
-    const shop = await newShop(directory.path)
-    await using alpha = await startHost(directory.path, 'alpha', { grants: 'required' })
-    await using _laptop = await joinAsLaptop(directory.path, [alpha])
-    await alpha.ask('issueGrant', { to: await machineId(), can: 'all' })
-    expect(await bootFailure(shop)).toMatch(/alpha \(\w+\): the right 'code' is missing/)
-    const { id } = await alpha.ask('issueGrant', { to: await machineId(), can: 'code' })
-    const error = await failureOf(
-      openNursery(async (nursery) => {
-        const till = await nursery.startActor('till', { modules: shop.modules, on: 'alpha' })
-        expect(await till.run(shop.price)).toBe(20)
-        await alpha.ask('revokeGrant', id)
-      }),
-    )
-    expect(error).toBeInstanceOf(ActorDied)
-    expect((error as Error).message).toContain('revoked')
   })
 })
 

@@ -1,69 +1,26 @@
-import { spawn } from 'node:child_process'
 import { createHash, randomBytes } from 'node:crypto'
-import { once } from 'node:events'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { CODE_PLAN } from '../../../../features/code/builtins.ts'
+import { encodeManifest } from '../../../../features/code/format/manifest.ts'
 import { packManifest } from '../../../../features/code/format/manifest-delta.ts'
-import { type CodeVersion, encodeManifest } from '../../../../features/code/format/manifest.ts'
 import { MAX_UPLOADS } from '../../../../features/code/transfer/receiver.ts'
 import { UPLOAD_STALL_MS } from '../../../../features/code/transfer/stall.ts'
-import { upload } from '../../../../features/code/transfer/upload.ts'
-import type { Target } from '../../../../rpc/caller/target.ts'
 import { ask } from '../../../../rpc/functions/define-builtin.ts'
 import { canMount, mountSmallDisk } from '../../../discovery/rendezvous/support/small-disk.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
-import { failureOf } from '../../../support/failure-of.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { type SlowLink, startSlowLink } from '../../../support/slow-link.ts'
-import { pausedAfter, startPeer, StoreHost, versionOf } from './support/store-host.ts'
+import { contentsOf, startHost } from './support/host-process.ts'
+import { pausedAfter, StoreHost, versionOf } from './support/store-host.ts'
 
 const MB = 2 ** 20
-
-async function startHost(folder: string, prefix: readonly string[] = []) {
-  const secret = randomBytes(32)
-  const [command, ...args] = [...prefix, process.execPath, join(import.meta.dirname, 'fixtures/host.ts')]
-  const child = spawn(command, [...args, folder, secret.toString('hex')], { stdio: ['pipe', 'pipe', 'inherit'] })
-  const closed = once(child, 'close')
-  const target = JSON.parse(String((await once(child.stdout, 'data'))[0])) as Target
-  const sender = await startPeer(secret)
-  const portal = sender.rpc.portal(target)
-  return {
-    child,
-    send: async (version: CodeVersion) => await upload(portal, async () => version),
-    async [Symbol.asyncDispose]() {
-      await sender[Symbol.asyncDispose]()
-      child.stdin.end()
-      await closed
-    },
-  }
-}
-
-function contentsOf(store: string): string[] {
-  return ['trees', 'manifests', 'files', 'tmp'].flatMap((part) => readdirSync(join(store, part)))
-}
 
 describe('a host in its own process', () => {
   const runtime = useRuntimeDir()
   expectNothingLeft()
-
-  // Security: Leave half a version
-  test('a kill in mid-upload leaves no version, and the next start removes the rest', async () => {
-    const folder = join(runtime.path, 'code')
-    const version = versionOf({ first: randomBytes(MB), second: randomBytes(3 * MB) })
-    {
-      await using host = await startHost(folder)
-      const failure = failureOf(host.send(pausedAfter(3 * MB, version)), 30_000)
-      await eventually('it is half stored', () => contentsOf(folder).length === 2)
-      host.child.kill('SIGKILL')
-      expect(await failure).toMatchObject({ code: 'ACTOR_DIED' })
-    }
-    await using host = await startHost(folder)
-    expect(contentsOf(folder)).toEqual([])
-    expect(await host.send(version)).toMatchObject({ files: 2 })
-  })
 
   test.runIf(canMount)(
     'a full disk fails an upload with the cure, leaves nothing, and harms no later one',

@@ -2,10 +2,19 @@
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { onTestFinished, vi } from 'vitest'
-import { type ExposedModule, groupMembers, type JoinedMesh, joinMesh, type MeshOptions } from '../../../../index.ts'
+import { expect, onTestFinished, vi } from 'vitest'
+import {
+  BootFailed,
+  type ExposedModule,
+  groupMembers,
+  type JoinedMesh,
+  joinMesh,
+  type MeshOptions,
+  openNursery,
+} from '../../../../index.ts'
 import { redirectLogs } from '../../../../node/actor/log.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { failureOf } from '../../../support/failure-of.ts'
 import { checkout } from '../../../support/installed.ts'
 import { machineIn, type Member, startMember } from '../../grants/support/members.ts'
 
@@ -74,4 +83,11 @@ export async function joinAsLaptop(
   const mesh = await joinMesh({ name: 'laptop', ship: true, join, profile: 'lan', ...options })
   await eventually('the hosts are known', () => groupMembers('greenroom:hosts').length >= hosts.length)
   return Object.assign(mesh, { logged })
+}
+
+/** The message with which an actor of the shop fails to start on a host. */
+export async function bootFailure(shop: Shop, on = 'alpha'): Promise<string> {
+  const error = await failureOf(openNursery((nursery) => nursery.startActor('till', { modules: shop.modules, on })))
+  expect(error).toBeInstanceOf(BootFailed)
+  return (error as Error).message
 }
