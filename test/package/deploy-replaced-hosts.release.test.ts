@@ -5,10 +5,12 @@ import { expect, test } from 'vitest'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { INSTALL_MS, newProject } from '../support/installed.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import type { Program } from '../support/program.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
 import { STEP_MS } from './support/code-hosts.ts'
-import { Fleet } from './support/fleet/fleet.ts'
+import { Fleet, FLEET_WAIT_SCALE } from './support/fleet/fleet.ts'
 import { writeFiles } from './support/workspace.ts'
 
 const PORT = '8123'
@@ -96,7 +98,7 @@ async function replace(fleet: Fleet, old: string, successor: string): Promise<vo
     expect(rows.map(({ state }) => state)).toEqual(NAMES.map(() => expect.stringMatching(/^(running|spare)$/)))
     return true
   }
-  await eventually(`${successor} runs each deployment, or is its spare`, isReady, STEP_MS)
+  await pollSlowly(`${successor} runs each deployment, or is its spare`, isReady, STEP_MS)
   await fleet.stop(old)
   fleet.remove(old)
 }
@@ -114,6 +116,8 @@ async function expectServed(client: Program, edition: string): Promise<void> {
 function linesAfter(prefix: string, lines: readonly string[]): string[] {
   return lines.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length))
 }
+
+useScaledWaits(FLEET_WAIT_SCALE)
 
 test.skipIf((whyNoNetwork() ?? whyNoPostgres()) !== undefined)(
   'replacing every host with an empty one fails no call, loses no write, and keeps the first release',

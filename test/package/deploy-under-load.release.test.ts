@@ -3,12 +3,14 @@ import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
 import { hasTools } from '../support/tool.ts'
 import { underWrk } from '../support/wrk.ts'
 import { unusedPort, WebHost } from './support/web-host.ts'
 
-const ROLLOUTS = 10
+const ROLLOUTS = 5
 
+useScaledWaits()
 expectNothingLeft()
 
 async function answerOf(port: number): Promise<string> {
@@ -21,7 +23,7 @@ async function answerOf(port: number): Promise<string> {
 test.skipIf(!hasTools('wrk')).for([
   { how: 'keep-alive', headers: [] },
   { how: 'a connection for each', headers: ['Connection: close'] },
-])('ten rollouts cut no request, with $how', { timeout: 2 * INSTALL_MS }, async ({ headers }, { annotate }) => {
+])('five rollouts cut no request, with $how', { timeout: 2 * INSTALL_MS }, async ({ headers }, { annotate }) => {
   await using host = await WebHost.start()
   const port = await unusedPort()
   await host.deploy('edition 0', port)

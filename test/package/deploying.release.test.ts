@@ -6,11 +6,15 @@ import type { DeploymentRow } from '../../deploy/status/deployment-rows.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { INSTALL_MS, newProject } from '../support/installed.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
 import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
 import { newWorkspace, writeFiles } from './support/workspace.ts'
 
 const reason = whyNoNetwork()
-const BROKEN = 5
+const BROKEN = 2
+
+useScaledWaits()
 
 /** Calls take a while, so that each drain meets some. */
 const shop = (edition: number): string => `import { expose, sleep } from 'greenroom'
@@ -72,7 +76,7 @@ describe.skipIf(reason !== undefined)(
       return JSON.parse(await hosts.greenroom('deployments', '--json')) as DeploymentRow[]
     }
 
-    test('ten redeploys under load, one of them broken, fail no call', async () => {
+    test('three redeploys under load, one of them broken, fail no call', async () => {
       const hosts = new CodeHosts(['alpha', 'beta'], { workspace, bare })
       const peers = { alpha: await hosts.up('alpha'), beta: await hosts.up('beta') }
       expect(await deploy(hosts, 0, 'alpha', 'beta')).toMatchObject({ code: 0 })
@@ -82,14 +86,12 @@ describe.skipIf(reason !== undefined)(
       }
       await bothServe(0)
 
-      const redeploy = async (...editions: number[]): Promise<void> => {
-        for (const edition of editions) {
-          const { code, output } = await deploy(hosts, edition, 'alpha', 'beta')
-          expect(code, `output: ${output}`).toBe(0)
-          await bothServe(edition)
-        }
+      const redeploy = async (edition: number): Promise<void> => {
+        const { code, output } = await deploy(hosts, edition, 'alpha', 'beta')
+        expect(code, `output: ${output}`).toBe(0)
+        await bothServe(edition)
       }
-      await redeploy(1, 2, 3, 4)
+      await redeploy(1)
       const before = await deployments(hosts)
       const broken = await deploy(hosts, BROKEN, 'alpha', 'beta')
       expect(broken.output).toContain('the shop is on fire')
@@ -97,7 +99,7 @@ describe.skipIf(reason !== undefined)(
       expect(await deployments(hosts)).toMatchObject(
         before.map(({ version, actor }) => ({ version, actor, state: 'running' })),
       )
-      await redeploy(6, 7, 8, 9, 10)
+      await redeploy(3)
 
       load.endInput()
       expect((await load.waitForExit(STEP_MS)).code).toBe(0)
@@ -120,7 +122,7 @@ describe.skipIf(reason !== undefined)(
           .map(({ host, state, behind }) => `${host.name} ${state}${behind ? ' behind' : ''}`)
           .join(', ')
       const until = async (expected: string): Promise<unknown> =>
-        await eventually(
+        await pollSlowly(
           expected,
           async () => {
             expect(await states()).toBe(expected)

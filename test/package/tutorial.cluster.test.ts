@@ -16,8 +16,7 @@ describe.skipIf(whyNoTutorial !== undefined)(`the tutorial${whyNoTutorial ? `: $
     'ends with a chat that loses no message to an update, a new host or a killed one',
     { timeout: 2 * INSTALL_MS },
     async () => {
-      // This spares CI 40 seconds. The release tier deploys as written.
-      await playTutorial('--trial 0')
+      await playTutorial()
     },
   )
 })

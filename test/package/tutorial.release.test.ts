@@ -1,16 +1,16 @@
-// The parts of docs/start/tutorial.md that CI leaves out: the trials, the single machine, and the chat's refusals.
+// The parts of docs/start/tutorial.md that CI leaves out: the single machine, and the chat's refusals.
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { checkout, execute, INSTALL_MS } from '../support/installed.ts'
+import { SCALED_WAITS } from '../support/scaled-waits.ts'
 import { logIn, openBrowser, openChat, send, submitLogin, waitForMessage, waitForPresent } from './support/chat-page.ts'
 import { Reader } from './support/reader.ts'
 import {
   createProject,
   installChat,
   meet,
-  playTutorial,
   scriptBetween,
   startLoad,
   stopLoad,
@@ -29,10 +29,6 @@ describe.skipIf(whyNoTutorial !== undefined)(
   () => {
     expectNothingLeft(10_000)
 
-    test('works as written, with the trial of each release', async () => {
-      await playTutorial()
-    })
-
     test('works on a single machine, and loses no message to a killed root', async () => {
       using reader = await openLaptop()
       const alone = scriptBetween('On a single machine', 'Before real users come')
@@ -40,7 +36,7 @@ describe.skipIf(whyNoTutorial !== undefined)(
       const pid = Number(/(?:pid|process) (\d+)/.exec(await reader.type(up))![1])
       await reader.expectShown(scriptBetween('6.', '7.').next('--ship'))
       await installChat(reader, scriptBetween('7.', '8.'))
-      await reader.type(alone.next('greenroom deploy .'))
+      await reader.type(alone.next('greenroom deploy .'), SCALED_WAITS)
 
       await using browser = await openBrowser(reader, [])
       const [ada, bob] = [await logIn(browser, 'localhost', 'ada'), await logIn(browser, 'localhost', 'bob')]

@@ -5,8 +5,8 @@ import { expect, onTestFinished } from 'vitest'
 import { hideFolder } from '../../hosts/support/hide-folder.ts'
 import { type Machines, startMachines } from '../../hosts/support/machines.ts'
 import type { Host } from '../../hosts/support/network.ts'
-import { eventually } from '../../support/eventually.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
+import { pollSlowly } from '../../support/poll-slowly.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { COMMAND } from './on-node.ts'
 
@@ -74,7 +74,7 @@ export class CodeHosts {
       this.#invitation = await outputOf(await start('invite'))
       await this.greenroom('join', this.#invitation)
     }
-    await eventually(`the laptop sees ${name}`, async () => (await this.greenroom('members')).includes(name), STEP_MS)
+    await pollSlowly(`the laptop sees ${name}`, async () => (await this.greenroom('members')).includes(name), STEP_MS)
     return peer
   }
 

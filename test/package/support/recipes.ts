@@ -7,9 +7,9 @@ import { quotedExamples } from '../../../scripts/docs/quote-examples.ts'
 import { readProjectFile } from '../../docs/sources.ts'
 import { type Machines, startMachines } from '../../hosts/support/machines.ts'
 import type { Host } from '../../hosts/support/network.ts'
-import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { execute, newProject } from '../../support/installed.ts'
+import { pollSlowly } from '../../support/poll-slowly.ts'
 import { type Postgres, startPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { ServiceHost, STEP_MS, unit } from './host-files.ts'
@@ -50,6 +50,19 @@ export class Laptop {
 
   async startDatabase(): Promise<Postgres> {
     return await startPostgres({ address: this.host.address, namespace: this.host.command, fsync: false })
+  }
+
+  /** Starts the second machine with the systemd unit's commands, and joins its mesh. */
+  async startUnit(): Promise<ServiceHost> {
+    const alpha = new ServiceHost(this.machines, 1, 'alpha', this.#project, unit)
+    await alpha.start()
+    await this.joinMeshOf(alpha)
+    return alpha
+  }
+
+  async joinMeshOf(host: ServiceHost): Promise<void> {
+    const INVITATION = await host.run('greenroom invite --mesh studio --uses 1')
+    await this.run('echo "$INVITATION" | greenroom join -', { INVITATION })
   }
 
   /** Starts the second and third machine with the systemd unit's commands, and joins their mesh. */
@@ -100,7 +113,7 @@ export class Laptop {
       assert.equal(await this.get(host, path), answer)
       return true
     }
-    await eventually(`${path} answers ${answer}`, isAnswered, STEP_MS)
+    await pollSlowly(`${path} answers ${answer}`, isAnswered, STEP_MS)
   }
 
   /** Stops a host of the web service with a request in flight, which must still reach the store and be answered. */

@@ -8,7 +8,9 @@ import { whyNoNetwork } from '../../hosts/support/network.ts'
 import { hasChromium } from '../../support/browser.ts'
 import { eventually } from '../../support/eventually.ts'
 import { execute, newProject, npm, packedTarball } from '../../support/installed.ts'
+import { pollSlowly } from '../../support/poll-slowly.ts'
 import { startPostgres, whyNoPostgres } from '../../support/postgres.ts'
+import { SCALED_WAITS } from '../../support/scaled-waits.ts'
 import { logIn, openBrowser, send, waitForMessage, waitForPresent } from './chat-page.ts'
 import { type Command, Reader, readPage, Script, STEP_MS, type Terminal } from './reader.ts'
 
@@ -42,8 +44,8 @@ async function copyPackages(project: string): Promise<string> {
   return folder
 }
 
-/** Plays steps 1 to 12. @param deployFlags added to the first deploy */
-export async function playTutorial(deployFlags = ''): Promise<void> {
+/** Plays steps 1 to 12. */
+export async function playTutorial(): Promise<void> {
   const project = await createProject()
   using reader = new Reader(['laptop', ...HOSTS, 'db'], project, await copyPackages(project))
   const script = scriptBetween('1.', 'On a single machine')
@@ -61,7 +63,7 @@ export async function playTutorial(deployFlags = ''): Promise<void> {
   await server.waitForLine(/^listening/)
   await server.interrupt()
 
-  await deploy(reader, script, postgres.url, deployFlags)
+  await deploy(reader, script, postgres.url)
   await using browser = await openBrowser(reader, HOSTS)
   const [ada, bob] = await Promise.all([logIn(browser, 'alpha', 'ada'), logIn(browser, 'beta', 'bob')])
   await meet(ada, bob)
@@ -96,7 +98,7 @@ async function supervise(reader: Reader, script: Script): Promise<void> {
   const call = script.next('greenroom call')
   await reader.expectShown(call)
   await reader.type(script.next('greenroom kill'))
-  await eventually('the worker answers again', async () => (await reader.type(call)) === call.shown, STEP_MS)
+  await pollSlowly('the worker answers again', async () => (await reader.type(call)) === call.shown, STEP_MS)
   expect(await reader.type(script.next('greenroom tree'))).toContain('1 restart')
   expect(await service.interrupt()).toBe(130)
 }
@@ -124,11 +126,11 @@ export async function installChat(reader: Reader, script: Script): Promise<void>
   await npm(args, reader.folder)
 }
 
-async function deploy(reader: Reader, script: Script, store: string, flags: string): Promise<void> {
+async function deploy(reader: Reader, script: Script, store: string): Promise<void> {
   script.next('export GREENROOM_STORE=')
   const command = script.next('greenroom deploy .')
-  // Only this command has the variable, so the hosts must get it from the release.
-  await reader.type({ ...command, line: `${command.line} ${flags}` }, { GREENROOM_STORE: store })
+  // Only this command names the store, so the hosts must get it from the release. Later deploys keep its short trial.
+  await reader.type(command, { GREENROOM_STORE: store, ...SCALED_WAITS })
   expect(await reader.type(script.next('deployments'))).toMatch(/alpha.*running[^]*beta.*running/)
 }
 
@@ -184,7 +186,7 @@ export async function stopLoad(load: Terminal): Promise<void> {
 }
 
 async function waitForDeployments(reader: Reader, command: Command, state: RegExp): Promise<void> {
-  await eventually(`deployments shows ${state}`, async () => state.test(await reader.type(command)), STEP_MS)
+  await pollSlowly(`deployments shows ${state}`, async () => state.test(await reader.type(command)), STEP_MS)
 }
 
 async function cleanUp(reader: Reader, script: Script): Promise<void> {

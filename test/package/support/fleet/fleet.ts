@@ -18,6 +18,8 @@ import { writeFiles } from '../workspace.ts'
 
 /** Timeout for a command that changes every host, in milliseconds on an idle machine. */
 export const ROLLOUT_MS = 3 * STEP_MS
+/** The factor for the waits of deployments. Several hosts on one machine are too slow for a smaller one. */
+export const FLEET_WAIT_SCALE = 0.5
 
 interface TimelineEvent {
   readonly at: number

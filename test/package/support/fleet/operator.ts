@@ -1,6 +1,13 @@
 // Gives random commands for one deployment, one at a time, and tells the model of each.
 import { setTimeout as delay } from 'node:timers/promises'
 import { between, pick, type Rng, seeded } from '../../../simulator/rng.ts'
+import {
+  DEPLOYING_VERSION,
+  HOST_MISSED_VERDICT,
+  MESH_IS_UNREACHABLE,
+  NO_HOST_HAS_DEPLOYMENT,
+  RELEASE_GETS_NEW_TRIAL,
+} from '../../../support/lines.ts'
 import type { Program } from '../../../support/program.ts'
 import { deck } from './deck.ts'
 import { type Fleet, ROLLOUT_MS } from './fleet.ts'
@@ -38,7 +45,7 @@ const MAX_ATTEMPTS = 30
 const RETRY_MS = 3_000
 /** How many releases a host keeps, the running one included. */
 const KEPT_RELEASES = 5
-const ORDER = /deploying version (\w+) to (\w+)/g
+const ORDER = new RegExp(`${DEPLOYING_VERSION} (\\w+) to (\\w+)`, 'g')
 
 interface Ending {
   readonly code: number | null
@@ -119,7 +126,7 @@ export class Operator {
 
   #effectOfDeploy(edition: number, { code, output, orders, signalledAt }: Ending): Effect {
     if (code === 0) return 'yes'
-    if (signalledAt === undefined) return output.includes('has not learnt that the trial has passed') ? 'maybe' : 'no'
+    if (signalledAt === undefined) return output.includes(HOST_MISSED_VERDICT) ? 'maybe' : 'no'
     const lastStart = this.project.starts().find((one) => one.edition === edition && one.host === orders.at(-1)?.host)
     return lastStart !== undefined && lastStart.at + TRIAL_MS < signalledAt ? 'maybe' : 'no'
   }
@@ -131,7 +138,7 @@ export class Operator {
     const to = wanted === undefined ? [] : ['--to', this.#versions[wanted]!]
     const at = Date.now()
     const { code, output, orders } = await this.#run(command, ['deploy', project.name, '--rollback', ...to])
-    const hasWarned = output.includes('has not passed its trial, so it gets another')
+    const hasWarned = output.includes(RELEASE_GETS_NEW_TRIAL)
     // The hosts in sight may keep no good release, as after an undeploy.
     const lacksGood = orders.some(({ host }) => !this.#keptEarlierGood(host, at))
     const isNewTrial = wanted === undefined && hasWarned && lacksGood
@@ -156,7 +163,7 @@ export class Operator {
 
   async #undeploy(command: Command): Promise<Effect> {
     const { code, output } = await this.#run(command, ['undeploy', this.project.name])
-    if (output.includes('no host that is up has a deployment')) return 'no'
+    if (output.includes(NO_HOST_HAS_DEPLOYMENT)) return 'no'
     const effect = code === 0 ? 'yes' : 'maybe'
     const confirmedBy = Array.from(output.matchAll(/^(\w+): \w+ is undeployed/gm), ([, host]) => host!)
     this.model.undeployed(effect, confirmedBy)
@@ -167,7 +174,7 @@ export class Operator {
   async #run(command: Command, args: readonly string[]): Promise<Ending> {
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const ending = await this.#runOnce(command, args)
-      if (!ending.output.includes('cannot be reached from here')) return ending
+      if (!ending.output.includes(MESH_IS_UNREACHABLE)) return ending
       await delay(RETRY_MS)
     }
     throw new Error(`the laptop has reached no host in ${MAX_ATTEMPTS} attempts`)
@@ -189,7 +196,7 @@ export class Operator {
     if (signal === undefined) return undefined
     const afterMs = between(this.#random, 0, SIGNAL_MS[verb])
     // A command that reaches no host ends without that line, and its exit tells why.
-    if (verb !== 'undeploy') await program.waitForLine('deploying version', ROLLOUT_MS).catch(() => {})
+    if (verb !== 'undeploy') await program.waitForLine(DEPLOYING_VERSION, ROLLOUT_MS).catch(() => {})
     if ((await Promise.race([exit, delay(afterMs, 'due')])) !== 'due') return undefined
     this.#fleet.note(`${signal} to the command for ${this.project.name}`)
     program.kill(signal)
