@@ -78,6 +78,7 @@ function startsJson(prefix: string): boolean {
     JSON.parse(prefix)
     return true
   } catch (error) {
+    // V8 gives the position only in its message.
     const { message } = error as SyntaxError
     return message.startsWith('Unexpected end') || message.includes(`at position ${prefix.length} `)
   }

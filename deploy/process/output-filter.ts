@@ -4,6 +4,7 @@ import { userPaths } from '../../features/code/user-paths.ts'
 import type { Release, Variables } from '../records/deployment.ts'
 import { hiddenVariables, valueHider } from '../runtime/hidden-variables.ts'
 
+/** Node's words for a missing file or package. A program's output has no codes. */
 const MISSING = /(?:ENOENT: [^']{0,80}|Cannot find (?:module|package) )'([^']+)'/
 const STAYED_BEHIND = 'stayed behind in the deploy'
 

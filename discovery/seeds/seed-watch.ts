@@ -77,7 +77,7 @@ export class SeedWatch {
       this.#found.set(address, peerId)
       if (peerId !== network.peerId) discovery.hint([{ peerId, addrs: [address], eager: true }])
     } catch (error) {
-      // libp2p does not connect a node with itself.
+      // libp2p does not connect a node with itself. Only its message says so: the error's name has other causes too.
       if (error instanceof Error && /dial self/i.test(error.message)) this.#found.set(address, network.peerId)
       else this.#log.debug(`no root of the mesh answered at ${address}: ${describeError(error)}`)
     }

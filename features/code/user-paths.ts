@@ -30,6 +30,7 @@ export function showUserPathsInStacks(shipped: Shipped): void {
     const stack = prepare(error, frames) as string
     // The message keeps the store's path: a file that is missing there may well exist in the project.
     const message = stack.split('\n    at ', 1)[0]!
+    // A library's error may quote Node's message, and lack its code.
     const cure = message.includes('ENOENT') ? cureForMissingFile(shipped, error) : ''
     return `${message}${cure}${show(stack.slice(message.length))}`
   }
@@ -60,6 +61,7 @@ function cureFor(shipped: Shipped, error: unknown): string {
   if (/^ERR_(?:UNSUPPORTED_TYPESCRIPT_SYNTAX|UNKNOWN_FILE_EXTENSION)$/.test(code))
     return `. Hosts load TypeScript with plain Node: ${compile}`
   if (!/^(?:ERR_)?MODULE_NOT_FOUND$/.test(code)) return ''
+  // Node has one code for a missing package and a missing file. Only its message tells them apart.
   if (/^Cannot find (?:package|module '[^./])/.test(message))
     return `. Install it in the project; 'greenroom deploy FILE --dry-run' shows what is sent. If the code has path aliases, ${compile}`
   return url?.startsWith('file:') === true ? cureForPath(shipped, fileURLToPath(url)) : LEFT_OUT

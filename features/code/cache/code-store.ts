@@ -138,6 +138,7 @@ export class CodeStore {
     return () => {
       if (!holds.delete(ids) || strength === 'weak') return
       this.#touch(ids)
+      // The time on the disk only orders evictions after a restart, so a failure harms nothing.
       for (const id of ids) this.#disk.run('touch', id).catch(() => {})
     }
   }

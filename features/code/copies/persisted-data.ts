@@ -18,6 +18,20 @@ import {
 } from './files.ts'
 import { copyShipped } from './fill-copy.ts'
 
+interface Source {
+  /** `leftover`: the copy of a release that no longer runs. */
+  readonly from: 'running' | 'leftover'
+  readonly when: (copy: Copy, path: string) => boolean
+}
+
+/** Where a newly persisted path gets its data, the best source first. One that collides with an earlier one stays. */
+const SOURCES: readonly Source[] = [
+  { from: 'running', when: hasWritten },
+  { from: 'leftover', when: hasWritten },
+  // The running release has not written to the file yet, but may have it open.
+  { from: 'running', when: (copy, path) => exists(copy.inRoot(path)) },
+]
+
 /** The data of one deployment that outlasts its versions. Paths are relative to the project's root. */
 export class PersistedData {
   readonly folder: string
@@ -35,18 +49,14 @@ export class PersistedData {
     return statOf(file)?.isSymbolicLink() === true && fs.readlinkSync(file).startsWith(this.folder + sep)
   }
 
-  /** Fills the persisted paths of a new copy: from the running copy, then from leftovers, then with shipped files. */
+  /** Fills the persisted paths of a new copy: from the {@link SOURCES}, and then with shipped files. */
   fill(copy: Copy, running: Copy | undefined, leftovers: readonly Copy[]): void {
     const added = copy.record.persist.filter((path) => !isWithin(path, running?.record.persist ?? []))
+    const copies = { running: running === undefined ? [] : [running], leftover: leftovers }
     if (running !== undefined) this.link(running)
-    for (const path of added) {
-      if (running !== undefined && hasWritten(running, path)) this.#adopt(running, path)
-      for (const left of leftovers) if (hasWritten(left, path)) this.#adoptLeftovers(left, path)
-      // It may yet write to a file that it has open.
-      if (running !== undefined && exists(running.inRoot(path))) this.#adopt(running, path)
-    }
+    for (const path of added) this.#adoptFromSources(path, copies)
     this.#seed(copy, running)
-    // Or it may yet create the path, long after the new release has failed.
+    // The running release gets a link also for a path that it lacks. If the new one fails, it may create that later.
     if (running !== undefined) for (const path of added) this.#adopt(running, path)
   }
 
@@ -61,6 +71,16 @@ export class PersistedData {
       else if (!this.#isOnSameDisk(copy)) continue
       else if (found.isFile()) moveFile(place, target)
       else if (!this.#collides(copy, path)) this.#moveFolder(place, target)
+    }
+  }
+
+  #adoptFromSources(path: string, copies: Readonly<Record<Source['from'], readonly Copy[]>>): void {
+    for (const { from, when } of SOURCES) {
+      for (const copy of copies[from]) {
+        if (!when(copy, path)) continue
+        if (from === 'leftover') this.#adoptLeftovers(copy, path)
+        else this.#adopt(copy, path)
+      }
     }
   }
 

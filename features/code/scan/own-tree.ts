@@ -21,7 +21,7 @@ import {
   type Dependency,
   type Resolver,
 } from './resolver.ts'
-import { hasSecretName } from './secrets.ts'
+import { hidesSecret, isSecret } from './secrets.ts'
 import { namedPackagesOf, readSettings } from './settings.ts'
 import type { Pinned, Snapshot } from './snapshot.ts'
 import { referencesOf, textOf, type ScanContext } from './sources.ts'
@@ -56,15 +56,93 @@ interface Collecting {
 
 /** One thing that a file needs. */
 type Need =
-  /** `real` differs from `file` for a link, which is sent as a copy. The imports of a `plain` file are not followed. */
-  | { readonly kind: 'file' | 'plain'; readonly file: string; readonly real: string }
+  | FileNeed
   | { readonly kind: 'link'; readonly path: string; readonly target: string }
   | { readonly kind: 'package'; readonly dependency: Dependency }
-  | { readonly kind: 'opened'; readonly path: string; readonly from: string }
+  | OpenedNeed
   | { readonly kind: 'left out'; readonly path: string; readonly why: LeftOut['why'] }
   | { readonly kind: 'host'; readonly name: string }
   | { readonly kind: 'named' | 'library'; readonly file: string }
   | { readonly kind: 'unresolved'; readonly file: string; readonly specifier: string }
+
+/** `real` differs from `file` for a link, which is sent as a copy. The imports of a `plain` file are not followed. */
+interface FileNeed {
+  readonly kind: 'file' | 'plain'
+  readonly file: string
+  readonly real: string
+}
+
+/** A path that a `new URL` names. */
+interface OpenedNeed {
+  readonly kind: 'opened'
+  readonly path: string
+  readonly from: string
+}
+
+/** What one walk has found so far, and the needs that it has yet to meet. */
+class Collector implements OwnTree {
+  readonly isFolder = false
+  readonly entries: readonly string[]
+  readonly files = new Map<string, Pinned>()
+  readonly folders = new Set<string>()
+  readonly scopes: string[] = []
+  readonly links = new Map<string, string>()
+  readonly dependencies: Dependency[] = []
+  readonly hostPackages = new Set<string>()
+  readonly library = new Set<string>()
+  readonly unresolved: { readonly file: string; readonly specifier: string }[] = []
+  readonly leftOut: Reasons = new Map()
+  readonly buildOutput = new Set<string>()
+  /** The real path of each of `files`. */
+  readonly reals = new Map<string, string>()
+  /** The paths that `greenroom.include` names. */
+  readonly named = new Set<string>()
+  /** It grows while it is walked. */
+  readonly queue: Need[] = []
+  /** The keys of the lists of needs that are in the queue. */
+  readonly followed = new Set<string>()
+
+  constructor(entries: readonly string[]) {
+    this.entries = entries
+  }
+
+  addFile({ file, real }: FileNeed, pinned: Pinned): void {
+    this.files.set(file, pinned)
+    this.reals.set(file, real)
+    if (this.files.size > MAX_MANIFEST_FILES) throw tooManyFiles('narrow greenroom.include')
+  }
+
+  addScope(folder: string): void {
+    if (!this.scopes.includes(folder)) this.scopes.push(folder)
+  }
+
+  /** Records a need that leads to no others. */
+  add(need: Exclude<Need, FileNeed | OpenedNeed>): void {
+    switch (need.kind) {
+      case 'link':
+        this.links.set(need.path, need.target)
+        break
+      case 'package':
+        this.dependencies.push(need.dependency)
+        break
+      case 'host':
+        this.hostPackages.add(need.name)
+        break
+      case 'named':
+        this.named.add(need.file)
+        break
+      case 'library':
+        this.library.add(need.file)
+        break
+      case 'unresolved':
+        this.unresolved.push({ file: need.file, specifier: need.specifier })
+        break
+      case 'left out':
+        this.leftOut.set(need.path, need.why)
+        break
+    }
+  }
+}
 
 /** Follows imports and `greenroom.include`. What a file holds and what it needs are fixed at its first use. */
 export class OwnTrees {
@@ -81,65 +159,51 @@ export class OwnTrees {
   }
 
   /** Calls must not overlap. @throws InvalidArgument for a secret, and for what no tree can express */
-  async collect(paths: readonly string[], { secrets, follows }: Collecting): Promise<OwnTree> {
-    const entries = paths.map((path) => this.#entry(path))
-    const [files, links, reals] = [new Map<string, Pinned>(), new Map<string, string>(), new Map<string, string>()]
-    const [hostPackages, library, named] = [new Set<string>(), new Set<string>(), new Set<string>()]
-    const [dependencies, unresolved] = [[] as Dependency[], [] as OwnTree['unresolved'][number][]]
-    const scopes = new Set<string>()
-    const leftOut: Reasons = new Map()
-    const seen = new Set<string>()
-    const queue = entries.flatMap((entry) => this.#reach(entry, 'file', entry))
-    const follow = async (key: string, find: () => Promise<Need[]>): Promise<void> => {
-      if (seen.has(key)) return
-      seen.add(key)
-      if (!this.#needs.has(key)) this.#needs.set(key, await find())
-      for (const need of this.#needs.get(key)!) queue.push(need)
-    }
-    for (const need of queue) {
+  async collect(paths: readonly string[], options: Collecting): Promise<OwnTree> {
+    const tree = new Collector(paths.map((path) => this.#entry(path)))
+    for (const entry of tree.entries) tree.queue.push(...this.#reach(entry, 'file', entry))
+    for (const need of tree.queue) {
       await pace()
-      if (need.kind === 'link') links.set(need.path, need.target)
-      else if (need.kind === 'package') dependencies.push(need.dependency)
-      else if (need.kind === 'host') hostPackages.add(need.name)
-      else if (need.kind === 'named') named.add(need.file)
-      else if (need.kind === 'library') library.add(need.file)
-      else if (need.kind === 'unresolved') unresolved.push({ file: need.file, specifier: need.specifier })
-      else if (need.kind === 'left out') leftOut.set(need.path, need.why)
-      else if (need.kind === 'opened') {
-        if (follows(need.path)) await follow(`${need.from}\0${need.path}`, () => this.#ofOpened(need.path, need.from))
-        else leftOut.set(need.path, 'not imported')
-      } else if ('real' in need && secrets.has(need.real)) leftOut.set(need.file, 'secret')
-      else if ('real' in need) {
-        const { file, real } = need
-        const pinned = await this.#snapshot.pin(real)
-        files.set(file, pinned)
-        reals.set(file, real)
-        if (files.size > MAX_MANIFEST_FILES) throw tooManyFiles('narrow greenroom.include')
-        if (need.kind === 'plain' || !(isCode(file) || basename(file) === 'package.json')) continue
-        const scope = this.#resolver.scopeOf(file)
-        if (scope !== undefined) {
-          scopes.add(scope)
-          await follow(scope, () => this.#ofPackage(scope))
-        }
-        if (isCode(file)) await follow(file, () => this.#ofCode(file, real, pinned))
-      }
+      await this.#meet(need, tree, options)
     }
-    for (const [file, real] of reals) this.#refuseSecret(file, real, files.get(file)!, named)
-    forgetSent(leftOut, files)
-    return {
-      isFolder: false,
-      entries,
-      files,
-      folders: new Set(),
-      scopes: [...scopes],
-      links,
-      dependencies,
-      hostPackages,
-      library,
-      unresolved,
-      leftOut,
-      buildOutput: new Set(),
+    for (const [file, real] of tree.reals) this.#refuseSecret(file, real, tree.files.get(file)!, tree.named)
+    forgetSent(tree.leftOut, tree.files)
+    return tree
+  }
+
+  async #meet(need: Need, tree: Collector, { secrets, follows }: Collecting): Promise<void> {
+    switch (need.kind) {
+      case 'file':
+      case 'plain':
+        if (secrets.has(need.real)) return tree.add({ kind: 'left out', path: need.file, why: 'secret' })
+        return await this.#addFile(need, tree)
+      case 'opened':
+        if (!follows(need.path)) return tree.add({ kind: 'left out', path: need.path, why: 'not imported' })
+        return await this.#follow(`${need.from}\0${need.path}`, tree, () => this.#ofOpened(need.path, need.from))
+      default:
+        return tree.add(need)
     }
+  }
+
+  async #addFile(need: FileNeed, tree: Collector): Promise<void> {
+    const { kind, file, real } = need
+    const pinned = await this.#snapshot.pin(real)
+    tree.addFile(need, pinned)
+    if (kind === 'plain' || !(isCode(file) || basename(file) === 'package.json')) return
+    const scope = this.#resolver.scopeOf(file)
+    if (scope !== undefined) {
+      tree.addScope(scope)
+      await this.#follow(scope, tree, () => this.#ofPackage(scope))
+    }
+    if (isCode(file)) await this.#follow(file, tree, () => this.#ofCode(file, real, pinned))
+  }
+
+  /** Queues a list of needs, once for each tree. Later trees reuse the list. */
+  async #follow(key: string, tree: Collector, find: () => Promise<Need[]>): Promise<void> {
+    if (tree.followed.has(key)) return
+    tree.followed.add(key)
+    if (!this.#needs.has(key)) this.#needs.set(key, await find())
+    for (const need of this.#needs.get(key)!) tree.queue.push(need)
   }
 
   #entry(path: string): string {
@@ -249,10 +313,9 @@ export class OwnTrees {
   }
 
   #refuseSecret(file: string, real: string, { holdsKey }: Pinned, named: ReadonlySet<string>): void {
-    // Naming a link with a harmless name does not allow the secret behind it.
-    const isHidden = !hasSecretName(file) && hasSecretName(real)
+    const isHidden = hidesSecret(file, real)
     const secret = isHidden ? real : file
-    if (named.has(secret) || !(holdsKey || hasSecretName(secret))) return
+    if (!isSecret(secret, named, holdsKey)) return
     const scope = this.#resolver.scopeOf(file) ?? dirname(file)
     const why = holdsKey ? 'holds a private key' : 'may hold secrets'
     throw new InvalidArgument(

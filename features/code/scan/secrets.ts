@@ -23,6 +23,21 @@ export function hasSecretName(file: string): boolean {
   return dirname(file) === meshStateDirectory() || SECRET_NAMES.some((name) => name.test(path))
 }
 
+/**
+ * Whether a file stays on this machine as a secret. Naming it in `greenroom.include` sends it anyway.
+ *
+ * @param named the paths that `greenroom.include` names
+ * @param holdsKey whether its content has a private key
+ */
+export function isSecret(file: string, named: ReadonlySet<string>, holdsKey: boolean): boolean {
+  return (holdsKey || hasSecretName(file)) && !named.has(file)
+}
+
+/** Whether a link with a harmless name leads to a secret. Naming such a link does not allow the secret. */
+export function hidesSecret(link: string, real: string): boolean {
+  return !hasSecretName(link) && hasSecretName(real)
+}
+
 /** The paths under which a scan meets these files. One that is no file, such as a pipe, cannot be sent anyway. */
 export function realPathsOf(secrets: readonly string[]): Set<string> {
   return new Set(secrets.filter(isFile).flatMap((file) => [placeOf(file), realpathSync.native(file)]))

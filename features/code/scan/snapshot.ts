@@ -96,6 +96,7 @@ export class Snapshot {
     try {
       this.#descriptor ??= openNameless(this.#folder)
     } catch {
+      // The cache's folder may be read-only, as in a container. If the second attempt fails too, its error is thrown.
       this.#descriptor = openNameless(tmpdir())
     }
     return this.#descriptor

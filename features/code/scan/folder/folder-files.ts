@@ -8,7 +8,7 @@ import { tooManyFiles } from '../own-tree.ts'
 import { pace } from '../pace.ts'
 import { relativePath, type Globs } from '../globs.ts'
 import { ancestorsOf, isInside, isInstalled, placeOf, statOf } from '../resolver.ts'
-import { hasSecretName } from '../secrets.ts'
+import { hidesSecret, isSecret } from '../secrets.ts'
 import type { Settings } from '../settings.ts'
 import type { Pinned } from '../snapshot.ts'
 import type { ScanContext } from '../sources.ts'
@@ -61,7 +61,7 @@ export class FolderFiles {
   async include(path: string): Promise<void> {
     const real = realpathSync.native(path)
     const place = placeOf(path)
-    if (this.#named.has(place) && (hasSecretName(place) || !hasSecretName(real))) this.#named.add(real)
+    if (this.#named.has(place) && !hidesSecret(place, real)) this.#named.add(real)
     if (this.#isSecret(place)) return void this.#reasons.set(place, 'secret')
     const links = real === path ? [] : ancestorsOf(path).filter((each) => lstatSync(each).isSymbolicLink())
     for (const link of links) this.links.set(placeOf(link), realpathSync.native(link))
@@ -177,7 +177,7 @@ export class FolderFiles {
   async #addFile(file: string): Promise<void> {
     if (this.#isSecret(file)) return void this.#reasons.set(file, 'secret')
     const pinned = await this.#context.snapshot.pin(file)
-    if (pinned.holdsKey && !this.#isAllowed(file)) return void this.#reasons.set(file, 'secret')
+    if (this.#isSecret(file, pinned.holdsKey)) return void this.#reasons.set(file, 'secret')
     this.files.set(file, pinned)
     if (this.files.size > MAX_MANIFEST_FILES) throw tooManyFiles("leave folders out with '!' in greenroom.include")
   }
@@ -195,12 +195,9 @@ export class FolderFiles {
     else this.#reasons.set(path, this.#isSecret(path) ? 'secret' : why)
   }
 
-  #isSecret(path: string): boolean {
-    return this.#secrets.has(path) || (hasSecretName(path) && !this.#isAllowed(path))
-  }
-
-  #isAllowed(path: string): boolean {
-    return this.#named.has(path) || isInstalled(path)
+  /** An installed package's files are public, whatever their names. */
+  #isSecret(path: string, holdsKey = false): boolean {
+    return this.#secrets.has(path) || (isSecret(path, this.#named, holdsKey) && !isInstalled(path))
   }
 
   #isExcluded(path: string): boolean {
