@@ -84,21 +84,17 @@ export async function loadTestConfig(
 ): Promise<RootConfig> {
   if (options.join !== undefined && options.mesh === undefined)
     throw new InvalidArgument("an invitation needs a named mesh: give openTestMesh() a 'mesh'")
-  try {
-    const config = await loadRootConfig({
-      ...options,
-      name,
-      ...(setup && { groups: [] }),
-      statespace: copyValue(options.statespace ?? {}, 'statespace'),
-      startMethod: options.startMethod ?? 'thread',
-      allowChaos: options.allowChaos ?? true,
-      // The option takes only real addresses. This one passes its checks, and is replaced below.
-      ...(gateway && { gateway: gateway === true ? '127.0.0.1:0' : gateway }),
-    })
-    const inMemory: GatewaySettings = gateway === true ? { gateway: { listen: [gatewayAddress] } } : {}
-    return { ...config, features: { ...config.features, ...inMemory } }
-  } catch (error) {
-    if (!(error instanceof InvalidArgument) || !error.message.includes('a named mesh')) throw error
-    throw new InvalidArgument(error.message.replace('run() or joinMesh()', 'openTestMesh()'))
+  const given: MeshOptions = {
+    ...options,
+    name,
+    ...(setup && { groups: [] }),
+    statespace: copyValue(options.statespace ?? {}, 'statespace'),
+    startMethod: options.startMethod ?? 'thread',
+    allowChaos: options.allowChaos ?? true,
+    // The option takes only real addresses. This one passes its checks, and is replaced below.
+    ...(gateway && { gateway: gateway === true ? '127.0.0.1:0' : gateway }),
   }
+  const config = await loadRootConfig(given, false, 'openTestMesh()')
+  const inMemory: GatewaySettings = gateway === true ? { gateway: { listen: [gatewayAddress] } } : {}
+  return { ...config, features: { ...config.features, ...inMemory } }
 }

@@ -9,13 +9,14 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { reasonOf } from '../../nursery/inspect/ask-all.ts'
 import { DEPLOY, DEPLOY_RELEASE } from '../builtins.ts'
-import { type DeployOrder, type DeployOutcome, isPlain, LEAVING, type Variables } from '../records/deployment.ts'
+import { type DeployOrder, type DeployOutcome, isPlain, type Variables } from '../records/deployment.ts'
 import { type DeploymentRow, isUnhealthy } from '../status/deployment-rows.ts'
 import { type Deployment, statusOn } from '../status/merged-deployment.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
 import { earlyChange } from '../policy/place-rollout.ts'
 import { distinctHosts } from '../policy/placement.ts'
 import { type HostRef, isGood, MAX_FAULT_TEXT, type Rollout, type Verdict } from '../policy/plan.ts'
+import { isFailedStart } from '../records/leaving.ts'
 import { readOutcome } from '../records/shapes.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
 import { printRows } from './deployments.ts'
@@ -121,10 +122,8 @@ class RunningRollout {
     } catch (error) {
       const failure = failureOn(host, error)
       const cause = error instanceof RemoteActorError ? error.cause : error
-      const why = reasonOf(cause)
-      // A refusal, a full disk or a lost host says nothing about the release.
-      const hasNotStarted = (cause as { code?: unknown }).code === 'DEPLOY_FAILED' && why !== LEAVING
-      this.#failure = { outcome: hasNotStarted ? 'failed' : 'interrupted', fault: { host: host.name, why } }
+      const outcome = isFailedStart(cause) ? 'failed' : 'interrupted'
+      this.#failure = { outcome, fault: { host: host.name, why: reasonOf(cause) } }
       throw failure
     }
   }

@@ -10,7 +10,8 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { Deployer } from '../runtime/deployer.ts'
-import { type DeploymentStatus, LEAVING } from '../records/deployment.ts'
+import type { DeploymentStatus } from '../records/deployment.ts'
+import { leavingError } from '../records/leaving.ts'
 import { findHost } from '../policy/placement.ts'
 import { MAX_DEPLOYMENTS } from '../records/shapes.ts'
 import { CATCH_UP_MS, scaled, waitScale } from '../waits.ts'
@@ -88,8 +89,8 @@ export class Keeper {
     if (this.deployer.records.get(name) === undefined) return
     const { steps } = this.#reconcilerOf(name)
     await untilCancelled(currentScope(), steps.run())
-    const problem = this.deployer.isLeaving ? LEAVING : steps.problem
-    if (problem !== undefined) throw new GreenroomError('DEPLOY_FAILED', problem)
+    if (this.deployer.isLeaving) throw leavingError()
+    if (steps.problem !== undefined) throw new GreenroomError('DEPLOY_FAILED', steps.problem)
   }
 
   async #startAll(): Promise<void> {

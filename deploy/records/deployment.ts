@@ -5,9 +5,6 @@ import type { HostRef, Plan, Rollout } from '../policy/plan.ts'
 /** Default `--start-timeout`. @limit Option */
 export const DEPLOYED_START_MS = 60_000
 
-/** Why a host that drains refuses a change. That is no fault of the release. */
-export const LEAVING = 'it is leaving the mesh'
-
 /** Environment variables. Their values are secret, so they are kept apart from a release. */
 export type Variables = readonly (readonly [name: string, value: string])[]
 

@@ -4,8 +4,9 @@ import { type CancelScope, currentScope, outsideScopes, untilCancelled } from '.
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { codeStoreOf } from '../../features/code/code-host.ts'
 import type { CodeStore } from '../../features/code/cache/code-store.ts'
-import { type DeploymentStatus, LEAVING, runsAlike, type SentRelease, type Variables } from '../records/deployment.ts'
+import { type DeploymentStatus, runsAlike, type SentRelease, type Variables } from '../records/deployment.ts'
 import { DeploymentRecords } from '../records/deployment-records.ts'
+import { leavingError } from '../records/leaving.ts'
 import { MAX_PROBLEM_TEXT } from './explain-boot-failure.ts'
 import { HostedDeployment } from './hosted-deployment.ts'
 import { KeyedQueue } from './keyed-queue.ts'
@@ -99,8 +100,7 @@ export class Deployer {
       this.#refuseWhileLeaving()
       await this.#requireReadable(name)
       const hosted = this.#open(name)
-      const notes = new Set<string>()
-      hosted.notes = notes
+      const notes = hosted.beginChange()
       try {
         await apply(caller)
       } finally {
@@ -164,7 +164,7 @@ export class Deployer {
 
   #requireRoom(): void {
     const isTaken = (name: string): boolean =>
-      this.records.get(name)?.current !== undefined || this.#hosted.get(name)?.notes !== undefined
+      this.records.get(name)?.current !== undefined || this.#hosted.get(name)?.state === 'changing'
     if (this.names().filter(isTaken).length > MAX_DEPLOYMENTS)
       throw new LimitExceeded('MAX_DEPLOYMENTS', `it has ${MAX_DEPLOYMENTS} deployments: undeploy one`)
   }
@@ -183,8 +183,8 @@ export class Deployer {
 
   async #cleanUp(name: string, hosted: HostedDeployment): Promise<void> {
     await hosted.cleanUp(this.records.get(name))
-    hosted.notes = undefined
-    const failed = [...this.#hosted].filter(([, { running, notes }]) => running === undefined && notes === undefined)
+    hosted.endChange()
+    const failed = [...this.#hosted].filter(([, { running, state }]) => running === undefined && state === 'idle')
     for (const [oldest] of failed.slice(0, -MAX_FAILED_OUTPUTS)) this.#close(oldest)
   }
 
@@ -194,7 +194,7 @@ export class Deployer {
   }
 
   #refuseWhileLeaving(): void {
-    if (this.isLeaving) throw new GreenroomError('DEPLOY_FAILED', LEAVING)
+    if (this.isLeaving) throw leavingError()
   }
 }
 

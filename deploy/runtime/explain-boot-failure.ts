@@ -3,15 +3,12 @@ import { BootFailed, describeCauses, describeDeath } from '../../node/errors/err
 import { isError } from '../../node/errors/is-error.ts'
 import { partsOf } from '../../node/scopes/cancellation-errors.ts'
 import { projectPath } from '../../features/code/user-paths.ts'
+import { bootTimeoutOf } from '../../nursery/process/boot-timeout.ts'
 
 /** Characters that a host reports of a deployment's error. @limit Internal */
 export const MAX_PROBLEM_TEXT = 4_000
 /** The share of them that is kept for the places in the project. */
 const MAX_PLACES_TEXT = 1_500
-
-/** How a nursery reports the two timeouts of a start. It knows nothing of the flag that sets them. */
-const BOOT_TIMEOUT = /^it was not ready within (\d+) ms$/
-const SETUP_TIMEOUT = /^its set-up [^:]* did not return within \d+ ms \(setupTimeoutMs extends this\)$/
 
 /**
  * Says why a deployment failed to start or has died, in at most {@link MAX_PROBLEM_TEXT} characters. A stack does not
@@ -28,12 +25,14 @@ export function describeFailure(error: unknown, name: string, project: string): 
 
 function reasonOf(error: unknown, name: string): string {
   if (!(error instanceof BootFailed)) return describeDeath(error, name) + describeCauses(error)
-  const opening = `actor '${name}' did not start: `
-  const how = error.message.slice(opening.length)
-  const importMs = BOOT_TIMEOUT.exec(how)?.[1]
-  if (importMs !== undefined) return `${opening}its import took more than ${importMs} ms (--start-timeout)`
-  if (SETUP_TIMEOUT.test(how)) return `${opening}its event loop was still blocked at the end of --start-timeout`
-  return error.message + describeCauses(error)
+  const timeout = bootTimeoutOf(error)
+  if (timeout === undefined) return error.message + describeCauses(error)
+  // The nursery's own message knows nothing of the flag that sets its timeouts.
+  const how =
+    timeout.phase === 'import'
+      ? `its import took more than ${timeout.ms} ms (--start-timeout)`
+      : 'its event loop was still blocked at the end of --start-timeout'
+  return new BootFailed(name, how).message
 }
 
 /** The stacks of an error, its causes and the errors that it aggregates, innermost first. */

@@ -37,8 +37,9 @@ interface Replacement {
 /** One deployment on this host: its running release, and the output and sockets that outlast a release. */
 export class HostedDeployment {
   running: RunningRelease | undefined
-  /** While a command waits, this collects what it should tell the user. */
-  notes: Set<string> | undefined
+  #state: 'idle' | 'changing' = 'idle'
+  /** What the latest change has to tell the user. */
+  #notes = new Set<string>()
   readonly #runtime: ActorRuntime
   readonly #store: CodeStore
   readonly #name: string
@@ -50,6 +51,22 @@ export class HostedDeployment {
     this.#store = store
     this.#name = name
     this.#output = new KeptOutput(runtime, name, runtime.self.id, 'always')
+  }
+
+  /** `changing` from {@link beginChange} to {@link endChange}. */
+  get state(): 'idle' | 'changing' {
+    return this.#state
+  }
+
+  /** Returns the change's notes for the user, which grow until it ends. */
+  beginChange(): ReadonlySet<string> {
+    this.#state = 'changing'
+    this.#notes = new Set()
+    return this.#notes
+  }
+
+  endChange(): void {
+    this.#state = 'idle'
   }
 
   /** Starts a recorded release, and keeps trying. Resolves after the first attempt. */
@@ -149,9 +166,8 @@ export class HostedDeployment {
 
   /** A proxy then tries another host. The next instance that starts binds the port again. */
   #refuseConnections(): void {
-    const isChanging = this.notes !== undefined
-    // A successor may be using the sockets.
-    if (!isChanging) this.#sockets.closeExcept()
+    // During a change, a successor may be using the sockets.
+    if (this.#state === 'idle') this.#sockets.closeExcept()
   }
 
   #copyOf(release: Release): CopySpec {
@@ -186,7 +202,7 @@ export class HostedDeployment {
 
   #note(text: string): void {
     areaLog('deploy').warn(text)
-    this.notes?.add(text)
+    if (this.#state === 'changing') this.#notes.add(text)
   }
 }
 
@@ -202,6 +218,7 @@ function canOverlap(old: RunningRelease, next: Release): boolean {
 
 /** For the error of a release that started beside the old one. */
 function adviseStopFirst(error: unknown, { start, settings }: Release): unknown {
+  // The message quotes the program's error or its last output. Node's code reaches the host only as that text.
   if (!(error instanceof GreenroomError) || !error.message.includes('EADDRINUSE')) return error
   const share = start === undefined && settings?.port === undefined ? '. With --port, later versions can share it' : ''
   const advice = `the old version still runs: if it holds that address, add --stop-first${share}`

@@ -1,6 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { Cancelled, describeDeath } from '../../node/errors/errors.ts'
+import { BootFailed, Cancelled, describeDeath } from '../../node/errors/errors.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import { type ChildRecorder, NurseryRecorder } from '../../nursery/events/report.ts'
 import { type ChildExit, type Supervised, Supervisor } from '../../nursery/supervision/supervisor.ts'
@@ -32,12 +32,19 @@ const RESTARTS = {
   backoff: { firstMs: DEPLOYED_BACKOFF_MS, maxMs: DEPLOYED_BACKOFF_MAX_MS },
 } as const
 
+/** Why an instance has failed. */
+export interface Problem {
+  readonly text: string
+  /** Whether the text says by itself that an actor did not start. */
+  readonly isBootFailure?: boolean
+}
+
 /** What an instance needs of its release. */
 interface Owner {
   readonly context: ReleaseContext
   /** Runs before every start. */
   prepare(): Promise<void>
-  onFailure(problem: string): void
+  onFailure(problem: Problem): void
   onProblem: ((problem: string) => void) | undefined
   hasHealthyInstance(): boolean
 }
@@ -47,7 +54,7 @@ export class Instance implements Supervised {
   readonly name: string
   readonly restart = 'permanent'
   readonly recorder: ChildRecorder
-  state: 'starting' | 'running' | 'restarting' = 'starting'
+  state: 'starting' | 'running' | 'restarting' | 'stopping' = 'starting'
   readonly #owner: Owner
   readonly #index: number
   readonly #context: ReleaseContext
@@ -101,8 +108,10 @@ export class Instance implements Supervised {
 
   status(): InstanceStatus {
     const problem = this.#monitor?.problem
-    const state = this.state === 'running' && problem !== undefined ? 'unhealthy' : this.state
-    return { state, restarts: this.recorder.restartCount, problem }
+    const restarts = this.recorder.restartCount
+    // Released builds refuse a status with a state that they do not know.
+    if (this.state === 'stopping') return { state: 'restarting', restarts, problem }
+    return { state: this.state === 'running' && problem !== undefined ? 'unhealthy' : this.state, restarts, problem }
   }
 
   async confirmHealth(): Promise<void> {
@@ -141,7 +150,7 @@ export class Instance implements Supervised {
   async retire(reason: Cancelled): Promise<void> {
     this.#endedFor ??= reason
     const wasRunning = this.state === 'running'
-    this.state = 'restarting'
+    this.state = 'stopping'
     if (this.#link?.isServing === true) await this.finishRequests()
     if (wasRunning) await this.#runner.finishCalls(reason.why)
     this.cancel(reason)
@@ -184,7 +193,7 @@ export class Instance implements Supervised {
 
   #markRestarting(): void {
     if (this.state === 'running') this.#lastRanAt = performance.now()
-    this.state = 'restarting'
+    if (this.state !== 'stopping') this.state = 'restarting'
     this.#monitor?.stop()
   }
 
@@ -290,7 +299,7 @@ export class Instance implements Supervised {
     const { name, release, filter, output } = this.#context
     const isOwn = error instanceof InstanceFailed
     const reason = filter(isOwn ? error.message : describeFailure(error, name, release.project))
-    this.#owner.onFailure(isOwn ? reason + error.output : reason)
+    this.#owner.onFailure({ text: isOwn ? reason + error.output : reason, isBootFailure: error instanceof BootFailed })
     output.writeError(reason)
   }
 }

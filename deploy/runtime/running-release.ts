@@ -2,7 +2,7 @@ import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 import { Cancelled, GreenroomError } from '../../node/errors/errors.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import type { DeploymentStatus, Release } from '../records/deployment.ts'
-import { Instance } from './instance.ts'
+import { Instance, type Problem } from './instance.ts'
 import { runBefore } from '../process/folder-runner.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 
@@ -24,7 +24,7 @@ export class RunningRelease {
   /** Called at every crash, and whenever an instance becomes unhealthy. */
   onProblem: ((problem: string) => void) | undefined
   /** Why an instance last failed. It stays after a restart. */
-  #problem: string | undefined
+  #problem: Problem | undefined
   readonly #owner: Owner
   readonly #instances: readonly Instance[]
   readonly #stopping = new AbortController()
@@ -46,8 +46,8 @@ export class RunningRelease {
   }
 
   /** That of its worst instance. An unhealthy one still runs. */
-  get state(): Instance['state'] {
-    const states = new Set(this.#instances.map(({ state }) => state))
+  get state(): 'starting' | 'running' | 'restarting' {
+    const states = new Set(this.#instances.map((instance) => instance.status().state))
     if (states.has('restarting')) return 'restarting'
     return states.has('starting') ? 'starting' : 'running'
   }
@@ -65,7 +65,7 @@ export class RunningRelease {
       actor: this.#instances.find(({ state }) => state === 'running')?.id,
       ready: health.filter(({ state }) => state === 'running').length,
       restarts: health.reduce((sum, { restarts }) => sum + restarts, 0),
-      problem: health.find(({ state }) => state === 'unhealthy')?.problem ?? this.#problem,
+      problem: this.#currentProblem()?.text,
       health,
     }
   }
@@ -111,9 +111,9 @@ export class RunningRelease {
     }
   }
 
-  onFailure(problem: string): void {
+  onFailure(problem: Problem): void {
     this.#problem = problem
-    this.onProblem?.(problem)
+    this.onProblem?.(problem.text)
     if (this.#instances.every(({ isDown }) => isDown)) this.#owner.onOutage()
   }
 
@@ -150,12 +150,16 @@ export class RunningRelease {
     for (const instance of this.#instances) instance.cancel(reason)
   }
 
+  /** A check that fails now, or else the last failure. */
+  #currentProblem(): Problem | undefined {
+    const unhealthy = this.#instances.map((instance) => instance.status()).find(({ state }) => state === 'unhealthy')
+    return unhealthy?.problem === undefined ? this.#problem : { text: unhealthy.problem }
+  }
+
   #failure(): GreenroomError {
     const stop = this.#stopping.signal.reason as Cancelled | undefined
-    const problem = this.status().problem ?? stop?.why ?? 'it was stopped'
-    // An actor's error says that by itself.
-    const subject = problem.startsWith('actor ') ? '' : `${this.context.name} did not start: `
-    return new GreenroomError('DEPLOY_FAILED', subject + problem)
+    const { text, isBootFailure = false } = this.#currentProblem() ?? { text: stop?.why ?? 'it was stopped' }
+    return new GreenroomError('DEPLOY_FAILED', isBootFailure ? text : `${this.context.name} did not start: ${text}`)
   }
 }
 

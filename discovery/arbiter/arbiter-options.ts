@@ -34,6 +34,7 @@ export const ARBITER_OPTIONS: OptionTypes<ArbiterOptions> = {
 export function checkArbiterOptions(
   options: ArbiterOptions,
   mesh: string | undefined,
+  taker = 'run() or joinMesh()',
 ): readonly string[] | number | undefined {
   // A machine-wide environment variable must not affect private meshes.
   const { quorum = mesh === undefined ? undefined : fromEnvironment() } = readOptions(
@@ -42,8 +43,7 @@ export function checkArbiterOptions(
     ARBITER_OPTIONS,
   )
   if (quorum === undefined) return undefined
-  if (mesh === undefined)
-    throw new InvalidArgument("arbiter.quorum needs a named mesh: pass 'mesh' to run() or joinMesh()")
+  if (mesh === undefined) throw new InvalidArgument(`arbiter.quorum needs a named mesh: pass 'mesh' to ${taker}`)
   return quorum
 }
 

@@ -39,11 +39,12 @@ export interface JoinTarget {
 export function readJoinTarget(
   mesh: string | undefined = readEnv('GREENROOM_MESH'),
   join: JoinTarget['join'] = readJoin(readEnv('GREENROOM_JOIN') ?? [], 'GREENROOM_JOIN'),
+  taker = 'run() or joinMesh()',
 ): JoinTarget {
   if (typeof join === 'string') return { mesh: meshOfInvitation(join, mesh), join }
   if (mesh !== undefined || join.length === 0) return { mesh, join }
   throw new InvalidArgument(
-    "joining by address needs a named mesh: give run() or joinMesh() a 'mesh' as well as 'join', or join by an invitation",
+    `joining by address needs a named mesh: give ${taker} a 'mesh' as well as 'join', or join by an invitation`,
   )
 }
 

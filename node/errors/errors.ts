@@ -105,7 +105,7 @@ export class ActorDied extends GreenroomError {
 
   constructor(actor: ActorRef, how: string, options: ActorDiedOptions = {}) {
     const { mayHaveRun = true, lost = false, ...rest } = options
-    super('ACTOR_DIED', `${showActor(actor)}${lost ? '' : ' died'}: ${how}`, rest)
+    super('ACTOR_DIED', (lost ? `${showActor(actor)}: ` : deathOpening(actor)) + how, rest)
     this.actor = { name: actor.name, id: actor.id }
     this.mayHaveRun = mayHaveRun
     this.lost = lost
@@ -294,8 +294,13 @@ export function describeCauses(error: unknown, causesLeft = 2): string {
 /** Like {@link describeError}, but omits the `name (id) died:` prefix when the reader already knows the actor. */
 export function describeDeath(error: unknown, name: string): string {
   if (!(error instanceof ActorDied) || error.actor.name !== name) return describeError(error)
-  const known = `${showActor(error.actor)} died: `
+  const known = deathOpening(error.actor)
   return error.message.startsWith(known) ? error.message.slice(known.length) : describeError(error)
+}
+
+/** Begins the message of an {@link ActorDied}. A peer sends the rest only as part of that message. Do not reword it. */
+function deathOpening(actor: ActorRef): string {
+  return `${showActor(actor)} died: `
 }
 
 function showPath(path: readonly string[]): string {

@@ -35,7 +35,7 @@ import {
 import { readVitalsOf } from './read-vitals.ts'
 import { withoutErrorTexts } from './without-error-texts.ts'
 import { vouchingBuiltins } from '../placement/vouching.ts'
-import { DRAINED } from '../process/planned-stop.ts'
+import { whyDrained } from '../process/planned-stop.ts'
 import { setupBuiltin } from '../spawn/serve-setup.ts'
 
 /** Default timeout for descendants to return their history. */
@@ -100,7 +100,7 @@ export const core: Feature = {
       const act = note(runtime, 'drain', by, { why: reason })
       const audited = options.parent === undefined ? sendAuditCopies(rpc, discovery, act) : undefined
       const [isComplete] = await Promise.all([drain.run(drainMs), audited, delay(EVENT_FLUSH_MS)])
-      drain.stopReason ??= because(new Cancelled(showRequester(by), DRAINED + reason), act)
+      drain.stopReason ??= because(new Cancelled(showRequester(by), whyDrained(reason)), act)
       scope.cancel(drain.stopReason)
       return isComplete
     }),

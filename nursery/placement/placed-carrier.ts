@@ -22,6 +22,7 @@ import { type OutputListener, passOutput } from '../process/actor-output.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import { type BootMessage, isParentRequest, type ParentMessage } from '../process/boot-message.ts'
 import type { Carrier, CarrierEvents, Shutdown } from '../process/carrier.ts'
+import { isMissingCode } from '../process/missing-code.ts'
 import { isHostLeaving } from '../process/planned-stop.ts'
 import type { ActorSpec, HostSelection } from '../process/actor-spec.ts'
 import { hostsFor, noHost, rankHosts } from './host-choice.ts'
@@ -40,10 +41,6 @@ import { RuntimeState } from '../runtime/runtime-state.ts'
 
 /** Bytes of a frame left free around a spawn order, as a generous margin. */
 const ORDER_ROOM = 64 * 1024
-
-/** The codes and messages of an import that fails because a file, package, export or namespace is missing. */
-const MISSING_CODE = /^(ERR_)?MODULE_NOT_FOUND$|^ERR_PACKAGE_(PATH_NOT_EXPORTED|IMPORT_NOT_DEFINED)$/
-const MISSING_MESSAGE = /does not provide an export named|^Named export .* not found|^it does not expose /
 
 export interface PlacedCarrierOptions {
   readonly runtime: ActorRuntime
@@ -379,10 +376,7 @@ export class PlacedCarrier implements Carrier, Shutdown {
 function missingCodeOf(event: PlacementEvent): string | undefined {
   if (event.type !== 'bootFailed' || event.module === undefined) return undefined
   const { cause } = decodeFailure(event.failure)
-  if (!isError(cause)) return undefined
-  const { code = '', message } = cause as NodeJS.ErrnoException
-  const isMissing = (typeof code === 'string' && MISSING_CODE.test(code)) || MISSING_MESSAGE.test(message)
-  return isMissing ? `${event.module}: ${describeError(cause)}` : undefined
+  return isError(cause) && isMissingCode(cause) ? `${event.module}: ${describeError(cause)}` : undefined
 }
 
 function wireToOwnHosting(runtime: ActorRuntime): Wire {

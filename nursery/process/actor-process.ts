@@ -23,7 +23,8 @@ import type { Observed, RecallBounds, ObserveFilter } from '../events/observed.t
 import type { StartMethod } from '../events/start-method.ts'
 import { ShutdownEscalation } from './shutdown-escalation.ts'
 import { LatestWins } from './latest-wins.ts'
-import { DRAINED } from './planned-stop.ts'
+import { withBootTimeout } from './boot-timeout.ts'
+import { isDrained, isEndedBySigterm } from './planned-stop.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
 import { hasStopSignal, SAME_SIGNAL_MS } from './stop-signal.ts'
 import { compilerAdvice } from './typescript-imports.ts'
@@ -265,8 +266,9 @@ export class ActorProcess implements Describable, Observable {
 
   #startBootTimer(bootTimeoutMs: number): void {
     this.#bootTimer = new LoopTimer(bootTimeoutMs, () => {
-      this.#failBoot(`it was not ready within ${bootTimeoutMs} ms`)
-      this.#shutdown.kill(`it was not ready within ${bootTimeoutMs} ms`)
+      const how = `it was not ready within ${bootTimeoutMs} ms`
+      this.#rejectBoot(withBootTimeout(new BootFailed(this.name, how), { phase: 'import', ms: bootTimeoutMs }))
+      this.#shutdown.kill(how)
     })
   }
 
@@ -355,7 +357,7 @@ export class ActorProcess implements Describable, Observable {
           const reason = new Cancelled(message.by, message.why)
           this.history?.askedToEnd(reason)
           this.#events.onAskedToEnd(reason)
-          if (message.why.startsWith(DRAINED)) this.#plan(`it was asked to end by ${whyCancelled(reason)}`)
+          if (isDrained(message.why)) this.#plan(`it was asked to end by ${whyCancelled(reason)}`)
         }
         this.#isCancelled = true
         this.#shutdown.startGracePeriod()
@@ -408,8 +410,11 @@ export class ActorProcess implements Describable, Observable {
   }
 
   #failBoot(how: string, options?: ErrorOptions & { module?: string | undefined }): void {
+    this.#rejectBoot(new BootFailed(this.name, how, options))
+  }
+
+  #rejectBoot(error: BootFailed): void {
     this.#bootTimer?.stop()
-    const error = new BootFailed(this.name, how, options)
     if (this.#target === undefined) this.history?.failed(error)
     this.#ready.reject(error)
   }
@@ -421,7 +426,7 @@ export class ActorProcess implements Describable, Observable {
     for (const { reject } of this.#requests.values()) reject(new GreenroomError('ACTOR_DIED', 'it has ended'))
     this.#requests.clear()
     // A child that has drained dies of the signal. Any other end is a crash during the drain.
-    if (this.#drainsForSignal && (code === 143 || how.endsWith('SIGTERM'))) this.#plan('it was drained after SIGTERM')
+    if (this.#drainsForSignal && (code === 143 || isEndedBySigterm(how))) this.#plan('it was drained after SIGTERM')
     const [death, planned] = [this.#death, this.#planned]
     if (planned !== undefined) this.history?.ended('cancelled', this.#isCancelled ? undefined : planned)
     else if (death !== undefined) this.history?.ended('failed', describeDeath(death, this.name))

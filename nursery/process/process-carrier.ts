@@ -14,6 +14,7 @@ import { environment } from './environment.ts'
 import { spawnDirectory, workingDirectory } from './working-directory.ts'
 import { socketSender } from './socket-sender.ts'
 import { checkSpareFiles } from './spare-files.ts'
+import { killedBy } from './planned-stop.ts'
 
 export interface CarrierOptions {
   readonly name: string
@@ -83,8 +84,7 @@ function carrierOf(
   const debugPipe = (child.stdio.at(-1) as Socket).on('error', () => {})
   child.once('exit', (code, signal) => {
     for (const stream of child.stdio) if (stream !== child.stdout && stream !== child.stderr) stream?.destroy()
-    const how =
-      signal === null ? `exited with code ${code}${hasStarted ? '' : startupAdvice()}` : `was killed by ${signal}`
+    const how = signal === null ? `exited with code ${code}${hasStarted ? '' : startupAdvice()}` : killedBy(signal)
     const reportExit = (): void => events.onExit(overLimit(limits, signal, code) ?? `its process ${how}`, code)
     if (passed === undefined) return reportExit()
     for (const stream of [child.stdout, child.stderr]) closeWhenIdle(stream as Socket)

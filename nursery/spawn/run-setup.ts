@@ -16,6 +16,7 @@ import { SET_UP } from './builtins.ts'
 import type { ActorProcess } from '../process/actor-process.ts'
 import type { ActorRuntime } from '../runtime/actor-runtime.ts'
 import type { Setup } from '../process/setup-options.ts'
+import { withBootTimeout } from '../process/boot-timeout.ts'
 
 /**
  * Runs a booted child's set-up, and stops the child if that fails.
@@ -70,8 +71,10 @@ export async function callSetup(runtime: ActorRuntime, target: Target, setup: Se
 export function setupFailure(name: string, { functionId, timeoutMs }: Setup, error: unknown): BootFailed {
   const fail = (how: string, cause: unknown): BootFailed => new BootFailed(name, how, { cause })
   const its = `its set-up ${functionId}`
-  if (error instanceof DeadlineExceeded)
-    return fail(`${its} did not return within ${timeoutMs} ms (setupTimeoutMs extends this)`, error)
+  if (error instanceof DeadlineExceeded) {
+    const how = `${its} did not return within ${timeoutMs} ms (setupTimeoutMs extends this)`
+    return withBootTimeout(fail(how, error), { phase: 'set-up', ms: timeoutMs })
+  }
   if (error instanceof ActorDied) return fail(`${describeDeath(error, name)} during ${its}`, error.cause ?? error)
   // An error that came from a further actor stays wrapped.
   const cause = error instanceof RemoteActorError && error.path.length === 1 ? error.cause : error

@@ -3,6 +3,7 @@ import { ActorDied, type ActorRef, Cancelled, ProtocolError, type RemoteActorErr
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 
 /** The `why` by which a caller recognises that the callee has lost one of the call's streams. */
+// Released builds send and read it too. Do not reword it.
 const STREAM_CUT = 'a stream of the call was cut'
 
 /** A call's stream closed early. `cause` is the transport's error, if any. Users see this only as a cause. */

@@ -20,6 +20,7 @@ import { ParentRequests } from './parent-requests.ts'
 import { useChildEntry } from '../../nursery/process/child-entry.ts'
 import { importModules } from './import-module.ts'
 import { startOrphanGuard } from '../../nursery/process/orphan-guard.ts'
+import { isOrphaned, orphanedBy } from '../../nursery/process/orphaned.ts'
 import type { ActorLimits } from '../../nursery/process/limits.ts'
 import { useLimits } from '../../nursery/process/node-options.ts'
 import { openParentChannel } from './parent-channel.ts'
@@ -49,8 +50,6 @@ let secrets: MeshSecrets | undefined
 let access: AccessMessage | undefined
 let booted: Promise<void> | undefined
 let ending = false
-/** The cancel reason when the parent or another ancestor has died. */
-const ORPHANED = 'it is gone'
 let crashed = false
 
 useChildEntry(process.argv[1]!)
@@ -67,7 +66,7 @@ const parent = openParentChannel({
     else if (message.type === 'graceOver') stopDeferringSigterm()
     else void requests?.handle(message)
   },
-  onGone: () => void end(new Cancelled('the parent', ORPHANED)),
+  onGone: () => void end(orphanedBy('the parent')),
 })
 if (!parent.isThread) ownProcess()
 // A debugger that interrupts a stuck actor cannot load code into it.
@@ -150,7 +149,7 @@ async function boot(message: BootMessage): Promise<void> {
 function guardProcess(depth: number, limits: ActorLimits): void {
   if (parent.isThread) return
   useLimits(limits)
-  startOrphanGuard(depth, limits, () => void end(new Cancelled('an ancestor', ORPHANED)))
+  startOrphanGuard(depth, limits, () => void end(orphanedBy('an ancestor')))
 }
 
 /** Accepts a socket or passes it on. The socket is missing if its dialler gave up while it was queued. */
@@ -181,7 +180,7 @@ async function end(reason: Cancelled, entry?: string): Promise<void> {
   if (entry !== undefined) runtime?.history?.recordedAs(reason, entry)
   requests?.flush()
   // Callers must see an orphan die like its parent, rather than receive a cancellation.
-  if (reason.why === ORPHANED) runtime?.rpc.silence(because(reason, runtime.options.parent?.id))
+  if (isOrphaned(reason)) runtime?.rpc.silence(because(reason, runtime.options.parent?.id))
   await parent.send({ type: 'cancelled', by: reason.by, why: reason.why })
   if (runtime !== undefined) await stopWithExitStep(runtime, reason)
   if (!crashed) await parent.exit(0)

@@ -1,7 +1,7 @@
 import { runInNewContext } from 'node:vm'
-import { InvalidArgument } from '../../node/errors/errors.ts'
 import { exportedNamespaces, exposedNamespace, namespacesAt } from '../../rpc/functions/exposed.ts'
 import type { BootModule } from '../../nursery/process/boot-message.ts'
+import { missingNamespace } from '../../nursery/process/missing-code.ts'
 
 /**
  * Imports a child's modules in order, and returns the namespaces to serve.
@@ -31,8 +31,8 @@ async function importModule({ url, namespace, servesExports }: BootModule): Prom
   if (namespaces.length > 0 && namespaces.every((one) => exposedNamespace(one) !== undefined)) return namespaces
   const what = namespace === undefined ? 'anything' : `'${namespace}'`
   const orExport = servesExports === true ? ' or re-export what expose() or entity() returns' : ''
-  throw new InvalidArgument(
-    `it does not expose ${what} when imported here: call expose() at its top level${orExport}, using this copy of greenroom ('npm ls greenroom' shows whether there are several)`,
+  throw missingNamespace(
+    `${what} when imported here: call expose() at its top level${orExport}, using this copy of greenroom ('npm ls greenroom' shows whether there are several)`,
   )
 }
 

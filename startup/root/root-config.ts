@@ -42,9 +42,14 @@ const MEMBER_OPTIONS = ['listen', 'announce', 'relay', 'identity', 'arbiter'] as
  * `logLevel` and `preload` take effect first, because a preloaded module may set environment variables.
  *
  * @param given each already checked by {@link MESH_OPTIONS}
+ * @param taker the function that takes the option `mesh`, for messages
  * @throws InvalidArgument when options conflict
  */
-export async function loadRootConfig(given: MeshOptions, isResident = false): Promise<RootConfig> {
+export async function loadRootConfig(
+  given: MeshOptions,
+  isResident = false,
+  taker = 'run() or joinMesh()',
+): Promise<RootConfig> {
   const options = withDeployedDefaults(given)
   const {
     name = 'root',
@@ -61,7 +66,7 @@ export async function loadRootConfig(given: MeshOptions, isResident = false): Pr
   if (options.logLevel !== undefined) setLogLevel(options.logLevel)
   for (const url of preload) await import(url)
 
-  const target = readJoinTarget(options.mesh, options.join)
+  const target = readJoinTarget(options.mesh, options.join, taker)
   const guest = await guestInvitationOf(target)
   // A guest's own tree is a private mesh.
   const { mesh, join } = guest === undefined ? target : { mesh: undefined, join: [] }
@@ -73,13 +78,13 @@ export async function loadRootConfig(given: MeshOptions, isResident = false): Pr
     },
     requireNamedMesh(option, needs) {
       if (mesh === undefined)
-        throw new InvalidArgument(`${needs} a named mesh: give run() or joinMesh() a 'mesh' as well as '${option}'`)
+        throw new InvalidArgument(`${needs} a named mesh: give ${taker} a 'mesh' as well as '${option}'`)
     },
   }
   for (const option of MEMBER_OPTIONS) if (options[option] && options[option] !== 'fresh') root.refuseInGuest(option)
   if (mesh === undefined && identity === 'kept')
-    throw new InvalidArgument("a kept identity is stored in a named mesh: give run() or joinMesh() a 'mesh' as well")
-  const quorum = checkArbiterOptions(arbiter, mesh)
+    throw new InvalidArgument(`a kept identity is stored in a named mesh: give ${taker} a 'mesh' as well`)
+  const quorum = checkArbiterOptions(arbiter, mesh, taker)
   const metadata = checkMetadata(options)
   return {
     mesh,

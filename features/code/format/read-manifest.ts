@@ -42,9 +42,22 @@ const manifestShape: v.Shape<Manifest> = v.object({
   isFolder: flag,
 })
 
-/** The error for an upload that a host does not take. `why` may hold a peer's text. */
-export function refusal(why: string): GreenroomError {
-  return new GreenroomError('CODE_REFUSED', visible(why))
+const refusedPaths = new WeakMap<object, readonly string[]>()
+
+/**
+ * The error for an upload that a host does not take. `why` may hold a peer's text.
+ *
+ * @param paths those of the manifest that are at fault
+ */
+export function refusal(why: string, ...paths: string[]): GreenroomError {
+  const error = new GreenroomError('CODE_REFUSED', visible(why))
+  refusedPaths.set(error, paths)
+  return error
+}
+
+/** The paths at fault, if the error is a {@link refusal} of this process. */
+export function refusedPathsIn(error: Error): readonly string[] {
+  return refusedPaths.get(error) ?? []
 }
 
 /**
@@ -64,14 +77,18 @@ export function readManifest(bytes: Uint8Array, packages?: EncodedManifest): Enc
   const packageFolders = packages && foldersOf(packages.manifest)
   for (const link of manifest.links)
     if ((link.inPackages ? packageFolders : folders)?.has(link.target) !== true)
-      throw refusal(`the link '${link.path}' leads to '${link.target}', which is not a folder of this version`)
+      throw refusal(
+        `the link '${link.path}' leads to '${link.target}', which is not a folder of this version`,
+        link.path,
+        link.target,
+      )
   checkFileLinks(manifest, packages?.manifest)
   if (packages !== undefined && packages.manifest.isFolder !== manifest.isFolder)
     throw refusal("only one of the version's manifests is that of a folder")
   const sizes = new Map<string, number>()
   for (const file of manifest.files) {
     if ((sizes.get(file.hash) ?? file.size) !== file.size)
-      throw refusal(`'${file.path}' has the hash of a file of another size`)
+      throw refusal(`'${file.path}' has the hash of a file of another size`, file.path)
     sizes.set(file.hash, file.size)
   }
   return { id: createHash('sha256').update(bytes).digest('hex'), bytes, manifest }
@@ -103,7 +120,11 @@ function checkFileLinks({ files, fileLinks }: Manifest, packages: Manifest | und
   const installed = new Set(packages?.files.map((file) => file.path))
   for (const link of fileLinks)
     if (!(link.inPackages ? installed : own).has(link.target))
-      throw refusal(`the link '${link.path}' leads to '${link.target}', which is not a file of this version`)
+      throw refusal(
+        `the link '${link.path}' leads to '${link.target}', which is not a file of this version`,
+        link.path,
+        link.target,
+      )
 }
 
 function parse(bytes: Uint8Array): unknown {
@@ -121,7 +142,7 @@ function checkPaths(manifest: Manifest): Set<string> {
   const allowsColons = manifest.isFolder === true && process.platform !== 'win32'
   for (const one of [...paths, ...(manifest.folders ?? [])]) {
     const fault = faultOf(allowsColons ? one.replaceAll(':', '_') : one)
-    if (fault !== undefined) throw refusal(`the path '${one}' ${fault}`)
+    if (fault !== undefined) throw refusal(`the path '${one}' ${fault}`, one)
   }
   const folders = foldersOf(manifest)
   const seen = new Map<string, string>()
@@ -129,10 +150,12 @@ function checkPaths(manifest: Manifest): Set<string> {
     // macOS and Windows ignore case, and macOS also how an accent is encoded.
     const folded = one.normalize('NFD').toLowerCase().toUpperCase().normalize('NFD')
     if (manifest.isFolder !== true && /(^|\/)NODE_MODULES\/GREENROOM$/.test(folded))
-      throw refusal(`the path '${one}' would hide the host's greenroom, which shipped code must use`)
+      throw refusal(`the path '${one}' would hide the host's greenroom, which shipped code must use`, one)
     const other = seen.get(folded)
-    if (other === one) throw refusal(`the path '${one}' ${folders.has(one) ? 'is also a folder' : 'is listed twice'}`)
-    if (other !== undefined) throw refusal(`'${other}' and '${one}' are the same path on some systems: rename one`)
+    if (other === one)
+      throw refusal(`the path '${one}' ${folders.has(one) ? 'is also a folder' : 'is listed twice'}`, one)
+    if (other !== undefined)
+      throw refusal(`'${other}' and '${one}' are the same path on some systems: rename one`, other, one)
     seen.set(folded, one)
   }
   return folders

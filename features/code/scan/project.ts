@@ -5,7 +5,7 @@ import { codeOf, isDiskFull } from '../../../node/files/private-files.ts'
 import { shortageOf } from '../../../node/system/shortage.ts'
 import type { CodeVersion, EncodedManifest, FileEntry, Platform } from '../format/manifest.ts'
 import { showPlatform } from '../format/platform.ts'
-import { MAX_MANIFEST_FILES, readManifest } from '../format/read-manifest.ts'
+import { MAX_MANIFEST_FILES, readManifest, refusedPathsIn } from '../format/read-manifest.ts'
 import { Cache } from './cache.ts'
 import { commandLinksOf } from './commands.ts'
 import { encodeTrees, pathIn, type Tree } from './encode-trees.ts'
@@ -346,7 +346,8 @@ async function check({ bytes }: EncodedManifest, folder: string, packages?: Enco
     readManifest(bytes, packages)
   } catch (cause) {
     const why = (cause as Error).message
-    const cure = why.includes('node_modules/')
+    const isInPackage = refusedPathsIn(cause as Error).some((path) => path.includes('node_modules/'))
+    const cure = isInPackage
       ? '. A package can be left to the hosts, with greenroom.hostPackages'
       : ". A '!' pattern in greenroom.include leaves out a file that is not imported"
     throw new InvalidArgument(`${folder} cannot be shipped: ${why}${cure}`, { cause })
