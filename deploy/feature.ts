@@ -44,7 +44,7 @@ export const deploy: Feature = {
   async start(_settings, actor) {
     if (acceptsCode(actor)) return HOST_HOOKS
     const hidden = process.env[HIDDEN_VARIABLE]
-    if (hidden !== undefined) (await import('./runtime/hidden-variables.ts')).hideOwnVariables(hidden)
+    if (hidden !== undefined) (await import('./process/hidden-variables.ts')).hideOwnVariables(hidden)
     const { parent, mesh } = actor.options
     const host = parent === undefined ? deployedDefaults(mesh)?.host : undefined
     return host && (await import('./actor/instance-root.ts')).instanceHooks(host)

@@ -28,6 +28,17 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   nursery: ['events', 'process', 'runtime', 'placement', 'spawn', 'supervision', 'inspect'],
   features: ['grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
   patterns: ['operators', 'service'],
+  deploy: [
+    'preload',
+    ['policy', 'records'],
+    'actor',
+    ['process', 'health'],
+    'runtime',
+    'keeper',
+    'status',
+    'start',
+    'rollout',
+  ],
   startup: ['bundle', 'runtime', 'root', 'child'],
   cli: ['output', 'input', 'mesh', 'model', 'views', 'nng', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
 }

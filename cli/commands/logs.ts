@@ -1,7 +1,7 @@
 import { styleText } from 'node:util'
 import type { Gap, LogLine, LogLevel, MemberSnapshot } from '../../index.ts'
 import type { Condition } from '../../discovery/lookup/conditions.ts'
-import { readHosts } from '../../deploy/cli/hosts.ts'
+import { readHosts } from '../../deploy/rollout/hosts.ts'
 import { ANSWER_MS } from '../../nursery/inspect/ask-all.ts'
 import { escapeLogText } from '../../node/actor/safe-text.ts'
 import { includesName } from '../../node/input/names.ts'

@@ -1,10 +1,12 @@
 import { createRequire } from 'node:module'
 import type StringWidth from 'string-width'
 import { visible } from '../../node/actor/safe-text.ts'
+import { shortId } from '../../node/actor/show-name.ts'
 import type { ActorRef, MemberSnapshot } from '../../index.ts'
 import { shownGroups } from './entity-groups.ts'
 
 export { visible }
+export * from '../../node/actor/show-name.ts'
 export * from './units.ts'
 
 /** Latin letters, common punctuation, arrows and box drawing, which take one column each. */
@@ -17,23 +19,11 @@ const require = createRequire(import.meta.url)
 let stringWidth: typeof StringWidth | undefined
 let segmenter: Intl.Segmenter | undefined
 
-/** Length of the peer id suffix that is displayed. */
-export const ID_CHARACTERS = 8
-
-export function shortId(id: string): string {
-  return visible(id.slice(-ID_CHARACTERS))
-}
-
 /** Formats an actor as `name (abcd1234)`, or as its id suffix if the name is unknown. */
 export function showRef({ name, id }: ActorRef): string {
   // An actor that never started has no id.
   if (id === '') return visible(name)
   return name === '' ? shortId(id) : `${visible(name)} (${shortId(id)})`
-}
-
-/** An actor's name, or its id suffix if the name is unknown. */
-export function showName({ name, id }: ActorRef): string {
-  return visible(name) || shortId(id)
 }
 
 /** An actor's tags, and its groups as `@group`. */

@@ -1,10 +1,10 @@
-import { CommandError } from '../../cli/command-error.ts'
 import type { MeshView } from '../../cli/mesh/mesh-view.ts'
 import { showName, visible } from '../../cli/output/text.ts'
 import { type Finding, note, ok, problem, warning } from '../../cli/views/finding.ts'
 import { type DeploymentRow, deploymentRows, isChanging, isUnhealthy, showState } from '../status/deployment-rows.ts'
 import { type DeploymentNote, deploymentNotes, problemsOf } from './deployment-notes.ts'
-import { readHosts } from './hosts.ts'
+import { readHosts } from '../rollout/hosts.ts'
+import { RolloutError } from '../rollout/rollout-error.ts'
 import { withStoreFaults } from './with-store-faults.ts'
 
 const CHECK = 'deployments'
@@ -15,7 +15,7 @@ export async function checkDeployments(meshView: MeshView, timeoutMs: number): P
     const { answers } = await readHosts(meshView, timeoutMs)
     return judgeRows(withStoreFaults(deploymentRows(answers), meshView.members()))
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error
+    if (!(error instanceof RolloutError)) throw error
     return [note(CHECK, `the deployments cannot be listed: ${error.message}`)]
   }
 }

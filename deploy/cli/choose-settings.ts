@@ -9,7 +9,7 @@ import type { Release, Settings } from '../records/deployment.ts'
 import { isInnerPath, MAX_INSTANCES, MAX_PERSISTED } from '../records/shapes.ts'
 import { DEPLOYED_DRAIN_MS, scaled } from '../waits.ts'
 import type { DeployOptions } from './declare.ts'
-import type { Source } from './source.ts'
+import type { Source } from '../rollout/source.ts'
 
 type Options = DeployOptions['deploy']
 

@@ -6,7 +6,7 @@ import { releasesOf, type Settings, type Variables } from '../records/deployment
 import type { Deployment } from '../status/merged-deployment.ts'
 import { whyNotVariables } from '../records/shapes.ts'
 import type { DeployOptions } from './declare.ts'
-import { askVariables } from './hosts.ts'
+import { askVariables } from '../rollout/hosts.ts'
 import { readEnvFile, readEnvFlags } from './read-variables.ts'
 
 /** The variables on a command line. */

@@ -1,30 +1,29 @@
 import { resolve } from 'node:path'
 import { badOption, EXIT } from '../../cli/command-error.ts'
 import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import { withMesh } from '../../cli/mesh/with-mesh.ts'
 import { openOutput, type Output } from '../../cli/output/output.ts'
 import { visible } from '../../cli/output/text.ts'
-import type { Portal } from '../../index.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { printVersion } from '../../features/code/cli/print-version.ts'
 import { ownPlatform } from '../../features/code/format/platform.ts'
-import { progressOf, showLeftOut, showUpload } from '../../features/code/progress.ts'
-import { upload } from '../../features/code/transfer/upload.ts'
-import { hasSettings, releasesOf, runsAlike } from '../records/deployment.ts'
+import { hasSettings } from '../records/deployment.ts'
 import { type Deployment, deploymentOf } from '../status/merged-deployment.ts'
 import { findHost } from '../policy/placement.ts'
-import { assignmentsOf, type HostRef } from '../policy/plan.ts'
+import { assignmentsOf } from '../policy/plan.ts'
 import { readDeploymentName } from '../records/shapes.ts'
-import { chooseRollout } from './choose-rollout.ts'
+import { chooseRollout } from '../rollout/choose-rollout.ts'
+import { DeployedCode } from '../rollout/deployed-code.ts'
+import { type Hosts, requireUpgraded } from '../rollout/hosts.ts'
+import { releaseSender } from '../rollout/send-release.ts'
+import { findSource, type Source } from '../rollout/source.ts'
 import { chooseSettings } from './choose-settings.ts'
 import { chooseVariables, type GivenVariables, givenVariables } from './choose-variables.ts'
 import type { DeployOptions } from './declare.ts'
-import { DeployedCode } from './deployed-code.ts'
-import { readHosts, requireUpgraded } from './hosts.ts'
+import { readSelector } from './find-typed.ts'
+import { followRollout } from './follow-rollout.ts'
 import { rollBack } from './roll-back.ts'
-import { rollOut } from './roll-out.ts'
-import { type Ordered, tell } from './rollout-progress.ts'
-import { findSource, type Source } from './source.ts'
+import { RolloutPrinter } from './rollout-printer.ts'
+import { withHosts } from './with-hosts.ts'
 
 /** A dry run lists so many packages, so that what stays behind remains on the screen. @limit Internal */
 const DRY_RUN_PACKAGES = 5
@@ -38,8 +37,7 @@ interface Request {
   readonly options: Options
   readonly variables: GivenVariables
   readonly output: Output
-  /** Prints each message once, however many hosts it concerns. */
-  readonly warn: (message: string) => void
+  readonly printer: RolloutPrinter
 }
 
 /** Deploys a file or folder, or rolls a deployment back. Returns the exit code. */
@@ -51,7 +49,7 @@ export async function deploy(given: string | undefined, options: Options): Promi
     throw badOption('--to chooses the release of a rollback: give --rollback too, or --on for hosts')
   const request = readRequest(given, options)
   if (options.dryRun === true) return await dryRun(request)
-  return await withMesh(options, async (meshView) => await deployToHosts(request, meshView))
+  return await withHosts(options, async (hosts, meshView) => await deployToHosts(request, hosts, meshView))
 }
 
 function readRequest(given: string | undefined, options: Options): Request {
@@ -65,16 +63,13 @@ function readRequest(given: string | undefined, options: Options): Request {
   // This reports a bad flag before the mesh is asked for the settings that stay.
   chooseSettings(options, source)
   const output = openOutput(options.json === true)
-  const warned = new Set<string>()
-  const warn = (message: string): void => {
-    if (!warned.has(message)) output.note(visible(message))
-    warned.add(message)
-  }
-  return { name, source, options, variables: givenVariables(options, warn), output, warn }
+  const printer = new RolloutPrinter(name, output)
+  return { name, source, options, variables: givenVariables(options, printer.warnOnce), output, printer }
 }
 
 /** Prints what a host like this machine would get. */
-async function dryRun({ name, source, options, variables, output, warn }: Request): Promise<number> {
+async function dryRun({ name, source, options, variables, output, printer }: Request): Promise<number> {
+  const warn = printer.warnOnce
   const code = new DeployedCode(source, chooseSettings(options, source).settings, warn)
   try {
     await printVersion(await code.version(ownPlatform()), output, DRY_RUN_PACKAGES)
@@ -82,19 +77,20 @@ async function dryRun({ name, source, options, variables, output, warn }: Reques
     await code.close()
   }
   const start = code.start(ownPlatform())
-  if (start?.before !== undefined) tell(output, `each host would first run: ${start.before}`)
-  if (start !== undefined) tell(output, `each instance of ${name} would run: ${start.run}`)
+  if (start?.before !== undefined) printer.tell(`each host would first run: ${start.before}`)
+  if (start !== undefined) printer.tell(`each instance of ${name} would run: ${start.run}`)
   if (start?.isSimple === false) warn('that script cannot share its port, so each rollout would stop it first')
-  if (variables.values.length > 0) tell(output, `it would get ${variables.values.map(([one]) => one).join(', ')}`)
+  if (variables.values.length > 0) printer.tell(`it would get ${variables.values.map(([one]) => one).join(', ')}`)
   return EXIT.done
 }
 
-async function deployToHosts(request: Request, meshView: MeshView): Promise<void> {
-  const { name, source, options, output, warn } = request
-  const hosts = await readHosts(meshView)
+async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView): Promise<void> {
+  const { name, source, options, output, printer } = request
+  const warn = printer.warnOnce
   const deployment = deploymentOf(name, hosts.answers)
   requireSameSource(request, deployment)
-  const rollout = chooseRollout(options, deployment, hosts, source.isFolder)
+  const on = options.on && readSelector(options.on, hosts, deployment)
+  const rollout = chooseRollout({ ...options, on }, deployment, hosts, source.isFolder)
 
   warnOfAbsentHosts(deployment, warn)
   const chosen = chooseSettings(options, source, deployment.latest)
@@ -104,34 +100,27 @@ async function deployToHosts(request: Request, meshView: MeshView): Promise<void
   const settings = { ...chosen.settings, variables: variables.listed }
   if (source.isFolder || hasSettings(settings)) await requireUpgraded(meshView, hosts, rollout.placement.targets)
 
-  const shared = { serial: rollout.draft.serial, ...chosen, settings }
   const code = new DeployedCode(source, settings, warn)
-  let id: string | undefined
-  const releaseFor = async (host: HostRef, portal: Portal): Promise<Ordered> => {
-    const release = { id: rollout.draft.id, ...shared, ...(await sendCode(code, host, portal, request)) }
-    id ??= releaseId(release, deployment)
-    return { ...release, id }
-  }
+  const releaseFor = releaseSender({ ...chosen, settings, code }, rollout, deployment, printer.onEvent)
   try {
-    await rollOut({ ...rollout, deployment, hosts, variables: variables.values, releaseFor }, meshView, output)
+    await followRollout(
+      { ...rollout, deployment, hosts, variables: variables.values, releaseFor },
+      meshView,
+      printer,
+      output,
+    )
   } finally {
     await code.close()
   }
 }
 
 /** Another command may have reached only those hosts, and this one would then undo its changes. */
-function warnOfAbsentHosts({ plan, up, latest }: Deployment, warn: Request['warn']): void {
+function warnOfAbsentHosts({ plan, up, latest }: Deployment, warn: (message: string) => void): void {
   const absent = assignmentsOf(plan).filter((host) => !host.isRemoved && findHost(up, host) === undefined)
   if (absent.length === 0 || latest === undefined) return
   const names = [...new Set(absent.map(({ name }) => name))].toSorted().join(', ')
   const risk = 'If a later one reached only hosts that are away, give its flags again'
   warn(`away: ${names}. The settings and variables that stay are those of release ${latest.serial}. ${risk}`)
-}
-
-/** Deploying a kept release again makes no new one, so it pushes none of the others out. */
-function releaseId(release: Ordered, { records }: Deployment): string {
-  const kept = records.flatMap(({ status }) => releasesOf(status))
-  return (kept.find((one) => runsAlike(one, release)) ?? release).id
 }
 
 /** Two projects may well have the same default name. */
@@ -140,18 +129,4 @@ function requireSameSource({ name, source, options }: Request, { latest }: Deplo
   if (options.name !== undefined || recorded === source.label) return
   const cure = `give --name with another name, or --name ${name} to replace it`
   throw badOption(visible(`the deployment ${name} runs ${recorded}, and this is ${source.label}: ${cure}`))
-}
-
-async function sendCode(
-  code: DeployedCode,
-  host: HostRef,
-  portal: Portal,
-  { output, warn }: Request,
-): Promise<ReturnType<DeployedCode['fieldsOf']>> {
-  const onProgress = progressOf(host.name, (line) => tell(output, line))
-  const sent = await upload(portal, async (platform) => await code.version(platform), onProgress)
-  if (sent.files > 0) tell(output, showUpload(host.name, sent))
-  for (const { file, specifier } of sent.version.unresolved) warn(`not found: '${specifier}', which ${file} imports`)
-  for (const note of showLeftOut(sent.version)) warn(note)
-  return code.fieldsOf(sent.version, sent.host.platform)
 }

@@ -1,5 +1,4 @@
 import { EXIT } from '../../cli/command-error.ts'
-import { withMesh } from '../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../cli/output/output.ts'
 import type { Column } from '../../cli/output/table.ts'
 import { showName, showTime, visible } from '../../cli/output/text.ts'
@@ -7,7 +6,7 @@ import { shortVersion } from '../../features/code/format/manifest.ts'
 import { type DeploymentRow, deploymentRows, isUnhealthy, showState } from '../status/deployment-rows.ts'
 import type { DeployOptions } from './declare.ts'
 import { deploymentNotes, problemsOf } from './deployment-notes.ts'
-import { readHosts } from './hosts.ts'
+import { withHosts } from './with-hosts.ts'
 import { withStoreFaults } from './with-store-faults.ts'
 
 const COLUMNS: readonly Column<DeploymentRow>[] = [
@@ -22,8 +21,7 @@ const COLUMNS: readonly Column<DeploymentRow>[] = [
 
 /** Lists every deployment on every host. Returns the exit code. */
 export async function deployments(options: DeployOptions['deployments']): Promise<number> {
-  return await withMesh(options, async (meshView, output) => {
-    const { answers, silent } = await readHosts(meshView)
+  return await withHosts(options, async ({ answers, silent }, meshView, output) => {
     const rows = withStoreFaults(deploymentRows(answers), meshView.members())
     if (output.json) await output.document(rows)
     else if (rows.length > 0) await printRows(output, rows)

@@ -1,5 +1,4 @@
 import { EXIT } from '../../cli/command-error.ts'
-import { withMesh } from '../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../cli/output/output.ts'
 import type { Column } from '../../cli/output/table.ts'
 import { showCount, showName, showTime, visible } from '../../cli/output/text.ts'
@@ -9,7 +8,9 @@ import { deploymentOf } from '../status/merged-deployment.ts'
 import { type ReleaseRow, releaseRows } from '../status/release-rows.ts'
 import type { DeployOptions } from './declare.ts'
 import { describeFault } from './deployment-notes.ts'
-import { findName, type Hosts, readHosts } from './hosts.ts'
+import type { Hosts } from '../rollout/hosts.ts'
+import { findName } from './find-typed.ts'
+import { withHosts } from './with-hosts.ts'
 
 /** The table counts more hosts than these, instead of naming them. */
 const MAX_NAMED_HOSTS = 3
@@ -27,8 +28,7 @@ const COLUMNS: readonly Column<ReleaseRow>[] = [
 
 /** Lists the kept releases of one deployment, or of all. Returns the exit code. */
 export async function releases(given: string | undefined, options: DeployOptions['releases']): Promise<number> {
-  return await withMesh(options, async (meshView, output) => {
-    const hosts = await readHosts(meshView)
+  return await withHosts(options, async (hosts, _meshView, output) => {
     for (const { actor, silent: why } of hosts.silent) output.note(`${showName(actor)} has not answered: ${why}`)
     const rows = chooseRows(given, hosts)
     if (output.json) await output.document(rows)

@@ -1,5 +1,4 @@
 import { CommandError, EXIT } from '../../cli/command-error.ts'
-import { withMesh } from '../../cli/mesh/with-mesh.ts'
 import { showName, visible } from '../../cli/output/text.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
@@ -12,24 +11,16 @@ import { distinctHosts, includesHost, isEligible } from '../policy/placement.ts'
 import { type HostRef, nextStamp } from '../policy/plan.ts'
 import { readNotes } from '../records/shapes.ts'
 import type { DeployOptions } from './declare.ts'
-import {
-  changeTimeout,
-  failureOn,
-  findName,
-  type Hosts,
-  portalTo,
-  readHosts,
-  readSelector,
-  selectedHosts,
-  whyAbsent,
-} from './hosts.ts'
+import { changeTimeout, type Hosts, portalTo, selectedHosts, whyAbsent } from '../rollout/hosts.ts'
+import { failureOn } from '../rollout/rollout-error.ts'
+import { findName, readSelector } from './find-typed.ts'
+import { withHosts } from './with-hosts.ts'
 
 type HostRecord = Deployment['records'][number]
 
 /** Removes a deployment from some or all of its hosts, and tells the others. Returns the exit code. */
 export async function undeploy(given: string, options: DeployOptions['undeploy']): Promise<number> {
-  return await withMesh(options, async (meshView, output) => {
-    const hosts = await readHosts(meshView)
+  return await withHosts(options, async (hosts, meshView, output) => {
     const deployment = deploymentOf(findName(given, hosts), hosts.answers)
     const { name, records, running } = deployment
     const chosen = chooseHosts(options.on, deployment, hosts)

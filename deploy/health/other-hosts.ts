@@ -7,7 +7,7 @@ import { CODE_GROUP } from '../../features/code/code-host.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { DEPLOYMENTS } from '../builtins.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
-import { INSTANCE_STATUS } from './instance-status.ts'
+import { INSTANCE_STATUS } from '../records/instance-status.ts'
 
 /** Other hosts that a host without a healthy instance asks about theirs. @limit Deployments */
 const MAX_HEALTH_PEERS = 4

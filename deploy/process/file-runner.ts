@@ -9,7 +9,7 @@ import type { DrainParticipant } from '../../nursery/runtime/drain-participant.t
 import { childSettings } from '../../nursery/runtime/feature.ts'
 import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
 import type { ChildExit } from '../../nursery/supervision/supervisor.ts'
-import { specOf } from '../runtime/deployed-spec.ts'
+import { specOf } from './deployed-spec.ts'
 import { instanceVariables } from './instance-environment.ts'
 import type { PreloadLink } from './preload-link.ts'
 import { spawnGroup } from './process-group.ts'

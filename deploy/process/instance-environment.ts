@@ -5,7 +5,7 @@ import { environment } from '../../nursery/process/environment.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { DEFAULTS_VARIABLE, type DeployedDefaults, HIDDEN_VARIABLE } from '../actor/deployed-defaults.ts'
-import { hiddenVariables } from '../runtime/hidden-variables.ts'
+import { hiddenVariables } from './hidden-variables.ts'
 import type { ReleaseContext } from './release-context.ts'
 
 /** What an instance of either form gets on top of the root's variables. @param index from 0 */

@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import type { Shipped } from '../../features/code/shipped.ts'
 import { userPaths } from '../../features/code/user-paths.ts'
 import type { Release, Variables } from '../records/deployment.ts'
-import { hiddenVariables, valueHider } from '../runtime/hidden-variables.ts'
+import { hiddenVariables, valueHider } from './hidden-variables.ts'
 
 /** Node's words for a missing file or package. A program's output has no codes. */
 const MISSING = /(?:ENOENT: [^']{0,80}|Cannot find (?:module|package) )'([^']+)'/

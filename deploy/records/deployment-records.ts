@@ -3,7 +3,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { describeError, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import type { CodeStore } from '../../features/code/cache/code-store.ts'
 import { readyReleasesOf, type Release, type StoredRecord } from './deployment.ts'
-import { KeyedQueue } from '../runtime/keyed-queue.ts'
+import { KeyedQueue } from './keyed-queue.ts'
 import { canonical, latestStamp } from '../policy/plan.ts'
 import { RecordFiles } from './record-files.ts'
 

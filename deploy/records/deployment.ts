@@ -1,5 +1,5 @@
 // What a host stores about a deployment, and what it tells others.
-import type { InstanceStatus } from '../health/instance-status.ts'
+import type { InstanceStatus } from './instance-status.ts'
 import type { HostRef, Plan, Rollout } from '../policy/plan.ts'
 
 /** Default `--start-timeout`. @limit Option */

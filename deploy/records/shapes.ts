@@ -15,7 +15,7 @@ import {
   type UndeployOrder,
   type Variables,
 } from './deployment.ts'
-import { INSTANCE_STATUS } from '../health/instance-status.ts'
+import { INSTANCE_STATUS } from './instance-status.ts'
 import { HOSTS, PLAN_FIELDS, ROLLOUT, VERDICT } from './plan-shapes.ts'
 import type { Plan, Verdict } from '../policy/plan.ts'
 

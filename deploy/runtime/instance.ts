@@ -7,7 +7,7 @@ import { type ChildExit, type Supervised, Supervisor } from '../../nursery/super
 import { describeFailure } from './explain-boot-failure.ts'
 import type { FailedCheck } from '../health/check-health.ts'
 import type { HealthMonitor } from '../health/health-monitor.ts'
-import type { InstanceStatus } from '../health/instance-status.ts'
+import type { InstanceStatus } from '../records/instance-status.ts'
 import { FileRunner } from '../process/file-runner.ts'
 import { FolderRunner, InstanceFailed } from '../process/folder-runner.ts'
 import { PreloadLink } from '../process/preload-link.ts'

@@ -1,6 +1,6 @@
 // Merges what the hosts say into one view. It is pure.
 import { type Activity, type DeploymentRecord, type DeploymentStatus, releasesOf } from '../records/deployment.ts'
-import type { InstanceStatus } from '../health/instance-status.ts'
+import type { InstanceStatus } from '../records/instance-status.ts'
 import { type Deployment, deploymentOf, type HostDeployments, isSameRelease, statusOn } from './merged-deployment.ts'
 import { isFor } from '../policy/next-step.ts'
 import { distinctHosts, includesHost, isEligible } from '../policy/placement.ts'

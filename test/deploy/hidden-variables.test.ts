@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { valueHider } from '../../deploy/runtime/hidden-variables.ts'
+import { valueHider } from '../../deploy/process/hidden-variables.ts'
 
 test.each([
   ['the signs of an expression', String.raw`(a[*\|$&+?`],

@@ -93,7 +93,9 @@ export class ObservedPorts {
         )
         return { connection, localAddress, localPort, address: await askSeen(connection, signal) }
       } catch (error) {
-        const isInUse = error instanceof AggregateError && error.errors.join().includes('EADDRINUSE')
+        const isInUse =
+          error instanceof AggregateError &&
+          error.errors.some((one?: NodeJS.ErrnoException) => one?.code === 'EADDRINUSE')
         if (tried === PORTS_TRIED || !isInUse) throw error
       }
     }

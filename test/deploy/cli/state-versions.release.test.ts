@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { openMeshView } from '../../../cli/mesh/mesh-view.ts'
-import { readStateVersions } from '../../../deploy/cli/state-versions.ts'
+import { readStateVersions } from '../../../deploy/rollout/state-versions.ts'
 import { joinMesh, readVitals, waitForActor } from '../../../index.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { freePort, Site } from '../site.ts'

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { migrationWarning } from '../../../deploy/cli/migration-warning.ts'
+import { migrationWarning } from '../../../deploy/rollout/migration-warning.ts'
 import { releasesOf } from '../../../deploy/records/deployment.ts'
 import { acceptOrder } from '../../../deploy/policy/accept-order.ts'
 import { assignChange, rolloutChange, ruleChange, undeployChange } from '../../../deploy/policy/changes.ts'

@@ -1,7 +1,7 @@
-import type { Portal } from '../../index.ts'
 import { pause } from '../../node/async/wait-at-most.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { cancelScope } from '../../node/scopes/timeouts.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { askWithin, reasonOf } from '../../nursery/inspect/ask-all.ts'
 import { CHECK_TRIAL, DEPLOYMENTS, type TrialCheck } from '../builtins.ts'

@@ -1,18 +1,24 @@
-// Applies the flags that say where and how a release is rolled out. A deploy and a rollback share them.
+// Decides where and how a release is rolled out, for a deploy and for a rollback.
 import { randomBytes } from 'node:crypto'
-import { badOption } from '../../cli/command-error.ts'
-import { showName } from '../../cli/output/text.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
+import { showName } from '../../node/actor/show-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { Deployment } from '../status/merged-deployment.ts'
 import { type Placement, placeRollout } from '../policy/place-rollout.ts'
 import { distinctHosts, includesHost, selects } from '../policy/placement.ts'
 import { canonical, type Keep, nextStamp, type Rollout, type Selector } from '../policy/plan.ts'
 import { DEPLOYED_TRIAL_MS, scaled } from '../waits.ts'
-import type { DeployOptions } from './declare.ts'
-import { type Hosts, mentionSilent, readSelector, selectedHosts } from './hosts.ts'
+import { type Hosts, mentionSilent, selectedHosts } from './hosts.ts'
+import { RolloutError } from './rollout-error.ts'
 
-type Options = DeployOptions['deploy']
+/** As the flags of these names. One that is left out stays as it was in the last rollout. */
+interface Wishes {
+  readonly on?: Selector | undefined
+  readonly keep?: Keep['count'] | false | undefined
+  /** Milliseconds. */
+  readonly trial?: number | undefined
+  readonly revert?: boolean | undefined
+}
 
 /** A rollout before its release is known. */
 type Draft = Omit<Rollout, 'release' | 'version'> & { readonly trialMs: number; readonly reverts: boolean }
@@ -22,17 +28,12 @@ export interface ChosenRollout {
   readonly placement: Placement
 }
 
-/** @throws CommandError if the flags leave no host, InvalidArgument */
-export function chooseRollout(
-  options: Options,
-  deployment: Deployment,
-  hosts: Hosts,
-  isFolder: boolean,
-): ChosenRollout {
+/** @throws RolloutError `BAD_OPTION` if the wishes leave no host, InvalidArgument */
+export function chooseRollout(options: Wishes, deployment: Deployment, hosts: Hosts, isFolder: boolean): ChosenRollout {
   const { plan, latest } = deployment
   const at = Date.now()
   const when = { stamp: nextStamp(plan, at), serial: deployment.serial + 1 }
-  const on = options.on && readSelector(options.on, hosts, deployment)
+  const { on } = options
   const seen = options.keep === false || agreeOnKeep(deployment) ? deployment : withoutKeep(deployment)
   const placed = placeRollout(seen, when, on, chooseKeep(options, on, seen.plan.rule?.keep))
   const placement = {
@@ -80,7 +81,7 @@ function withoutKeep(deployment: Deployment): Deployment {
   }
 }
 
-function chooseKeep({ keep: count }: Options, on: Selector | undefined, before: Keep | undefined): Keep | undefined {
+function chooseKeep({ keep: count }: Wishes, on: Selector | undefined, before: Keep | undefined): Keep | undefined {
   if (count === undefined) return before
   if (count === false) return undefined
   const selector = on ?? before?.on
@@ -113,4 +114,8 @@ function requireTargets({ targets, keep, only }: Placement, { name }: Deployment
   throw badOption(
     `no host that is up has ${name}, so give --on. Hosts that accept code: ${choice}${mentionSilent(hosts)}`,
   )
+}
+
+function badOption(message: string): RolloutError {
+  return new RolloutError('BAD_OPTION', message)
 }

@@ -1,9 +1,8 @@
-// Tells the hosts how a rollout has ended. They act on that by themselves, and the command only waits and reports.
-import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import { showName } from '../../cli/output/text.ts'
-import type { Portal } from '../../index.ts'
+// Tells the hosts how a rollout has ended. They act on that by themselves, and the rollout only waits and reports.
 import { operatorName } from '../../node/actor/operator-name.ts'
+import { showName } from '../../node/actor/show-name.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { askAll, unanswered, type Unanswered } from '../../nursery/inspect/ask-all.ts'
 import { CATCH_UP, DEPLOY, MERGE_PLANS, UNDEPLOY } from '../builtins.ts'
@@ -12,10 +11,10 @@ import { rolloutChange } from '../policy/changes.ts'
 import type { Placement } from '../policy/place-rollout.ts'
 import { includesHost, isEligible } from '../policy/placement.ts'
 import { type HostRef, isGood, type Keep, mergePlans, type Plan, type Rollout, spreads } from '../policy/plan.ts'
-import { originOf } from '../rollout/rollback.ts'
-import { changeTimeout, failureOn, type Hosts, lacksBuiltin, LAST_ANSWER_MS, portalTo } from './hosts.ts'
+import { originOf } from './rollback.ts'
+import { changeTimeout, type Hosts, lacksBuiltin, LAST_ANSWER_MS, type MeshAccess, portalTo } from './hosts.ts'
 import { migrationWarning } from './migration-warning.ts'
-import type { RolloutProgress } from './rollout-progress.ts'
+import { failureOn } from './rollout-error.ts'
 import type { ChangedHost } from './trial-watch.ts'
 
 /** How long a command waits for a host to record a verdict. @limit Deployments */
@@ -36,8 +35,10 @@ interface Ending {
   /** The hosts that were sent the release, and those that are known to have started it. */
   readonly ordered: readonly HostRef[]
   readonly changed: readonly ChangedHost[]
-  readonly meshView: MeshView
-  readonly progress: RolloutProgress
+  readonly mesh: MeshAccess
+  readonly warn: (text: string) => void
+  /** Records a host that the rollout has missed. */
+  readonly skip: (host: HostRef, why: string) => void
 }
 
 /** It also works after Ctrl-C. */
@@ -46,30 +47,29 @@ export async function endRollout(ending: Ending): Promise<void> {
 }
 
 async function pass(ending: Ending): Promise<void> {
-  const { rollout, deployment, placement, progress } = ending
+  const { rollout, deployment, placement, skip } = ending
   const change = mergePlans(placement.change, rolloutChange(deployment.name, rollout))
   for (const { actor, silent } of await publish(change, ending))
-    progress.skipped(actor, `has not learnt that the trial has passed (${silent})`)
+    skip(actor, `has not learnt that the trial has passed (${silent})`)
   if (placement.keep !== undefined) await waitForOtherHosts(change, placement.keep, ending)
 }
 
 async function abort(ending: Ending): Promise<void> {
-  const { rollout, deployment, changed, progress } = ending
+  const { rollout, deployment, changed, warn } = ending
   const { name } = deployment
   // A failed first start leaves no record, and a rollback that has not begun must not complete itself.
   if (changed.length === 0 && (deployment.latest === undefined || spreads(rollout))) return
   const untold = await publish(rolloutChange(name, rollout), ending)
   if (changed.length === 0) return
-  if (spreads(rollout)) return progress.warn('the hosts complete the rollback among themselves, or else run it again')
+  if (spreads(rollout)) return warn('the hosts complete the rollback among themselves, or else run it again')
   if (rollout.reverts !== true) {
     const cure = deployment.latest === undefined ? 'deploy a fix' : `'greenroom deploy ${name} --rollback' undoes that`
     const names = changed.map(({ host }) => showName(host)).join(', ')
-    return progress.warn(`the new version stays on ${names}: ${cure}. With --revert, hosts return by themselves`)
+    return warn(`the new version stays on ${names}: ${cure}. With --revert, hosts return by themselves`)
   }
   announceRevert(ending)
   if (currentScope().cancelled) return
-  for (const { actor, silent } of untold)
-    progress.warn(`${showName(actor)} was not told, and reverts by itself: ${silent}`)
+  for (const { actor, silent } of untold) warn(`${showName(actor)} was not told, and reverts by itself: ${silent}`)
   await waitForRevert(
     ending,
     untold.map(({ actor }) => actor),
@@ -84,23 +84,23 @@ async function publish(change: Plan, ending: Ending): Promise<Unanswered<HostRef
   return unanswered(answers).filter(({ error }) => !lacksBuiltin(error))
 }
 
-function announceRevert({ rollout, deployment: { name, plan, latest }, progress }: Ending): void {
+function announceRevert({ rollout, deployment: { name, plan, latest }, warn }: Ending): void {
   const good = plan.rollouts.find(isGood)
   if (good === undefined)
-    return progress.warn(`${name} has no good release to return to${latest === undefined ? ', so it is stopped' : ''}`)
-  progress.warn('the hosts that were changed return to the last good release')
+    return warn(`${name} has no good release to return to${latest === undefined ? ', so it is stopped' : ''}`)
+  warn('the hosts that were changed return to the last good release')
   const warning = migrationWarning(good.stateVersions, rollout.stateVersions ?? [])
-  if (warning !== undefined) progress.warn(warning)
+  if (warning !== undefined) warn(warning)
 }
 
 async function waitForRevert(ending: Ending, untold: readonly HostRef[]): Promise<void> {
-  const { deployment, changed, progress } = ending
+  const { deployment, changed, warn } = ending
   const revert = async (one: ChangedHost): Promise<void> =>
     await (one.older === undefined ? ask(one.portal, CATCH_UP, deployment.name) : revertOlder(one, ending))
   const told = changed.filter(({ host }) => !includesHost(untold, host))
   const answers = await askAll(told, revert, changeTimeout(deployment.latest, deployment.latest).timeoutMs)
   for (const { actor, error } of unanswered(answers))
-    progress.warn(`the revert has failed on ${failureOn(actor.host, error).message}`)
+    warn(`the revert has failed on ${failureOn(actor.host, error).message}`)
 }
 
 /** A host of 0.3.0 needs an order. */
@@ -113,7 +113,7 @@ async function revertOlder({ host, portal }: ChangedHost, { deployment, rollout 
 
 /** A spare host can replace a lost one only if it has the release. A missing grant should show now, and not then. */
 async function waitForOtherHosts(change: Plan, { count }: Keep, ending: Ending): Promise<void> {
-  const { rollout, deployment, ordered, changed, hosts, progress } = ending
+  const { rollout, deployment, ordered, changed, hosts, warn } = ending
   const { name, up, running } = deployment
   const plan = mergePlans(deployment.plan, change)
   const eligible = up.filter((host) => isEligible(plan, host))
@@ -127,13 +127,13 @@ async function waitForOtherHosts(change: Plan, { count }: Keep, ending: Ending):
   const tooOld = (host: HostRef): string =>
     `${showName(host)} follows commands, but not --keep: upgrade greenroom there`
   for (const { actor, error } of unanswered(await askAll(others, catchUp, OTHER_HOSTS_MS)))
-    progress.warn(lacksBuiltin(error) ? tooOld(actor) : `--keep cannot count on ${failureOn(actor, error).message}`)
-  for (const { host, older } of changed) if (older !== undefined) progress.warn(tooOld(host))
-  for (const { actor, silent } of hosts.silent) progress.warn(`${showName(actor)} has not answered: ${silent}`)
+    warn(lacksBuiltin(error) ? tooOld(actor) : `--keep cannot count on ${failureOn(actor, error).message}`)
+  for (const { host, older } of changed) if (older !== undefined) warn(tooOld(host))
+  for (const { actor, silent } of hosts.silent) warn(`${showName(actor)} has not answered: ${silent}`)
   if (count !== 'all' && eligible.length < count)
-    progress.warn(`${name} has ${eligible.length} of the ${count} hosts of --keep, until more that match come up`)
+    warn(`${name} has ${eligible.length} of the ${count} hosts of --keep, until more that match come up`)
 }
 
-function portalOf({ meshView, hosts }: Ending, host: HostRef): Portal {
-  return portalTo(meshView, hosts, host)!
+function portalOf({ mesh, hosts }: Ending, host: HostRef): Portal {
+  return portalTo(mesh, hosts, host)!
 }

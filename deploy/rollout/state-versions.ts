@@ -1,17 +1,16 @@
 // Asks a running release how far it migrates its entities. Code with fewer migrations cannot read what it has written.
-import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import { servedKinds } from '../../cli/output/entity-groups.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
-import { MAX_SNAPSHOT_ENTRIES } from '../../discovery/shell/snapshot.ts'
-import { type MemberSnapshot, readVitals } from '../../index.ts'
+import { MAX_SNAPSHOT_ENTRIES, type MemberSnapshot } from '../../discovery/shell/snapshot.ts'
+import { groupOf } from '../../durable/entity/kind.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { allValues, askAll, askWithin } from '../../nursery/inspect/ask-all.ts'
+import { readVitals } from '../../nursery/inspect/read-vitals.ts'
 import type { DeploymentStatus } from '../records/deployment.ts'
 import type { StateVersions } from '../policy/plan.ts'
-import { readHosts } from './hosts.ts'
+import { type MeshAccess, portalTo, readHosts } from './hosts.ts'
 
 /** The wait for each of three rounds of questions. After it, a release's state versions are unknown. @limit Internal */
 const STATE_VERSIONS_MS = 2_000
@@ -23,14 +22,14 @@ const STATE_VERSIONS_MS = 2_000
  * @throws Cancelled
  */
 export async function readStateVersions(
-  meshView: MeshView,
+  mesh: MeshAccess,
   name: string,
   versions: readonly string[],
 ): Promise<StateVersions | undefined> {
   try {
-    const actors = await actorsSeenByHost(meshView, name, versions)
+    const actors = await actorsSeenByHost(mesh, name, versions)
     const chosen = actors && chooseActors(actors, name, versions.map(shortVersion))
-    return chosen && (await askStateVersions(meshView, chosen))
+    return chosen && (await askStateVersions(mesh, chosen))
   } catch {
     currentScope().throwIfCancelled()
     // The result only feeds a warning, so silence or a refusal must not fail a rollout.
@@ -40,16 +39,16 @@ export async function readStateVersions(
 
 /** Asks a host that runs the release, because the command's view may lack the actors that have just started. */
 async function actorsSeenByHost(
-  meshView: MeshView,
+  mesh: MeshAccess,
   name: string,
   versions: readonly string[],
 ): Promise<MemberSnapshot[] | undefined> {
   const runsRelease = (status: DeploymentStatus): boolean =>
     status.name === name && status.state === 'running' && versions.some((id) => id === status.current?.version)
-  const { answers } = await readHosts(meshView, STATE_VERSIONS_MS)
-  const host = answers.find(({ deployments }) => deployments.some(runsRelease))?.host
+  const hosts = await readHosts(mesh, STATE_VERSIONS_MS)
+  const host = hosts.answers.find(({ deployments }) => deployments.some(runsRelease))?.host
   if (host === undefined) return undefined
-  const portal = meshView.portal(meshView.member(host.id))
+  const portal = portalTo(mesh, hosts, host)!
   const view = await askWithin(STATE_VERSIONS_MS, async () => await ask(portal, LOOK, { limit: MAX_SNAPSHOT_ENTRIES }))
   return view.members.filter(({ status }) => status !== 'leaving')
 }
@@ -79,16 +78,16 @@ function entityReplicasUnder(tops: readonly MemberSnapshot[], actors: readonly M
   const found = new Set(tops)
   // The loop also visits the actors that it adds.
   for (const { id } of found) for (const child of children.get(id) ?? []) found.add(child)
-  return [...found].filter((actor) => servedKinds(actor).length > 0)
+  return [...found].filter(({ modules, groups }) => modules.some((kind) => groups.includes(groupOf(kind))))
 }
 
 async function askStateVersions(
-  meshView: MeshView,
+  mesh: MeshAccess,
   actors: readonly MemberSnapshot[],
 ): Promise<StateVersions | undefined> {
   const answers = await askAll(
     actors,
-    async (actor) => readEntities(await readVitals(meshView.portal(actor), { brief: true })),
+    async (actor) => readEntities(await readVitals(mesh.portal(actor), { brief: true })),
     STATE_VERSIONS_MS,
   )
   const byKind = new Map<string, number>()

@@ -1,16 +1,19 @@
-import { CommandError, EXIT } from '../../cli/command-error.ts'
-import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import type { Output } from '../../cli/output/output.ts'
-import type { Portal } from '../../index.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
+import { showName } from '../../node/actor/show-name.ts'
 import { RemoteActorError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { reasonOf } from '../../nursery/inspect/ask-all.ts'
 import { DEPLOY, DEPLOY_RELEASE } from '../builtins.ts'
-import { type DeployOrder, type DeployOutcome, isPlain, type Variables } from '../records/deployment.ts'
-import { type DeploymentRow, isUnhealthy } from '../status/deployment-rows.ts'
+import {
+  DEPLOYED_START_MS,
+  type DeployOrder,
+  type DeployOutcome,
+  isPlain,
+  type Variables,
+} from '../records/deployment.ts'
 import { type Deployment, statusOn } from '../status/merged-deployment.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
 import { earlyChange } from '../policy/place-rollout.ts'
@@ -19,12 +22,15 @@ import { type HostRef, isGood, MAX_FAULT_TEXT, type Rollout, type Verdict } from
 import { isFailedStart } from '../records/leaving.ts'
 import { readOutcome } from '../records/shapes.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
-import { printRows } from './deployments.ts'
 import { endRollout } from './end-rollout.ts'
-import { changeTimeout, failureOn, type Hosts, lacksBuiltin, portalTo, rowsNow, whyAbsent } from './hosts.ts'
-import { type Ordered, RolloutProgress } from './rollout-progress.ts'
+import type { OnEvent, Ordered } from './events.ts'
+import { changeTimeout, type Hosts, lacksBuiltin, type MeshAccess, portalTo, whyAbsent } from './hosts.ts'
+import { failureOn, RolloutError } from './rollout-error.ts'
 import { readStateVersions } from './state-versions.ts'
 import { TrialWatch } from './trial-watch.ts'
+
+/** How long a host may take to change before a rollout says what it may be waiting for. @limit Internal */
+const SLOW_CHANGE_MS = 10_000
 
 /** A deploy or a rollback that is about to begin. */
 export interface RolloutRequest extends ChosenRollout {
@@ -39,40 +45,36 @@ export interface RolloutRequest extends ChosenRollout {
   releaseFor(host: HostRef, portal: Portal): Promise<Ordered | undefined> | Ordered | undefined
 }
 
-/** Changes one host after the other, up to the first failure. However it ends, it prints who has which version. */
-export async function rollOut(request: RolloutRequest, meshView: MeshView, output: Output): Promise<void> {
-  const { deployment, hosts, placement } = request
-  const progress = new RolloutProgress(deployment.name, hosts, output)
-  const unlink = currentScope().onCancel(() => progress.interrupted(placement.targets))
-  try {
-    await new RunningRollout(request, meshView, progress).run()
-  } finally {
-    unlink()
-    await printVersions(deployment.name, meshView, output)
-  }
-  progress.requireComplete()
+/**
+ * Changes one host after the other, up to the first failure. After a cancel, it still tells the hosts how it has ended.
+ *
+ * @throws RolloutError `TRIAL_FAILED`, `DEPLOY_INCOMPLETE` if a host was skipped, or with the code of a host's error
+ */
+export async function rollOut(request: RolloutRequest, mesh: MeshAccess, onEvent: OnEvent): Promise<void> {
+  await new RunningRollout(request, mesh, onEvent).run()
 }
 
 class RunningRollout {
   readonly #request: RolloutRequest
-  readonly #meshView: MeshView
-  readonly #progress: RolloutProgress
+  readonly #mesh: MeshAccess
+  readonly #onEvent: OnEvent
   readonly #watch: TrialWatch
   /** The hosts that were sent the release, and their versions. */
   readonly #ordered = new Map<HostRef, string>()
+  /** Each host that was left out, with the reason. */
+  readonly #skipped: string[] = []
   /** Set once the first host has the code. */
   #rollout: Rollout | undefined
   /** Set if the change of a host has failed. */
   #failure: Verdict | undefined
 
-  constructor(request: RolloutRequest, meshView: MeshView, progress: RolloutProgress) {
+  constructor(request: RolloutRequest, mesh: MeshAccess, onEvent: OnEvent) {
     this.#request = request
-    this.#meshView = meshView
-    this.#progress = progress
+    this.#mesh = mesh
+    this.#onEvent = onEvent
     this.#watch = new TrialWatch(request.deployment.name, request.draft.id)
   }
 
-  /** @throws CommandError `TRIAL_FAILED`, or with the code of a host's error */
   async run(): Promise<void> {
     let verdict: Verdict
     try {
@@ -83,11 +85,27 @@ class RunningRollout {
       throw error
     }
     await this.#end(verdict)
+    this.#requirePassed(verdict)
+    this.#requireComplete()
+  }
+
+  #requirePassed(verdict: Verdict): void {
     if (verdict.outcome === 'passed') return
     const host = this.#request.placement.targets.find(({ name }) => name === verdict.fault?.host)
     const message = describeVerdict({ ...this.#rollout!, ...verdict })
-    if (verdict.outcome === 'failed') throw new CommandError('TRIAL_FAILED', EXIT.failed, message, { host })
-    throw new CommandError('DEPLOY_FAILED', EXIT.failed, message, { host })
+    throw new RolloutError(verdict.outcome === 'failed' ? 'TRIAL_FAILED' : 'DEPLOY_FAILED', message, host)
+  }
+
+  #requireComplete(): void {
+    if (this.#skipped.length === 0) return
+    const { name } = this.#request.deployment
+    const cure = `a host catches up from its peers when it is back. If it does not, deploy again, or drop it with 'greenroom undeploy ${name} --on <host>'`
+    throw new RolloutError('DEPLOY_INCOMPLETE', `${this.#skipped.join(', and ')}: ${cure}`)
+  }
+
+  /** @param why continues a sentence that begins with the host */
+  #skip(host: HostRef, why: string): void {
+    this.#skipped.push(`${showName(host)} ${why}`)
   }
 
   /** The first host has its trial alone. The others have theirs together, from when the last one has changed. */
@@ -105,7 +123,7 @@ class RunningRollout {
   async #waitOutTrial(hosts: readonly HostRef[]): Promise<void> {
     const { trialMs, isProven } = this.#request.draft
     if (isProven === true || trialMs === 0) return
-    this.#progress.onTrial(hosts, trialMs)
+    this.#onEvent({ type: 'on trial', hosts, ms: trialMs })
     // A release that fails may have migrated entities by then.
     await Promise.all([this.#watch.wait(trialMs), this.#readStateVersions()])
   }
@@ -114,10 +132,10 @@ class RunningRollout {
   async #changeHost(host: HostRef): Promise<boolean> {
     const { hosts } = this.#request
     try {
-      const portal = portalTo(this.#meshView, hosts, host)
+      const portal = portalTo(this.#mesh, hosts, host)
       const release = portal && (await this.#request.releaseFor(host, portal))
       if (release !== undefined) return await this.#order(host, portal!, release)
-      this.#progress.skipped(host, portal === undefined ? whyAbsent(hosts, host) : 'has no version of it')
+      this.#skip(host, portal === undefined ? whyAbsent(hosts, host) : 'has no version of it')
       return false
     } catch (error) {
       const failure = failureOn(host, error)
@@ -133,11 +151,12 @@ class RunningRollout {
     const before = statusOn(deployment, host)
     this.#rollout ??= { ...draft, release: target.id, version: target.version }
     this.#ordered.set(host, release.version)
-    this.#progress.began(host, release)
+    this.#onEvent({ type: 'changing', host, release })
     const sending = sendOrder(portal.with(changeTimeout(deployment.latest, release)), this.#orderOf(release))
-    const stopExplaining = this.#progress.explainIfSlow(host, release, before?.current)
-    const outcome = await sending.finally(stopExplaining)
-    await this.#progress.finished(host, release, outcome)
+    const waits = { startMs: release.settings?.startMs ?? DEPLOYED_START_MS, drainMs: before?.current?.drainMs }
+    const slowTimer = setTimeout(() => this.#onEvent({ type: 'slow', host, ...waits }), SLOW_CHANGE_MS)
+    const outcome = await sending.finally(() => clearTimeout(slowTimer))
+    this.#onEvent({ type: 'changed', host, release, outcome })
     const restarts = outcome.hasStarted ? 0 : (before?.restarts ?? 0)
     await this.#watch.add({ host, portal, older: outcome.isOlder ? { restarts } : undefined })
     const earlier = before?.current?.rollout
@@ -159,7 +178,7 @@ class RunningRollout {
 
   async #readStateVersions(): Promise<void> {
     if (this.#rollout === undefined) return
-    const stateVersions = await readStateVersions(this.#meshView, this.#request.deployment.name, [
+    const stateVersions = await readStateVersions(this.#mesh, this.#request.deployment.name, [
       ...this.#ordered.values(),
     ])
     if (stateVersions !== undefined) this.#rollout = { ...this.#rollout, stateVersions }
@@ -172,8 +191,15 @@ class RunningRollout {
       outcome,
       fault: fault && { ...fault, why: truncate(fault.why, MAX_FAULT_TEXT) },
     }
-    const hosts = { ordered: [...this.#ordered.keys()], changed: this.#watch.changed }
-    await endRollout({ ...this.#request, ...hosts, rollout, meshView: this.#meshView, progress: this.#progress })
+    await endRollout({
+      ...this.#request,
+      rollout,
+      ordered: [...this.#ordered.keys()],
+      changed: this.#watch.changed,
+      mesh: this.#mesh,
+      warn: (text) => this.#onEvent({ type: 'warning', text }),
+      skip: (host, why) => this.#skip(host, why),
+    })
   }
 }
 
@@ -184,19 +210,4 @@ async function sendOrder(portal: Portal, order: DeployOrder): Promise<DeployOutc
     if (!lacksBuiltin(error) || !isPlain(order.release)) throw error
     return { hasStarted: await ask(portal, DEPLOY, order, operatorName()), notes: [], isOlder: true }
   }
-}
-
-/** Asks the hosts what they run now, and prints it. */
-async function printVersions(name: string, meshView: MeshView, output: Output): Promise<void> {
-  const rows = await rowsNow(meshView, name)
-  if (output.json) await output.document(rows)
-  else if (rows.length > 0) await printRows(output, rows.map(withoutKnownErrors))
-}
-
-/** The command prints why its rollout has failed, and an earlier crash would read as that reason. */
-function withoutKnownErrors(row: DeploymentRow): DeploymentRow {
-  const isPast = row.state === 'running' && row.restarts > 0 && !isUnhealthy(row)
-  const isReported = row.failedTrial && row.rollout?.fault?.host === row.host.name
-  if (!isPast && !isReported) return { ...row, rollout: null }
-  return { ...row, rollout: null, problem: null, health: row.health.map((one) => ({ ...one, problem: null })) }
 }

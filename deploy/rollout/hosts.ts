@@ -1,0 +1,130 @@
+// Asks the hosts what they run, and says how to reach each.
+import type { MemberSnapshot } from '../../discovery/shell/snapshot.ts'
+import { showName } from '../../node/actor/show-name.ts'
+import { NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { CODE_GROUP } from '../../features/code/code-host.ts'
+import { askAll, unanswered, type Unanswered } from '../../nursery/inspect/ask-all.ts'
+import { DEPLOYMENT_VARIABLES, DEPLOYMENTS } from '../builtins.ts'
+import { DEPLOYED_START_MS, type Release, type Variables } from '../records/deployment.ts'
+import { type DeploymentRow, deploymentRows } from '../status/deployment-rows.ts'
+import type { HostDeployments } from '../status/merged-deployment.ts'
+import { distinctHosts, findHost, selects } from '../policy/placement.ts'
+import type { HostRef, Selector } from '../policy/plan.ts'
+import { readDeployments, readVariables } from '../records/shapes.ts'
+import { failureOn, RolloutError } from './rollout-error.ts'
+
+/** How long a command waits for a host's list of deployments. @limit Deployments */
+const LIST_MS = 5_000
+/** The same after Ctrl-C, which leaves the command little time. */
+export const LAST_ANSWER_MS = 400
+/** How long a command waits for one host's change, besides its starts and drains. @limit Deployments */
+// It may wait for another change, and copy a large project.
+const CHANGE_MS = 600_000
+
+/** What a rollout needs of a mesh. An observer has both. */
+export interface MeshAccess {
+  /** Every live actor. */
+  members(): readonly MemberSnapshot[]
+  portal(member: MemberSnapshot): Portal
+}
+
+/** The roots that accept code, and what they have deployed. */
+export interface Hosts {
+  readonly members: readonly MemberSnapshot[]
+  readonly answers: readonly HostDeployments[]
+  readonly silent: readonly Unanswered<MemberSnapshot>[]
+  /** The roots that accept no code. */
+  readonly others: readonly MemberSnapshot[]
+}
+
+/** @throws RolloutError `NOT_GRANTED` if every host refuses */
+export async function readHosts(mesh: MeshAccess, timeoutMs = LIST_MS): Promise<Hosts> {
+  const roots = mesh.members().filter(({ parent }) => parent === null)
+  const members = roots.filter(({ groups }) => groups.includes(CODE_GROUP))
+  const list = async (member: MemberSnapshot): Promise<HostDeployments> => ({
+    host: member,
+    deployments: readDeployments(await ask(mesh.portal(member), DEPLOYMENTS)),
+  })
+  const all = await askAll(members, list, timeoutMs)
+  const silent = unanswered(all)
+  if (silent.length > 0 && silent.length === all.length && silent.every(({ isRefused }) => isRefused))
+    throw failureOn(silent[0]!.actor, silent[0]!.error)
+  const others = roots.filter((root) => !members.includes(root))
+  return { members, answers: all.flatMap(({ value }) => value ?? []), silent, others }
+}
+
+/** The hosts that `--on` names, and those that are up and meet all of its conditions. */
+export function selectedHosts({ hosts, where }: Selector, { members }: Hosts): HostRef[] {
+  return distinctHosts([...hosts, ...members.filter((member) => selects({ hosts: [], where }, member))])
+}
+
+/** The values of a recorded release's variables. */
+export async function askVariables(mesh: MeshAccess, host: HostRef, name: string, id: string): Promise<Variables> {
+  const portal = mesh.portal(mesh.members().find((member) => member.id === host.id)!).with({ timeoutMs: LIST_MS })
+  try {
+    return readVariables(await ask(portal, DEPLOYMENT_VARIABLES, name, id))
+  } catch (error) {
+    throw failureOn(host, error)
+  }
+}
+
+/** Makes sure, before any host is changed, that all can run folders and apply settings. @throws RolloutError */
+export async function requireUpgraded(mesh: MeshAccess, hosts: Hosts, targets: readonly HostRef[]): Promise<void> {
+  const asked = hosts.members.filter((member) => targets.some(({ id }) => id === member.id))
+  const answers = await askAll(asked, async (one) => await ask(mesh.portal(one), DEPLOYMENT_VARIABLES), LIST_MS)
+  // The rollout reports every other failure.
+  const old = unanswered(answers).filter(({ error }) => lacksBuiltin(error))
+  if (old.length === 0) return
+  const names = old.map(({ actor }) => showName(actor)).join(', ')
+  const cure = 'upgrade it there, or deploy a file with no settings but --group, --main, --drain and --stop-first'
+  throw new RolloutError('DEPLOY_FAILED', `nothing was changed, because greenroom is too old on ${names}: ${cure}`)
+}
+
+/** Whether a call failed because the host's release is older than the built-in. */
+export function lacksBuiltin(error: unknown): boolean {
+  return error instanceof RemoteActorError && error.cause instanceof NotExposed
+}
+
+/** A portal for a change of a host, or undefined if it is away or silent. */
+export function portalTo(mesh: MeshAccess, hosts: Hosts, { id }: HostRef): Portal | undefined {
+  if (!hosts.answers.some(({ host }) => host.id === id)) return undefined
+  return mesh.portal(hosts.members.find((member) => member.id === id)!)
+}
+
+/** How long a host may take for a change that starts or stops these releases. */
+export function changeTimeout(...releases: (Pick<Release, 'drainMs' | 'settings'> | undefined)[]): {
+  timeoutMs: number
+} {
+  let ms = CHANGE_MS
+  for (const { drainMs, settings } of releases.filter((release) => release !== undefined)) {
+    // A drain has parts for requests, calls, children and clean-up. A start has a script or import, a set-up and a check.
+    ms += 4 * drainMs + 3 * (settings?.startMs ?? DEPLOYED_START_MS) * (settings?.instances ?? 1)
+  }
+  return { timeoutMs: Math.min(MAX_TIMEOUT_MS, ms) }
+}
+
+/** Why a host was not asked. */
+export function whyAbsent({ silent, others }: Hosts, host: HostRef): string {
+  const why = silent.find(({ actor }) => actor.id === host.id)?.silent
+  if (why !== undefined) return `has not answered (${why})`
+  return findHost(others, host) === undefined ? 'is away' : 'is up, but runs without --allow-code'
+}
+
+/** Ends the message that something was found on no host, because a silent host may have it. Empty if all answered. */
+export function mentionSilent({ silent }: Hosts): string {
+  if (silent.length === 0) return ''
+  const names = silent.map(({ actor, silent: why }) => `${showName(actor)} (${why})`).join(', ')
+  return `. It may be on a host that has not answered, so try again: ${names}`
+}
+
+/** Reads a deployment's rows again. It also works after Ctrl-C, and never throws. */
+export async function rowsNow(mesh: MeshAccess, name: string): Promise<DeploymentRow[]> {
+  const timeoutMs = currentScope().cancelled ? LAST_ANSWER_MS : LIST_MS
+  // The rows only add to a rollout's result, and an error here must not hide that.
+  const hosts = await new CancelScope().run(readHosts, mesh, timeoutMs).catch(() => undefined)
+  return deploymentRows(hosts?.answers ?? []).filter((row) => row.name === name)
+}
