@@ -132,7 +132,6 @@ export class Keeper {
       unlisten()
       this.#batch?.stop()
       this.gossip.close()
-      for (const task of this.#tasks()) task.stopTimer()
     })
   }
 
@@ -178,10 +177,6 @@ export class Keeper {
     const reconciler = this.#reconcilers.get(name) ?? new Reconciler(name, this.deployer, this.transfers, this.#boots)
     this.#reconcilers.set(name, reconciler)
     return reconciler
-  }
-
-  #tasks(): Reconciler['steps'][] {
-    return [this.gossip.sync, ...this.#reconcilers.values().flatMap(({ steps, copies }) => [steps, copies])]
   }
 
   /** The start goes on after a failure, because a host should run what it has. */

@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto'
+import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { equalJitter } from '../../node/async/backoff.ts'
+import { evictOldest } from '../../node/async/bounded.ts'
 import { shuffled } from '../../node/async/shuffled.ts'
 import { PLANS_GROUP } from '../../discovery/records/plans-group.ts'
 import { areaLog } from '../../node/actor/log.ts'
@@ -14,7 +16,7 @@ import type { Host } from '../policy/placement.ts'
 import { canonical, type Plan } from '../policy/plan.ts'
 import { readPlans } from '../records/shapes.ts'
 import { describePeerError, otherHosts, ownHost, PEER_ANSWER_MS, portalToPeer } from './peers.ts'
-import { RetriedTask } from './retried-task.ts'
+import { keeperTask } from './keeper-task.ts'
 
 /** Plans in one message. @limit Internal */
 const PLANS_PER_MESSAGE = 8
@@ -36,7 +38,7 @@ const REPEAT_FACTOR = 2
 /** Spreads plans. The mesh's gossip carries each host's digest, so hosts that agree send each other nothing. */
 export class PlanGossip {
   /** Fetches what other hosts know. */
-  readonly sync: RetriedTask
+  readonly sync: BackgroundTask
   readonly #deployer: Deployer
   readonly #digests = new WeakMap<Plan, string>()
   /** Under grants, plans may flow one way only. Digests then differ for good. */
@@ -50,7 +52,7 @@ export class PlanGossip {
 
   constructor(deployer: Deployer) {
     this.#deployer = deployer
-    this.sync = new RetriedTask(
+    this.sync = keeperTask(
       deployer,
       'this host cannot learn of deployments from the others',
       async () => await this.#sync(),
@@ -167,7 +169,7 @@ export class PlanGossip {
 
   #noteMerged(digest: string): void {
     this.#merged.add(digest)
-    if (this.#merged.size > MAX_MERGED_DIGESTS) this.#merged.delete(this.#merged.values().next().value!)
+    evictOldest(this.#merged, MAX_MERGED_DIGESTS)
   }
 
   /** By digest. */

@@ -1,4 +1,5 @@
 import type { Semaphore } from '../../node/async/semaphore.ts'
+import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { cancelScope } from '../../node/scopes/timeouts.ts'
@@ -25,7 +26,7 @@ import { RETIRE_POLL_MS, scaled } from '../waits.ts'
 import { describePeerError, otherHosts, ownHost, PEER_ANSWER_MS, portalToPeer } from './peers.ts'
 import { recordChange } from './record-change.ts'
 import type { ReleaseTransfers } from './release-transfers.ts'
-import { RetriedTask } from './retried-task.ts'
+import { keeperTask } from './keeper-task.ts'
 
 /**
  * If a host had to stop its working release for a new one that then did not start, it waits this long to try again.
@@ -44,9 +45,9 @@ const REASONS = {
 
 /** Takes the steps that the policy gives for one deployment. */
 export class Reconciler {
-  readonly steps: RetriedTask
+  readonly steps: BackgroundTask
   /** Apart from the steps, so that a large old release holds up no revert. */
-  readonly copies: RetriedTask
+  readonly copies: BackgroundTask
   readonly #name: string
   readonly #deployer: Deployer
   readonly #transfers: ReleaseTransfers
@@ -66,12 +67,8 @@ export class Reconciler {
     this.#deployer = deployer
     this.#transfers = transfers
     this.#boots = boots
-    this.steps = new RetriedTask(deployer, `${name} cannot catch up`, async () => await this.#takeSteps())
-    this.copies = new RetriedTask(
-      deployer,
-      `a release of ${name} cannot be copied`,
-      async () => await this.#copyReleases(),
-    )
+    this.steps = keeperTask(deployer, `${name} cannot catch up`, async () => await this.#takeSteps())
+    this.copies = keeperTask(deployer, `a release of ${name} cannot be copied`, async () => await this.#copyReleases())
   }
 
   activity(): Activity | undefined {
