@@ -5,8 +5,10 @@ import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, realpath, rename, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir, userInfo } from 'node:os'
 import { basename, delimiter, dirname, join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { lockForProcess, type ProcessLock } from '../../node/files/process-lock.ts'
 
 export const checkout = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -14,6 +16,7 @@ export const checkout = fileURLToPath(new URL('../..', import.meta.url))
 export const INSTALL_MS = 5 * 60_000
 /** Cached folders that were not used for this many milliseconds are removed. */
 const CACHE_MS = 24 * 60 * 60_000
+const LOCK_POLL_MS = 200
 
 const cache = join(tmpdir(), `greenroom-test-cache-${userInfo().uid}`)
 /** What npm chooses the package's files from, besides the build. */
@@ -64,21 +67,34 @@ export async function cachedFolder(key: string, fill: (folder: string) => Promis
   await mkdir(cache, { recursive: true, mode: 0o700 })
   if ((await stat(cache)).uid !== userInfo().uid) throw new Error(`${cache} belongs to another user: set TMPDIR`)
   const folder = join(await realpath(cache), createHash('sha256').update(key).digest('hex').slice(0, 16))
-  if (!existsSync(folder)) {
-    await removeUnused()
-    const draft = await mkdtemp(`${folder}-`)
-    try {
-      await fill(draft)
-      await rename(draft, folder)
-    } catch (error) {
-      // Another test file may have finished first.
-      if (!existsSync(folder)) throw error
-    } finally {
-      await rm(draft, { recursive: true, force: true })
-    }
-  }
+  if (!existsSync(folder)) await fillOnce(folder, fill)
   await utimes(folder, new Date(), new Date())
   return folder
+}
+
+/** Files that run side by side often need the same folder. One fills it, and the others wait. */
+async function fillOnce(folder: string, fill: (folder: string) => Promise<void>): Promise<void> {
+  await removeUnused()
+  const lock = await waitForLock(`${folder}.lock`)
+  const draft = await mkdtemp(`${folder}-`)
+  try {
+    if (existsSync(folder)) return
+    await fill(draft)
+    await rename(draft, folder)
+  } finally {
+    await rm(draft, { recursive: true, force: true })
+    await lock.release()
+  }
+}
+
+async function waitForLock(path: string): Promise<ProcessLock> {
+  const until = performance.now() + 2 * INSTALL_MS
+  for (;;) {
+    const lock = await lockForProcess(path)
+    if (typeof lock !== 'number') return lock
+    if (performance.now() > until) throw new Error(`process ${lock} has held ${path} for too long: end it`)
+    await delay(LOCK_POLL_MS)
+  }
 }
 
 async function removeUnused(): Promise<void> {
@@ -117,18 +133,43 @@ function filesMatching(patterns: readonly string[]): string[] {
   return paths.filter((path) => statSync(join(checkout, path)).isFile()).toSorted()
 }
 
+interface ProjectOptions {
+  /** The fields of its package.json. */
+  readonly manifest: { readonly name?: string; readonly [field: string]: unknown }
+  readonly packages: readonly string[]
+  /** Makes greenroom a development dependency. */
+  readonly saveDev: boolean
+}
+
 /**
  * Makes a temporary project with greenroom and `packages` installed, and returns its folder. The caller removes it.
  * Dependencies have the versions of our lockfile, so a new release of one does not change what is tested.
- * With `saveDev`, greenroom is a development dependency.
  */
 export async function newProject({
-  manifest = { type: 'module' },
+  manifest: { name, ...manifest } = { type: 'module' },
   packages = [],
   saveDev = false,
-}: { manifest?: object; packages?: readonly string[]; saveDev?: boolean } = {}): Promise<string> {
+}: Partial<ProjectOptions> = {}): Promise<string> {
   const tarball = await packedTarball()
-  const project = await realpath(await mkdtemp(join(tmpdir(), 'greenroom-project-')))
+  const options = { manifest, packages, saveDev }
+  // An install takes twenty times as long as a copy.
+  const installed = await cachedFolder(JSON.stringify([tarball, options]), async (folder) => {
+    await rename(await installProject(tarball, options), join(folder, 'project'))
+  })
+  const project = await newProjectFolder()
+  await execute('cp', ['-a', `${join(installed, 'project')}/.`, project], project)
+  const file = join(project, 'package.json')
+  await writeFile(file, JSON.stringify({ name, ...(JSON.parse(readFileSync(file, 'utf8')) as object) }))
+  return project
+}
+
+/** npm notes the tarball's relative path, so all projects are made at the same depth. */
+async function newProjectFolder(): Promise<string> {
+  return await realpath(await mkdtemp(join(tmpdir(), 'greenroom-project-')))
+}
+
+async function installProject(tarball: string, { manifest, packages, saveDev }: ProjectOptions): Promise<string> {
+  const project = await newProjectFolder()
   const lock = JSON.parse(readFileSync(join(checkout, 'package-lock.json'), 'utf8')) as {
     packages: Record<string, { dev?: boolean }>
   }
