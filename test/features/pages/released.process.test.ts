@@ -1,4 +1,4 @@
-// The releases cannot check a user. They must run none of a user's calls, and keep serving everyone else.
+// Releases before 0.4.0 cannot check a user. They must run none of a user's calls, and keep serving everyone else.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

@@ -42,7 +42,7 @@ test(
   'topics work in a mesh whose oldest root runs the first release',
   async () => {
     const old = await startProgram(join(await releasedBuild(), 'cli/index.ts'), {
-      args: ['up', '--mesh', 'news'],
+      args: ['up', '--mesh', 'news', '--profile', 'lan'],
       fromModules: true,
     })
     await expect
@@ -52,8 +52,8 @@ test(
       })
       .toContain('runs a version with topics')
     {
-      await using one = await startMember({ name: 'one' })
-      await using other = await startMember({ name: 'other' })
+      await using one = await startMember({ name: 'one', profile: 'lan' })
+      await using other = await startMember({ name: 'other', profile: 'lan' })
       const command = await startGreenroom('subscribe', '-m', 'news', 'mixed', '--json', '-n', '2')
       await command.waitForLine('subscribed')
       await one.ask('listen', 'mixed', 1_000)
@@ -78,8 +78,8 @@ test(
       const source = readFileSync(new URL(`fixtures/${name}.ts`, import.meta.url), 'utf8')
       writeFileSync(join(runtimeDir.path, `${name}.ts`), source.replace('../../../../index.ts', index))
     }
-    await using old = await startMember({}, { fromModules: true }, join(runtimeDir.path, 'member.ts'))
-    await using current = await startMember({})
+    await using old = await startMember({ profile: 'lan' }, { fromModules: true }, join(runtimeDir.path, 'member.ts'))
+    await using current = await startMember({ profile: 'lan' })
     for (const [name, writer, reader] of [
       ['up', old, current],
       ['down', current, old],
