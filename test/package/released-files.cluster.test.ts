@@ -1,4 +1,4 @@
-// released-deployments and released-entities, in the release tier, test the same on compiled packages and in full.
+// released-upgrades and released-entities, in the release tier, test the same on compiled packages and in full.
 import { expect, test } from 'vitest'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'

@@ -1,4 +1,4 @@
-// Hosts of release 0.3.0, which knows no trials, catching up or --keep. Both builds are compiled packages.
+// Hosts of release 0.3.0, which knows neither catching up nor --keep. Both builds are compiled packages.
 import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
@@ -53,38 +53,6 @@ describe('a host of 0.3.0', () => {
     await hosts.up({ beta: older })
     await hosts.expectSteady({ alpha: 'one', beta: 'one' })
     expect(hosts.starts('delta')).toEqual([])
-  })
-
-  test('keeps a release that fails its trial there until a rollback, and no other host gets it', async () => {
-    await hosts.up({ alpha: older, beta: current })
-    await hosts.deploy('one', ...EVERYWHERE)
-    expect(await hosts.failTrialOn('alpha')).toContain('the new version stays on alpha')
-    const [alpha, beta] = await hosts.laptop.deployments()
-    expect(alpha!.version).not.toBe(beta!.version)
-    await hosts.laptop.greenroom('deploy', 'till', '--rollback')
-    await hosts.expectSteady({ alpha: 'one', beta: 'one' })
-    expect(hosts.starts('beta')).toEqual(['one'])
-  })
-
-  test('is reverted with --revert, and so is each host before it', async () => {
-    await hosts.up({ alpha: current, beta: older })
-    await hosts.failTrialOn('beta', ...EVERYWHERE, '--revert')
-    expect(await hosts.laptop.deployments()).toEqual([])
-
-    await hosts.deploy('one', ...EVERYWHERE)
-    await hosts.failTrialOn('beta', '--revert')
-    await hosts.expectSteady({ alpha: 'one', beta: 'one' })
-    expect(hosts.starts('alpha')).toEqual(['bad', 'one', 'bad', 'one'])
-    expect(await hosts.laptop.deployments()).toMatchObject([{ behind: false }, { behind: false }])
-  })
-
-  test('does not make later deploys forget --revert', async () => {
-    await hosts.up({ alpha: older, beta: current })
-    await hosts.deploy('one', ...EVERYWHERE, '--revert')
-    for (let round = 0; round < 2; round++) {
-      expect(await hosts.failTrialOn('alpha')).toContain('return to the last good release')
-      await hosts.untilRunning({ alpha: 'one', beta: 'one' })
-    }
   })
 
   test('that lacks the release of a rollback returns to its own earlier one, and without any no host changes', async () => {

@@ -3,17 +3,17 @@ import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DeploymentRow } from '../../../deploy/status/deployment-rows.ts'
-import { greenroomInProcess, type Ran } from '../../cli/support/greenroom.ts'
+import { type Command, type Ran, startInProcess } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import type { Build } from './builds.ts'
 
 const STEP_MS = 30_000
 /** Each look joins the mesh, so looks without a pause would take the CPU from the hosts. */
-const POLL_MS = 200
+const POLL_MS = 500
 
-/** This build runs these subcommands in the test's process, which spares a start. None reads the working directory. */
-const IN_PROCESS = new Set(['call', 'deployments', 'entities', 'history', 'invite', 'join', 'undeploy'])
+/** Other subcommands of this build run in the test's process, which spares a start. */
+const NEEDS_PROCESS = new Set(['run', 'up'])
 
 /** Accounts with every kind of stored row, and a function that tells which code runs on which release. */
 const bank = (edition: string): string => `
@@ -158,29 +158,37 @@ export class BankMachine {
   }
 
   async #run(args: string[]): Promise<Ran> {
-    if (this.#build.release === undefined && IN_PROCESS.has(args[0]!))
-      return await withEnvironment(this.#env, async () => await greenroomInProcess(...args))
-    const program = await this.start(this.#build.command, args)
-    const { code } = await program.waitForExit(STEP_MS)
-    return { code, stdout: program.stdout.join('\n'), stderr: program.stderr.join('\n') }
+    if (this.#build.release === undefined && !NEEDS_PROCESS.has(args[0]!)) return await this.#runInProcess(args)
+    return await resultOf(await this.start(this.#build.command, args))
+  }
+
+  async #runInProcess(args: string[]): Promise<Ran> {
+    const before = { cwd: process.cwd(), env: { ...process.env } }
+    process.chdir(this.#project)
+    Object.assign(process.env, this.#env)
+    try {
+      await using command = startInProcess(...args)
+      command.endInput()
+      return await resultOf(command)
+    } finally {
+      process.chdir(before.cwd)
+      for (const name of Object.keys(this.#env)) delete process.env[name]
+      Object.assign(process.env, before.env)
+    }
   }
 }
 
-async function withEnvironment<T>(variables: Record<string, string>, body: () => Promise<T>): Promise<T> {
-  const before = { ...process.env }
-  Object.assign(process.env, variables)
-  try {
-    return await body()
-  } finally {
-    for (const name of Object.keys(variables)) delete process.env[name]
-    Object.assign(process.env, before)
-  }
+async function resultOf(command: Command | Program): Promise<Ran> {
+  const { code } = await command.waitForExit(STEP_MS)
+  return { code, stdout: command.stdout.join('\n'), stderr: command.stderr.join('\n') }
 }
 
 /** Waits for a condition that runs commands. */
 export async function poll(what: string, condition: () => Promise<boolean>): Promise<void> {
+  let looks = 0
   const afterPause = async (): Promise<boolean> => {
-    await delay(POLL_MS)
+    if (looks > 0) await delay(POLL_MS)
+    looks += 1
     return await condition()
   }
   await eventually(what, afterPause, STEP_MS)
