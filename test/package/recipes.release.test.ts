@@ -5,7 +5,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS, npm } from '../support/installed.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
 import { whyNoPostgres } from '../support/postgres.ts'
+import { SCALED_WAITS } from '../support/scaled-waits.ts'
 import { STEP_MS } from './support/host-files.ts'
 import { DEPLOY, Laptop, newRecipeProject, NO_TRIAL, recipe, TOKEN } from './support/recipes.ts'
 
