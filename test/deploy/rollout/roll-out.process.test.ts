@@ -18,7 +18,7 @@ async function deploy(file: string, mesh: MeshAccess, onEvent: OnEvent): Promise
   const deployment = deploymentOf('shop', hosts.answers)
   const on = { hosts: hosts.members.map(({ name, id }) => ({ name, id })), where: [] }
   const rollout = chooseRollout({ on, trial: 50 }, deployment, hosts, false)
-  // The scan warns of the project's computed import.
+  // The scan warns that the file is newer than this process.
   const code = new DeployedCode(findSource(file)!, {}, () => {})
   const release = { code, groups: [], drainMs: 1_000, stopFirst: false }
   const releaseFor = releaseSender(release, rollout, deployment, onEvent)
