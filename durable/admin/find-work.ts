@@ -1,5 +1,5 @@
 // Finds timers and sends with the methods that every store has.
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { duePages } from '../store/due-pages.ts'
 import { type BulkStore, splitPath, STORE_PAGE } from '../store/format.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
 import { isParked, PARKED_DUE } from '../store/timer-status.ts'
@@ -15,22 +15,6 @@ export interface FoundTimers {
   readonly timers: TimerEntry[]
   /** False if a limit has ended the search. */
   readonly isComplete: boolean
-}
-
-/** Yields pages in the order of `due`. They are no snapshot: a timer that is postponed meanwhile may come twice. */
-export async function* duePages(
-  store: Store,
-  kinds: readonly string[],
-  until: number,
-  after?: Pick<TimerEntry, 'due' | 'id'>,
-): AsyncGenerator<TimerEntry[]> {
-  for (let last = after; ;) {
-    await currentScope().checkpoint()
-    const page = await store.due(kinds, until, last)
-    yield page
-    if (page.length < STORE_PAGE) return
-    last = page.at(-1)
-  }
 }
 
 export function parkedPages(store: Store, kinds: readonly string[]): AsyncGenerator<TimerEntry[]> {

@@ -1,6 +1,5 @@
 import { wallTime } from '../../node/scopes/clock.ts'
-import { decode } from '../../rpc/codec/codec.ts'
-import { splitPath, STORE_PAGE, unescapeText } from '../store/format.ts'
+import { functionOf, splitPath, STORE_PAGE, unescapeText } from '../store/format.ts'
 import type { Store, StoreRequest, StoreResult, TimerEntry } from '../store/store.ts'
 import { claimOf, isParked, lastErrorOf } from '../store/timer-status.ts'
 import type { Work, WorkStatus } from './work.ts'
@@ -51,15 +50,5 @@ export function workOf(timer: TimerWithFunction): Work {
     attempts: timer.attempts,
     due: isParked(timer) ? null : timer.due,
     error: lastErrorOf(timer) || null,
-  }
-}
-
-function functionOf(body: Uint8Array): string | undefined {
-  try {
-    const [name] = decode(body) as unknown[]
-    return typeof name === 'string' ? name : undefined
-  } catch {
-    // Damaged work must still be listed, so that it can be dropped.
-    return undefined
   }
 }

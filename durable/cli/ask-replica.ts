@@ -1,8 +1,8 @@
 import { describeFailure } from '../../cli/command-error.ts'
 import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import { askWithin } from '../../nursery/inspect/ask-all.ts'
 import { NotExposed, NotGranted, type Portal, RemoteActorError } from '../../index.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { askWithin } from '../../nursery/inspect/ask-all.ts'
 import { type EntityReplica, entityReplicas } from './store-faults.ts'
 
 /** Replicas of a kind that the dashboard asks in turn, and its wait for each. @limit Dashboard, with ASKED_REPLICA_MS */

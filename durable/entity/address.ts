@@ -1,9 +1,9 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import { storedText } from '../store/format.ts'
 import type { EntityListOptions } from './entity-types.ts'
 import { MAX_ENTITY_ID_BYTES } from './protocol.ts'
-import { storedText } from '../store/format.ts'
 
 export const LIST_OPTIONS: OptionTypes<EntityListOptions> = { prefix: option.string(), after: option.string() }
 

@@ -1,5 +1,4 @@
 import { types } from 'node:util'
-import { pathOf, storedText } from '../store/format.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, renamedTo, showGiven } from '../../node/input/read-options.ts'
@@ -10,7 +9,10 @@ import { copyArguments } from '../../rpc/caller/request.ts'
 import { isPlain } from '../../rpc/codec/transferable.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type AnyFunction, expose } from '../../rpc/functions/exposed.ts'
+import type { Replica } from '../replica/replica.ts'
+import { pathOf, storedText } from '../store/format.ts'
 import { idType, LIST_OPTIONS, readAddress } from './address.ts'
+import type { EntityClient } from './client/client.ts'
 import type {
   Entity,
   EntityCallOptions,
@@ -20,8 +22,6 @@ import type {
   EntityOptions,
 } from './entity-types.ts'
 import { entityClients, replicaState } from './feature.ts'
-import type { EntityClient } from './client/client.ts'
-import type { Replica } from '../replica/replica.ts'
 import { Kind, KIND, kinds } from './kind.ts'
 import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, PRESENCE, READ, WATCH } from './protocol.ts'
 import { retriesOf, schedulesOf } from './timer-options.ts'

@@ -2,9 +2,9 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
+import { pathOf } from '../store/format.ts'
 import type { EntityOptions, EntityRetryOptions, EntityScheduleOptions } from './entity-types.ts'
 import { IDEMPOTENT_MS } from './protocol.ts'
-import { pathOf } from '../store/format.ts'
 
 type Options = Required<EntityOptions<unknown>>
 

@@ -1,9 +1,9 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { pack } from '../store/format.ts'
 import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { isPortal } from '../../rpc/access/loans.ts'
+import { pack } from '../store/format.ts'
 import { MAX_NESTED_CALLS } from './protocol.ts'
 
 const prefix = randomBytes(12).toString('base64url')

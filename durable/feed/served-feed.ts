@@ -15,11 +15,11 @@ import {
   type Refusal,
   type Reply,
 } from '../entity/protocol.ts'
-import { pathOf } from '../store/format.ts'
 import type { Row } from '../replica/cache.ts'
 import { refuseNewer } from '../replica/transaction.ts'
 import { refuseUser, showUser } from '../replica/user-access.ts'
 import type { Watches } from '../replica/watches.ts'
+import { pathOf } from '../store/format.ts'
 import { type BatchValue, NewsBatch } from './news-batch.ts'
 import type { Presence } from './presence.ts'
 import { SharedState } from './shared-state.ts'

@@ -1,8 +1,8 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import type { Kind } from '../entity/kind.ts'
-import { pack } from '../store/format.ts'
 import type { Row } from '../replica/cache.ts'
 import { stateOf } from '../replica/transaction.ts'
+import { pack } from '../store/format.ts'
 
 /** The encoded result of `view` in a watch. @limit Pages */
 const MAX_VIEW_BYTES = 8 * 1024 * 1024

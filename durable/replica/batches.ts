@@ -1,13 +1,13 @@
 // Gathers the loads and commits of many keys, so that each costs a share of one request to the store.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { toBytes } from '../store/format.ts'
-import type { Store, StoredReceipt, StoredTimer, StoreRequest, StoreResult, StoreWrite } from '../store/store.ts'
-import { StoreFailed } from '../store/store.ts'
 import { Condition } from '../../node/async/condition.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 import { describeError, LimitExceeded } from '../../node/errors/errors.ts'
 import type { Refusal } from '../entity/protocol.ts'
 import type { Turn } from '../entity/turn.ts'
+import { toBytes } from '../store/format.ts'
+import type { Store, StoredReceipt, StoredTimer, StoreRequest, StoreResult, StoreWrite } from '../store/store.ts'
+import { StoreFailed } from '../store/store.ts'
 import type { Row } from './cache.ts'
 import type { Changes } from './transaction.ts'
 

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto'
 import type { Kind } from '../entity/kind.ts'
 import { type Envelope, MAX_ENTITY_ID_BYTES } from '../entity/protocol.ts'
+import type { TurnCall } from '../entity/turn.ts'
 import { pathOf, storedText } from '../store/format.ts'
 import type { StoredReceipt, TimerEntry } from '../store/store.ts'
-import type { TurnCall } from '../entity/turn.ts'
 
 /** A receipt whose call has no result yet. */
 export type Receipt = Omit<StoredReceipt, 'result'>

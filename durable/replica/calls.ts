@@ -9,6 +9,7 @@ import { IdleCache, rowOf } from './cache.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
+import { SynchronousFunctions } from './synchronous-functions.ts'
 import { refuseNewer, stateOf, type TransactionContext } from './transaction.ts'
 import { refuseUser } from './user-access.ts'
 
@@ -17,6 +18,8 @@ export interface Outcome {
   readonly failure?: { readonly error: unknown } | undefined
   /** The store's answer, which the caller must wait for. A refusal replaces the reply or the failure. */
   readonly settled?: Promise<Refusal | undefined>
+  /** Whether the function has returned a promise in this run. */
+  readonly wasAsync?: boolean
 }
 
 /** What the store has for a call. Only a repeat with an idempotency id needs a separate load for its round's receipt. */
@@ -35,6 +38,7 @@ export interface CallsOptions {
 export class Calls {
   readonly active = new Map<string, Activation>()
   readonly cache = new IdleCache()
+  readonly synchronous = new SynchronousFunctions()
   readonly loads: Loads
   readonly commits: Commits
   readonly #options: CallsOptions
@@ -105,7 +109,8 @@ export class Calls {
 
   /** Runs a call that holds its key's lock, and queues its commit. */
   async #takeTurn(activation: Activation, call: Call, scope: CancelScope): Promise<Outcome> {
-    if (activation.settled !== undefined && needsDurableState(call)) await untilCancelled(scope, activation.settled)
+    if (activation.settled !== undefined && this.#needsDurableState(call))
+      await untilCancelled(scope, activation.settled)
 
     const needsLoad = activation.row === undefined || needsLookUp(call)
     const reply = needsLoad ? await this.#load(activation, call, scope) : undefined
@@ -123,11 +128,20 @@ export class Calls {
     return await this.runFunction(activation, call, scope)
   }
 
+  /** A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes. */
+  #needsDurableState(call: Call): boolean {
+    return needsLookUp(call) || !this.synchronous.has(call.kind.functions.get(call.name))
+  }
+
   /** Runs a function on the loaded row of a key that is held, and queues its commit. @throws Cancelled */
   async runFunction(activation: Activation, call: Call, scope: CancelScope): Promise<Outcome> {
     const run = new FunctionRun(activation, call, scope)
+    const fn = call.kind.functions.get(call.name)!
+    let wasAsync = false
     try {
       const returned = run.start(this.#context)
+      wasAsync = isThenable(returned)
+      this.synchronous.noteReturn(fn, wasAsync)
       const value = isThenable(returned) ? await run.untilReturned(returned) : returned
       // A function that blocks past its deadline gives the timer no chance.
       if (run.isPastDeadline) await pause(1, { scopes: [scope] })
@@ -137,14 +151,18 @@ export class Calls {
     } finally {
       run.end()
     }
-    return this.#queueCommit(activation, run)
+    return this.#queueCommit(activation, run, wasAsync)
   }
 
-  #queueCommit(activation: Activation, { call, row, reply, failure, changes, result }: FunctionRun): Outcome {
+  #queueCommit(
+    activation: Activation,
+    { call, row, reply, failure, changes, result }: FunctionRun,
+    wasAsync: boolean,
+  ): Outcome {
     // The store has refused an earlier call's changes while the function ran on them.
     if (activation.row !== row) return { reply: STALE }
     const settled = this.commits.add(activation, changes, receiptsToWrite(call, result))
-    return { reply, failure, settled }
+    return { reply, failure, settled, wasAsync }
   }
 
   /** Brings the activation's row up to date. Returns the call's reply if it must not run. */
@@ -196,11 +214,6 @@ function needsLookUp({ isRepeat, idReceipt, user }: Call): boolean {
   return isRepeat === true || idReceipt !== undefined || user !== undefined
 }
 
-/** A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes. */
-function needsDurableState(call: Call): boolean {
-  return needsLookUp(call) || isAsync(call.kind.functions.get(call.name)!)
-}
-
 /** Asks `allow` about a user's call, on the row that its function would see. */
 function refuseCaller(activation: Activation, { kind, key, name, user }: Call): Refusal | undefined {
   if (user === undefined) return undefined
@@ -213,10 +226,6 @@ export function refuseNewerRow(activation: Activation, kind: Kind): Refusal | un
   // The row may be deleted or restored meanwhile, so the next call loads it again. A running commit still needs it.
   if (refusal !== undefined && activation.settled === undefined) activation.row = undefined
   return refusal
-}
-
-function isAsync(fn: object): boolean {
-  return Reflect.get(fn, Symbol.toStringTag) === 'AsyncFunction'
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

@@ -27,8 +27,8 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { type CycleProbe, ENTITY_PROBE, ENTITY_WAITS } from '../entity/builtins.ts'
 import type { EntityClient } from '../entity/client/client.ts'
-import { splitPath } from '../store/format.ts'
 import { callCycle, type TurnCall } from '../entity/turn.ts'
+import { splitPath } from '../store/format.ts'
 
 /** A call waits this long before its first probe, and before the one that confirms a cycle. */
 const PROBE_AFTER_MS = 100

@@ -4,15 +4,14 @@
 // future. Until the real time has caught up, receipts then expire relative to `purged`, which is moved on in small steps.
 // A step is taken only after `purged` has stood still for twice as long, so no receipt is purged early, however many
 // replicas take steps.
-import { areaLog } from '../../node/actor/log.ts'
 import { pause } from '../../node/async/wait-at-most.ts'
-import { describeError } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { startRealTimer, wallTime } from '../../node/scopes/clock.ts'
 import type { Refusal } from '../entity/protocol.ts'
 import { PURGE_SLICE, PURGE_STEP_MS } from '../store/format.ts'
 import type { Store } from '../store/store.ts'
 import { readPurged, tryMark } from './marks.ts'
+import { storeTask } from './retry-log.ts'
 
 /** Receipts are purged this long after they expire, which allows for wrong clocks. */
 const PURGE_AFTER_MS = 60_000
@@ -50,17 +49,12 @@ export class Purger {
   }
 
   /** Runs until the scope is cancelled. */
-  async run(scope: CancelScope): Promise<never> {
-    for (;;) {
-      await pause(PURGE_EVERY_MS, { timer: startRealTimer, scopes: [scope] })
-      try {
-        await this.#purgeOnce(scope)
-      } catch (error) {
-        scope.throwIfCancelled()
-        // StoreHealth reports it.
-        areaLog('store').debug(`a purge has failed: ${describeError(error)}`)
-      }
-    }
+  start(scope: CancelScope): void {
+    const task = storeTask(scope, 'purging old receipts', PURGE_EVERY_MS, async () => {
+      await this.#purgeOnce(scope)
+      return PURGE_EVERY_MS
+    })
+    task.runAfter(PURGE_EVERY_MS)
   }
 
   async #purgeOnce(scope: CancelScope): Promise<void> {

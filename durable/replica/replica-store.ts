@@ -1,8 +1,7 @@
 import { areaLog } from '../../node/actor/log.ts'
-import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
+import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isPrivateMesh } from '../../nursery/runtime/runtime-options.ts'
 import { hasStore, storeGroup } from '../entity/store-group.ts'
@@ -12,6 +11,7 @@ import { refuseForeignFallback, reviewStore } from '../store/review-store.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { CopyCheck, type CopyMismatch } from './copy-check.ts'
 import { Purger } from './purger.ts'
+import { storeTask } from './retry-log.ts'
 import { StoreHealth } from './store-health.ts'
 
 /**
@@ -33,11 +33,12 @@ export class ReplicaStore {
   readonly #schema: StoreSchema | undefined
   readonly #health: StoreHealth
   readonly #copies: CopyCheck
+  readonly #copyChecks: BackgroundTask
+  readonly #reviews: BackgroundTask
   #reviewed: readonly string[] = []
   #joined: { readonly group: string; readonly leave: () => void } | undefined
   /** The replica that the copy check asks first. */
   #nextPeer = ''
-  #copyCheckIsDue = Promise.withResolvers<void>()
 
   /**
    * @param from module URLs from which a driver is also resolved
@@ -61,6 +62,11 @@ export class ReplicaStore {
     this.store = this.#health.store
     this.purger = new Purger(this.store, runtime.self.id)
     this.#copies = new CopyCheck(runtime, this.store)
+    const { scope } = runtime
+    this.#copyChecks = storeTask(scope, 'looking for a copy of the store', COPY_CHECK_MS, () =>
+      this.#checkCopiesAgain(),
+    )
+    this.#reviews = storeTask(scope, 'reviewing the store', STORE_REVIEW_MS, () => this.#reviewAgain())
   }
 
   /** Why the store cannot be used now. */
@@ -82,10 +88,10 @@ export class ReplicaStore {
     const { scope, discovery } = this.#runtime
     this.#updateGroup()
     this.#runtime.atEnd(discovery.onEvent(() => this.#followPeers()))
-    this.#keepRunning(async () => await this.#health.run(scope, () => this.#updateGroup()))
-    this.#keepRunning(async () => await this.purger.run(scope))
-    this.#keepRunning(async () => await this.#checkCopiesAlways())
-    if (this.#schema !== undefined) this.#keepRunning(async () => await this.#reviewAlways())
+    this.#health.start(scope, () => this.#updateGroup())
+    this.purger.start(scope)
+    this.#copyChecks.wake()
+    if (this.#schema !== undefined) this.#reviews.runAfter(STORE_REVIEW_MS)
   }
 
   async #checkAtStart(): Promise<void> {
@@ -102,13 +108,13 @@ export class ReplicaStore {
     }
   }
 
-  async #checkCopiesAlways(): Promise<never> {
+  async #checkCopiesAgain(): Promise<number> {
     const { scope, drain } = this.#runtime
-    for (;;) {
-      this.#copyCheckIsDue = Promise.withResolvers()
-      if (this.problem === undefined && !drain.hasBegun) await this.#attempt(this.#checkCopies())
-      this.#updateGroup()
-      await waitAtMost(COPY_CHECK_MS, this.#copyCheckIsDue.promise, { timer: startRealTimer, scopes: [scope] })
+    try {
+      if (this.problem === undefined && !drain.hasBegun) await this.#checkCopies()
+      return COPY_CHECK_MS
+    } finally {
+      if (!scope.cancelled) this.#updateGroup()
     }
   }
 
@@ -120,7 +126,7 @@ export class ReplicaStore {
   #followPeers(): void {
     const next = this.#copies.nextPeer()
     const nextPeer = next === undefined ? '' : `${next.peerId} ${next.inc}`
-    if (nextPeer !== this.#nextPeer || this.#hasCopyLeft()) this.#copyCheckIsDue.resolve()
+    if (nextPeer !== this.#nextPeer || this.#hasCopyLeft()) void this.#copyChecks.run()
     this.#nextPeer = nextPeer
   }
 
@@ -130,11 +136,9 @@ export class ReplicaStore {
     return record === undefined || !hasStore(record)
   }
 
-  async #reviewAlways(): Promise<never> {
-    for (;;) {
-      await pause(STORE_REVIEW_MS, { timer: startRealTimer, scopes: [this.#runtime.scope] })
-      if (this.problem === undefined) await this.#attempt(this.#review())
-    }
+  async #reviewAgain(): Promise<number> {
+    if (this.problem === undefined) await this.#review()
+    return STORE_REVIEW_MS
   }
 
   async #review(): Promise<void> {
@@ -157,24 +161,6 @@ export class ReplicaStore {
       // The program has taken the last free group meanwhile. The next copy check tries again.
       areaLog('store').warn(`this replica gets calls only if no other can serve them: ${describeError(error)}`)
     }
-  }
-
-  /** Waits for a check that is repeated anyway. If the store is at fault, StoreHealth reports that. */
-  async #attempt(check: Promise<void>): Promise<void> {
-    const { scope } = this.#runtime
-    try {
-      await untilCancelled(scope, check)
-    } catch (error) {
-      scope.throwIfCancelled()
-      areaLog('store').info(`a check of the store has failed, and will be repeated: ${describeError(error)}`)
-    }
-  }
-
-  #keepRunning(loop: () => Promise<never>): void {
-    const { scope } = this.#runtime
-    scope.run(loop).catch((error: unknown) => {
-      if (!scope.cancelled) areaLog('store').error(`the upkeep of the store has ended: ${describeError(error)}`)
-    })
   }
 
   #meshName(): string | undefined {

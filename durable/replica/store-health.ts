@@ -1,11 +1,11 @@
 import { areaLog } from '../../node/actor/log.ts'
-import { pause, waitAtMost } from '../../node/async/wait-at-most.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { BulkStore } from '../store/format.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { writeMark } from './marks.ts'
+import { storeTask } from './retry-log.ts'
 
 /** A replica tests its store when a request has failed or has run this long, and at most this often. */
 const SUSPECT_MS = 1_000
@@ -84,20 +84,24 @@ export class StoreHealth {
   }
 
   /** Runs until the scope is cancelled. @param onChange called when a problem begins or ends */
-  async run(scope: CancelScope, onChange: () => void): Promise<never> {
-    for (;;) {
-      await pause(SUSPECT_MS, { timer: startRealTimer, scopes: [scope] })
-      if (!this.#isSuspect()) continue
-      this.#hasFailed = false
-      const probing = this.#probe()
-      const outcome = await waitAtMost(STORE_PROBE_MS, probing, { scopes: [scope] })
-      const hadProblem = this.problem !== undefined
-      if (outcome === true) this.#noteSuccess()
-      else this.#noteProblem(outcome ?? this.#describeSilence())
-      if (hadProblem !== (this.problem !== undefined)) onChange()
-      // One test at a time, so that they do not pile up in a store that hangs.
-      await untilCancelled(scope, probing)
-    }
+  start(scope: CancelScope, onChange: () => void): void {
+    const task = storeTask(scope, 'testing the store', SUSPECT_MS, async () => {
+      if (this.#isSuspect()) await this.#test(scope, onChange)
+      return SUSPECT_MS
+    })
+    task.runAfter(SUSPECT_MS)
+  }
+
+  async #test(scope: CancelScope, onChange: () => void): Promise<void> {
+    this.#hasFailed = false
+    const probing = this.#probe()
+    const outcome = await waitAtMost(STORE_PROBE_MS, probing, { scopes: [scope] })
+    const hadProblem = this.problem !== undefined
+    if (outcome === true) this.#noteSuccess()
+    else this.#noteProblem(outcome ?? this.#describeSilence())
+    if (hadProblem !== (this.problem !== undefined)) onChange()
+    // One test at a time, so that they do not pile up in a store that hangs.
+    await untilCancelled(scope, probing)
   }
 
   async #watch<T>(method: Method, request: () => Promise<T>): Promise<T> {

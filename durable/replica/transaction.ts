@@ -1,3 +1,11 @@
+import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
+import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { wallTime } from '../../node/scopes/clock.ts'
+import type { Entity, Self } from '../entity/entity-types.ts'
+import { type Kind, KIND } from '../entity/kind.ts'
+import { MAX_ENTITY_ID_BYTES, type Refusal } from '../entity/protocol.ts'
+import { newId, type Turn } from '../entity/turn.ts'
 import {
   MAX_STATE_BYTES,
   pack,
@@ -10,14 +18,6 @@ import {
 } from '../store/format.ts'
 import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
 import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
-import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
-import { showGiven } from '../../node/input/read-options.ts'
-import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { wallTime } from '../../node/scopes/clock.ts'
-import type { Entity, Self } from '../entity/entity-types.ts'
-import { type Kind, KIND } from '../entity/kind.ts'
-import { MAX_ENTITY_ID_BYTES, type Refusal } from '../entity/protocol.ts'
-import { newId, type Turn } from '../entity/turn.ts'
 import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
 import { dueTime } from './due-time.ts'

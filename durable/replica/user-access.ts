@@ -1,6 +1,6 @@
 // Applies a kind's `allow` and `view`. Their errors may quote the state, so they go to the log and never to the user.
-import { InvalidArgument } from '../../node/errors/errors.ts'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import { copyValue } from '../../rpc/codec/codec.ts'
 import type { Kind } from '../entity/kind.ts'
 import type { Refusal, Reply } from '../entity/protocol.ts'

@@ -172,7 +172,7 @@ function checkRole({ isStandby, isReadOnly }: Reached, target: Target): Fault | 
 
 /** Whether the other way could work. A wrong password is never sent again, since that might be in plain text. */
 function mayDependOnTls({ code, message }: Fault): boolean {
-  // pg_hba.conf has no line for this way, or PgBouncer demands TLS.
+  // pg_hba.conf has no line for this way, or PgBouncer demands TLS. It has one code for all, so only its text tells.
   if (code === '28000' || (code === '08P01' && /SSL|TLS|login rejected/.test(message))) return true
   const isSqlState = /^(?:\d.|XX)[\dA-Z]{3}$/.test(code)
   return !isSqlState && code !== 'ETIMEDOUT'
@@ -182,6 +182,7 @@ function mayDependOnTls({ code, message }: Fault): boolean {
 function loginFault(error: unknown, { tls }: Settings): unknown {
   if (error instanceof Fault || isFromServer(error)) return error
   const { code, message } = error as NodeJS.ErrnoException
+  // They have no code, so only their text tells.
   if (message.startsWith('SASL')) return new Fault(message, CORRECT_LOGIN)
   return String(code).startsWith('ERR_SSL') ? handshakeFault(error, tls) : error
 }

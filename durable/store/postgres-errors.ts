@@ -104,6 +104,7 @@ export function explain(error: unknown, url: string): StoreFailed {
 
 function isReadOnly(code: string, message: string, routine: string): boolean {
   if (code === '25006' || (code === '55000' && NEEDS_PRIMARY.test(routine))) return true
+  // These codes have other meanings too, so only PostgreSQL's text tells.
   return /^(55000|0A000|XX000)$/.test(code) && /recovery is in progress|during recovery/.test(message)
 }
 

@@ -1,18 +1,19 @@
 // No caller sees the failure of a timer, so its log line must suffice.
 import { readFileSync } from 'node:fs'
 import { areaLog } from '../../node/actor/log.ts'
-import { type Kind, kinds } from '../entity/kind.ts'
+import type { Kind } from '../entity/kind.ts'
 import { TIMER_PREFIX, unescapeText } from '../store/format.ts'
+import { lackedCode } from '../store/lacked-code.ts'
 import type { TimerEntry } from '../store/store.ts'
 import { isParked, scheduledTimeOf } from '../store/timer-status.ts'
-import { failuresOf, lackedCode } from './retries.ts'
-import type { Work } from './work.ts'
+import { failuresOf } from './retries.ts'
+import { kindOf, type Work } from './work.ts'
 
 const declarations = new WeakMap<object, string>()
 
 /** @param stored the timer after the failure @param place where it threw; by default, where its function is declared */
 export function logFailure(work: Work, stored: TimerEntry, delayMs: number, place?: string): void {
-  const kind = kinds.get(work.kind)!
+  const kind = kindOf(work)
   const { attempts, otherwise } = kind.retryOf(work.functionName)
   const where = place ?? declarationOf(kind, work.functionName)
   const subject = `${work.functionName} (${where}), ${describeSource(stored)} ${work.kind} ${JSON.stringify(work.key)},`

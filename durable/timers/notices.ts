@@ -1,15 +1,14 @@
-import { areaLog } from '../../node/actor/log.ts'
-import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as v from '../../node/input/shapes.ts'
-import { CancelScope, outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { isClockFaked, wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Member } from '../../patterns/service/member.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import type { Member } from '../../patterns/service/member.ts'
 import { ENTITY_TIMERS, type TimerNews, type TimerNotice } from '../entity/builtins.ts'
 import type { KindReplicas } from '../entity/client/kind-replicas.ts'
 import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { NoticeSender, type Outbox } from '../replica/notice-sender.ts'
 import { fromBytes, STORE_PAGE } from '../store/format.ts'
 import { type FoundTimer, MAX_KEPT_BODY_BYTES } from './work.ts'
 
@@ -46,10 +45,10 @@ export function readNews(sent: unknown): TimerNews {
   return v.read(NEWS, sent, (why) => new InvalidArgument(`news of timers are malformed: ${why}`))
 }
 
-/** Tells one replica of a kind about its timers, one request at a time. A lost notice only delays its timer. */
-export class Outbox {
-  /** Set if the replica takes no notices, as those of release 0.3.0, to the wall time at which that was found. */
-  refusedAt: number | undefined
+/** Tells one replica of a kind about its timers. */
+export class TimerOutbox implements Outbox {
+  readonly label: string
+  readonly #sender: NoticeSender
   readonly #runtime: ActorRuntime
   readonly #kind: string
   readonly #replicas: KindReplicas
@@ -59,13 +58,23 @@ export class Outbox {
   readonly #bulk: TimerNotice[] = []
   #hasPolled = false
   #hasMissed = false
-  #sendingSince: number | undefined
 
   constructor(runtime: ActorRuntime, kind: string, replicas: KindReplicas, replica: Member) {
+    this.label = `notices of timers for ${replica.record.name}`
+    this.#sender = new NoticeSender(runtime.scope, this)
     this.#runtime = runtime
     this.#kind = kind
     this.#replicas = replicas
     this.#replica = replica
+  }
+
+  /** Set if the replica takes no notices, to the wall time at which that was found. */
+  get refusedAt(): number | undefined {
+    return this.#sender.refusedAt
+  }
+
+  get isEmpty(): boolean {
+    return this.#prompt.size + this.#bulk.length === 0 && !this.#hasPolled
   }
 
   tell({ path, name, id, due, error, body }: FoundTimer, passed: readonly string[]): void {
@@ -84,29 +93,25 @@ export class Outbox {
     this.#flush()
   }
 
-  #flush(): void {
-    if (this.#sendingSince !== undefined) {
-      // A frozen replica loses its keys by the probe.
-      if (performance.now() - this.#sendingSince > ENTITY_POLL_MS / 2) this.#replicas.probe(this.#replica)
-      return
-    }
-    this.#sendingSince = performance.now()
-    // A request is never cancelled, because an unanswered cancel would get a replica killed that is only busy.
-    const scope = CancelScope.beside(this.#runtime.scope)
-    void outsideScopes(() => scope.run(async () => await this.#sendAll()))
+  async sendNext(): Promise<boolean> {
+    const news = this.#take()
+    const local = isClockFaked() ? localReplicas.get(this.#replica.record.peerId) : undefined
+    if (local === undefined) return await ask(this.#replica.portal, ENTITY_TIMERS, news)
+    await local(this.#runtime.self.id, news)
+    return true
   }
 
-  async #sendAll(): Promise<void> {
-    // The other timers of this commit or page join the request.
-    await Promise.resolve()
-    try {
-      while ((this.#prompt.size + this.#bulk.length > 0 || this.#hasPolled) && !this.#runtime.scope.cancelled)
-        await this.#send(this.#take())
-    } catch (error) {
-      this.#noteFailure(error)
-    } finally {
-      this.#sendingSince = undefined
-    }
+  discard(error: unknown): void {
+    this.#prompt.clear()
+    this.#bulk.length = 0
+    this.#hasMissed = true
+    if (!refusesFunction(error) && !this.#runtime.scope.cancelled) this.#replicas.probe(this.#replica)
+  }
+
+  #flush(): void {
+    // A frozen replica loses its keys by the probe.
+    if (this.#sender.busyMs > ENTITY_POLL_MS / 2) this.#replicas.probe(this.#replica)
+    this.#sender.flush()
   }
 
   #take(): TimerNews {
@@ -117,22 +122,5 @@ export class Outbox {
     this.#hasPolled = false
     this.#hasMissed = false
     return news
-  }
-
-  async #send(news: TimerNews): Promise<void> {
-    const local = isClockFaked() ? localReplicas.get(this.#replica.record.peerId) : undefined
-    if (local !== undefined) return await local(this.#runtime.self.id, news)
-    const isReplica = await ask(this.#replica.portal, ENTITY_TIMERS, news)
-    if (!isReplica) this.refusedAt = wallTime()
-  }
-
-  #noteFailure(error: unknown): void {
-    this.#prompt.clear()
-    this.#bulk.length = 0
-    this.#hasMissed = true
-    if (refusesFunction(error)) this.refusedAt = wallTime()
-    else if (!this.#runtime.scope.cancelled) this.#replicas.probe(this.#replica)
-    // The timers are in the store, where a poll finds them.
-    areaLog('store').debug(`${this.#replica.record.name} was not told of its timers: ${describeError(error)}`)
   }
 }

@@ -5,9 +5,9 @@ import type { Member } from '../../patterns/service/member.ts'
 import type { EntityClient } from '../entity/client/client.ts'
 import { ENTITY_CALL_MS, ENTITY_POLL_MS } from '../entity/protocol.ts'
 import { splitPath } from '../store/format.ts'
+import { lackedCode } from '../store/lacked-code.ts'
 import type { TimerClaim } from '../store/timer-status.ts'
-import { Outbox } from './notices.ts'
-import { lackedCode } from './retries.ts'
+import { TimerOutbox } from './notices.ts'
 import type { FoundTimer } from './work.ts'
 
 /** The owner of this key polls for all replicas of its kind. */
@@ -22,15 +22,18 @@ const TAKE_OVER_MS = 2 * ENTITY_CALL_MS
 /** A living replica has this long after an attempt's timeout to record its failure. */
 const CLAIM_GRACE_MS = 10_000
 
-/** Where a timer has gone. If it is this replica's, the peer ids of those that were passed over. */
-type Destination = readonly string[] | 'elsewhere' | 'nowhere'
+/** Where a timer runs. `passed` has the peer ids of the replicas that were passed over, and `nowhere` means that all were. */
+type Route =
+  | { readonly type: 'here'; readonly passed: readonly string[] }
+  | { readonly type: 'elsewhere' }
+  | { readonly type: 'nowhere' }
 
 /** Decides which replica runs a timer, and which polls. A wrong answer costs only time. */
 export class Owners {
   readonly #runtime: ActorRuntime
   readonly #client: EntityClient
   readonly #servedKinds: () => string[]
-  readonly #outboxes = new WeakMap<Member, Outbox>()
+  readonly #outboxes = new WeakMap<Member, TimerOutbox>()
   /** By kind, the last poll that its poller has announced. */
   readonly #heard = new Map<string, { readonly poller: Member; readonly at: number }>()
 
@@ -84,24 +87,28 @@ export class Owners {
     return owner !== undefined && this.#outboxes.get(owner)?.refusedAt !== undefined
   }
 
-  /** Tells a timer's owner of it, unless that is this replica. @param passed the peer ids of replicas that cannot run it */
-  route(timer: FoundTimer, passed: readonly string[]): Destination {
+  /**
+   * Finds the replica that should run a timer, and sends it a notice unless it is this one.
+   *
+   * @param passed the peer ids of replicas that cannot run it
+   */
+  routeAndNotify(timer: FoundTimer, passed: readonly string[]): Route {
     const { kind, key } = splitPath(timer.path)
     const able = this.#candidates(kind).filter(({ record }) => !passed.includes(record.peerId))
     const owner = choose(able, key)
-    if (owner === undefined) return 'nowhere'
-    if (this.#isSelf(owner)) return this.isActive(kind) ? passed : 'elsewhere'
+    if (owner === undefined) return { type: 'nowhere' }
+    if (this.#isSelf(owner)) return this.isActive(kind) ? { type: 'here', passed } : { type: 'elsewhere' }
     const outbox = this.#outboxOf(kind, owner)
     if (outbox.refusedAt === undefined) {
       outbox.tell(timer, this.#withUnfitOwner(kind, key, passed))
-      return 'elsewhere'
+      return { type: 'elsewhere' }
     }
-    // Such a replica polls for its own keys, and hands nothing over.
+    // A replica that takes no notices polls for its own keys, and hands nothing over.
     const lateMs = wallTime() - Math.max(timer.due, outbox.refusedAt)
     if (passed.length > 0 || lackedCode(timer) || lateMs > TAKE_OVER_MS)
-      return this.route(timer, [...passed, owner.record.peerId])
+      return this.routeAndNotify(timer, [...passed, owner.record.peerId])
     if (lateMs > 2 * ENTITY_POLL_MS) this.#client.replicasOf(kind).probe(owner)
-    return 'elsewhere'
+    return { type: 'elsewhere' }
   }
 
   /** Whether another replica may still be running the attempt that it has claimed. */
@@ -122,7 +129,7 @@ export class Owners {
   remindClaimant(kind: string, timer: FoundTimer, { peerId }: TimerClaim): void {
     const peers = this.#candidates(kind).map(({ record }) => record.peerId)
     const others = peers.filter((peer) => peer !== peerId)
-    this.route(timer, others)
+    this.routeAndNotify(timer, others)
   }
 
   #isPolledElsewhere(kind: string): boolean {
@@ -152,9 +159,9 @@ export class Owners {
     return replica?.record.peerId === this.#runtime.self.id
   }
 
-  #outboxOf(kind: string, replica: Member): Outbox {
+  #outboxOf(kind: string, replica: Member): TimerOutbox {
     const outbox =
-      this.#outboxes.get(replica) ?? new Outbox(this.#runtime, kind, this.#client.replicasOf(kind), replica)
+      this.#outboxes.get(replica) ?? new TimerOutbox(this.#runtime, kind, this.#client.replicasOf(kind), replica)
     this.#outboxes.set(replica, outbox)
     return outbox
   }

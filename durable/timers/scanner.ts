@@ -1,12 +1,13 @@
+import type { BackgroundTask } from '../../node/async/background-task.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isClockFaked, onClockChange, wallTime } from '../../node/scopes/clock.ts'
 import { ENTITY_POLL_MS } from '../entity/protocol.ts'
-import { STORE_PAGE } from '../store/format.ts'
+import { storeTask } from '../replica/retry-log.ts'
+import { duePages } from '../store/due-pages.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
 import { PARKED_DUE } from '../store/timer-status.ts'
 import type { DueQueues } from './due-queues.ts'
 import type { Owners } from './owners.ts'
-import { Repeater } from './repeater.ts'
 
 const LOOK_AHEAD_MS = 1.5 * ENTITY_POLL_MS
 /** A timer is committed a little after its due time is chosen, so a poll begins this much before the last one. */
@@ -36,9 +37,9 @@ export function horizon(): number {
 
 /** Finds timers in the store. A poll reads those around now, a sweep all overdue ones, and a refill a backlog. */
 export class Scanner {
-  readonly polls: Repeater = new Repeater(async () => await this.#poll())
-  readonly refills: Repeater = new Repeater(async () => await this.#refill())
-  readonly #sweeps = new Repeater(async () => await this.#sweep())
+  readonly polls: BackgroundTask
+  readonly refills: BackgroundTask
+  readonly #sweeps: BackgroundTask
   readonly #options: ScannerOptions
   #pollFrom = Infinity
   /** The polled kinds with their replicas, at the last poll. */
@@ -46,12 +47,17 @@ export class Scanner {
   #hasMissed = false
 
   constructor(options: ScannerOptions) {
+    const { scope } = options
     this.#options = options
+    this.polls = storeTask(scope, 'polling for timers', ENTITY_POLL_MS, async () => await this.#poll())
+    this.refills = storeTask(scope, 'reading a backlog of timers', ENTITY_POLL_MS, async () => await this.#refill())
+    this.#sweeps = storeTask(scope, 'looking for overdue timers', ENTITY_POLL_MS, async () => await this.#sweep())
   }
 
   start(): void {
     const { scope } = this.#options
-    for (const repeater of [this.polls, this.#sweeps, this.refills]) repeater.start(scope)
+    this.polls.wake()
+    this.#sweeps.wake()
     scope.onCancel(onClockChange(() => this.polls.wake()))
   }
 
@@ -115,7 +121,7 @@ export class Scanner {
   }
 
   /** Reads backlogs from where they begin, until their queues are full again. */
-  async #refill(): Promise<number> {
+  async #refill(): Promise<void> {
     const { owners, queues, found } = this.#options
     let unread = queues.takeBacklogs()
     const kinds = owners.activeKinds().filter((kind) => unread.some((backlog) => backlog.kind === kind))
@@ -125,24 +131,16 @@ export class Scanner {
       for await (const page of this.#pages(kinds, from, Math.floor(wallTime()))) {
         await found(page.filter((timer) => paths.has(timer.path) || owners.isOwn(timer)))
         from = page.at(-1)!.due
-        if (unread.every(({ owner }) => queues.hasBacklog(owner))) return Infinity
+        if (unread.every(({ owner }) => queues.hasBacklog(owner))) return
       }
       unread = []
-      return Infinity
     } finally {
       for (const backlog of unread) queues.restoreBacklog({ ...backlog, from: Math.max(from, backlog.from) })
     }
   }
 
-  async *#pages(kinds: readonly string[], from: number, until: number): AsyncGenerator<TimerEntry[], void> {
-    const { store, scope } = this.#options
-    if (kinds.length === 0) return
-    for (let after = { due: from, id: '' }; ;) {
-      scope.throwIfCancelled()
-      const page = await store.due(kinds, until, after)
-      if (page.length > 0) yield page
-      if (page.length < STORE_PAGE) return
-      after = page.at(-1)!
-    }
+  #pages(kinds: readonly string[], from: number, until: number): AsyncGenerator<TimerEntry[], void> {
+    // Every id comes after the empty one.
+    return duePages(this.#options.store, kinds, until, { due: from, id: '' })
   }
 }

@@ -5,14 +5,14 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { Schedule } from '../entity/kind.ts'
 import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { newId } from '../entity/turn.ts'
+import { newRevision } from '../replica/batches.ts'
+import { storeTask } from '../replica/retry-log.ts'
 import { fromBytes, OWN_PREFIX, pack, pathOf, toBytes, unpack } from '../store/format.ts'
 import type { Store, StoredTimer } from '../store/store.ts'
 import { scheduledName } from '../store/timer-status.ts'
-import { newId } from '../entity/turn.ts'
-import { newRevision } from '../replica/batches.ts'
 import { Alarm } from './alarm.ts'
 import { cronTimes, type NextTime } from './cron-times.ts'
-import { Repeater } from './repeater.ts'
 import type { Timers } from './timers.ts'
 
 /** Other replicas leave a time to the owner of the schedule's key for this long. */
@@ -63,18 +63,22 @@ export class Scheduler {
 
   /** Runs until the scope is cancelled. */
   start(context: SchedulerContext): void {
-    const { owners } = context.timers
-    const alarm = new Alarm(context.scope, () => repeater.wake())
-    const repeater: Repeater = new Repeater(async () => {
-      if (!owners.isActive(this.kind)) return ENTITY_POLL_MS
-      // If another replica was first, the second try reads what it wrote.
-      const isDone = (await this.#catchUp(context)) || (await this.#catchUp(context))
-      if (!isDone) return OWNER_FIRST_MS
-      alarm.set(this.next + (owners.isOwn({ path: this.#target }) ? 0 : OWNER_FIRST_MS))
-      return Infinity
-    })
+    const what = `running the schedule ${this.schedule.name} of '${this.kind}'`
+    const alarm: Alarm = new Alarm(context.scope, () => task.wake())
+    const task = storeTask(context.scope, what, ENTITY_POLL_MS, async () => await this.#check(context, alarm))
     this.#since = Math.floor(wallTime())
-    repeater.start(context.scope)
+    task.wake()
+  }
+
+  /** Catches up, and sets the alarm for the next time. If it cannot yet, it returns the milliseconds to wait. */
+  async #check(context: SchedulerContext, alarm: Alarm): Promise<number | undefined> {
+    const { owners } = context.timers
+    if (!owners.isActive(this.kind)) return ENTITY_POLL_MS
+    // If another replica was first, the second try reads what it wrote.
+    const isDone = (await this.#catchUp(context)) || (await this.#catchUp(context))
+    if (!isDone) return OWNER_FIRST_MS
+    alarm.set(this.next + (owners.isOwn({ path: this.#target }) ? 0 : OWNER_FIRST_MS))
+    return undefined
   }
 
   /** Stores a send if a time has come, and this replica's rule if it is new. Returns false if the store refuses that. */

@@ -1,8 +1,6 @@
 // Brings timers and sends to the replica that runs them. docs/internals/timers.md describes the whole way.
-import { areaLog } from '../../node/actor/log.ts'
 import { Condition } from '../../node/async/condition.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
-import { describeError } from '../../node/errors/errors.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -10,17 +8,19 @@ import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { TimerNews } from '../entity/builtins.ts'
 import type { EntityClient } from '../entity/client/client.ts'
 import { ENTITY_POLL_MS } from '../entity/protocol.ts'
-import { toBytes } from '../store/format.ts'
-import type { Store, StoredTimer, StoreWrite } from '../store/store.ts'
-import { isParked } from '../store/timer-status.ts'
 import { Loads } from '../replica/batches.ts'
 import type { Calls } from '../replica/calls.ts'
 import type { KindCounts } from '../replica/kind-counts.ts'
+import { RetryLog } from '../replica/retry-log.ts'
+import { toBytes } from '../store/format.ts'
+import { lackedCode } from '../store/lacked-code.ts'
+import type { Store, StoredTimer, StoreWrite } from '../store/store.ts'
+import { isParked } from '../store/timer-status.ts'
+import { AttemptRecorder } from './attempt-recorder.ts'
 import { DueQueues } from './due-queues.ts'
 import { KeyRunner, type RunnerContext } from './key-runner.ts'
 import { localReplicas } from './notices.ts'
 import { Owners } from './owners.ts'
-import { lackedCode } from './retries.ts'
 import { horizon, Scanner } from './scanner.ts'
 import { Swaps } from './swaps.ts'
 import { TimerTurns } from './timer-turns.ts'
@@ -63,22 +63,24 @@ export class Timers {
     const { scope } = runtime
     const owners = new Owners(runtime, client, kinds)
     const swaps = new Swaps(store)
+    const loads = new Loads(store)
+    const retryLog = new RetryLog(scope)
     const queues = this.#queues
+    const offer = (timer: FoundTimer): void => this.offer(timer)
     this.owners = owners
     this.#runtime = runtime
-    this.#loads = new Loads(store)
+    this.#loads = loads
     this.#upcoming = new Upcoming(scope, (work) => this.#enqueue(work))
     this.#scanner = new Scanner({ scope, store, owners, queues, found: async (timers) => await this.#takeAll(timers) })
     this.#context = {
       runtime,
       queues,
       owners,
-      swaps,
-      countsOf,
-      loads: this.#loads,
-      turns: new TimerTurns({ runtime, calls, swaps, receiptTime }),
+      loads,
+      retryLog,
+      turns: new TimerTurns({ runtime, calls, swaps, retryLog, receiptTime }),
+      recorder: new AttemptRecorder({ runtime, queues, owners, swaps, loads, retryLog, countsOf, offer }),
       permitsOf: (work) => this.#permitsOf(work),
-      offer: (timer) => this.offer(timer),
     }
   }
 
@@ -101,10 +103,8 @@ export class Timers {
 
   /** Takes a timer that was just stored. */
   offer(timer: FoundTimer): void {
-    this.#take(timer)?.catch((error: unknown) => {
-      // StoreHealth reports it.
-      areaLog('store').debug(`a timer is left to the next poll: ${describeError(error)}`)
-    })
+    // A later poll finds it again.
+    this.#take(timer)?.catch((error: unknown) => this.#context.retryLog.note('reading a timer', error))
   }
 
   /** Serves `entityTimers`. The timers are checked against the store, so a peer cannot make one up. @throws StoreFailed */
@@ -125,12 +125,12 @@ export class Timers {
   }
 
   stats(kind: string): Pick<EntityStats, 'runningTimers' | 'waitingTimers' | 'timerDelayMs'> {
-    const { running } = this.#context.turns
+    const { turns } = this.#context
     const now = Math.floor(wallTime())
     const stats = { runningTimers: 0, waitingTimers: 0, timerDelayMs: 0 }
     for (const { works } of this.#queues.all()) {
       if (works[0]?.kind !== kind) continue
-      const begun = running.has(works[0]) ? 1 : 0
+      const begun = turns.isRunning(works[0]) ? 1 : 0
       stats.runningTimers += begun
       stats.waitingTimers += works.length - begun
       stats.timerDelayMs = Math.max(stats.timerDelayMs, now - (works[begun]?.timer.due ?? now))
@@ -145,19 +145,22 @@ export class Timers {
   /** Passes a timer to its owner, or holds it here. Returns a promise if it must be read first. */
   #take(timer: FoundTimer): Promise<void> | undefined {
     if (!isNear(timer) || this.#queues.has(timer) || this.#upcoming.has(timer)) return undefined
-    const passed = this.owners.route(timer, timer.passed ?? [])
-    if (typeof passed === 'string' || this.#leaveInStore(timer)) return undefined
+    const route = this.owners.routeAndNotify(timer, timer.passed ?? [])
+    if (route.type !== 'here' || this.#leaveInStore(timer)) return undefined
+    const { passed } = route
     const work = timer.body === undefined ? this.#fromNotice(timer, passed) : workOf(timer as StoredTimer, passed)
     if (work === undefined) return this.#read(timer, passed)
     this.#hold(work)
     return undefined
   }
 
-  /** A due send of a plain function needs no read, because its next step is the claim, which checks all of it. */
+  /** A due send of a synchronous function needs no read, because its next step is the claim, which checks all of it. */
   #fromNotice({ path, name, id, due, call }: FoundTimer, passed: readonly string[]): Work | undefined {
     if (call === undefined || due > wallTime() || passed.length > 0) return undefined
     const work = workOf({ path, name, id, due, attempts: 0, error: '', body: toBytes(call) }, passed)
-    return work.body !== undefined && this.#context.turns.isPlain(work) ? { ...work, isUnverified: true } : undefined
+    return work.body !== undefined && this.#context.turns.isSynchronous(work)
+      ? { ...work, isUnverified: true }
+      : undefined
   }
 
   /** Returns true if there is no room for a timer. It is then read again later. */
@@ -183,9 +186,10 @@ export class Timers {
     const queue = this.#queues.add(work)
     if (queue === undefined) return
     const runner = new KeyRunner(this.#context, queue)
-    // It rejects only when the actor stops.
     void outsideScopes(() => this.#runtime.scope.run(async () => await runner.run()))
-      .catch(() => {})
+      .catch((error: unknown) =>
+        this.#context.retryLog.note(`running the timers of ${JSON.stringify(queue.path)}`, error),
+      )
       .finally(() => this.#idle.notify())
   }
 

@@ -1,9 +1,12 @@
 import type { TimerNotice } from '../entity/builtins.ts'
-import { fromBytes, splitPath, unpack } from '../store/format.ts'
+import { type Kind, kinds, type Retry } from '../entity/kind.ts'
+import { fromBytes, functionOf, splitPath, unpack } from '../store/format.ts'
 import type { StoredTimer, TimerEntry } from '../store/store.ts'
 
 /** A larger body is read again when its timer runs. @limit Internal */
 export const MAX_KEPT_BODY_BYTES = 512
+/** No kind has such a function, so a timer with a damaged body is reported as failing. */
+const DAMAGED = '$damaged'
 
 /** A timer or send as a notice, a scan or a commit shows it. Only a commit has all fields. */
 export type FoundTimer = TimerNotice & Partial<StoredTimer>
@@ -29,7 +32,7 @@ export function workOf({ path, name, id, due, attempts, error, body }: StoredTim
   return {
     timer: { path, name, id, due, attempts, error },
     ...splitPath(path),
-    functionName: functionNameOf(packed),
+    functionName: functionOf(body) ?? DAMAGED,
     body: packed.length <= MAX_KEPT_BODY_BYTES ? packed : undefined,
     bodyBytes: packed.length,
     passed,
@@ -40,11 +43,10 @@ export function argumentsOf(body: string): unknown[] {
   return (unpack(body) as [string, unknown[]])[1]
 }
 
-function functionNameOf(body: string): string {
-  try {
-    return (unpack(body) as [string])[0]
-  } catch {
-    // No kind has such a function, so the timer is reported as failing.
-    return '$damaged'
-  }
+export function kindOf({ kind }: Work): Kind {
+  return kinds.get(kind)!
+}
+
+export function retryOf(work: Work): Retry {
+  return kindOf(work).retryOf(work.functionName)
 }

@@ -25,6 +25,9 @@ export class BackgroundTask {
   #failures = 0
   #latest = Promise.resolve()
   #isQueued = false
+  #isRunning = false
+  /** Whether {@link wake} was called during the current run. */
+  #isWoken = false
   #next: { readonly timer: NodeJS.Timeout; readonly unlink: () => void } | undefined
 
   constructor(options: BackgroundTaskOptions) {
@@ -50,8 +53,8 @@ export class BackgroundTask {
 
   /** Like {@link run}, but it does not shorten the delay after a failure. So it may be called at any rate. */
   wake(): void {
-    const awaitsRetry = this.#failures > 0 && this.#next !== undefined
-    if (!awaitsRetry) void this.run()
+    if (this.#isRunning) this.#isWoken = true
+    else if (this.#failures === 0) void this.run()
   }
 
   /** Replaces the time of the next run. The wait does not keep the process alive. */
@@ -66,12 +69,17 @@ export class BackgroundTask {
     this.#isQueued = false
     this.#stopTimer()
     if (this.#isStopped()) return
+    this.#isRunning = true
+    this.#isWoken = false
     try {
       const nextMs = await this.#options.work()
       this.#noteSuccess()
-      if (typeof nextMs === 'number') this.runAfter(nextMs)
+      if (this.#isWoken) void this.run()
+      else if (typeof nextMs === 'number') this.runAfter(nextMs)
     } catch (error) {
       this.#noteFailure(error)
+    } finally {
+      this.#isRunning = false
     }
   }
 

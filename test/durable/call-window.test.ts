@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { CallWindow } from '../../durable/entity/client/call-window.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 
 const keys = (length: number): string[] => Array.from({ length }, (_, i) => `k${i}`)
 

@@ -14,11 +14,11 @@ import {
   StoreFailed,
 } from '../../index.ts'
 import { fakeClock, openTestMesh } from '../../testing/index.ts'
-import { newFile, receipt, write } from './store/support.ts'
 import { advanceUntil } from '../support/advance-until.ts'
 import { eventually } from '../support/eventually.ts'
 import { failureOf } from '../support/failure-of.ts'
 import { faults } from './faulty-store.ts'
+import { newFile, receipt, write } from './store/support.ts'
 import { act, actNow, add, type Box, boxes, countOf, hook, inBox, keyAt, meshOf, read, thrownBy } from './support.ts'
 
 const FAULTY = new URL('./faulty-store.ts', import.meta.url).href

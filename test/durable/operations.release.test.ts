@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { StoreFailed } from '../../index.ts'
-import { newFile } from './store/support.ts'
 import { eventually } from '../support/eventually.ts'
 import { type Postgres, postgresProgram, startPostgres, whyNoPostgres } from '../support/postgres.ts'
+import { newFile } from './store/support.ts'
 import { add, boxes, countOf, inBox, meshOf, put } from './support.ts'
 
 const isRoot = process.getuid?.() === 0

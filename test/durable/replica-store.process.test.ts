@@ -1,8 +1,8 @@
 // These wait for a replica's own checks, which run in real time.
 import { copyFileSync } from 'node:fs'
 import { afterEach, describe, expect, test } from 'vitest'
-import { currentActor, readVitals, StoreFailed } from '../../index.ts'
 import { openStore } from '../../durable/store/open-store.ts'
+import { currentActor, readVitals, StoreFailed } from '../../index.ts'
 import type { TestActor } from '../../testing/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { failureOf } from '../support/failure-of.ts'

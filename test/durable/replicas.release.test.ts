@@ -1,12 +1,12 @@
 // Replicas in processes of their own.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Nursery, openNursery, run } from '../../index.ts'
-import { newFile } from './store/support.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { failureOf } from '../support/failure-of.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import { add, addLater, counters } from './fixtures/counter.ts'
+import { newFile } from './store/support.ts'
 
 const modules = [counters]
 

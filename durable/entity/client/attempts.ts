@@ -1,4 +1,3 @@
-import { StoreFailed } from '../../store/store.ts'
 import { pause } from '../../../node/async/wait-at-most.ts'
 import {
   ActorDied,
@@ -11,10 +10,11 @@ import {
 import { type CancelScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
 import { now } from '../../../node/scopes/clock.ts'
 import { withNamedWait } from '../../../node/scopes/waits.ts'
+import type { Member } from '../../../patterns/service/member.ts'
 import { actingUser } from '../../../rpc/access/users.ts'
 import type { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { refusesFunction, wasRefused } from '../../../rpc/caller/refusals.ts'
-import type { Member } from '../../../patterns/service/member.ts'
+import { StoreFailed } from '../../store/store.ts'
 import { ENTITY_CALL_MS, type Refusal } from '../protocol.ts'
 import { actorPauseMs, isReplicaLost, NEWER_REPLICA_MS } from '../retry-policy.ts'
 import type { KindReplicas } from './kind-replicas.ts'

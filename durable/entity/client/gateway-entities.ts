@@ -15,11 +15,11 @@ import { actingUser } from '../../../rpc/access/users.ts'
 import { NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
 import type { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { isStream } from '../../../rpc/streams/stream-sources.ts'
+import { pathOf } from '../../store/format.ts'
 import { LIST_OPTIONS, readAddress } from '../address.ts'
 import type { EntityListOptions } from '../entity-types.ts'
 import { groupOf } from '../kind.ts'
 import { PRESENCE, READ, WATCH } from '../protocol.ts'
-import { pathOf } from '../../store/format.ts'
 import type { EntityClient } from './client.ts'
 
 /** The messages of these errors name the database, or keys that the user may not know. */

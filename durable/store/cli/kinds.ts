@@ -1,9 +1,10 @@
 import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import type { Output } from '../../../cli/output/output.ts'
 import { visible } from '../../../cli/output/text.ts'
-import { duePages, parkedPages } from '../../admin/find-work.ts'
+import { parkedPages } from '../../admin/find-work.ts'
 import { statusOf } from '../../admin/read-work.ts'
 import { OVERDUE_MS } from '../../admin/work.ts'
+import { duePages } from '../due-pages.ts'
 import { type BulkStore, OWN_PREFIX, splitPath } from '../format.ts'
 import { KIND } from './export-format.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { sleep } from '../../../index.ts'
 import type { Work } from '../../../durable/admin/work.ts'
 import { withClaim } from '../../../durable/store/timer-status.ts'
+import { sleep } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { greenroom, type Ran, startInProcess } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'

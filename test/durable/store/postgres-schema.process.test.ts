@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { readVitals } from '../../../index.ts'
 import { postgresMigrations } from '../../../durable/store/postgres-migrations.ts'
+import { readVitals } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'

@@ -1,9 +1,9 @@
 // Each queue with one user that is stuck, at a size beyond the queue's bound.
 import { expect, onTestFinished, test } from 'vitest'
-import { currentActor } from '../../../index.ts'
-import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { replicaState } from '../../../durable/entity/feature.ts'
 import { pack, toBytes } from '../../../durable/store/format.ts'
+import { currentActor } from '../../../index.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { links, refuse, SWITCHED } from '../fixtures/switched-store.ts'

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { pack, toBytes } from '../../../durable/store/format.ts'
 import { type Nursery, openNursery, readVitals, run } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
-import { pack, toBytes } from '../../../durable/store/format.ts'
 import { newFile, opened, timer, write } from '../store/support.ts'
 import { crashSoon, invoices, signLater } from './fixtures/invoices.ts'
 

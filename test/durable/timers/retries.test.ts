@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { replicaState } from '../../../durable/entity/feature.ts'
+import { lackedFunctionText } from '../../../durable/store/lacked-code.ts'
 import { currentActor, sleep, StoreFailed } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { replicaState } from '../../../durable/entity/feature.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -261,4 +262,36 @@ test('the error of an async function counts, although its row has changed elsewh
   await inJob('17', (self) => self.setTimer('t', 0, charge))
   await clock.advance(DAY)
   expect(attempts).toEqual([1, 2])
+})
+
+test('a function that throws the stored text of lacked code still uses up its attempts', async () => {
+  const mimic = (): never => {
+    // oxlint-disable-next-line typescript/only-throw-error
+    throw lackedFunctionText('job', 'mimic')
+  }
+  const { replicas, inJob } = await serve(declareJobs({ mimic }, { retries: { mimic: { attempts: 2 } } }))
+  using clock = fakeClock()
+  await inJob('17', (self) => self.setTimer('t', 0, mimic))
+  await clock.advance(60_000)
+  expect(await statsOf(replicas[0]!)).toMatchObject({ timersFailed: 2, parkedTimers: 1 })
+})
+
+test('a function that only returns a promise does not begin on a state that the store then refuses', async () => {
+  const seen: unknown[][] = []
+  const charge = async (self: Notes) => void seen.push([...self.state])
+  const wrapped = (self: Notes) => charge(self)
+  const jobs = declareJobs({ wrapped })
+  const { mesh } = await serve(jobs, 1, new URL('../faulty-store.ts', import.meta.url).href)
+  await mesh.act(async () => {
+    const job = jobs.get('17')
+    await job.run(wrapped)
+    let commits = 0
+    using _ = faults(async (commit) => {
+      commits += 1
+      if (commits === 1) throw new StoreFailed('the disk is full')
+      return await commit()
+    })
+    await Promise.all([failureOf(job.run(note, 'lost')), job.run(wrapped)])
+  })
+  expect(seen).toEqual([[], []])
 })

@@ -58,6 +58,16 @@ test('a failed run is repeated after its delay, which only run() shortens', asyn
   expect([starts, task.problem, vi.getTimerCount()]).toEqual([[0, 100, 300, 310], undefined, 0])
 })
 
+test('a wake during a run repeats it at once, unless that run fails', async () => {
+  const { task, starts } = taskOf(async (run) => {
+    if (run < 3) task.wake()
+    if (run === 2) throw new Error('down')
+  })
+  task.wake()
+  await vi.advanceTimersByTimeAsync(5_000)
+  expect(starts).toEqual([0, 0, 1_000])
+})
+
 test('each cause is reported once, and again after a success', async () => {
   const causes = ['a', 'a', 'b', 'a', 'b', undefined, 'a']
   const { task, reported } = taskOf(async (run) => {

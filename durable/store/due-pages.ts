@@ -1,0 +1,23 @@
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { STORE_PAGE } from './format.ts'
+import type { Store, TimerEntry } from './store.ts'
+
+/**
+ * Yields timers in the order of `due`, in pages that are never empty. They are no snapshot: a timer that is postponed
+ * meanwhile may come twice.
+ */
+export async function* duePages(
+  store: Store,
+  kinds: readonly string[],
+  until: number,
+  after?: Pick<TimerEntry, 'due' | 'id'>,
+): AsyncGenerator<TimerEntry[], void> {
+  if (kinds.length === 0) return
+  for (let last = after; ;) {
+    await currentScope().checkpoint()
+    const page = await store.due(kinds, until, last)
+    if (page.length > 0) yield page
+    if (page.length < STORE_PAGE) return
+    last = page.at(-1)
+  }
+}

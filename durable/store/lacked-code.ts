@@ -1,0 +1,23 @@
+// How a timer's `error` says that no replica had the code to run it. Such a failure uses no attempt. Releases 0.3.0 and
+// 0.4.0 store these texts too, and 0.4.0 recognises them. Do not reword them.
+
+const LACKED_CODE = /^the state of "|^NotExposed: '[\w.-]+' has no function '/
+
+export function lackedFunctionText(kind: string, name: string): string {
+  return `NotExposed: '${kind}' has no function '${name}': give it one, or clear the timer`
+}
+
+/** @param version the row's @param migrations those that the replica has */
+export function lackedMigrationText(path: string, version: number, migrations: number): string {
+  return `the state of ${JSON.stringify(path)} has version ${version}, but this code has migrations up to ${migrations}: run the newer code`
+}
+
+/** The text to store for any other failure. A function may throw anything, also one of the texts above. */
+export function countedFailureText(text: string): string {
+  return LACKED_CODE.test(text) ? `Error: ${text}` : text
+}
+
+/** Whether a timer did not run last time, because a replica lacked its function or a migration. */
+export function lackedCode({ error = '' }: { readonly error?: string }): boolean {
+  return LACKED_CODE.test(error)
+}
