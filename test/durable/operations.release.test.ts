@@ -24,7 +24,7 @@ function smallDisk(size: string): string {
 }
 
 async function postgres(): Promise<Postgres> {
-  const server = await startPostgres()
+  const server = await startPostgres({ fsync: false })
   onTestFinished(async () => await server[Symbol.asyncDispose]())
   return server
 }

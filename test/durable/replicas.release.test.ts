@@ -17,7 +17,7 @@ async function inNursery(store: string, body: (nursery: Nursery) => Promise<void
     hasEnded = true
     nursery.cancel()
   }
-  await run(() => openNursery(main), { store })
+  await run(() => openNursery(main), { store, profile: 'lan' })
   expect(hasEnded).toBe(true)
 }
 
@@ -69,7 +69,7 @@ describe('on SQLite', () => {
 describe.skipIf(whyNoPostgres() !== undefined)('with PostgreSQL installed', () => {
   let server: Postgres
   beforeAll(async () => {
-    server = await startPostgres()
+    server = await startPostgres({ fsync: false })
   })
   afterAll(async () => await server[Symbol.asyncDispose]())
   expectNothingLeft()

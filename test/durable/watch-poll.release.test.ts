@@ -8,7 +8,7 @@ watchPollLaws('SQLite', () => `sqlite:${newFile()}`)
 describe.skipIf(whyNoPostgres() !== undefined)('with PostgreSQL installed', () => {
   let server: Postgres
   beforeAll(async () => {
-    server = await startPostgres()
+    server = await startPostgres({ fsync: false })
     // Its writes would change the stamp of an idle store.
     await server.configure('autovacuum', 'off')
   })

@@ -6,7 +6,7 @@ import { commandLaws } from './command-laws.ts'
 describe.skipIf(whyNoPostgres())('on PostgreSQL', () => {
   let server: Postgres
   beforeAll(async () => {
-    server = await startPostgres()
+    server = await startPostgres({ fsync: false })
   })
   afterAll(async () => await server[Symbol.asyncDispose]())
   useRuntimeDir()

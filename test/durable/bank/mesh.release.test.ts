@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { fixedSeeds } from '../../support/seeds.ts'
 import { withoutRevisionCheck } from './fixtures/unfenced-store.ts'
-import { wrapStore } from './fixtures/wrap-store.ts'
-import { runInMesh, seeds } from './support/in-mesh.ts'
+import { withoutSwapTimers } from './fixtures/wrap-store.ts'
+import { runInMesh } from './support/in-mesh.ts'
 
 expectNothingLeft()
 
-test.each(seeds(11, 12, 13, 14))('the bank is right after many faults in a test mesh (seed %i)', async (seed) => {
+test.each(fixedSeeds(1, 11))('the bank is right after many faults in a test mesh (seed %i)', async (seed) => {
   const { findings, counts, storeFaults } = await runInMesh(seed, 4)
   console.log(`seed ${seed}: ${JSON.stringify(counts)}`)
   expect(findings).toEqual({})
@@ -15,12 +16,8 @@ test.each(seeds(11, 12, 13, 14))('the bank is right after many faults in a test 
   expect(counts['shared commits']).toBeGreaterThan(0)
 })
 
-test.each(seeds(15))('the bank is right on a store without swapTimers (seed %i)', async (seed) => {
-  const { findings } = await runInMesh(seed, 2, (inner) => {
-    const store = wrapStore(inner, {})
-    delete store.swapTimers
-    return store
-  })
+test.each(fixedSeeds(1, 15))('the bank is right on a store without swapTimers (seed %i)', async (seed) => {
+  const { findings } = await runInMesh(seed, 2, withoutSwapTimers)
   expect(findings).toEqual({})
 })
 

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { pack, toBytes } from '../../../durable/store/format.ts'
-import { greenroomWith } from '../../cli/support/greenroom.ts'
+import { greenroom } from '../../cli/support/greenroom.ts'
 import { startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
@@ -11,7 +11,7 @@ const runtime = useRuntimeDir()
 test.skipIf(whyNoPostgres())(
   'a round trip from SQLite to PostgreSQL and back keeps every value and timer',
   async () => {
-    await using postgres = await startPostgres()
+    await using postgres = await startPostgres({ fsync: false })
     const cycle: unknown[] = [new Map([[1n, new Date(5)]]), -0, Buffer.from([0, 255])]
     cycle.push(cycle)
     const stateBytes = Buffer.from(toBytes(pack(cycle, 'state'))).toString('base64')
@@ -29,8 +29,9 @@ test.skipIf(whyNoPostgres())(
     const at = (name: string | number): string => join(runtime.path, String(name))
     writeFileSync(at(0), text)
     for (const [i, url] of [`sqlite:${at('a.db')}`, await postgres.newDatabase(), `sqlite:${at('b.db')}`].entries()) {
-      expect(await greenroomWith({ GREENROOM_STORE: url }, 'entities', 'import', at(i))).toMatchObject({ code: 0 })
-      expect(await greenroomWith({ GREENROOM_STORE: url }, 'entities', 'export', at(i + 1))).toMatchObject({ code: 0 })
+      vi.stubEnv('GREENROOM_STORE', url)
+      expect(await greenroom('entities', 'import', at(i))).toMatchObject({ code: 0 })
+      expect(await greenroom('entities', 'export', at(i + 1))).toMatchObject({ code: 0 })
       expect(readFileSync(at(i + 1), 'utf8')).toBe(text)
     }
   },

@@ -36,12 +36,6 @@ export interface MeshRun {
   readonly storeFaults: readonly string[]
 }
 
-/** The seeds to run: those in `GREENROOM_BANK_SEED`, or else the given ones. */
-export function seeds(...usual: number[]): number[] {
-  const given = process.env['GREENROOM_BANK_SEED']
-  return given === undefined ? usual : given.split(',').map(Number)
-}
-
 /** @param rounds each has every fault once @param wrap changes the store under the faults */
 export async function runInMesh(seed: number, rounds: number, wrap = (store: Store) => store): Promise<MeshRun> {
   const random = seeded(seed)

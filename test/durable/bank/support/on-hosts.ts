@@ -29,8 +29,6 @@ const FILES = [
   '../../../simulator/rng.ts',
   '../../../hosts/support/monotonic.ts',
 ]
-/** The longest faults outlast a call's deadline, and the time that it takes to declare a root dead. */
-const FAULT_MS = [3_000, 12_000] as const
 /** Results between two faults. */
 const RECOVERED = 100
 
@@ -50,11 +48,13 @@ export async function newBankProject(): Promise<string> {
   return workspace
 }
 
-interface Setup {
+export interface Setup {
   readonly workspace: string
   readonly bare: string
   readonly seed: number
   readonly route: Route
+  /** The shortest and the longest fault. */
+  readonly faultMs: readonly [number, number]
   /** Turns the database's URL into the store's. */
   readonly store?: (database: string) => string
 }
@@ -108,6 +108,7 @@ export class Bank {
 
   readonly #hosts: CodeHosts
   readonly #random: Rng
+  readonly #faultMs: Setup['faultMs']
   readonly #app: string
   readonly #journal: string
   readonly #runs: string
@@ -121,6 +122,7 @@ export class Bank {
   private constructor(setup: Setup) {
     this.#hosts = new CodeHosts([...HOSTS, ...SERVERS], setup)
     this.#random = seeded(setup.seed)
+    this.#faultMs = setup.faultMs
     this.#app = join(setup.workspace, 'app')
     this.#journal = join(this.#hosts.machines.directory, 'calls')
     this.#runs = join(this.#hosts.machines.directory, 'runs')
@@ -181,7 +183,7 @@ export class Bank {
   async #inject(fault: Fault): Promise<void> {
     const strike: Strike = {
       name: pick(this.#random, HOSTS)!,
-      ms: Math.round(between(this.#random, ...FAULT_MS)),
+      ms: Math.round(between(this.#random, ...this.#faultMs)),
       verdict: pick(this.#random, ['drop', 'drop', 'reject with tcp reset'] as const)!,
       table: pick(this.#random, TABLES)!,
     }
