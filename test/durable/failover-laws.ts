@@ -305,6 +305,6 @@ export const ROUTE_LAWS: Laws = {
 export function describeFailover(route: Route, replicas: number, laws: Laws): void {
   const reason = route === 'PgBouncer' ? whyNoPgBouncer() : whyNoPostgres()
   describe.skipIf(reason !== undefined)(`a failover with ${route}${reason === undefined ? '' : `: ${reason}`}`, () => {
-    for (const [title, law] of Object.entries(laws)) test(title, async () => await onSite(route, law, replicas))
+    test.each(Object.entries(laws))('%s', async (_, law) => await onSite(route, law, replicas))
   })
 }

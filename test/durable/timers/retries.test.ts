@@ -266,7 +266,6 @@ test('the error of an async function counts, although its row has changed elsewh
 
 test('a function that throws the stored text of lacked code still uses up its attempts', async () => {
   const mimic = (): never => {
-    // oxlint-disable-next-line typescript/only-throw-error
     throw lackedFunctionText('job', 'mimic')
   }
   const { replicas, inJob } = await serve(declareJobs({ mimic }, { retries: { mimic: { attempts: 2 } } }))

@@ -1,14 +1,17 @@
 // No caller sees the failures of a replica's own work, so the log must show all that are not the store's.
 import { afterEach, expect, test, vi } from 'vitest'
+import { replicaState } from '../../../durable/entity/feature.ts'
 import { Loads } from '../../../durable/replica/batches.ts'
 import { OWN_PREFIX } from '../../../durable/store/format.ts'
+import type { StoreWrite } from '../../../durable/store/store.ts'
 import { Swaps } from '../../../durable/timers/swaps.ts'
 import { TimerTurns } from '../../../durable/timers/timer-turns.ts'
 import { Timers } from '../../../durable/timers/timers.ts'
 import { StoreFailed } from '../../../index.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { eventually } from '../../support/eventually.ts'
-import { opened, write } from '../store/support.ts'
-import { declareJobs, note, serve } from './support.ts'
+import { write } from '../store/support.ts'
+import { declareJobs, note, type Notes, serve } from './support.ts'
 
 const KEYS = ['a', 'b', 'c']
 const BUG = new TypeError('a bug')
@@ -57,16 +60,19 @@ test('a bug in reading an offered timer gets a warning', async () => {
 })
 
 test('a damaged schedule gets one warning, and runs once its row is deleted', async () => {
-  const url = 'memory:damaged-schedule'
-  const path = `${OWN_PREFIX}schedule/job/tick`
-  const store = await opened(url)
-  const damaged = write(path, { state: Uint8Array.of(0xc1, 0xc1) })
-  await store.commit([damaged])
-  const tick = (self: Parameters<typeof note>[0]): void => note(self, 'tick')
+  const tick = (self: Notes): void => note(self, 'tick')
   const jobs = declareJobs({ tick }, { schedules: { tick: { cron: '* * * * * *', key: 'all' } } })
-  const { log, untilNotes } = await serve(jobs, 1, url)
+  const { replicas, log, notesOf, untilNotes } = await serve(jobs)
+  const { store } = await replicas[0]!.act(() => replicaState.of(currentRuntime())!)
+  const overwrite = async (change: Partial<StoreWrite>): Promise<boolean> => {
+    const path = `${OWN_PREFIX}schedule/job/tick`
+    const [row] = await store.load([{ path }])
+    return (await store.commit([write(path, { base: row!.rev, ...change })])).length > 0
+  }
+  await eventually('the row is damaged', () => overwrite({ state: Uint8Array.of(0xc1, 0xc1) }))
   await eventually('the warning', () => log.length > 0)
-  await store.commit([write(path, { base: damaged.rev, rev: 0, state: undefined })])
-  await untilNotes('all', 1)
+  const before = await notesOf('all')
+  await overwrite({ rev: 0, state: undefined })
+  await untilNotes('all', before.length + 1)
   expect(log).toEqual([expect.stringMatching(/WARN.*schedule tick of 'job'/)])
 })

@@ -12,8 +12,8 @@ type OpenBank = (setup: Omit<Setup, 'workspace' | 'bare'>) => Promise<Bank>
 /** Declares tests that share the installed projects. */
 export function describeBankOnHosts(declare: (open: OpenBank) => void): void {
   const reason = whyNoNetwork() ?? whyNoPostgres()
-  const title = `a bank on three hosts${reason === undefined ? '' : `: ${reason}`}`
-  describe.skipIf(reason !== undefined)(title, { timeout: 3 * INSTALL_MS }, () => {
+  const note = reason === undefined ? '' : `: ${reason}`
+  describe.skipIf(reason !== undefined)(`a bank on three hosts${note}`, { timeout: 3 * INSTALL_MS }, () => {
     let bare: string
     let workspace: string
     beforeAll(async () => {
