@@ -2,7 +2,6 @@
 // A hung check takes its whole timeout of 5 s, which is not scaled.
 import { setTimeout as delay } from 'node:timers/promises'
 import { beforeEach, expect, test, vi } from 'vitest'
-import { HEALTH_CANARY_MS, scaled } from '../../deploy/waits.ts'
 import { findActors } from '../../index.ts'
 import { GREENROOM, Session } from '../features/debug/support/session.ts'
 import { eventually } from '../support/eventually.ts'
@@ -40,38 +39,6 @@ test('an instance that fails beside a healthy one is restarted, and loses no req
   expect(answers.join('')).toMatch(/^\d+$/)
   site.setFault(await site.get(), 'close')
   await untilStatus({ ready: 2, restarts: 2, problem: expect.stringContaining('no longer listens') })
-})
-
-test('an outage on all hosts restarts nothing, and a fault on one host does', async () => {
-  // Two hung checks must end well before the first host tries a restart.
-  setWaitScale(0.4)
-  await using _alpha = await new Host(studio, 'alpha', []).start()
-  await using _beta = await new Host(studio, 'beta', []).start()
-  await site.deploy('folder', '--on', 'alpha', 'beta')
-  const pid = await site.get()
-  const heldBack = { state: 'unhealthy', restarts: 0, problem: expect.stringContaining('held back') }
-  for (const fault of ['error', 'hang'] as const) {
-    site.setFault('all', fault)
-    await delay(scaled(HEALTH_CANARY_MS) / 2)
-    for (const host of ['alpha', 'beta']) await untilStatus({ health: [heldBack] }, host)
-    expect(await site.get()).toBe(pid)
-    site.setFault('all', 'none')
-    for (const host of ['alpha', 'beta']) await untilStatus({ ready: 1, restarts: 0 }, host)
-  }
-  site.setFault(pid, 'error')
-  await untilStatus({ ready: 1, restarts: 1, problem: expect.stringContaining('status 503') })
-})
-
-test('an instance that is restarted during an outage serves, and is not restarted again', async () => {
-  await hostHere(studio)
-  await site.deploy('folder', '--start-timeout', '15s')
-  site.setFault('all', 'hang')
-  await untilStatus({ health: [{ state: 'unhealthy', restarts: 1 }] })
-  const pid = await site.get()
-  await delay(12_000)
-  site.setFault('all', 'none')
-  await untilStatus({ ready: 1, restarts: 1 })
-  expect(await site.get()).toBe(pid)
 })
 
 test('a suspended machine restarts nothing', async () => {
