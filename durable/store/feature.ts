@@ -9,7 +9,7 @@ export interface StoreFeatureOptions {
   /**
    * Where this root and its descendants keep entities. Give `sqlite:PATH`, `postgres://USER:PASSWORD@HOST/DATABASE`,
    * `memory:`, or the `file:` URL of a module whose default export opens a `Store`. Actors that this root runs for
-   * other replicas use the same store. Default: `GREENROOM_STORE`, or else in a named mesh a SQLite file in the state
+   * other members use the same store. Default: `GREENROOM_STORE`, or else in a named mesh a SQLite file in the state
    * directory.
    */
   readonly store?: string
