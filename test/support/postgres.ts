@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
+import { eventually } from './eventually.ts'
 import { end, onFreePort, signalAll, startServer } from './server-process.ts'
 
 const NOBODY = 65_534
@@ -172,8 +173,11 @@ async function startInFolder(options: PostgresOptions, original?: Postgres): Pro
       await launch(port)
     },
     async promote() {
-      const [result] = await sql('select pg_promote() promoted')
-      if (result?.['promoted'] !== true) throw new Error('the standby was not promoted within a minute')
+      // It does not wait, because a standby cancels a long statement that conflicts with its recovery.
+      await sql('select pg_promote(false)')
+      const isPromoted = async (): Promise<boolean> =>
+        (await sql('select pg_is_in_recovery() recovering'))[0]?.['recovering'] === false
+      await eventually('the standby is promoted', isPromoted, 30_000)
     },
     freeze() {
       const frozen = server!
