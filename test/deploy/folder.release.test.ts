@@ -71,7 +71,7 @@ test.each([
 })
 
 test("logs has a failed first deploy's output, and why does not take a running folder for dead", async () => {
-  await hostHere(studio)
+  await using _alpha = await up()
   await deploy(1, site.write('one', { top: "throw new Error('no stage')" }), ...site.flags)
   expect((await command(0, 'logs', 'site')).stdout).toContain('Error: no stage')
   await deploy(0, site.write('two'), ...site.flags)
