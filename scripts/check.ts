@@ -2,8 +2,9 @@
 //
 //   npm test                                  the static checks and the quick tier
 //   npm test -- --ci                          those, the package, and the process and cluster tiers
-//   npm run test:release                      every check, and the release tier too
-//   npm run test:release -- --area=entities   the test files of these areas
+//   npm run test:release                      every check, and the release tier
+//   npm run test:release -- --ci              the tiers of CI as well
+//   npm run test:release -- --area=entities   the test files of these areas, also those of CI
 //   npm run test:release -- --resume          leaves out the test files that have passed at this commit
 //   npm run search                            the search tier, with new seeds
 //   npm test -- --only=types,lint             only these checks
@@ -103,7 +104,7 @@ function chosenChecks(): string[] {
 
 function chosenTiers(): readonly Tier[] {
   if (values.search === true) return ['search']
-  if (values.release === true) return RELEASE_TIERS
+  if (values.release === true) return values.ci === true || namesFiles ? RELEASE_TIERS : ['release']
   if (values.ci === true) return CI_TIERS
   // A search takes long, so a part of a path selects one only by naming its tier.
   if (positionals.some((part) => part.includes('.search'))) return TIERS

@@ -2,7 +2,7 @@
 
 /** A test file belongs to each area that lists a part of its path. Every file belongs to at least one. */
 export const AREAS: Readonly<Record<string, readonly string[]>> = {
-  entities: ['test/durable/', 'entit', 'package/tutorial'],
+  entities: ['test/durable/', 'entit', 'package/released-work', 'package/tutorial'],
   deploy: [
     'deploy',
     '/ship',
@@ -10,6 +10,8 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
     'features/hosting/',
     'package/tutorial',
     'package/recipes',
+    'package/released-plan',
+    'package/released-upgrades',
     'package/troubleshooting',
   ],
   patterns: [

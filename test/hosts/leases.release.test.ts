@@ -1,10 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { profiles } from '../../discovery/records/profile.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import type { Program } from '../support/program.ts'
 import { ALL_RELEASES } from '../support/released.ts'
+import { sideBySide } from '../support/side-by-side.ts'
 import { contend, expectHandover, meet, meshHosts, type Side, startClaimant, untilHeld } from './support/claimants.ts'
 import { block, type Verdict } from './support/firewall.ts'
 import { monotonic } from './support/monotonic.ts'
@@ -18,6 +19,7 @@ const LAN: Side = { profile: 'lan' }
 const WAN: Side = { profile: 'wan' }
 
 type Cut = [holder: Side, where: 'root' | 'child', arbiter: Side, verdict: Verdict]
+type Election = [arbiter: Side, voters: Side, verdict: Verdict]
 
 /** Cuts a holder off from the arbiter. Returns the milliseconds until it lost the claim, and until the claim moved. */
 async function cutOff(
@@ -38,40 +40,81 @@ async function cutOff(
   return { lostMs: before.until - cutAt, movedMs: after.from - cutAt }
 }
 
+/** Cuts an arbiter that runs work off from its voters, and expects that work to move without an overlap. */
+async function cutOffArbiter([ofArbiter, ofVoters, verdict]: Election, skip: (why: string) => never): Promise<void> {
+  using machines = meshHosts(3, skip)
+  const quorum = ['first', 'second', 'third']
+  const start = async (i: number, side: Side): Promise<Program> => {
+    const root = await startClaimant(machines, machines.hosts[i]!, quorum[i]!, side, { quorum })
+    root.type('work')
+    return root
+  }
+  const roots = [await start(0, ofArbiter), await start(1, ofArbiter), await start(2, ofArbiter)]
+  const elected = await Promise.any(roots.map(async (root, i) => await untilHeld(root).then(() => i)))
+  // Any of them may win, so the other two become the voters by a rolling restart.
+  const voters: Program[] = []
+  for (const i of [0, 1, 2].filter((other) => other !== elected)) {
+    await roots[i]![Symbol.asyncDispose]()
+    voters.push(await start(i, ofVoters))
+    await meet(voters.at(-1)!, quorum[elected]!)
+    // A restarted elector abstains for one lease, and then needs a heartbeat.
+    await delay(profiles[ofVoters.profile].lease + wan.heartbeat)
+  }
+  await using arbiter = roots[elected]!
+  const host = machines.hosts[elected]!
+  expect(arbiter.stdout).not.toContain('lost')
+  using _ = block(
+    machines.network.router,
+    host,
+    machines.hosts.filter((other) => other !== host),
+    verdict,
+  )
+  await expectHandover(arbiter, ...voters)
+}
+
 describe.skipIf(reason !== undefined)(
   `leases${reason === undefined ? '' : `: ${reason}`}`,
   { timeout: INSTALL_MS },
   () => {
     expectNothingLeft()
 
-    // A released arbiter takes a refusal for a death, so its firewall drops.
-    test.for<Cut>([
-      [LAN, 'child', LAN, 'reject'],
-      [WAN, 'root', LOOPBACK, 'drop'],
-      [LAN, 'child', LOOPBACK, RESET],
-      [LOOPBACK, 'root', WAN, RESET],
-      ...ALL_RELEASES.flatMap((release): Cut[] => [
+    // The cases of one test run side by side, and a skip must not come from within them.
+    beforeEach(({ skip }) => meshHosts(1, skip)[Symbol.dispose]())
+
+    test('give a claim one holder, whatever the profiles and the firewall', async ({ skip }) => {
+      const cuts: Cut[] = [
+        [LAN, 'child', LAN, 'reject'],
+        [WAN, 'root', LOOPBACK, 'drop'],
+        [LAN, 'child', LOOPBACK, RESET],
+        [LOOPBACK, 'root', WAN, RESET],
+      ]
+      await sideBySide(cuts, (cut) => cutOff(cut, skip))
+    })
+
+    test.for(ALL_RELEASES)('give a claim one holder beside release %s', async (release, { skip }) => {
+      // A released arbiter takes a refusal for a death, so its firewall drops.
+      const cuts: Cut[] = [
         [{ ...WAN, release }, 'root', LOOPBACK, RESET],
         [{ ...LAN, release }, 'child', LOOPBACK, 'drop'],
         [WAN, 'root', { ...LOOPBACK, release }, 'drop'],
         [LAN, 'child', { ...LOOPBACK, release }, 'drop'],
-      ]),
-    ])('give a claim one holder: %j as a %s, arbiter %j, %s', async (cut, { skip }) => {
-      await cutOff(cut, skip)
+      ]
+      await sideBySide(cuts, (cut) => cutOff(cut, skip))
     })
 
-    test.for(ALL_RELEASES)('are not lengthened for a holder of %s with the same profile', async (release, { skip }) => {
-      const { movedMs } = await cutOff([{ ...LAN, release }, 'child', LAN, 'drop'], skip)
-      expect(movedMs).toBeLessThan(wan.claimLease - lan.claimRenew)
+    test('are not lengthened for a released holder with the same profile', async ({ skip }) => {
+      await sideBySide(ALL_RELEASES, async (release) => {
+        const { movedMs } = await cutOff([{ ...LAN, release }, 'child', LAN, 'drop'], skip)
+        expect(movedMs).toBeLessThan(wan.claimLease - lan.claimRenew)
+      })
     })
 
-    test.for(ALL_RELEASES)(
-      'are not shortened under an arbiter of %s with the same profile',
-      async (release, { skip }) => {
+    test('are not shortened under a released arbiter with the same profile', async ({ skip }) => {
+      await sideBySide(ALL_RELEASES, async (release) => {
         const { lostMs } = await cutOff([LAN, 'child', { ...LAN, release }, 'drop'], skip)
         expect(lostMs).toBeGreaterThan(loopback.claimLease)
-      },
-    )
+      })
+    })
 
     test.for(['the same host', 'another host'])(
       "end at once when a root on the holder's machine sees it exit, with the arbiter on %s",
@@ -101,41 +144,14 @@ describe.skipIf(reason !== undefined)(
       expect(after.from - before.until).toBeGreaterThan(lan.claimLease - lan.claimRenew)
     })
 
-    test.for<[arbiter: Side, voters: Side, verdict: Verdict]>([
-      [WAN, LAN, RESET],
-      ...ALL_RELEASES.flatMap((release): [Side, Side, Verdict][] => [
-        [{ ...WAN, release }, LAN, RESET],
-        [WAN, { ...LAN, release }, 'drop'],
-      ]),
-    ])('let one root run the work: arbiter %j, voters %j, %s', async ([ofArbiter, ofVoters, verdict], { skip }) => {
-      using machines = meshHosts(3, skip)
-      const quorum = ['first', 'second', 'third']
-      const start = async (i: number, side: Side): Promise<Program> => {
-        const root = await startClaimant(machines, machines.hosts[i]!, quorum[i]!, side, { quorum })
-        root.type('work')
-        return root
-      }
-      const roots = [await start(0, ofArbiter), await start(1, ofArbiter), await start(2, ofArbiter)]
-      const elected = await Promise.any(roots.map(async (root, i) => await untilHeld(root).then(() => i)))
-      // Any of them may win, so the other two become the voters by a rolling restart.
-      const voters: Program[] = []
-      for (const i of [0, 1, 2].filter((other) => other !== elected)) {
-        await roots[i]![Symbol.asyncDispose]()
-        voters.push(await start(i, ofVoters))
-        await meet(voters.at(-1)!, quorum[elected]!)
-        // A restarted elector abstains for one lease, and then needs a heartbeat.
-        await delay(profiles[ofVoters.profile].lease + wan.heartbeat)
-      }
-      await using arbiter = roots[elected]!
-      const host = machines.hosts[elected]!
-      expect(arbiter.stdout).not.toContain('lost')
-      using _ = block(
-        machines.network.router,
-        host,
-        machines.hosts.filter((other) => other !== host),
-        verdict,
-      )
-      await expectHandover(arbiter, ...voters)
+    test('let one root run the work, when this build is the arbiter', async ({ skip }) => {
+      const released = ALL_RELEASES.map((release): Election => [WAN, { ...LAN, release }, 'drop'])
+      await sideBySide<Election>([[WAN, LAN, RESET], ...released], (election) => cutOffArbiter(election, skip))
+    })
+
+    test('let one root run the work, when a release is the arbiter', async ({ skip }) => {
+      const elections = ALL_RELEASES.map((release): Election => [{ ...WAN, release }, LAN, RESET])
+      await sideBySide(elections, (election) => cutOffArbiter(election, skip))
     })
   },
 )

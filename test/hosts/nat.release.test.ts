@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { eventually } from '../support/eventually.ts'

@@ -149,7 +149,7 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     const program = await startRoot(machines, two, { name: 'program' })
     expect(await released.call('old-child', 'pidOf', 'program')).toBe(program.program.pid)
     const neighbour = await startRoot(machines, two, { name: 'neighbour' }, build)
-    expect(await neighbour.call('neighbour', 'knows', `up${two.number}`)).toBe(true)
+    await eventually('it knows the resident root', () => neighbour.call('neighbour', 'knows', `up${two.number}`))
     for (const root of [neighbour, program, released]) await root.stop()
   }, 300_000)
 })

@@ -212,7 +212,7 @@ function KindCard({ name, replicas }: Kind): VNode {
 }
 
 /** Each problem and warning of the store, once, with the replicas that report it. */
-function StoreTexts({ replicas }: Pick<Kind, 'members'>): VNode | null {
+function StoreTexts({ replicas }: Pick<Kind, 'replicas'>): VNode | null {
   const problems = replicas.flatMap(({ actor, figures }) =>
     figures?.storeProblem === undefined ? [] : [{ actor, text: figures.storeProblem, tone: 'bad' }],
   )

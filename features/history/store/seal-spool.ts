@@ -12,7 +12,7 @@ import { SegmentLog, withLogLock } from './segment-log.ts'
 import { syncSpool } from './sync-spool.ts'
 
 /** A machine's own history log, for each mesh. Beyond that, the oldest segments are deleted. @limit History */
-export const MAX_LOG_BYTES = 64 * 1024 * 1024
+const MAX_LOG_BYTES = 64 * 1024 * 1024
 const MAX_BATCH_ENTRIES = 100
 const MAX_BATCH_CHARACTERS = 64 * 1024
 

@@ -11,7 +11,7 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { within } from '../../support/within.ts'
-import { listen, machines, operate, on, secretOf, startOn, sees } from './support/machines.ts'
+import { listen, machines, operate, secretOf, startOn, sees } from './support/machines.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
