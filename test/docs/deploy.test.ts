@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { greenroomCommand } from '../../cli/program.ts'
 import { DEPLOYED_DRAIN_MS } from '../../deploy/waits.ts'
+import { readSources } from './sources.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const files = globSync(
@@ -13,9 +14,7 @@ const files = globSync(
   { cwd: root },
 )
 const texts = new Map(files.map((file) => [file, readFileSync(join(root, file), 'utf8')]))
-const sources = globSync('{node,nursery,features,startup,discovery,cli}/**/*.ts', { cwd: root })
-  .map((file) => readFileSync(join(root, file), 'utf8'))
-  .join('\n')
+const sources = readSources()
 
 interface Use {
   readonly subcommand: string

@@ -12,7 +12,7 @@ import type { Request } from './fixtures/node-resolve.ts'
 
 /** TypeScript with type and lazy imports, ES modules, and CommonJS. */
 const SAMPLES = [
-  '{features,startup}/**/*.ts',
+  '{features,deploy,startup}/**/*.ts',
   'node_modules/libp2p/dist/src/**/*.js',
   'node_modules/{pg,ws}/lib/**/*.js',
   'node_modules/debug/src/*.js',
