@@ -50,7 +50,7 @@ const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g']
 async function repeat(name, call) {
   for (let i = 0; !process.stdin.readableEnded; i++) {
     console.log(await call(i).catch((error) => ['failed', new Date().toISOString(), name, error].join(' ')))
-    await sleep(40)
+    await sleep(150)
   }
 }
 

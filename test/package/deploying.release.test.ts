@@ -134,12 +134,12 @@ describe.skipIf(reason !== undefined)(
 
       hosts.machines.network.killProcesses(hosts.host('beta'))
       await until('alpha running, beta away')
-      expect(await deploy(hosts, 2, 'alpha')).toMatchObject({ code: 0 })
+      expect(await deploy(hosts, 3, 'alpha')).toMatchObject({ code: 0 })
       await hosts.up('beta')
       await until('alpha running, beta running behind')
 
       const load = await hosts.start('run', 'load.ts')
-      for (const answer of ['edition 2 on alpha', 'edition 1 on beta']) await load.waitForLine(answer, STEP_MS)
+      for (const answer of ['edition 3 on alpha', 'edition 1 on beta']) await load.waitForLine(answer, STEP_MS)
     })
   },
 )
