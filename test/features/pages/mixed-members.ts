@@ -1,0 +1,47 @@
+// Members of this build and of a release, which serve the same kind to pages.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect } from 'vitest'
+import { groupMembers, waitForActor } from '../../../index.ts'
+import { named } from '../../../web/index.ts'
+import { startProgram } from '../../support/program.ts'
+import { type Release, releasedBuild } from '../../support/released.ts'
+import { enter } from './fixtures/mixed-rooms.ts'
+import { openService, patiently } from './support.ts'
+
+const FIXTURE = new URL('fixtures/mixed-rooms.ts', import.meta.url)
+export const CAN = ['call hall#*', 'call door#*']
+export const TOO_OLD = 'old is too old to serve users'
+export const enterHall = named<typeof enter>('hall#enter')
+
+export const openSite = () =>
+  openService({ act: async (body) => await body() }, { authenticate: () => ({ user: 'ada', can: CAN }) })
+
+/** Starts the member `old` of a release, or `new` of this build. */
+export async function startMember(folder: string, release?: Release): Promise<AsyncDisposable> {
+  const name = release === undefined ? 'new' : 'old'
+  const file = release === undefined ? FIXTURE : await writeFixtureFor(folder, release)
+  const member = await startProgram(file, {
+    args: [name, `sqlite:${join(folder, 'halls.db')}`],
+    fromModules: true,
+  })
+  await member.waitForLine('serving', 30_000)
+  await waitForActor(name)
+  return {
+    async [Symbol.asyncDispose]() {
+      member.kill('SIGTERM')
+      await member.waitForExit()
+    },
+  }
+}
+
+async function writeFixtureFor(folder: string, release: Release): Promise<string> {
+  const file = join(folder, 'old.mts')
+  const library = pathToFileURL(join(await releasedBuild(release), 'index.ts')).href
+  writeFileSync(file, readFileSync(FIXTURE, 'utf8').replace('../../../../index.ts', library))
+  return file
+}
+
+export const untilMembers = (count: number) =>
+  expect.poll(() => groupMembers('entity:hall'), patiently).toHaveLength(count)
