@@ -7,6 +7,9 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
+/** Connections that open together. All must be open before the first one's handshake times out. */
+const BATCH = 64
+
 useRuntimeDir()
 expectNothingLeft()
 
@@ -15,13 +18,16 @@ test('a gateway closes connections beyond its limit on handshakes, and takes gue
   const invitation = await invite('market', { can: 'see' })
   const port = Number(readGuestInvitation(invitation).addresses[0]!.split('/')[4])
   const silent: Socket[] = []
+  const open = async (): Promise<void> => {
+    // A refused socket is reset, which the test sees as its end.
+    const socket = connect(port, '127.0.0.1').on('error', () => {})
+    silent.push(socket.resume())
+    await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve))
+  }
   try {
-    while (silent.length < MAX_INBOUND_HANDSHAKES + 3) {
-      // A refused socket is reset, which the test sees as its end.
-      const socket = connect(port, '127.0.0.1').on('error', () => {})
-      silent.push(socket.resume())
-      await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve))
-    }
+    while (silent.length < MAX_INBOUND_HANDSHAKES)
+      await Promise.all(Array.from({ length: Math.min(BATCH, MAX_INBOUND_HANDSHAKES - silent.length) }, open))
+    for (let i = 0; i < 3; i++) await open()
     await eventually('the last is closed', () => silent.at(-1)!.closed)
     expect(silent.filter(({ closed }) => closed)).toHaveLength(3)
   } finally {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { failAfter, FencedOut, RemoteActorError } from '../../../index.ts'
 import { profiles } from '../../../discovery/records/profile.ts'
+import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -25,6 +26,8 @@ test('a frozen holder loses its claim after the lease, and is fenced out when it
     expect(performance.now() - stopped).toBeGreaterThan(claimLease - profiles.loopback.claimRenew)
     expect(second > first).toBe(true)
     king.program.kill('SIGCONT')
+    // The others have declared it dead, so it must be dialled again.
+    await eventually('the holder answers', async () => (await king.portal.ping()) >= 0)
     const checked = await king.portal.run(check, 'crown').catch((error: unknown) => error)
     expect(checked).toBeInstanceOf(RemoteActorError)
     expect((checked as RemoteActorError).cause).toBeInstanceOf(FencedOut)
