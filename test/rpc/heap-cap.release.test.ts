@@ -23,7 +23,9 @@ import {
 
 useRuntimeDir()
 
-describe('a gateway', () => testGatewayValues('127.0.0.1:0'))
+describe('a gateway', () => {
+  testGatewayValues('127.0.0.1:0')
+})
 
 describe('the ports of the mesh', () => {
   const join = () => joinMesh({ mesh: 'market', profile: 'wan' })

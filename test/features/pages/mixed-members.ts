@@ -7,7 +7,7 @@ import { groupMembers, waitForActor } from '../../../index.ts'
 import { named } from '../../../web/index.ts'
 import { startProgram } from '../../support/program.ts'
 import { type Release, releasedBuild } from '../../support/released.ts'
-import { enter } from './fixtures/mixed-rooms.ts'
+import type { enter } from './fixtures/mixed-rooms.ts'
 import { openService, patiently } from './support.ts'
 
 const FIXTURE = new URL('fixtures/mixed-rooms.ts', import.meta.url)

@@ -78,8 +78,8 @@ export async function cutOffArbiter(
 /** Defines the tests of leases between this build and a release. */
 export function describeLeasesBeside(release: Release): void {
   const reason = whyNoNetwork()
-  const title = `leases beside release ${release}${reason === undefined ? '' : `: ${reason}`}`
-  describe.skipIf(reason !== undefined)(title, { timeout: INSTALL_MS }, () => {
+  const why = reason === undefined ? '' : `: ${reason}`
+  describe.skipIf(reason !== undefined)(`leases beside release ${release}${why}`, { timeout: INSTALL_MS }, () => {
     expectNothingLeft()
     // The cases of one test run side by side, and a skip must not come from within them.
     beforeEach(({ skip }) => meshHosts(1, skip)[Symbol.dispose]())
