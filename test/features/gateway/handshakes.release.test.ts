@@ -1,3 +1,4 @@
+// Alone: thousands of connections must open before the first handshake times out.
 import { connect, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { invite, joinMesh, observeMesh } from '../../../index.ts'
