@@ -39,8 +39,9 @@ function chosenFiles(): string[] {
 
 /** A worker runs the files of one project only. */
 function projectsOf(tier: Tier, files: string[]): TestProjectInlineConfiguration[] {
-  const alone = files.filter(needsMachineAlone)
-  const others = files.filter((file) => !alone.includes(file))
+  const alone = files.filter((file) => hasMarker(file, 'Alone'))
+  const long = files.filter((file) => hasMarker(file, 'Long'))
+  const others = files.filter((file) => !alone.includes(file) && !long.includes(file))
   // A file of the slow tiers runs long, so its imports matter little.
   const { shared, isolated } = CI_TIERS.includes(tier)
     ? groupFiles(others, import.meta.dirname)
@@ -49,6 +50,7 @@ function projectsOf(tier: Tier, files: string[]): TestProjectInlineConfiguration
   const afterwards = { maxWorkers: 1, sequence: { groupOrder: together.sequence.groupOrder + 1 } }
   // Projects run in the order of their names. The first group is the largest and goes last, so no worker ends up idle.
   const projects = [
+    { name: `${tier}-early`, include: long, isolate: true, ...together },
     { name: `${tier}-isolated`, include: isolated, isolate: true, ...together },
     ...shared
       .toReversed()
@@ -58,6 +60,6 @@ function projectsOf(tier: Tier, files: string[]): TestProjectInlineConfiguration
   return projects.filter(({ include }) => include.length > 0).map((test) => ({ extends: true, test }))
 }
 
-function needsMachineAlone(file: string): boolean {
-  return /^\/\/ Alone: /m.test(readFileSync(new URL(file, import.meta.url), 'utf8'))
+function hasMarker(file: string, marker: 'Alone' | 'Long'): boolean {
+  return new RegExp(`^// ${marker}: `, 'm').test(readFileSync(new URL(file, import.meta.url), 'utf8'))
 }

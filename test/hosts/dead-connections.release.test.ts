@@ -1,3 +1,4 @@
+// Long: it waits for real timeouts of connections.
 import { execFileSync } from 'node:child_process'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'

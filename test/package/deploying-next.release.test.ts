@@ -1,3 +1,4 @@
+// Long: it installs and builds a project.
 import { testGeneratedProjects } from './support/deploy-generated.ts'
 import { RECIPES } from './support/generated-projects.ts'
 
