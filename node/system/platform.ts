@@ -190,7 +190,11 @@ function pipeExists(path: string): boolean {
   }
 }
 
-/** The variables of one of our own threads, without the program's preloads. Under Plug'n'Play, those find our files. */
+/**
+ * The variables of one of our own threads. It leaves out the program's preloads, except under Plug'n'Play, where those find
+ * our files. It also leaves out the variable of `node --watch`, with which a thread posts its imports among its replies.
+ */
 export function threadEnvironment(): NodeJS.ProcessEnv {
-  return process.versions['pnp'] === undefined ? { ...process.env, NODE_OPTIONS: '' } : { ...process.env }
+  const { WATCH_REPORT_DEPENDENCIES: _watch, ...env } = process.env
+  return process.versions['pnp'] === undefined ? { ...env, NODE_OPTIONS: '' } : env
 }
