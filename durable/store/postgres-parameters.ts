@@ -1,8 +1,9 @@
 // Gathers the parameters of a connection from the URL, a service file and the environment, in libpq's order.
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { Fault } from './postgres-errors.ts'
+import { parseService } from './postgres-service.ts'
 import { parsePostgresUrl, type PostgresUrl } from './postgres-url.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -107,15 +108,15 @@ export class Parameters {
     if (service !== undefined) this.#given = new Map([...readService(service, env), ...this.#given])
   }
 
-  /** An empty value counts as absent. */
+  /** An empty value counts as absent. One in a service also hides the variable, as in libpq. */
   get(name: ParameterName): string | undefined {
     const isHidden = HONOURED[name] === '' || (this.#namesServer && REDIRECTING.has(name))
-    return this.#given.get(name) ?? (isHidden ? undefined : this.#env[HONOURED[name]] || undefined)
+    return (this.#given.get(name) ?? (isHidden ? undefined : this.#env[HONOURED[name]])) || undefined
   }
 
   /** Whether the URL or its service has the parameter. */
   isGiven(name: ParameterName): boolean {
-    return this.#given.has(name)
+    return Boolean(this.#given.get(name))
   }
 
   /** @throws Fault */
@@ -187,20 +188,21 @@ function bare(name: string): string {
 }
 
 /** Reads one section of the user's service file, or else of the system's. */
-function readService(service: string, env: Environment): [string, string][] {
+function readService(service: string, env: Environment): Map<string, string> {
+  const named = env['PGSERVICEFILE'] || undefined
   const files = [
-    env['PGSERVICEFILE'] || userFile(env, '.pg_service.conf', '.pg_service.conf'),
+    named ?? userFile(env, '.pg_service.conf', '.pg_service.conf'),
     join(env['PGSYSCONFDIR'] || '/etc/postgresql-common', 'pg_service.conf'),
   ]
   for (const file of files) {
-    const section = (readIfPresent(file) ?? '').split(/^\s*\[/m).find((text) => text.startsWith(`${service}]`))
-    if (section === undefined) continue
-    const pairs = [...section.matchAll(/^[ \t]*(\w+)=(.*\S)/gm)].map(([, name, value]): [string, string] => [
-      name!,
-      value!,
-    ])
-    const refused = pairs.find(([name, value]) => name === 'schema' || !isAccepted(name, value))
-    if (refused === undefined) return pairs
+    const text = readIfPresent(file)
+    // The next file may define the same service as another database.
+    if (text === undefined && (file === named || existsSync(file)))
+      throw new Fault(`its service file ${file} cannot be read`, 'correct its path or its permissions')
+    const parameters = parseService(text ?? '', service, file)
+    if (parameters === undefined) continue
+    const refused = [...parameters].find(([name, value]) => name === 'schema' || !isAccepted(name, value))
+    if (refused === undefined) return parameters
     throw new Fault(`the parameter ${refused[0]} in ${file} is not supported, and would be ignored`, 'remove it')
   }
   throw new Fault(`its service is not defined in ${files.join(' or ')}`, 'define it, or correct service or PGSERVICE')
