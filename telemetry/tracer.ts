@@ -13,6 +13,7 @@ import {
   type Tracer,
 } from 'opentelemetry-api-1.3'
 import { Cancelled, DeadlineExceeded, describeError, GreenroomError, RemoteActorError } from '../node/errors/errors.ts'
+import { withoutHiddenValues } from '../node/errors/hidden-values.ts'
 import { areaLog } from '../node/actor/log.ts'
 import type { SpanAttributes, SpanOutcome, SpanStart, TraceSpan, Tracing } from '../node/scopes/tracing.ts'
 import { isError } from '../node/errors/is-error.ts'
@@ -122,7 +123,7 @@ class OpenSpan implements TraceSpan {
     if (this.#kind === 'client' || error instanceof RemoteActorError) return undefined
     try {
       const stack = isError(error) ? error.stack : undefined
-      return typeof stack === 'string' ? stack.slice(0, MAX_SPAN_STACK) : undefined
+      return typeof stack === 'string' ? withoutHiddenValues(stack).slice(0, MAX_SPAN_STACK) : undefined
     } catch {
       return undefined
     }

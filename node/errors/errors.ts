@@ -1,3 +1,4 @@
+import { withoutHiddenValues } from './hidden-values.ts'
 import { isError } from './is-error.ts'
 
 /** The name and peer id of an actor, as errors and portals show it. */
@@ -260,9 +261,9 @@ const PLAIN = '[object Object]'
 /** Describes any thrown value. Never throws, even for a value that cannot be converted to a string. */
 export function describeError(error: unknown): string {
   try {
-    if (!isError(error)) return describeValue(error)
+    if (!isError(error)) return withoutHiddenValues(describeValue(error))
     const name = error.name === 'Error' ? (error.constructor?.name ?? 'Error') : error.name
-    return error.message === '' ? name : `${name}: ${error.message}`
+    return error.message === '' ? name : withoutHiddenValues(`${name}: ${error.message}`)
   } catch {
     return 'a value that cannot be shown'
   }
@@ -272,9 +273,14 @@ export function describeError(error: unknown): string {
 function describeValue(value: unknown): string {
   const text = typeof value === 'object' && value !== null && !('toString' in value) ? PLAIN : String(value)
   if (text !== PLAIN) return text
-  return cut(JSON.stringify(value, (_, field: unknown) => (typeof field === 'bigint' ? `${field}n` : field)))
+  return cut(
+    withoutHiddenValues(
+      JSON.stringify(value, (_, field: unknown) => (typeof field === 'bigint' ? `${field}n` : field)),
+    ),
+  )
 }
 
+/** Hide secrets before this, because one that is cut in two can no longer be found. */
 function cut(text: string): string {
   return text.length > SHOWN_ERROR_TEXT ? `${text.slice(0, SHOWN_ERROR_TEXT - 1)}…` : text
 }

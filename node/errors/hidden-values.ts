@@ -1,4 +1,4 @@
-// A deployed process keeps the values of its deployment's variables out of its log, its events and the errors that it sends.
+// A deployed process keeps the values of its deployment's variables out of its log, its events and its errors' texts.
 
 let hide: ((text: string) => string) | undefined
 
@@ -10,4 +10,9 @@ export function hideValuesWith(filter: (text: string) => string): void {
 /** The text as others may see it. Outside a deployment, that is the text itself. */
 export function withoutHiddenValues(text: string): string {
   return hide === undefined ? text : hide(text)
+}
+
+/** Whether this process hides anything. */
+export function hidesValues(): boolean {
+  return hide !== undefined
 }

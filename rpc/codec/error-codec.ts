@@ -6,7 +6,7 @@ import { COST, HeapMeter } from './heap-budget.ts'
 import { indexCost } from './record-shape.ts'
 import { setOwn } from './set-own.ts'
 import { isPlain, transferable } from './transferable.ts'
-import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
+import { hidesValues, withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 
 /** Levels of `cause` and `errors` that are sent with an error. @limit Values */
 export const MAX_ERROR_DEPTH = 16
@@ -127,12 +127,12 @@ function encodeThrown(thrown: unknown, depth: number, budget: Budget, stack?: st
   budget.errors -= 1
   const error: EncodedError = {
     classes: classChain(thrown),
-    name: safeText(() => thrown.name, budget),
-    message: withoutHiddenValues(safeText(() => thrown.message, budget)),
+    name: attempt(() => String(thrown.name))?.slice(0, budget.text) ?? '',
+    message: safeText(() => thrown.message, budget),
     props: budget.props ? ownProperties(thrown, depth, budget) : {},
   }
   if (!isPlain(error.message)) error.exactMessage = new Uint8Array(Buffer.from(error.message, 'utf16le'))
-  if (budget.stacks) error.stack = withoutHiddenValues(safeText(() => stack ?? thrown.stack ?? '', budget))
+  if (budget.stacks) error.stack = safeText(() => stack ?? thrown.stack ?? '', budget)
   if (depth >= budget.depth) return { error }
   const cause = attempt(() => thrown.cause)
   if (cause !== undefined && budget.errors > 0) error.cause = encodeThrown(cause, depth + 1, budget)
@@ -233,7 +233,7 @@ function ownProperties(error: Error, depth: number, budget: Budget): Record<stri
     const value = attempt(() => (error as unknown as Record<string, unknown>)[key])
     // `encodeThrown` handles this array.
     if (key === 'errors' && Array.isArray(value)) continue
-    const sent = value === undefined ? undefined : portable(value, depth, budget)
+    const sent = value === undefined ? undefined : portable(value, depth, budget, CODES.includes(key))
     if (sent !== undefined) setOwn(props, key, sent.value)
   }
   // The stack of a remote error is in a property as well.
@@ -241,13 +241,14 @@ function ownProperties(error: Error, depth: number, budget: Budget): Record<stri
   return props
 }
 
-/** Prepares a value and the errors in it for encoding. Returns `undefined` if it cannot be sent. */
-function portable(value: unknown, depth: number, budget: Budget): { value: unknown } | undefined {
+/** Prepares a value and the errors in it for encoding. Returns `undefined` if it cannot be sent. A code stays as it is. */
+function portable(value: unknown, depth: number, budget: Budget, isCode = false): { value: unknown } | undefined {
   const encodeInner = (error: Error): unknown =>
     depth >= budget.depth || budget.errors <= 0
       ? safeText(() => describeError(error), budget)
       : new ErrorValue(encodeThrown(error, depth + 1, budget))
-  return attempt(() => ({ value: replaceErrors(transferable(value, 'error'), encodeInner) }))
+  const showText = hidesValues() && !isCode ? withoutHiddenValues : undefined
+  return attempt(() => ({ value: replaceErrors(transferable(value, 'error'), encodeInner, showText) }))
 }
 
 /** Errors are user objects. A getter that throws loses only its own property. */
@@ -260,7 +261,7 @@ function attempt<T>(read: () => T): T | undefined {
 }
 
 function safeText(read: () => unknown, budget: Budget): string {
-  return attempt(() => String(read()))?.slice(0, budget.text) ?? ''
+  return attempt(() => withoutHiddenValues(String(read())))?.slice(0, budget.text) ?? ''
 }
 
 function define(error: Error, key: string, value: unknown, enumerable: boolean): void {

@@ -15,14 +15,20 @@ export class ErrorValue {
  * Replaces every error in a value. Parts without errors are not copied.
  *
  * @param value a tree or graph from `transferable()`
+ * @param replaceText if given, it replaces every string too
  */
-export function replaceErrors(value: unknown, replace: (error: Error) => unknown): unknown {
+export function replaceErrors(
+  value: unknown,
+  replace: (error: Error) => unknown,
+  replaceText?: (text: string) => string,
+): unknown {
+  if (typeof value === 'string' && replaceText !== undefined) return replaceText(value)
   if (typeof value !== 'object' || value === null) return value
   if (isError(value)) return replace(value)
-  const inner = (part: unknown): unknown => replaceErrors(part, replace)
-  // A graph is flat, so errors appear only as top-level nodes.
+  const inner = (part: unknown): unknown => replaceErrors(part, replace, replaceText)
+  // A graph is flat, so errors and strings appear only as top-level nodes.
   if (value instanceof ValueGraph) {
-    const nodes = value.nodes.map((node) => (isError(node) ? replace(node) : node))
+    const nodes = value.nodes.map((node) => (isError(node) || typeof node === 'string' ? inner(node) : node))
     return isSame(nodes, value.nodes) ? value : new ValueGraph(nodes)
   }
   if (Array.isArray(value)) {
