@@ -91,12 +91,16 @@ export type {
   EntityFunction,
   EntityKind,
   EntityListOptions,
+  Self,
+} from './durable/entity/entity-types.ts'
+export type {
+  EntityLimits,
+  EntityMigration,
   EntityOptions,
   EntityRequest,
   EntityRetryOptions,
   EntityScheduleOptions,
-  Self,
-} from './durable/entity/entity-types.ts'
+} from './durable/entity/entity-options.ts'
 
 // # Users
 // See docs/guides/users.md.

@@ -1,3 +1,6 @@
+/** A schedule has a backlog once its last run was unfinished at this many times in a row. @limit Entities */
+export const BACKLOG_TIMES = 3
+
 /** One replica's part of a kind of entity. The counts of calls, commits and timers are totals since it started. */
 export interface EntityStats {
   readonly kind: string
@@ -28,13 +31,18 @@ export interface EntityStats {
   readonly timersFired: number
   /** Attempts of timers and sends that have failed. Replicas of release 0.3.0 leave out all optional counts. */
   readonly timersFailed?: number | undefined
+  /** Runs of timers and sends whose commit the store has refused. Releases before 0.5.0 leave it out. */
+  readonly timersRefused?: number | undefined
   /** Keys whose timer or send is running now. */
   readonly runningTimers?: number | undefined
   /** Timers and sends that are due and wait for their turn. It counts only those in the replica's memory. */
   readonly waitingTimers?: number | undefined
   /** Milliseconds for which the oldest of those has been due, or 0. */
   readonly timerDelayMs?: number | undefined
-  /** The kind's schedules. `next` is in milliseconds since 1970. */
+  /**
+   * The kind's schedules. `next` is in milliseconds since 1970. `skipped` counts the times that this replica has left out,
+   * and `overlaps` the latest times in a row at which the last run was unfinished.
+   */
   readonly schedules?:
     | readonly {
         readonly name: string
@@ -42,6 +50,9 @@ export interface EntityStats {
         readonly timeZone: string
         readonly key: string
         readonly next: number
+        readonly overlap?: string | undefined
+        readonly skipped?: number | undefined
+        readonly overlaps?: number | undefined
       }[]
     | undefined
   /** Timers and sends of this replica's keys that have used up their attempts. At most 1,000 are counted. */

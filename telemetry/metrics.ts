@@ -223,6 +223,12 @@ export const METRICS: readonly Metric[] = [
     'Attempts of timers and sends that have failed',
     byKind(({ timersFailed }) => (timersFailed === undefined ? [] : [[timersFailed]])),
   ),
+  counter(
+    'greenroom.entity.timers.refused',
+    '{run}',
+    'Runs of timers and sends whose commit was refused',
+    byKind(({ timersRefused }) => (timersRefused === undefined ? [] : [[timersRefused]])),
+  ),
   gauge(
     'greenroom.entity.timers.parked',
     '{timer}',
@@ -252,6 +258,12 @@ export const METRICS: readonly Metric[] = [
     's',
     'The next time of a schedule, since 1970',
     byKind(({ schedules = [] }) => schedules.map(({ name, next }) => [next / 1_000, { schedule: name }])),
+  ),
+  counter(
+    'greenroom.entity.schedule.skipped',
+    '{time}',
+    'Times of a schedule that were left out, because its last run was unfinished',
+    byKind(({ schedules = [] }) => schedules.map(({ name, skipped = 0 }) => [skipped, { schedule: name }])),
   ),
   gauge(
     'greenroom.entity.store.problems',

@@ -18,6 +18,17 @@ const FAILURE = v.object({
   error: text,
 })
 
+const SCHEDULE = v.object({
+  name: text,
+  cron: text,
+  timeZone: text,
+  key: text,
+  next: v.count,
+  overlap: v.lenient(text),
+  skipped: v.lenient(v.count),
+  overlaps: v.lenient(v.count),
+})
+
 const ENTITIES = readable(
   v.object({
     kind: text,
@@ -32,10 +43,11 @@ const ENTITIES = readable(
     repeated: v.count,
     timersFired: v.count,
     timersFailed: v.lenient(v.count),
+    timersRefused: v.lenient(v.count),
     runningTimers: v.lenient(v.count),
     waitingTimers: v.lenient(v.count),
     timerDelayMs: v.lenient(v.between(0, Number.MAX_SAFE_INTEGER)),
-    schedules: v.optional(readable(v.object({ name: text, cron: text, timeZone: text, key: text, next: v.count }))),
+    schedules: v.optional(readable(SCHEDULE)),
     parkedTimers: v.lenient(v.count),
     failingTimers: v.count,
     failures: readable(v.map(FAILURE, (one) => ({ ...one, name: one.name ?? undefined }))),

@@ -7,6 +7,7 @@ import { decode } from '../rpc/codec/codec.ts'
 import { encodeFailure } from '../rpc/codec/error-codec.ts'
 import { importModules } from '../startup/child/import-module.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
+import { asCrash } from '../nursery/runtime/crash.ts'
 import { startRuntime } from '../startup/runtime/start-runtime.ts'
 import { ParentRequests } from '../startup/child/parent-requests.ts'
 import { type BootMessage, isParentRequest, type ParentMessage } from '../nursery/process/boot-message.ts'
@@ -81,7 +82,7 @@ class InProcessCarrier implements Carrier {
   /** Closes the connections first, because a killed process sends nothing more. */
   kill(signal: 'SIGTERM' | 'SIGKILL'): boolean {
     if (this.#gone) return false
-    const reason = new Cancelled(this.#self.name, `it was killed by ${signal}`)
+    const reason = asCrash(new Cancelled(this.#self.name, `it was killed by ${signal}`))
     this.#ending = true
     void this.#die(reason).then(() => this.#exit(`it was killed by ${signal}`, null))
     return true

@@ -1,6 +1,8 @@
+import { Cancelled } from '../node/errors/errors.ts'
 import type { Portal } from '../rpc/caller/portal.ts'
 import type { Rpc } from '../rpc/rpc.ts'
 import type { ActorRuntime } from '../nursery/runtime/actor-runtime.ts'
+import { asCrash } from '../nursery/runtime/crash.ts'
 
 /** A root in a test mesh, with its own libp2p node, scopes and registry. */
 export interface TestActor {
@@ -65,7 +67,7 @@ export class LiveActor implements TestActor {
 
   async die(): Promise<void> {
     await this.runtime.network.stop()
-    await this.runtime.stop('the test called die()')
+    await this.runtime.stop(asCrash(new Cancelled(this.name, 'the test called die()')))
     await this.#onEnd(this)
   }
 }

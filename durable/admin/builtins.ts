@@ -40,7 +40,7 @@ export const ENTITY_WORK = defineBuiltin({
 
 // Neither right is enough alone. `call KIND#*` is given to a product's users, and `end` destroys no stored data.
 /**
- * Retries or drops a failing or parked timer or send. Returns `done`, `running`, `gone` or `busy`.
+ * Retries a failing or parked timer or send, or drops any. Returns `done`, `running`, `gone` or `busy`.
  *
  * @needs `end`, and `call KIND#$retry` or `call KIND#$drop`
  */

@@ -1,6 +1,7 @@
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
-import type { Store, StoreResult, TimerEntry } from '../store/store.ts'
+import { findHolder } from '../store/holds.ts'
+import type { Store, StoreRequest, StoreResult, StoreWrite, TimerEntry } from '../store/store.ts'
 import { isParked } from '../store/timer-status.ts'
 import { untilAccepted, writeOver } from './contended-write.ts'
 import { loadEach, statusOf } from './read-work.ts'
@@ -12,13 +13,13 @@ const CHANGED_AT_ONCE = 100
 type Target = Pick<TimerEntry, 'path' | 'name' | 'id'>
 
 interface Loaded {
-  /** The targets that are still failing or parked. */
-  readonly failed: TimerEntry[]
+  /** The targets that are still stored. */
+  readonly timers: TimerEntry[]
   /** By path. None is newer than its timers, so while its revision holds, none of them was set again. */
   readonly rows: Map<string, StoreResult>
 }
 
-/** Retries or drops failing and parked work. Returns one outcome for each target, in order. @throws StoreFailed */
+/** Retries failing and parked work, or drops any. Returns one outcome for each target, in order. @throws StoreFailed */
 export async function changeWork(store: Store, act: WorkAct, targets: readonly Target[]): Promise<WorkOutcome[]> {
   const outcomes = new Map<string, WorkOutcome>()
   for (let at = 0; at < targets.length; at += CHANGED_AT_ONCE) {
@@ -34,26 +35,28 @@ export async function changeWork(store: Store, act: WorkAct, targets: readonly T
 }
 
 async function tryChange(store: Store, act: WorkAct, targets: readonly Target[]): Promise<Map<string, WorkOutcome>> {
-  const { failed, rows } = await loadTargets(store, targets, act === 'drop')
-  const { running = [], idle = [] } = Object.groupBy(failed, (timer) =>
-    statusOf(timer) === 'running' ? 'running' : 'idle',
-  )
-  const accepted = new Set(act === 'drop' ? await remove(store, idle, rows) : await makeDue(store, idle))
+  const { timers, rows } = await loadTargets(store, targets, act === 'drop')
   const outcomes = new Map<string, WorkOutcome>(targets.map(({ id }) => [id, 'gone']))
-  for (const { id } of running) outcomes.set(id, 'running')
-  for (const { id } of idle) outcomes.set(id, accepted.has(id) ? 'done' : 'busy')
+  const chosen: TimerEntry[] = []
+  for (const timer of timers) {
+    const status = statusOf(timer)
+    if (act === 'drop' || status === 'failing' || status === 'parked') chosen.push(timer)
+    else if (timer.attempts > 0) outcomes.set(timer.id, 'running')
+  }
+  const accepted = new Set(act === 'drop' ? await remove(store, chosen, rows) : await makeDue(store, chosen))
+  for (const { id } of chosen) outcomes.set(id, accepted.has(id) ? 'done' : 'busy')
   return outcomes
 }
 
 /** Rows and timers share one request, because a busy key may change again within a second one. */
 async function loadTargets(store: Store, targets: readonly Target[], needsState: boolean): Promise<Loaded> {
   const wanted = targets.map(({ path, name }) => ({ path, timer: name, skipsState: !needsState }))
-  const loaded: Loaded = { failed: [], rows: new Map() }
+  const loaded: Loaded = { timers: [], rows: new Map() }
   for await (const result of loadEach(store, wanted)) {
     const { timer } = result
-    if (timer === undefined || timer.attempts === 0 || !targets.some(({ id }) => id === timer.id)) continue
+    if (timer === undefined || !targets.some(({ id }) => id === timer.id)) continue
     const { body: _body, ...entry } = timer
-    loaded.failed.push(entry)
+    loaded.timers.push(entry)
     if (!loaded.rows.has(timer.path)) loaded.rows.set(timer.path, result)
   }
   return loaded
@@ -61,7 +64,8 @@ async function loadTargets(store: Store, targets: readonly Target[], needsState:
 
 /** Returns the ids of the timers that are due now. */
 async function makeDue(store: Store, timers: readonly TimerEntry[]): Promise<string[]> {
-  const now = Math.floor(wallTime())
+  // This machine's clock may be ahead.
+  const now = Math.floor(Math.min(wallTime(), (await store.time?.()) ?? Infinity))
   // A replica may be about to begin work that is due, so that is left as it is.
   const dueIds = timers.filter(({ due }) => due <= now).map(({ id }) => id)
   const swaps = timers
@@ -77,10 +81,24 @@ async function makeDue(store: Store, timers: readonly TimerEntry[]): Promise<str
 async function remove(store: Store, timers: readonly TimerEntry[], rows: Loaded['rows']): Promise<string[]> {
   if (timers.length === 0) return []
   const byPath = Map.groupBy(timers, ({ path }) => path)
-  const writes = Array.from(byPath, ([path, own]) => {
-    const fired = { name: own[0]!.name, id: own[0]!.id }
-    return writeOver(path, rows.get(path)!, { fired, deleteTimers: own.map(({ name }) => name) })
-  })
+  const writes = await Promise.all(
+    Array.from(byPath, async ([path, own]) => await removalOf(store, own, path, rows.get(path)!)),
+  )
   const applied = await store.commit(writes)
   return applied.flatMap((path) => byPath.get(path)!.map(({ id }) => id))
+}
+
+/** A new revision would make the store refuse a running attempt of other work. That holds the key, so none is needed. */
+async function removalOf(
+  store: Store,
+  timers: readonly TimerEntry[],
+  path: string,
+  row: StoreResult,
+): Promise<StoreWrite> {
+  const { name, id } = timers[0]!
+  const write = writeOver(path, row, { fired: { name, id }, deleteTimers: timers.map((timer) => timer.name) })
+  if (timers.some((timer) => statusOf(timer) === 'running')) return write
+  const load = async (request: StoreRequest): Promise<StoreResult> => (await store.load([request]))[0]!
+  const holder = await findHolder(load, path, row.rev)
+  return holder !== undefined && statusOf(holder) === 'running' ? { ...write, rev: row.rev, state: undefined } : write
 }

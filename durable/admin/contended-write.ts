@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto'
 import { pause } from '../../node/async/wait-at-most.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
+import { newRevision } from '../store/holds.ts'
 import type { StoreResult, StoreWrite } from '../store/store.ts'
 
 /**
@@ -28,5 +29,5 @@ export function writeOver(path: string, row: StoreResult, changes: Partial<Store
   const { rev: base, version, state } = row
   const nothingElse = { receipts: [], clearsTimers: false, deleteTimers: [], setTimers: [] }
   const write = { path, base, version, state, ...nothingElse, ...changes }
-  return { ...write, rev: write.state === undefined ? 0 : randomInt(1, 2 ** 48) }
+  return { ...write, rev: write.state === undefined ? 0 : newRevision() }
 }

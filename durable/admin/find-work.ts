@@ -36,6 +36,11 @@ export async function* failingPages(store: Store, kinds: readonly string[]): Asy
   }
 }
 
+/** Yields all work of a kind. */
+export function allPages(store: Store, kind: string): AsyncGenerator<TimerEntry[]> {
+  return duePages(store, [kind], END_OF_TIME)
+}
+
 /** Up to 1,000 parked and 1,000 failing timers of each kind. It reads no others, so a replica can ask often. */
 export async function firstFailing(store: Store, kinds: readonly string[]): Promise<FoundTimers> {
   const first = await store.failing(kinds)

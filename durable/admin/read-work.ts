@@ -1,7 +1,9 @@
 import { wallTime } from '../../node/scopes/clock.ts'
-import { functionOf, splitPath, STORE_PAGE, unescapeText } from '../store/format.ts'
+import { fromBytes, splitPath, STORE_PAGE, unescapeText } from '../store/format.ts'
 import type { Store, StoreRequest, StoreResult, TimerEntry } from '../store/store.ts'
+import { tryUnpackCall } from '../store/stored-call.ts'
 import { claimOf, isParked, lastErrorOf } from '../store/timer-status.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import type { Work, WorkStatus } from './work.ts'
 
 export interface TimerWithFunction extends TimerEntry {
@@ -28,7 +30,7 @@ export async function reloadTimers(
   for await (const { timer } of loadEach(store, wanted)) {
     if (timer === undefined || !ids.has(timer.id)) continue
     const { path, name, id, due, attempts, error, body } = timer
-    found.push({ path, name, id, due, attempts, error, function: functionOf(body) })
+    found.push({ path, name, id, due, attempts, error, function: tryUnpackCall(fromBytes(body))?.name })
   }
   return found
 }
@@ -49,6 +51,6 @@ export function workOf(timer: TimerWithFunction): Work {
     status: statusOf(timer),
     attempts: timer.attempts,
     due: isParked(timer) ? null : timer.due,
-    error: lastErrorOf(timer) || null,
+    error: withoutHiddenValues(lastErrorOf(timer)) || null,
   }
 }

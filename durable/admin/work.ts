@@ -39,7 +39,7 @@ export interface WorkList<Item = Work> {
 /**
  * The result of a retry or drop. Only `done` has changed anything.
  *
- * - `running`: an attempt is under way.
+ * - `running`: an attempt is under way, so there is nothing to retry.
  * - `gone`: it has succeeded or was replaced since it was listed.
  * - `busy`: replicas have changed it or its key during every try.
  */

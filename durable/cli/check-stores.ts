@@ -58,7 +58,8 @@ function showWithRoot(replica: MemberSnapshot, actors: readonly MemberSnapshot[]
 }
 
 function judgeUnusable(replicas: readonly Examined[]): Finding[] {
-  const remedy = 'other replicas take the calls and timers if they can; a replica resumes when its store works again'
+  const remedy =
+    'other replicas take the calls and timers if they can; a replica resumes by itself when the cause is gone'
   const byReason = Map.groupBy(replicas, (replica) => `${storeOf(replica)}: ${whyUnusable(replica)}`)
   return Array.from(byReason, ([reason, same]) => problem(CHECK, `${namesOf(same)} cannot use ${reason}`, remedy))
 }

@@ -1,9 +1,9 @@
 import { showCount, showMs, visible } from '../../cli/output/text.ts'
 import { type Finding, ok, problem, warning } from '../../cli/views/finding.ts'
-import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import { BACKLOG_TIMES, type EntityStats } from '../../telemetry/entity-stats.ts'
 import { OVERDUE_MS } from '../admin/work.ts'
 import { STORE_PAGE } from '../store/format.ts'
-import { heldKeyLines, showFailure } from './timer-texts.ts'
+import { heldKeyLines, quoted, showFailure } from './timer-texts.ts'
 
 const CHECK = 'timers'
 /** Waiting work is reported this soon if a function has held a key for as long. A hung call loses its key after a minute. */
@@ -18,7 +18,12 @@ interface Share extends EntityStats {
 /** Judges the timers and sends of each kind, across the replicas that have answered. */
 export function judgeTimers(all: readonly Share[]): Finding[] {
   return [...Map.groupBy(all, ({ kind }) => visible(kind))].flatMap(([kind, shares]) => {
-    const findings = [...judgeParked(kind, shares), ...judgeFailing(kind, shares), ...judgeOverdue(kind, shares)]
+    const findings = [
+      ...judgeParked(kind, shares),
+      ...judgeFailing(kind, shares),
+      ...judgeOverdue(kind, shares),
+      ...judgeBacklogs(kind, shares),
+    ]
     if (findings.length > 0) return findings
     const names = new Set(shares.flatMap(({ schedules = [] }) => schedules.map(({ name }) => name)))
     const schedules = names.size === 0 ? '' : `; it has ${showCount(names.size, 'schedule')}`
@@ -43,7 +48,7 @@ function judgeFailing(kind: string, shares: readonly Share[]): Finding[] {
 
 function judgeOverdue(kind: string, shares: readonly Share[]): Finding[] {
   const remedy =
-    "a slow function or a backlog holds it up: lower that function's timeoutMs in 'retries', spread the work over more keys, or add replicas"
+    "a slow function, its 'limits' or a backlog holds it up: lower that function's timeoutMs in 'retries', spread the work over more keys, or add replicas"
   return shares.filter(isOverdue).map((share) => {
     const { replica, timerDelayMs, waitingTimers = 1 } = share
     const [held] = heldKeyLines(share)
@@ -54,6 +59,20 @@ function judgeOverdue(kind: string, shares: readonly Share[]): Finding[] {
       remedy,
     )
   })
+}
+
+function judgeBacklogs(kind: string, shares: readonly Share[]): Finding[] {
+  const behind = shares
+    .flatMap(({ schedules = [] }) => schedules)
+    .filter(({ overlap, overlaps = 0 }) => overlap === 'queue' && overlaps >= BACKLOG_TIMES)
+  const remedy = `give it overlap: 'skip'; 'greenroom entities drop ${kind} KEY --waiting' deletes the backlog, with the key's other work`
+  return Array.from(new Set(behind.map(({ name }) => name)), (name) =>
+    warning(
+      CHECK,
+      `the schedule ${quoted(name)} of '${kind}' builds up a backlog, because its runs do not finish in time`,
+      remedy,
+    ),
+  )
 }
 
 function isOverdue({ timerDelayMs = 0, heldKeys = [] }: Share): boolean {

@@ -117,7 +117,11 @@ async function repair(meshView: MeshView, request: IncomingMessage): Promise<{ m
   const what = visible(`${work} of ${kind} ${key}`)
   if (outcome === 'done') return { message: `${what} ${act === 'retry' ? 'is due now' : 'was dropped'}` }
   if (outcome === 'running') throw new HttpError(409, `${what} is running: wait until the attempt has ended`)
-  if (outcome === 'gone') throw new HttpError(409, `${what} is no longer failing, so nothing was changed`)
+  if (outcome === 'gone')
+    throw new HttpError(
+      409,
+      `${what} ${act === 'retry' ? 'is no longer failing' : 'has ended, or its replica has a release that drops only failures'}, so nothing was changed`,
+    )
   throw new HttpError(409, `${what} was left, because its key kept changing: try again`)
 }
 

@@ -11,7 +11,16 @@ export function quoted(text: string): string {
 
 /** It leaves out the counts that a replica of release 0.3.0 lacks. */
 export function showTimerCounts(stats: EntityStats): string {
-  const { timersFired, timersFailed, runningTimers, waitingTimers, timerDelayMs, failingTimers, parkedTimers } = stats
+  const {
+    timersFired,
+    timersFailed,
+    timersRefused,
+    runningTimers,
+    waitingTimers,
+    timerDelayMs,
+    failingTimers,
+    parkedTimers,
+  } = stats
   const counts = [
     [timersFired, 'done'],
     [runningTimers, 'running'],
@@ -20,7 +29,10 @@ export function showTimerCounts(stats: EntityStats): string {
     [parkedTimers, 'parked'],
   ] as const
   const known = counts.filter(([count]) => count !== undefined).map(([count, label]) => `${count} ${label}`)
-  return `timers and sends: ${known.join(', ')}${timersFailed ? `; ${showCount(timersFailed, 'failed attempt')}` : ''}`
+  const parts = [known.join(', ')]
+  if (timersFailed) parts.push(showCount(timersFailed, 'failed attempt'))
+  if (timersRefused) parts.push(showCount(timersRefused, 'refused commit'))
+  return `timers and sends: ${parts.join('; ')}`
 }
 
 export function showFailure(failure: EntityStats['failures'][number]): string {
@@ -45,7 +57,7 @@ export function heldKeyLines({ heldKeys = [] }: EntityStats): string[] {
 
 export function scheduleLines({ schedules = [] }: EntityStats): string[] {
   return schedules.map(
-    ({ name, cron, timeZone, key, next }) =>
-      `schedule ${quoted(name)} of ${quoted(key)}: ${visible(cron)} in ${visible(timeZone)}, next ${showTime(next)} local time`,
+    ({ name, cron, timeZone, key, next, skipped }) =>
+      `schedule ${quoted(name)} of ${quoted(key)}: ${visible(cron)} in ${visible(timeZone)}, next ${showTime(next)} local time${skipped ? `; ${showCount(skipped, 'time')} skipped` : ''}`,
   )
 }

@@ -1,4 +1,5 @@
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import type { ListedFunction } from './type-checks.ts'
 
 /** A function of an entity. It may run twice, but commits once. */
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -37,10 +38,14 @@ export interface Self<State> {
    *
    * @throws GreenroomError `STORE_MISMATCH` if the target's kind is served from another store
    */
-  send<Other, Args extends unknown[]>(to: Entity<Other>, fn: EntityFunction<Other, Args>, ...args: NoInfer<Args>): void
+  send<Other, Args extends unknown[], Listed = unknown>(
+    to: Entity<Other, Listed>,
+    fn: ListedFunction<Self<NoInfer<Other>>, NoInfer<Listed>, Args, unknown>,
+    ...args: NoInfer<Args>
+  ): void
   /**
    * Sets a timer that calls a function of this entity later. The function commits once. If it fails, it is tried again
-   * after 1 s to 1 h, as often as `retries` allows.
+   * as `retries` says.
    *
    * @param name up to 256 bytes; it replaces this entity's timer of that name
    * @param when a `Date`, or a delay in milliseconds, up to 100 years from now. A time in the past means at once. A
@@ -66,75 +71,6 @@ export interface Self<State> {
   delete(): void
 }
 
-/** Options for `entity`. */
-export interface EntityOptions<State> {
-  /** Returns the state of a key that has none stored. Required. */
-  readonly initial: () => State
-  /**
-   * `migrations[n]` turns a state of version n into version n + 1 when it is loaded. Only ever append to the list.
-   * Default: none.
-   */
-  // oxlint-disable-next-line typescript/no-explicit-any
-  readonly migrations?: readonly ((old: any) => unknown)[]
-  /**
-   * How timers and sends are retried, with an entry for each function's name. Default: for ever, with 30 s for each
-   * attempt.
-   */
-  readonly retries?: Readonly<Record<string, EntityRetryOptions<State> | undefined>>
-  /**
-   * When functions run by themselves, with an entry for each function's name. Such a function gets no arguments, and
-   * each scheduled run commits once in the whole mesh. Default: none.
-   */
-  readonly schedules?: Readonly<Record<string, EntityScheduleOptions | undefined>>
-  /**
-   * Decides whether the user of a page may make a request. It is called inside each call's transaction, and at each
-   * change of a watched key. It must be synchronous, and only `true` allows. It does not apply to actors or invited
-   * guests. Default: all users are refused.
-   */
-  readonly allow?: (request: EntityRequest<State>) => boolean
-  /**
-   * Returns what a user sees of the state in a read, a watch or a list. It must be synchronous, and leave the state as
-   * it is. It does not filter the results of functions. Default: the whole state.
-   */
-  readonly view?: (state: State, user: string) => unknown
-}
-
-/** What an entity's `allow` decides on. */
-export interface EntityRequest<State> {
-  readonly user: string
-  readonly key: string
-  /** The state before the call. Do not change it. */
-  readonly state: State
-  /** Such as `post`, or one of `$read`, `$watch`, `$list` and `$presence`. */
-  readonly functionName: string
-}
-
-/** An entry of an entity's `retries`. It applies to timers, sends and schedules, and not to calls. */
-export interface EntityRetryOptions<State> {
-  /** The number of attempts, the first included. An error, a timeout and a crash each use one. Default: no limit. */
-  readonly attempts?: number
-  /** Milliseconds for each attempt, up to 24 hours. Default: 30,000. */
-  readonly timeoutMs?: number
-  /**
-   * A function of this kind that runs after the last attempt, with the same arguments and `callId`, and commits once.
-   * Default: the work is parked.
-   */
-  readonly otherwise?: EntityFunction<State>
-}
-
-/** An entry of an entity's `schedules`. */
-export interface EntityScheduleOptions {
-  /**
-   * Minute, hour, day, month and weekday, such as `0 3 * * *`, with an optional field for seconds in front. A replica
-   * with an invalid pattern fails to start. Required.
-   */
-  readonly cron: string
-  /** An IANA name, such as `Europe/Berlin`. Default: `UTC`. */
-  readonly timeZone?: string
-  /** The key of the entity that runs the function. Default: the function's name. */
-  readonly key?: string
-}
-
 /** Options for an entity's `with`. */
 export interface EntityCallOptions {
   /** Milliseconds for each call with its repeats, up to 24 hours. Default 30,000, and no limit for `watch`. */
@@ -148,6 +84,11 @@ export interface EntityCallOptions {
    * to 256 bytes. Default: none.
    */
   readonly id?: string
+  /**
+   * Makes a nested call run each time that its outer function does. It can then commit more than once. An `id` overrides
+   * this. Default: false, so a repeat gets the result of the first run, and changes nothing.
+   */
+  readonly fresh?: boolean
 }
 
 /** Options for `list`. */
@@ -158,8 +99,9 @@ export interface EntityListOptions {
   readonly after?: string
 }
 
-/** The handle of one key. It holds nothing open. */
-export interface Entity<State> {
+/** The handle of one key. It holds nothing open. `Listed` has the arguments that the kind's functions take. */
+// oxlint-disable-next-line typescript/no-explicit-any
+export interface Entity<State, Listed = any> {
   readonly kind: string
   readonly key: string
   /**
@@ -171,7 +113,7 @@ export interface Entity<State> {
    * @throws GreenroomError `NO_MEMBER`, `CALL_CYCLE`, `STATE_TOO_NEW`, `STORE_FAILED` or `STORE_MISMATCH`
    */
   run<Args extends unknown[], Result>(
-    fn: EntityFunction<State, Args, Result>,
+    fn: ListedFunction<Self<State>, Listed, Args, Result>,
     ...args: NoInfer<Args>
   ): Promise<Awaited<Result>>
   /**
@@ -205,17 +147,18 @@ export interface Entity<State> {
    * Returns a new handle with these options. Signals from earlier `with` calls still apply, and any other option
    * replaces its earlier value.
    */
-  with(options: EntityCallOptions): Entity<State>
+  with(options: EntityCallOptions): Entity<State, Listed>
 }
 
 /** The result of `entity`. An actor that has it among its `modules` serves the kind. */
-export interface EntityKind<State> extends ExposedModule {
+// oxlint-disable-next-line typescript/no-explicit-any
+export interface EntityKind<State, Listed = any> extends ExposedModule {
   /**
    * Returns the handle of a key, without a call. Every key exists, with the initial state.
    *
    * @param key any text of up to 1,024 bytes
    */
-  get(key: string): Entity<State>
+  get(key: string): Entity<State, Listed>
   /**
    * Yields the stored entities in the order of their keys' UTF-8 bytes. It reads page by page, so the result is not a
    * snapshot.

@@ -13,18 +13,13 @@ import type { Replica } from '../replica/replica.ts'
 import { pathOf, storedText } from '../store/format.ts'
 import { idType, LIST_OPTIONS, readAddress } from './address.ts'
 import type { EntityClient } from './client/client.ts'
-import type {
-  Entity,
-  EntityCallOptions,
-  EntityFunction,
-  EntityKind,
-  EntityListOptions,
-  EntityOptions,
-} from './entity-types.ts'
+import type { EntityMigration, EntityOptions } from './entity-options.ts'
+import type { Entity, EntityCallOptions, EntityFunction, EntityKind, EntityListOptions } from './entity-types.ts'
 import { entityClients, replicaState } from './feature.ts'
 import { Kind, KIND, kinds } from './kind.ts'
 import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, PRESENCE, READ, WATCH } from './protocol.ts'
-import { retriesOf, schedulesOf } from './timer-options.ts'
+import { readEntityOptions } from './read-entity-options.ts'
+import type { AnyFunctions, ArgumentsOf, LastMigrationCheck } from './type-checks.ts'
 
 const timeoutMs = option.milliseconds(0, IDEMPOTENT_MS)
 const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
@@ -32,6 +27,7 @@ const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
   timeout: renamedTo('timeoutMs', timeoutMs),
   signal: option.signal,
   id: idType,
+  fresh: option.boolean,
 }
 
 /**
@@ -54,12 +50,18 @@ const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
  * await run(() => accounts.get('ada').run(deposit, 500), { modules: [accounts], store: 'sqlite:bank.db' })
  * ```
  */
-export function entity<State>(
+export function entity<
+  State,
+  Functions = AnyFunctions,
+  Migrations extends readonly [] | readonly EntityMigration[] = readonly EntityMigration[],
+>(
   meta: { readonly url: string },
   kind: string,
-  functions: Readonly<Record<string, EntityFunction<State>>>,
-  options: EntityOptions<NoInfer<State>>,
-): EntityKind<State> {
+  functions: Functions & Readonly<Record<string, EntityFunction<State>>>,
+  options: EntityOptions<NoInfer<State>, NoInfer<Functions>> & {
+    readonly migrations?: Migrations & NoInfer<LastMigrationCheck<State, Migrations>>
+  },
+): EntityKind<State, ArgumentsOf<Functions[keyof Functions]>> {
   const declared = declare(meta, kind, functions, options as EntityOptions<unknown>)
   const module = expose(meta, servedFunctions(declared), kind)
   kinds.set(kind, declared)
@@ -88,23 +90,7 @@ function declare(meta: Kind['meta'], name: string, functions: object, given: Ent
       throw new InvalidArgument(`${what} cannot stream: return a value, or use watch()`)
   }
   const byName: Kind['functions'] = new Map(Object.entries(functions))
-  const options = readOptions<EntityOptions<unknown>>('entity', given ?? {}, {
-    initial: option.callback,
-    migrations: option.list(option.callback<(old: unknown) => unknown>),
-    retries: retriesOf(byName),
-    schedules: schedulesOf(name, byName),
-    allow: synchronous,
-    view: synchronous,
-  })
-  if (options.initial === undefined)
-    throw new InvalidArgument(`entity needs the option 'initial', as in { initial: () => ({ cents: 0 }) }`)
-  return new Kind(meta, name, byName, options)
-}
-
-function synchronous<F extends (...args: never[]) => unknown>(given: unknown, path: string): F {
-  if (types.isAsyncFunction(given))
-    throw new InvalidArgument(`${path} cannot be async: keep what it needs in the state, or decide in authenticate`)
-  return option.callback<F>(given, path)
+  return new Kind(meta, name, byName, readEntityOptions(name, byName, given))
 }
 
 class Handle<State> implements Entity<State> {

@@ -5,6 +5,8 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 export const ENTITY_CALL_MS = 30_000
 /** The time for which an `id` makes a call idempotent, and the longest timeout of a call. @limit Entities */
 export const IDEMPOTENT_MS = 24 * 60 * 60 * 1_000
+/** The longest delay of a timer or a retry: 100 years. @limit Option */
+export const MAX_DELAY_MS: number = 100 * 365.25 * 24 * 60 * 60 * 1_000
 /** A call's `id`, or a timer's name, in UTF-8. @limit Entities */
 export const MAX_ENTITY_ID_BYTES = 256
 /** Nested calls in one chain. @limit Entities */
@@ -66,8 +68,10 @@ export interface Refusal {
   readonly purged?: number
 }
 
-/** A result, or an item of a stream. */
-export type Reply<T = unknown> = readonly [T] | Refusal
+/** A result, or an item of a stream. `isEarlier` marks the result of a nested call that an earlier run has made. */
+type Answer<T> = readonly [value: T, isEarlier?: true]
+
+export type Reply<T = unknown> = Answer<T> | Refusal
 
 /** Opens a watch of a feed. Without a key, it closes one. */
 export type FeedChange = readonly [id: number, key?: string, user?: string | undefined]
@@ -80,7 +84,7 @@ export interface FeedNews {
   readonly ends: readonly (readonly [id: number, why: Refusal | null])[]
 }
 
-export function isAnswer<T>(reply: Reply<T>): reply is readonly [T] {
+export function isAnswer<T>(reply: Reply<T>): reply is Answer<T> {
   return Array.isArray(reply)
 }
 

@@ -35,6 +35,8 @@ export class Turn extends CancelScope {
   /** The paths of its nested calls that are running. */
   readonly waits: string[] = []
   hasEnded = false
+  /** The function id of each nested call that has only returned the result of an earlier run. */
+  readonly skipped: string[] = []
   /** How often it has made each nested call. */
   #made: Map<string, number> | undefined
 

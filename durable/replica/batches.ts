@@ -3,9 +3,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Condition } from '../../node/async/condition.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 import { describeError, LimitExceeded } from '../../node/errors/errors.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import type { Refusal } from '../entity/protocol.ts'
 import type { Turn } from '../entity/turn.ts'
 import { toBytes } from '../store/format.ts'
+import { newRevision } from '../store/holds.ts'
 import type { Store, StoredReceipt, StoredTimer, StoreRequest, StoreResult, StoreWrite } from '../store/store.ts'
 import { StoreFailed } from '../store/store.ts'
 import type { Row } from './cache.ts'
@@ -55,9 +57,11 @@ class Pending {
   fired: StoreWrite['fired']
   clearsTimers = false
   isChanged = false
+  revision: number | undefined
 
-  add({ clearsTimers, timers, sends, fired }: Changes): void {
+  add({ clearsTimers, timers, sends, fired, revision }: Changes): void {
     this.isChanged = true
+    this.revision = revision
     this.fired ??= fired
     if (clearsTimers) {
       this.clearsTimers = true
@@ -73,15 +77,10 @@ class Pending {
     for (const [name, timer] of this.timers)
       if (timer === undefined) deleteTimers.push(name)
       else setTimers.push(timer)
-    const rev = !isChanged ? base : state === undefined ? 0 : newRevision()
+    const rev = !isChanged ? base : state === undefined ? 0 : (this.revision ?? newRevision())
     const bytes = isChanged && state !== undefined ? toBytes(state) : undefined
     return { path, base, rev, version, state: bytes, receipts, clearsTimers, deleteTimers, setTimers, fired }
   }
-}
-
-/** A random revision never returns, as a counter would after a delete or a restore. */
-export function newRevision(): number {
-  return 1 + Math.floor(Math.random() * 2 ** 52)
 }
 
 interface CommitListener {
@@ -246,5 +245,5 @@ export class Loads {
 export function storeRefusal(error: unknown): Refusal {
   if (!(error instanceof StoreFailed))
     return { code: 'UNAVAILABLE', message: `the store failed: ${describeError(error)}` }
-  return { code: error.isTransient ? 'UNAVAILABLE' : 'STORE_FAILED', message: error.message }
+  return { code: error.isTransient ? 'UNAVAILABLE' : 'STORE_FAILED', message: withoutHiddenValues(error.message) }
 }

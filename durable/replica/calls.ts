@@ -1,8 +1,11 @@
 // Runs the calls of one replica. docs/internals/commit-once.md explains why each commits at most once.
 import { pause } from '../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { Kind } from '../entity/kind.ts'
 import { isAnswer, type Refusal, type Reply } from '../entity/protocol.ts'
+import { findHolder, isMarked } from '../store/holds.ts'
+import { claimOf, type TimerClaim } from '../store/timer-status.ts'
 import type { Store, StoreResult, StoreWrite } from '../store/store.ts'
 import { Activation, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, rowOf } from './cache.ts'
@@ -12,6 +15,9 @@ import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
 import { SynchronousFunctions } from './synchronous-functions.ts'
 import { refuseNewer, stateOf, type TransactionContext } from './transaction.ts'
 import { refuseUser } from './user-access.ts'
+
+/** How often a replica looks whether another's attempt has ended. */
+export const CLAIM_CHECK_MS = 250
 
 export interface Outcome {
   readonly reply?: Reply | undefined
@@ -30,6 +36,10 @@ export interface CallsOptions {
   readonly committed: (write: StoreWrite) => void
   /** Throws if sends cannot reach a kind. */
   readonly checkTarget: (kind: string) => void
+  /** Whole milliseconds since 1970. */
+  readonly now: () => number
+  /** Whether a key must wait for another replica's attempt that holds it. */
+  readonly keepsKey: (path: string, claim: TimerClaim) => boolean
   /** Throws once a nested call is found to wait in a cycle. It ends with its scope. */
   readonly findCycle: (call: Call) => Promise<never>
 }
@@ -47,7 +57,11 @@ export class Calls {
   constructor(options: CallsOptions) {
     this.#options = options
     this.loads = new Loads(options.store)
-    this.#context = { checkTarget: options.checkTarget, loadTimer: (timer) => this.loads.loadTimer(timer) }
+    this.#context = {
+      checkTarget: options.checkTarget,
+      now: options.now,
+      loadTimer: (timer) => this.loads.loadTimer(timer),
+    }
     this.commits = new Commits(options.store, { committed: options.committed, release: (one) => this.#release(one) })
   }
 
@@ -76,7 +90,7 @@ export class Calls {
   }
 
   /** Holds a key's lock while timers use it. */
-  async hold(path: string, use: (activation: Activation) => Promise<void>): Promise<void> {
+  async withLock(path: string, use: (activation: Activation) => Promise<void>): Promise<void> {
     const activation = this.#activate(path)
     try {
       await activation.lock.acquire(currentScope())
@@ -84,6 +98,13 @@ export class Calls {
     } finally {
       this.#release(activation)
     }
+  }
+
+  /** Whether a row that was just loaded belongs to an attempt at another replica. @throws StoreFailed */
+  async isHeldElsewhere(path: string, revision: number): Promise<boolean> {
+    const holder = await findHolder((request) => this.loads.load(request), path, revision)
+    const claim = holder && claimOf(holder)
+    return claim !== undefined && this.#options.keepsKey(path, claim)
   }
 
   /** A call that holds other keys may be waiting for itself. */
@@ -172,6 +193,7 @@ export class Calls {
     let found: Found
     try {
       found = await untilCancelled(scope, this.#read(call, knownRev))
+      if (isMarked(found[1].rev)) found = await this.#readUntilFree(call, found, knownRev, scope)
     } catch (error) {
       scope.throwIfCancelled()
       return storeRefusal(error)
@@ -179,6 +201,16 @@ export class Calls {
     const [ofRound, loaded] = found
     activation.row = loaded.rev === knownRev ? known! : rowOf(loaded)
     return replyFromReceipts(call, loaded, ofRound)
+  }
+
+  /** Waits for another replica's attempt, which would have to run again if this call changed its row. */
+  async #readUntilFree(call: Call, first: Found, knownRev: number | undefined, scope: CancelScope): Promise<Found> {
+    let found = first
+    while (found[1].rev !== knownRev && (await untilCancelled(scope, this.isHeldElsewhere(call.path, found[1].rev)))) {
+      await pause(CLAIM_CHECK_MS, { timer: startRealTimer, scopes: [scope] })
+      found = await untilCancelled(scope, this.#read(call, knownRev))
+    }
+    return found
   }
 
   /** Asks the store for a call's row, and for the receipts that decide whether it runs. */

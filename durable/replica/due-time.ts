@@ -2,11 +2,10 @@ import { types } from 'node:util'
 import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-import { wallTime } from '../../node/scopes/clock.ts'
 import type { Kind } from '../entity/kind.ts'
+import { MAX_DELAY_MS } from '../entity/protocol.ts'
 
 const YEAR_MS = 365.25 * 24 * 60 * 60 * 1_000
-const CENTURY_MS = 100 * YEAR_MS
 /** A delay that, read as a timestamp, is this close to now was probably meant as one. */
 const TIMESTAMP_MS = 10 * YEAR_MS
 
@@ -14,10 +13,9 @@ const TIMESTAMP_MS = 10 * YEAR_MS
 const warned = new WeakSet<object>()
 
 /** When a timer is due, in milliseconds since 1970. @param setter the function that sets it @throws InvalidArgument */
-export function dueTime(when: unknown, kind: Kind, setter: string): number {
-  const now = Math.floor(wallTime())
+export function dueTime(when: unknown, now: number, kind: Kind, setter: string): number {
   const ms = types.isDate(when) ? when.getTime() - now : when
-  if (typeof ms !== 'number' || !(ms <= CENTURY_MS))
+  if (typeof ms !== 'number' || !(ms <= MAX_DELAY_MS))
     throw new InvalidArgument(
       `a timer takes a delay in milliseconds or a valid Date, up to 100 years from now, got ${showGiven(when)}`,
     )

@@ -6,6 +6,7 @@ import { ENTITY_POLL_MS } from '../entity/protocol.ts'
 import { splitPath, TIMER_PREFIX, unescapeText } from '../store/format.ts'
 import type { Store } from '../store/store.ts'
 import { isParked, lastErrorOf } from '../store/timer-status.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { MAX_SHOWN_KEYS } from './kind-counts.ts'
 
 /** The wait of the vitals for the failing timers. After it they show the last ones known. */
@@ -64,7 +65,8 @@ export function failureStats(
     function: timer.function,
     attempts: timer.attempts,
     isParked: isParked(timer),
-    error: lastErrorOf(timer),
+    // Releases before 0.5.0 have stored secrets.
+    error: withoutHiddenValues(lastErrorOf(timer)),
   }))
   return { failingTimers: timers.length - parkedTimers, parkedTimers, failures }
 }

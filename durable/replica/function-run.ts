@@ -19,6 +19,8 @@ import { type Changes, checkSize, Transaction, type TransactionContext } from '.
  */
 const ABANDON_TIMER_MS = 1_000
 const ABANDON_CALL_MS = 30_000
+/** The same for a timer of an actor that stops, which must have time left to record the attempt. */
+export const ABANDON_AT_STOP_MS = 400
 
 /** Runs a call's function on the loaded row, and records what it returned and changed. It writes nothing. */
 export class FunctionRun {
@@ -66,7 +68,7 @@ export class FunctionRun {
     const scope = this.#scope
     let timer: ReturnType<typeof startTimer> | undefined
     const unlink = scope.onCancel((reason) => {
-      timer = startTimer(this.call.timer === undefined ? ABANDON_CALL_MS : ABANDON_TIMER_MS, () => {
+      timer = startTimer(this.#abandonMs(), () => {
         scope.run(warnOfAbandoning, this.call)
         reject(reason)
       })
@@ -109,7 +111,23 @@ export class FunctionRun {
     if (turn.waits.length > 0) turn.cancel(`${this.call.name} has ended`)
     turn.close()
     this.#activation.turn = undefined
+    if (turn.skipped.length > 0 && this.call.timer !== undefined) warnOfSkipped(this.call, turn.skipped)
   }
+
+  #abandonMs(): number {
+    if (this.call.timer === undefined) return ABANDON_CALL_MS
+    return this.#scope.top.cancelled ? ABANDON_AT_STOP_MS : ABANDON_TIMER_MS
+  }
+}
+
+function warnOfSkipped({ name, kind, key }: Call, functionIds: readonly string[]): void {
+  const calls = Array.from(Map.groupBy(functionIds, String), ([id, { length }]) =>
+    length === 1 ? id : `${id} (${length} times)`,
+  )
+  areaLog('store').warn(
+    `${name} of ${kind.name} ${JSON.stringify(key)} has repeated calls of an earlier attempt, which gave their first results and did not run again: ` +
+      `${calls.join(', ')}. To run such a call in each attempt, use with({ fresh: true })`,
+  )
 }
 
 function warnOfAbandoning({ name, kind, key }: Call): void {

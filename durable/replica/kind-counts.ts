@@ -12,6 +12,7 @@ export class KindCounts {
   repeated = 0
   timersFired = 0
   timersFailed = 0
+  timersRefused = 0
   #keys = new Map<string, number>()
   #since = performance.now()
   #before = { keys: new Map<string, number>(), since: this.#since }

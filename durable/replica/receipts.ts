@@ -40,7 +40,10 @@ export function replyFromReceipts(
   loaded: StoreResult,
   ofRound: StoreResult | undefined,
 ): Reply | undefined {
-  if (loaded.receipt !== undefined && loaded.receipt.byteLength > 0) return [decode(loaded.receipt)]
+  if (loaded.receipt !== undefined && loaded.receipt.byteLength > 0) {
+    const isEarlier = call.chain.length > 0 && call.idReceipt !== undefined && ofRound?.receipt === undefined
+    return isEarlier ? [decode(loaded.receipt), true] : [decode(loaded.receipt)]
+  }
   if (loaded.receipt !== undefined || ofRound?.receipt !== undefined) return SPENT
   if (call.receipt !== undefined && call.receipt.expires <= loaded.purged) return expired(call.receipt, loaded)
   return undefined

@@ -12,6 +12,7 @@ import { type Store, StoreFailed } from '../store/store.ts'
 import { CopyCheck, type CopyMismatch } from './copy-check.ts'
 import { Purger } from './purger.ts'
 import { storeTask } from './retry-log.ts'
+import { StoreClock } from './store-clock.ts'
 import { StoreHealth } from './store-health.ts'
 
 /**
@@ -27,6 +28,7 @@ const STORE_REVIEW_MS = 60_000
 export class ReplicaStore {
   readonly store: Store
   readonly purger: Purger
+  readonly clock: StoreClock
   /** Set while another replica has a copy of this store. */
   copyMismatch: CopyMismatch | undefined
   readonly #runtime: ActorRuntime
@@ -61,6 +63,7 @@ export class ReplicaStore {
     this.#health = new StoreHealth(store, runtime.self.id)
     this.store = this.#health.store
     this.purger = new Purger(this.store, runtime.self.id)
+    this.clock = new StoreClock(this.store)
     this.#copies = new CopyCheck(runtime, this.store)
     const { scope } = runtime
     this.#copyChecks = storeTask(scope, 'looking for a copy of the store', COPY_CHECK_MS, () =>
@@ -71,7 +74,7 @@ export class ReplicaStore {
 
   /** Why the store cannot be used now. */
   get problem(): string | undefined {
-    return this.#health.problem
+    return this.#health.problem ?? this.clock.problem
   }
 
   /** A replica that has found a copy takes a group of its own. To all replicas, also older ones, that is a mismatch. */
@@ -89,6 +92,7 @@ export class ReplicaStore {
     this.#updateGroup()
     this.#runtime.atEnd(discovery.onEvent(() => this.#followPeers()))
     this.#health.start(scope, () => this.#updateGroup())
+    this.clock.start(scope, () => this.#updateGroup())
     this.purger.start(scope)
     this.#copyChecks.wake()
     if (this.#schema !== undefined) this.#reviews.runAfter(STORE_REVIEW_MS)
@@ -97,6 +101,7 @@ export class ReplicaStore {
   async #checkAtStart(): Promise<void> {
     try {
       if (this.#schema !== undefined) await refuseForeignFallback(this.#schema, this.#meshName())
+      await this.clock.compare()
       await this.purger.read()
       await this.#checkCopies()
       if (this.copyMismatch !== undefined) throw new GreenroomError('STORE_MISMATCH', this.copyMismatch.message)

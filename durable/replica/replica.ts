@@ -26,6 +26,7 @@ import {
 import { hasStore, storeGroupOf, storeIdOf } from '../entity/store-group.ts'
 import type { Presence } from '../feed/presence.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
+import { isMarked } from '../store/holds.ts'
 import type { Store, StoredRow } from '../store/store.ts'
 import { readNews } from '../timers/notices.ts'
 import type { Scheduler } from '../timers/scheduler.ts'
@@ -37,6 +38,7 @@ import { Calls } from './calls.ts'
 import { ChangeNotices } from './change-notices.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
+import { ABANDON_AT_STOP_MS } from './function-run.ts'
 import { heldKeys } from './held-keys.ts'
 import { KindCounts } from './kind-counts.ts'
 import { listPage, listPageFor } from './list-page.ts'
@@ -49,7 +51,7 @@ import { Watches } from './watches.ts'
 /** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
 /** A stopping replica's wait for its last commit, and for the records of its last attempts. */
-const LAST_COMMIT_MS = 500
+const LAST_COMMIT_MS = ABANDON_AT_STOP_MS + 300
 /** The refusals that a repeat would meet too. */
 const FAILURES: ReadonlySet<Refusal['code']> = new Set(['STORE_FAILED', 'CLOSED', 'NOT_ALLOWED'])
 
@@ -80,7 +82,9 @@ export class Replica {
   static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<Replica> {
     const urls = served.map(({ meta }) => meta.url)
     const schedulers = await schedulersOf(served)
-    return new Replica(runtime, served, client, schedulers, await ReplicaStore.open(runtime, urls))
+    const replica = new Replica(runtime, served, client, schedulers, await ReplicaStore.open(runtime, urls))
+    if (served.some(({ hasLimits }) => hasLimits)) await replica.#timers.loadLimits()
+    return replica
   }
 
   private constructor(
@@ -105,10 +109,13 @@ export class Replica {
     this.#calls = new Calls({
       store,
       committed: (write) => {
-        if (write.rev !== write.base) this.#watches.noteCommit(write.path)
+        // A hold changes only the revision.
+        if (write.rev !== write.base && !isMarked(write.rev)) this.#watches.noteCommit(write.path)
         this.#timers.followCommit(write)
       },
       checkTarget: (kind) => this.#requireSameStore(kind),
+      now: () => replicaStore.clock.now(),
+      keepsKey: (path, claim) => this.#timers.claimants.keepsKey(splitPath(path).kind, claim),
       findCycle: async (call) => await findCycle(client, call),
     })
     this.#failing = new FailingTimers(store, [...this.#served.keys()])
@@ -118,6 +125,7 @@ export class Replica {
       client,
       store,
       calls: this.#calls,
+      clock: replicaStore.clock,
       kinds: () => [...this.#served.keys()].filter((name) => this.#served.get(name)!.mismatch === undefined),
       countsOf: (kind) => this.#served.get(kind)!.counts,
       receiptTime: () => replicaStore.purger.now(),
@@ -150,7 +158,7 @@ export class Replica {
     drain.participants.add({
       onBegin: async () => {
         this.#watches.end(() => true)
-        await this.#timers.idle()
+        await this.#timers.drain()
       },
     })
     this.#timers.start()
@@ -168,7 +176,10 @@ export class Replica {
     const { counts, mismatch } = this.#served.get(kind.name)!
     counts.called(key)
     try {
-      const refusal = this.#refuse(kind, user) ?? (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
+      const refusal =
+        this.#refuse(kind, user) ??
+        this.#refuseForClock() ??
+        (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
       const reply = refusal ?? (await this.#calls.serve(call))
       // An earlier attempt may have committed unnoticed, if the store's answer was lost.
       if (isRepeat) this.#watches.noteCommit(call.path)
@@ -268,7 +279,7 @@ export class Replica {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
       const timers = failing.filter(({ path }) => isOfKind(path))
       const active = [...this.#calls.active.values()].filter(({ path }) => isOfKind(path))
-      const { succeeded, failed, repeated, timersFired, timersFailed } = counts
+      const { succeeded, failed, repeated, timersFired, timersFailed, timersRefused } = counts
       const storeProblem = this.#replicaStore.problem ?? mismatch?.message
       return {
         kind,
@@ -283,10 +294,9 @@ export class Replica {
         repeated,
         timersFired,
         timersFailed,
+        timersRefused,
         ...this.#timers.stats(kind),
-        schedules: this.#schedulers
-          .filter((one) => one.kind === kind)
-          .map(({ schedule, next }) => ({ ...schedule, next })),
+        schedules: this.#schedulers.filter((one) => one.kind === kind).map((scheduler) => scheduler.stats()),
         ...failureStats(timers),
         hotKeys: counts.hotKeys(),
       }
@@ -327,6 +337,14 @@ export class Replica {
     if (mismatch !== undefined || problem === undefined) return mismatch
     const hasFitReplica = this.#runtime.discovery.directory.members(kind.group).some(hasStore)
     return hasFitReplica ? { code: 'UNAVAILABLE', message: problem } : undefined
+  }
+
+  /** The call's timers would get a wrong time. Its caller repeats it, and the doubt lasts for one request. */
+  #refuseForClock(): Refusal | undefined {
+    const { clock } = this.#replicaStore
+    if (!clock.isInDoubt) return undefined
+    clock.wake()
+    return { code: 'UNAVAILABLE', message: `the clock of the store ${this.#store.location} has not been read yet` }
   }
 
   #requireSameStore(kind: string): void {

@@ -1,6 +1,7 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { BulkStore } from '../store/format.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
@@ -18,6 +19,7 @@ const PURPOSES = {
   load: 'load entities',
   commit: 'commit',
   changeStamp: 'look for changes of watched entities',
+  time: "read the store's clock",
   due: 'look for due timers',
   failing: 'list failing timers',
   postpone: "record a timer's failure",
@@ -71,6 +73,7 @@ export class StoreHealth {
     }
     if (store.changeStamp !== undefined)
       this.store.changeStamp = () => this.#watch('changeStamp', () => store.changeStamp!())
+    if (store.time !== undefined) this.store.time = () => this.#watch('time', () => store.time!())
     if (store.timersOf !== undefined)
       this.store.timersOf = (path) => this.#watch('timersOf', () => store.timersOf!(path))
     if (store.swapTimers !== undefined)
@@ -161,7 +164,7 @@ export class StoreHealth {
   }
 
   #describe(error: unknown): string {
-    if (error instanceof StoreFailed) return error.message
+    if (error instanceof StoreFailed) return withoutHiddenValues(error.message)
     return `the store ${this.store.location} failed (${describeError(error)})`
   }
 }

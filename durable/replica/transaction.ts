@@ -1,7 +1,6 @@
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { wallTime } from '../../node/scopes/clock.ts'
 import type { Entity, Self } from '../entity/entity-types.ts'
 import { type Kind, KIND } from '../entity/kind.ts'
 import { MAX_ENTITY_ID_BYTES, type Refusal } from '../entity/protocol.ts'
@@ -17,6 +16,7 @@ import {
   unpack,
 } from '../store/format.ts'
 import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
+import { packCall, type StoredCall } from '../store/stored-call.ts'
 import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
 import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
@@ -31,6 +31,8 @@ const MAX_CALL_TIMER_BYTES = 16 * 1024 * 1024
 export interface TransactionContext {
   /** Throws if sends cannot reach a kind. */
   checkTarget(kind: string): void
+  /** Whole milliseconds since 1970. */
+  now(): number
   loadTimer(timer: Pick<TimerEntry, 'path' | 'name'>): Promise<TimerEntry | undefined>
 }
 
@@ -46,6 +48,8 @@ export interface Changes {
   readonly sends: readonly StoredTimer[]
   /** The timer or send that made the call. */
   readonly fired?: StoreWrite['fired']
+  /** The row's next revision, if it must be a certain one. */
+  readonly revision?: number
 }
 
 /** The `self` of one run of a function. It changes nothing but itself. */
@@ -87,7 +91,7 @@ export class Transaction implements Self<unknown> {
   }
 
   get now(): number {
-    return Math.floor(wallTime())
+    return this.#context.now()
   }
 
   get scheduledAt(): Date | undefined {
@@ -99,14 +103,14 @@ export class Transaction implements Self<unknown> {
     const kind = (to as { [KIND]?: Kind } | undefined)?.[KIND]
     if (kind === undefined) throw new InvalidArgument(`send takes the result of get(key) first, got ${showGiven(to)}`)
     this.#context.checkTarget(kind.name)
-    const timer = this.#schedule(pathOf(kind.name, to.key), undefined, this.now, [kind.nameOf(fn), args])
+    const timer = this.#schedule(pathOf(kind.name, to.key), undefined, this.now, callOf(kind, fn, args))
     this.#sends ??= []
     this.#sends.push(timer)
   }
 
   setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
-    const due = dueTime(when, this.#kind, this.#turn.of.name)
-    const timer = this.#schedule(this.#turn.of.path, timerName(name), due, [this.#kind.nameOf(fn), args])
+    const due = dueTime(when, this.now, this.#kind, this.#turn.of.name)
+    const timer = this.#schedule(this.#turn.of.path, timerName(name), due, callOf(this.#kind, fn, args))
     this.#timers ??= new Map()
     this.#timers.set(timer.name, timer)
   }
@@ -167,9 +171,9 @@ export class Transaction implements Self<unknown> {
     return await untilCancelled(turn, this.#context.loadTimer({ path: turn.of.path, name }))
   }
 
-  #schedule(path: string, name: string | undefined, due: number, call: [string, unknown[]]): StoredTimer {
+  #schedule(path: string, name: string | undefined, due: number, call: StoredCall): StoredTimer {
     this.#checkOpen()
-    const body = checkSize(pack(call, 'args'), `the arguments for ${call[0]}`, 'pass a key to them instead')
+    const body = checkSize(packCall(call), `the arguments for ${call.name}`, 'pass a key to them instead')
     this.#count += 1
     if (this.#count > MAX_CALL_TIMERS)
       throw new LimitExceeded('MAX_CALL_TIMERS', `a call sets over ${MAX_CALL_TIMERS} timers and sends: split it`)
@@ -188,6 +192,10 @@ export class Transaction implements Self<unknown> {
   }
 }
 
+function callOf(kind: Kind, fn: unknown, args: readonly unknown[]): StoredCall {
+  return { name: kind.nameOf(fn), args, version: kind.migrations.length }
+}
+
 function timerName(name: string): string {
   return TIMER_PREFIX + storedText(name, "a timer's name", MAX_ENTITY_ID_BYTES)
 }
@@ -203,7 +211,7 @@ export function stateOf({ name, initial, migrations }: Kind, { version, state }:
   if (state === undefined) return initial()
   let value = unpack(state)
   for (let at = version; at < migrations.length; at++) {
-    value = migrations[at]!(value)
+    value = migrations[at]!.state(value)
     if (value === undefined) throw new InvalidArgument(`migrations[${at}] of '${name}' must return the new state`)
   }
   return value

@@ -106,17 +106,6 @@ export function unpack(packed: string): unknown {
   return decode(toBytes(packed))
 }
 
-/** The function's name in the body of a timer or send. Undefined if the body is damaged. */
-export function functionOf(body: Uint8Array): string | undefined {
-  try {
-    const [name] = decode(body) as unknown[]
-    return typeof name === 'string' ? name : undefined
-  } catch {
-    // Damaged work must still be listed and reported, so that it can be dropped.
-    return undefined
-  }
-}
-
 export function toBytes(packed: string): Uint8Array {
   return Buffer.from(packed, 'latin1')
 }

@@ -1,7 +1,8 @@
 // How a timer's `error` says that no replica had the code to run it. Such a failure uses no attempt. Releases 0.3.0 and
 // 0.4.0 store these texts too, and 0.4.0 recognises them. Do not reword them.
+import { looksLikeNote } from './timer-status.ts'
 
-const LACKED_CODE = /^the state of "|^NotExposed: '[\w.-]+' has no function '/
+const LACKED_CODE = /^the state of "|^the arguments for "|^NotExposed: '[\w.-]+' has no function '/
 
 export function lackedFunctionText(kind: string, name: string): string {
   return `NotExposed: '${kind}' has no function '${name}': give it one, or clear the timer`
@@ -12,9 +13,14 @@ export function lackedMigrationText(path: string, version: number, migrations: n
   return `the state of ${JSON.stringify(path)} has version ${version}, but this code has migrations up to ${migrations}: run the newer code`
 }
 
+/** Releases before 0.5.0 store no version of arguments, and so do not know this text. */
+export function lackedArgumentsText(name: string, version: number, migrations: number): string {
+  return `the arguments for ${JSON.stringify(name)} have version ${version}, but this code has migrations up to ${migrations}: run the newer code`
+}
+
 /** The text to store for any other failure. A function may throw anything, also one of the texts above. */
 export function countedFailureText(text: string): string {
-  return LACKED_CODE.test(text) ? `Error: ${text}` : text
+  return LACKED_CODE.test(text) || looksLikeNote(text) ? `Error: ${text}` : text
 }
 
 /** Whether a timer did not run last time, because a replica lacked its function or a migration. */

@@ -21,6 +21,8 @@ export interface StoreSchema extends AsyncDisposable {
   readonly migrations: readonly Migration[]
   /** Whether the URL names a schema, but this is the store that release 0.3.0 used in its place. */
   readonly isFallback: boolean
+  /** Whether it is in PostgreSQL's schema `public`. */
+  readonly isPublic: boolean
   /** The number of the store's last migration; 0 if there is no store. A later build may have applied it. */
   applied(): Promise<number>
   /** Applies the next migrations in one transaction. It rejects if another process was first. */

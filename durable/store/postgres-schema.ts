@@ -47,6 +47,10 @@ export class PostgresSchema implements StoreSchema {
     this.migrations = postgresMigrations(name)
   }
 
+  get isPublic(): boolean {
+    return this.name === quote('public')
+  }
+
   /** @throws StoreFailed */
   async storeId(): Promise<string> {
     return await this.#readMeta<string>('id')

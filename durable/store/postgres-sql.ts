@@ -27,6 +27,7 @@ export type Statements = Readonly<
     | 'commitCall'
     | 'commitTimer'
     | 'changeStamp'
+    | 'time'
     | 'due'
     | 'failing'
     | 'postpone'
@@ -70,6 +71,7 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
     // Each write on the server changes the snapshot. A promoted standby may repeat one, but has another start time.
     changeStamp: `select concat(pg_current_snapshot(), ' ', extract(epoch from pg_postmaster_start_time())) stamp
       where ${isStore}`,
+    time: `select ${SERVER_TIME} "time" where ${isStore}`,
     due: `select ${TIMER} from ${schema}.timers where ${isStore} and ${OF_KINDS} and due <= $3 and (due, id) > ($4, $5)
       order by due, id ${FIRST_PAGE}`,
     failing: `select ${TIMER} from ${schema}.timers where ${isStore} and ${OF_KINDS} and attempts > 0

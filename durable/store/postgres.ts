@@ -88,6 +88,7 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
       return applied
     },
     changeStamp: async () => (await ask<{ stamp: string }>(sql.changeStamp))[0]!.stamp,
+    time: async () => (await ask<{ time: number }>(sql.time))[0]!.time,
     due: async (kinds, until, after) =>
       await ask(sql.due, kinds, whole(until), after?.due ?? Number.MIN_SAFE_INTEGER, after?.id ?? ''),
     failing: async (kinds) => await ask(sql.failing, kinds),

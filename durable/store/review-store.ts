@@ -21,10 +21,16 @@ export async function reviewStore(schema: StoreSchema, mesh: string | undefined)
   const others = await otherMeshes(schema, mesh)
   if (mesh !== undefined) await recordUse(schema, mesh)
   const ofMeshes = others.length === 0 ? [] : [describeSharing(schema, others)]
-  return [...schema.connectionWarnings(), ...fallbackWarnings(schema), ...ofMigrations, ...ofMeshes]
+  return [...schema.connectionWarnings(), ...placeWarnings(schema), ...ofMigrations, ...ofMeshes]
 }
 
-export function fallbackWarnings({ isFallback, location }: StoreSchema): string[] {
+/** What is wrong with the schema that the store is in. */
+export function placeWarnings({ isFallback, isPublic, location }: StoreSchema): string[] {
+  if (isPublic)
+    return [
+      `the store ${location} is in the schema public, which hosted databases such as Supabase open to the web: ` +
+        "stop the replicas, run 'greenroom entities export', remove 'schema' from the URL, 'import' the file, and drop the old tables",
+    ]
   if (!isFallback) return []
   return [
     `the schema of ${location} has no store, so the one in the schema greenroom is used, as release 0.3.0 did: ` +

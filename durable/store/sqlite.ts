@@ -89,6 +89,7 @@ function schemaIn(thread: SqliteThread, location: string): StoreSchema {
     location,
     migrations: SQLITE_MIGRATIONS,
     isFallback: false,
+    isPublic: false,
     applied: () => thread.run('applied'),
     apply: (pending) => thread.run('migrate', pending[0]!.number - 1, recordedSql(pending, 'meta')),
     script: async (pending) => `begin immediate;\n${recordedSql(pending, 'meta')}\ncommit;`,

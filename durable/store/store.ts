@@ -26,6 +26,11 @@ export interface Store extends AsyncDisposable {
    * stays the same.
    */
   changeStamp?(): Promise<string>
+  /**
+   * Optional. Returns the time on the database's own clock. A replica whose clock is far from it runs no timers. Leave it
+   * out if the store is on the replicas' machine.
+   */
+  time?(): Promise<number>
   /** Returns the first 1,000 timers of these kinds with `due <= until`, ordered by `due` and `id`. */
   due(kinds: readonly string[], until: number, after?: Pick<StoredTimer, 'due' | 'id'>): Promise<TimerEntry[]>
   /** Returns up to 1,000 timers of these kinds with `attempts > 0`. */
@@ -92,7 +97,7 @@ export type TimerSwap = Parameters<NonNullable<Store['swapTimers']>>[0][number]
 
 /** A call that is due later. */
 export interface StoredTimer extends TimerEntry {
-  /** The encoded array of the function's name and its arguments. */
+  /** The encoded array of the function's name, its arguments, and their version unless that is 0. */
   readonly body: Uint8Array
 }
 

@@ -1,4 +1,4 @@
-// How a timer's row says that it is running or parked. Both use the columns of release 0.3.0, so that its replicas and
+// How a timer's row says that it is running, given up or parked. All use the columns of release 0.3.0, so that its replicas and
 // users' own stores keep working.
 import { SEND_PREFIX } from './format.ts'
 import type { StoredTimer, TimerEntry, TimerSwap } from './store.ts'
@@ -16,6 +16,8 @@ export interface TimerClaim {
 }
 
 const CLAIM = /^\[running at (\w+)\/(\d+) until (\d+)\] /
+/** Precedes the failure after which `delayMs` has given up, until `otherwise` replaces the function. */
+const GIVEN_UP = '[given up] '
 
 export function isParked({ due }: Pick<TimerEntry, 'due'>): boolean {
   return due >= PARKED_DUE
@@ -32,7 +34,20 @@ export function withClaim(timer: TimerEntry, { peerId, inc, until }: TimerClaim)
 
 /** The last failure, or an empty string. */
 export function lastErrorOf({ error }: Pick<TimerEntry, 'error'>): string {
-  return error.replace(CLAIM, '')
+  return error.startsWith(GIVEN_UP) ? error.slice(GIVEN_UP.length) : error.replace(CLAIM, '')
+}
+
+export function isGivenUp({ error }: Pick<TimerEntry, 'error'>): boolean {
+  return error.startsWith(GIVEN_UP)
+}
+
+export function asGivenUp(timer: TimerEntry): TimerEntry {
+  return { ...timer, error: GIVEN_UP + timer.error }
+}
+
+/** Whether a failure's text could be taken for one of these notes. */
+export function looksLikeNote(text: string): boolean {
+  return text.startsWith(GIVEN_UP) || CLAIM.test(text)
 }
 
 /** Whether a timer is still as it was read. */

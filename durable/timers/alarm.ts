@@ -5,11 +5,15 @@ import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 /** Node's timers do not follow a step of the wall clock, or a suspend, so the time is read this often. */
 const RECHECK_MS = 10_000
 
-/** Calls back at a wall time, and never before it. It follows a fake clock that is made later. */
+/**
+ * Calls back at a wall time. It follows a fake clock that is made later. It calls back early only if the clock was set
+ * back, because the time may have been chosen by a wrong one.
+ */
 export class Alarm {
   readonly #scope: CancelScope
   readonly #ring: () => void
   #at = Infinity
+  #setAt = 0
   #timer: ReturnType<typeof startTimer> | undefined
 
   /** @param scope its cancel stops the alarm */
@@ -24,6 +28,7 @@ export class Alarm {
   set(at: number): void {
     if (at === this.#at) return
     this.#at = at
+    this.#setAt = wallTime()
     this.#arm()
   }
 
@@ -35,7 +40,7 @@ export class Alarm {
   }
 
   #check(): void {
-    if (wallTime() < this.#at) return this.#arm()
+    if (wallTime() < this.#at && wallTime() >= this.#setAt) return this.#arm()
     this.#at = Infinity
     this.#scope.run(this.#ring)
   }

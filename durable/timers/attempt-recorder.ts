@@ -1,25 +1,21 @@
 import { pause } from '../../node/async/wait-at-most.ts'
-import { startRealTimer, wallTime } from '../../node/scopes/clock.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { ENTITY_POLL_MS, type Refusal } from '../entity/protocol.ts'
 import type { Loads } from '../replica/batches.ts'
 import type { KindCounts } from '../replica/kind-counts.ts'
 import type { RetryLog } from '../replica/retry-log.ts'
+import type { StoreClock } from '../replica/store-clock.ts'
 import { lackedCode } from '../store/lacked-code.ts'
 import type { TimerEntry } from '../store/store.ts'
-import { PARKED_DUE } from '../store/timer-status.ts'
+import { lastErrorOf, PARKED_DUE } from '../store/timer-status.ts'
 import type { Ending } from './attempt.ts'
 import type { DueQueues } from './due-queues.ts'
-import { logFailure } from './failure-log.ts'
+import { FailureLog } from './failure-log.ts'
 import type { Owners } from './owners.ts'
-import { afterFailure, type Failure, failuresOf } from './retries.ts'
+import { ABANDONED_CLAIM, afterFailure, type Failure, failuresOf } from './retries.ts'
 import type { Swaps } from './swaps.ts'
-import { type FoundTimer, retryOf, type Work } from './work.ts'
-
-const ABANDONED_CLAIM: Failure = {
-  code: 'INTERRUPTED',
-  text: 'its replica ended or fell silent during the attempt, which this function may have caused',
-}
+import type { FoundTimer, Work } from './work.ts'
 
 export interface RecorderContext {
   readonly runtime: ActorRuntime
@@ -28,6 +24,7 @@ export interface RecorderContext {
   readonly swaps: Swaps
   readonly loads: Loads
   readonly retryLog: RetryLog
+  readonly clock: StoreClock
   readonly countsOf: (kind: string) => KindCounts
   /** Takes a timer that has left its queue, and is still in the store. */
   readonly offer: (timer: FoundTimer) => void
@@ -36,6 +33,7 @@ export interface RecorderContext {
 /** Records what has become of a due timer: in the store, its key's queue, the counts and the log. */
 export class AttemptRecorder {
   readonly #context: RecorderContext
+  readonly #log = new FailureLog()
 
   constructor(context: RecorderContext) {
     this.#context = context
@@ -53,10 +51,14 @@ export class AttemptRecorder {
         return await this.handOver(work, ending.failure)
       case 'failed':
         return await this.#recordFailure(work, ending.claim ?? work.timer, ending.failure, work.passed)
+      case 'discarded':
+        return await this.#recordDiscarded(work, ending.claim, ending.refusal)
+      case 'stopped':
+        this.#log.stopped(work, this.#context.runtime.scope.reason!)
+        return await this.#takeBack(work, ending.claim)
       case 'refused':
       case 'skipped':
-        // The function is not at fault, so the attempt is taken back. The timer stays in the queue.
-        if (ending.claim !== undefined) await this.#swap(work, ending.claim, work.timer)
+        if (ending.claim !== undefined) await this.#takeBack(work, ending.claim)
     }
   }
 
@@ -75,9 +77,9 @@ export class AttemptRecorder {
   }
 
   async park(work: Work): Promise<void> {
-    const parked = { ...work.timer, due: PARKED_DUE }
+    const parked = { ...work.timer, due: PARKED_DUE, error: lastErrorOf(work.timer) }
     const isParked = await this.#swap(work, work.timer, parked)
-    if (isParked) logFailure(work, parked, Infinity)
+    if (isParked) this.#log.failed(work, parked, Infinity)
     this.#context.queues.remove(work)
   }
 
@@ -95,15 +97,38 @@ export class AttemptRecorder {
   }
 
   async #recordFailure(work: Work, stored: TimerEntry, failure: Failure, passed: readonly string[]): Promise<void> {
-    const now = Math.floor(wallTime())
-    const failed = afterFailure(stored, retryOf(work), failure, now)
-    const isRecorded = await this.#swap(work, stored, failed)
-    if (!isRecorded) return this.#context.queues.remove(work)
-    const counts = this.#context.countsOf(work.kind)
+    const { clock, queues, countsOf } = this.#context
+    const now = clock.now()
+    const failed = afterFailure(work, stored, failure, now)
+    const isRecorded = await (failure.mayBeOutage
+      ? this.#swapOnce(work, stored, failed)
+      : this.#swap(work, stored, failed))
+    if (isRecorded === undefined)
+      return await this.#recordDiscarded(work, stored, { code: 'UNAVAILABLE', message: failure.text })
+    const counts = countsOf(work.kind)
+    if (failure.code === 'REFUSED') counts.timersRefused += 1
+    if (!isRecorded) {
+      if (failure.code === 'REFUSED') this.#log.dropped(work)
+      return queues.remove(work)
+    }
     counts.called(work.key)
     counts.timersFailed += 1
-    logFailure(work, failed, failed.due - now, failure.place)
+    this.#log.failed(work, failed, failed.due - now, failure.place)
     this.requeue(work, failed, passed)
+  }
+
+  async #recordDiscarded(work: Work, claim: TimerEntry, { code, message }: Refusal): Promise<void> {
+    const isTakenBack = await this.#swap(work, claim, work.timer)
+    // The store has made the commit, and only its answer was lost.
+    if (!isTakenBack && code === 'UNAVAILABLE') return
+    this.#context.countsOf(work.kind).timersRefused += 1
+    if (isTakenBack) this.#log.discarded(work, message)
+    else this.#log.dropped(work)
+  }
+
+  /** The function is not at fault, so its attempt does not count. The timer stays in the queue. */
+  async #takeBack(work: Work, claim: TimerEntry): Promise<void> {
+    await this.#swap(work, claim, work.timer)
   }
 
   async #forgetUnlessOverwritten(work: Work): Promise<void> {
@@ -113,15 +138,20 @@ export class AttemptRecorder {
 
   /** Tries until the store answers, because a claim that stays would pass for a crash. */
   async #swap(work: Work, from: TimerEntry, to: TimerEntry): Promise<boolean> {
-    const { swaps, owners, retryLog, runtime } = this.#context
     for (;;) {
-      try {
-        return (await swaps.swap(from, to)) || (await this.#swapOverwritten(work, to))
-      } catch (error) {
-        if (!owners.isActive(work.kind)) throw error
-        retryLog.note(`recording an attempt of ${JSON.stringify(from.path)}`, error)
-        await pause(ENTITY_POLL_MS, { timer: startRealTimer, scopes: [runtime.scope] })
-      }
+      const isSwapped = await this.#swapOnce(work, from, to)
+      if (isSwapped !== undefined) return isSwapped
+      await pause(ENTITY_POLL_MS, { timer: startRealTimer, scopes: [this.#context.runtime.scope] })
+    }
+  }
+
+  /** Returns undefined if the store has failed. */
+  async #swapOnce(work: Work, from: TimerEntry, to: TimerEntry): Promise<boolean | undefined> {
+    try {
+      return (await this.#context.swaps.swap(from, to)) || (await this.#swapOverwritten(work, to))
+    } catch (error) {
+      this.#context.retryLog.note(`recording an attempt of ${JSON.stringify(from.path)}`, error)
+      return undefined
     }
   }
 

@@ -2,42 +2,53 @@
 //
 //   unread ──read──▶ ready ──claim──▶ claimed ──run──▶ running ──▶ committing ──finish──▶ committed
 //
-//   from                    to        when
-//   unread, ready           gone      the read or the claim finds that the timer has changed
-//   unread, ready           unable    the key's row needs a migration that this replica lacks
-//   unread, ready           refused   the store fails before the function runs
-//   ready                   failed    the key has no row, and its initial state cannot be made
-//   ready                   replaced  it has used up its attempts, and now has the function `otherwise`
-//   unread, ready, claimed  skipped   the turn is over before the function has begun
-//   running                 failed    it times out, or the actor stops
-//   committing              failed    the function has thrown, or the store cannot take its changes
-//   committing              refused   the row has changed elsewhere, or the store is down
+//   from                    to         when
+//   unread, ready           gone       the read or the claim finds that the timer has changed
+//   unread, ready           unable     the key's row needs a migration that this replica lacks
+//   unread, ready, claimed  refused    the store fails, or the key is in use elsewhere, before the function runs
+//   ready                   failed     the key has no row and its initial state cannot be made, or a migration throws
+//   ready                   replaced   it has used up its attempts, and now has the function `otherwise`
+//   unread, ready, claimed  skipped    the turn is over before the function has begun
+//   running                 failed     it times out, its timer or row has changed elsewhere, or the actor crashes
+//   running                 stopped    the actor stops as planned
+//   committing              failed     the function has thrown, or the store refuses the changes of an attempt with a hold
+//   committing              discarded  the store is down, or refuses the changes of an attempt without a hold
 //
-// timer-turns.ts takes these steps while it holds the key. attempt-recorder.ts then acts on the ending.
-import { describeError } from '../../node/errors/errors.ts'
+// timer-turns.ts takes these steps while it has the key's lock. attempt-recorder.ts then acts on the ending.
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { isCrash } from '../../nursery/runtime/crash.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { IDEMPOTENT_MS, type Refusal } from '../entity/protocol.ts'
 import { type Activation, storeRefusal } from '../replica/batches.ts'
 import type { Call } from '../replica/call.ts'
 import type { Calls, Outcome } from '../replica/calls.ts'
 import type { RetryLog } from '../replica/retry-log.ts'
-import { fromBytes, pack, toBytes } from '../store/format.ts'
+import type { StoreClock } from '../replica/store-clock.ts'
+import { fromBytes, toBytes } from '../store/format.ts'
 import type { StoredTimer, TimerEntry } from '../store/store.ts'
-import { isUnchanged, withClaim } from '../store/timer-status.ts'
-import { type Failure, failuresOf, thrownFailure } from './retries.ts'
+import { packCall } from '../store/stored-call.ts'
+import { isUnchanged, lastErrorOf, withClaim } from '../store/timer-status.ts'
+import {
+  CHANGED_ELSEWHERE,
+  crashFailure,
+  type Failure,
+  failuresOf,
+  storeFailure,
+  thrownFailure,
+  timeoutFailure,
+} from './retries.ts'
+import { currentArguments } from './stored-arguments.ts'
 import type { Swaps } from './swaps.ts'
-import { argumentsOf, kindOf, retryOf, type Work } from './work.ts'
+import { kindOf, retryOf, type Work } from './work.ts'
 
-/** `claim` is the timer with this replica's claim. `body` is the packed function name and arguments. */
+/** `claim` is the timer with this replica's claim. `body` is the packed call. */
 type State =
   | { readonly type: 'unread' }
   | { readonly type: 'ready'; readonly body: string }
   | { readonly type: 'claimed'; readonly claim: TimerEntry; readonly body: string }
-  | { readonly type: 'running'; readonly claim: TimerEntry }
-  | { readonly type: 'committing'; readonly claim: TimerEntry; readonly outcome: Outcome }
+  | { readonly type: 'running'; readonly claim: TimerEntry; readonly scope: CancelScope }
+  | { readonly type: 'committing'; readonly claim: TimerEntry; readonly outcome: Outcome; readonly hasHold: boolean }
   | Ending
 
 /** The final states. One with a `claim` may have left that in the store. */
@@ -48,6 +59,8 @@ export type Ending =
   | { readonly type: 'unable'; readonly failure: Failure }
   | { readonly type: 'failed'; readonly failure: Failure; readonly claim?: TimerEntry }
   | { readonly type: 'refused'; readonly refusal: Refusal; readonly claim?: TimerEntry }
+  | { readonly type: 'discarded'; readonly refusal: Refusal; readonly claim: TimerEntry }
+  | { readonly type: 'stopped'; readonly claim: TimerEntry }
   | { readonly type: 'skipped'; readonly claim?: TimerEntry }
 
 /** What the attempts of one replica share. */
@@ -56,6 +69,7 @@ export interface AttemptContext {
   readonly calls: Calls
   readonly swaps: Swaps
   readonly retryLog: RetryLog
+  readonly clock: StoreClock
   /** The time from which new receipts count. */
   readonly receiptTime: () => number
 }
@@ -86,6 +100,8 @@ export class Attempt {
   /** Ends an attempt whose key is not fit to run it. */
   abandon(ending: Extract<Ending, { type: 'unable' | 'refused' | 'failed' }>): void {
     if (this.#isUnclaimed()) this.#state = ending
+    else if (this.#state.type === 'claimed' && ending.type !== 'unable')
+      this.#state = { ...ending, claim: this.#state.claim }
   }
 
   /** Records the attempt before it runs, so that it counts even if it kills this process. */
@@ -104,31 +120,46 @@ export class Attempt {
     }
   }
 
-  /** Runs the function, and queues its commit. */
-  async run(activation: Activation): Promise<void> {
+  /** Runs the function, and queues its commit. @param hasHold whether the store says that this turn holds the key */
+  async run(activation: Activation, hasHold: boolean): Promise<void> {
     if (this.#state.type !== 'claimed') return
     const { claim, body } = this.#state
     const { runtime, calls } = this.#context
     const limits = { signals: [], timeoutMs: retryOf(this.work).timeoutMs }
     const scope = new CallScope(runtime.scope, new CancelScope(), limits, 'running a timer or send')
-    this.#state = { type: 'running', claim }
+    this.#state = { type: 'running', claim, scope }
     try {
       const outcome = await calls.runFunction(activation, this.#callOf(claim, body), scope)
-      this.#state = { type: 'committing', claim, outcome }
+      this.#state = { type: 'committing', claim, outcome, hasHold }
     } catch (error) {
-      this.#state = { type: 'failed', failure: this.#explainStop(scope, error), claim }
+      if (this.#state.type === 'running') this.#state = this.#endingOfError(scope, error, claim)
     } finally {
       scope.close()
     }
   }
 
+  /** Cancels a function that can no longer commit. */
+  cancel(): void {
+    if (this.#state.type !== 'running') return
+    const { claim, scope } = this.#state
+    this.#state = { type: 'failed', failure: CHANGED_ELSEWHERE, claim }
+    scope.cancel('its work was dropped, or its entity was changed elsewhere')
+  }
+
   /** Gives the timer another function. The row's new revision keeps an attempt that still runs elsewhere from committing. */
   async replaceFunction(activation: Activation, name: string): Promise<void> {
     if (this.#state.type !== 'ready') return
-    const body = toBytes(pack([name, argumentsOf(this.#state.body)], 'args'))
-    const timer = { ...this.work.timer, attempts: 0, body }
+    const { work } = this
+    let body: string
+    try {
+      const args = currentArguments(work, this.#state.body)
+      body = packCall({ name, args, version: kindOf(work).migrations.length })
+    } catch (error) {
+      return this.abandon({ type: 'failed', failure: thrownFailure(error) })
+    }
+    const timer = { ...work.timer, attempts: 0, error: lastErrorOf(work.timer), body: toBytes(body) }
     const timers = [[timer.name, timer] as const]
-    const changes = { ...activation.row!, clearsTimers: false, timers, sends: [], fired: this.work.timer }
+    const changes = { ...activation.row!, clearsTimers: false, timers, sends: [], fired: work.timer }
     const refusal = await this.#context.calls.commits.add(activation, changes, [])
     this.#state = refusal === undefined ? { type: 'replaced', timer } : { type: 'refused', refusal }
   }
@@ -148,7 +179,7 @@ export class Attempt {
     const { self, discovery } = this.#context.runtime
     const { timer } = this.work
     const inc = discovery.state.registry.get(self.id)?.inc ?? 0
-    const until = Math.ceil(wallTime() + retryOf(this.work).timeoutMs)
+    const until = Math.ceil(this.#context.clock.now() + retryOf(this.work).timeoutMs)
     return withClaim({ ...timer, attempts: failuresOf(timer) }, { peerId: self.id, inc, until })
   }
 
@@ -156,13 +187,17 @@ export class Attempt {
     const { key, functionName: name } = this.work
     const { path, id: callId } = timer
     const lastRun = this.#context.receiptTime() + IDEMPOTENT_MS
-    return { kind: kindOf(this.work), key, path, name, args: argumentsOf(body), callId, lastRun, chain: [], timer }
+    const args = currentArguments(this.work, body)
+    return { kind: kindOf(this.work), key, path, name, args, callId, lastRun, chain: [], timer }
   }
 
-  #explainStop(scope: CallScope, error: unknown): Failure {
+  #endingOfError(scope: CallScope, error: unknown, claim: TimerEntry): Ending {
     const { self, scope: actor } = this.#context.runtime
-    if (!actor.cancelled) return { code: 'ERROR', text: describeError(scope.explain(error)) }
-    return { code: 'INTERRUPTED', text: `${self.name} stopped during the attempt (${actor.reason!.why})` }
+    // A migration of the arguments has thrown.
+    if (!scope.cancelled) return { type: 'failed', failure: thrownFailure(error), claim }
+    if (actor.reason === undefined) return { type: 'failed', failure: timeoutFailure(scope.explain(error)), claim }
+    if (!isCrash(actor.reason)) return { type: 'stopped', claim }
+    return { type: 'failed', failure: crashFailure(self.name, actor.reason), claim }
   }
 }
 
@@ -176,20 +211,21 @@ async function endingOf(state: State): Promise<Ending> {
     case 'running':
       throw new Error('an attempt cannot finish while its function runs')
     case 'committing':
-      return await endingOfCommit(state.outcome, state.claim)
+      return await endingOfCommit(state)
     default:
       return state
   }
 }
 
-async function endingOfCommit({ reply, failure, settled, wasAsync }: Outcome, claim: TimerEntry): Promise<Ending> {
+async function endingOfCommit({ outcome, claim, hasHold }: Extract<State, { type: 'committing' }>): Promise<Ending> {
+  const { reply, failure, settled, wasAsync } = outcome
   const refusal = settled === undefined ? (reply as Refusal) : await settled
-  // Only a stale row excuses an error. An async function began on a fresh one, and may have acted on the world.
-  const isExcused = refusal?.code === 'STALE' && wasAsync !== true
-  if (failure !== undefined && !isExcused) return { type: 'failed', failure: thrownFailure(failure.error), claim }
+  // A quick function without a hold may have begun on an outdated row, which also excuses its error.
+  if (refusal?.code === 'STALE' && !hasHold && wasAsync !== true) return { type: 'discarded', refusal, claim }
+  if (failure !== undefined) return { type: 'failed', failure: thrownFailure(failure.error), claim }
   if (refusal === undefined) return { type: 'committed' }
+  if (refusal.code === 'STALE') return { type: 'failed', failure: CHANGED_ELSEWHERE, claim }
   // The function's own changes may be what the store cannot take.
-  if (refusal.code === 'STORE_FAILED')
-    return { type: 'failed', failure: { code: 'ERROR', text: refusal.message }, claim }
-  return { type: 'refused', refusal, claim }
+  if (refusal.code === 'STORE_FAILED') return { type: 'failed', failure: storeFailure(refusal), claim }
+  return { type: 'discarded', refusal, claim }
 }

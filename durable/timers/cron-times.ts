@@ -7,11 +7,13 @@ import type { Schedule } from '../entity/kind.ts'
 /** Returns the first time of a schedule after the given one. Both are milliseconds since 1970. */
 export type NextTime = (after: number) => number
 
+/** Some who write these mean the zone that they are read as, and released programs must keep working. */
+const AMBIGUOUS_ZONES = /^(?:IST|CST|EST|MST)$/i
+
 /** @throws InvalidArgument if the pattern is malformed, or never matches */
 export function cronTimes(kind: string, { name, cron, timeZone }: Schedule): NextTime {
   try {
-    // croner would take it for a single date.
-    if (cron.includes(':')) throw new Error('it has a colon')
+    refuseMisread(cron)
     // These are the rules of Vixie cron for summer time, and steps such as 0/15, which other schedulers take.
     const pattern = new Cron(cron.trim(), {
       timezone: timeZone,
@@ -29,4 +31,36 @@ export function cronTimes(kind: string, { name, cron, timeZone }: Schedule): Nex
       `schedules.${name}.cron of '${kind}' is ${showGiven(cron)} (${(error as Error).message}): ${cure}`,
     )
   }
+}
+
+/** Warnings of settings that are valid, but that other schedulers read in another way. */
+export function findAmbiguities({ cron, timeZone }: Schedule): string[] {
+  const warnings: string[] = []
+  const fields = fieldsOf(cron)
+  if (fields.includes('?') && /(?:^|,)\d/.test(fields.at(-1)!))
+    warnings.push('counts Monday as weekday 1, whereas Quartz and AWS count Sunday: write a name, such as mon')
+  if (AMBIGUOUS_ZONES.test(timeZone)) {
+    const read = Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone
+    warnings.push(
+      `reads the time zone ${timeZone} as ${read}: write the name that you mean, such as 'America/New_York'`,
+    )
+  }
+  if (/^Etc\/GMT[+-][1-9]/i.test(timeZone))
+    warnings.push(
+      `has the time zone ${timeZone}, whose sign is the opposite of UTC's: write a city, such as 'Europe/Berlin'`,
+    )
+  return warnings
+}
+
+function refuseMisread(cron: string): void {
+  // croner would take it for a single date.
+  if (cron.includes(':')) throw new Error('it has a colon')
+  // AWS has the day and the weekday where we have the hour and the month, and always writes one of them as '?'.
+  const fields = fieldsOf(cron)
+  if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?'))
+    throw new Error("it ends in a year, as in AWS: leave that out, and write weekdays as names and '?' as '*'")
+}
+
+function fieldsOf(cron: string): string[] {
+  return cron.trim().split(/\s+/)
 }

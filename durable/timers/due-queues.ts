@@ -80,6 +80,13 @@ export class DueQueues {
     this.#checkRoom(path)
   }
 
+  /** Makes a queued timer the first of its key. */
+  moveToFront(work: Work): void {
+    const { works } = this.#queues.get(work.timer.path)!
+    works.splice(works.indexOf(work), 1)
+    works.unshift(work)
+  }
+
   /** Counts a key against the function of its first timer. Returns false if that is full, and leaves the timer to a backlog. */
   admitFirst(queue: KeyQueue): boolean {
     const work = queue.works[0]!

@@ -1,29 +1,53 @@
 // No caller sees the failure of a timer, so its log line must suffice.
 import { readFileSync } from 'node:fs'
 import { areaLog } from '../../node/actor/log.ts'
+import { RecentCauses } from '../../node/async/recent-causes.ts'
+import type { Cancelled } from '../../node/errors/errors.ts'
 import type { Kind } from '../entity/kind.ts'
 import { TIMER_PREFIX, unescapeText } from '../store/format.ts'
 import { lackedCode } from '../store/lacked-code.ts'
 import type { TimerEntry } from '../store/store.ts'
-import { isParked, scheduledTimeOf } from '../store/timer-status.ts'
-import { failuresOf } from './retries.ts'
-import { kindOf, type Work } from './work.ts'
+import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
+import { isSpent } from './retries.ts'
+import { kindOf, retryOf, type Work } from './work.ts'
 
 const declarations = new WeakMap<object, string>()
 
-/** @param stored the timer after the failure @param place where it threw; by default, where its function is declared */
-export function logFailure(work: Work, stored: TimerEntry, delayMs: number, place?: string): void {
-  const kind = kindOf(work)
-  const { attempts, otherwise } = kind.retryOf(work.functionName)
-  const where = place ?? declarationOf(kind, work.functionName)
-  const subject = `${work.functionName} (${where}), ${describeSource(stored)} ${work.kind} ${JSON.stringify(work.key)},`
-  const limit = attempts === Infinity ? '' : ` of ${attempts}`
-  const event = lackedCode(stored) ? 'cannot run on any replica' : `failed in attempt ${stored.attempts}${limit}`
-  const line = (next: string): string => `${subject} ${event}, ${next}: ${stored.error}`
-  const log = areaLog('store')
-  if (isParked(stored)) log.error(line("and is parked until 'greenroom entities retry' or 'drop'"))
-  else if (failuresOf(stored) >= attempts) log.warn(line(`so ${otherwise} runs instead`))
-  else log.warn(line(`and is tried again in ${Math.round(delayMs / 100) / 10} s`))
+/** Logs the runs of timers and sends that have not committed. */
+export class FailureLog {
+  readonly #discards = new RecentCauses()
+
+  /** @param stored the timer after the failure @param place where it threw; by default, where its function is declared */
+  failed(work: Work, stored: TimerEntry, delayMs: number, place?: string): void {
+    const { attempts, otherwise } = retryOf(work)
+    const limit = attempts === Infinity ? '' : ` of ${attempts}`
+    const event = lackedCode(stored) ? 'cannot run on any replica' : `failed in attempt ${stored.attempts}${limit}`
+    const line = (next: string): string => `${describeWork(work, place)} ${event}, ${next}: ${lastErrorOf(stored)}`
+    const log = areaLog('store')
+    if (isParked(stored)) log.error(line("and is parked until 'greenroom entities retry' or 'drop'"))
+    else if (isSpent(work, stored)) log.warn(line(`so ${otherwise} runs instead`))
+    else log.warn(line(`and is tried again in ${Math.round(delayMs / 100) / 10} s`))
+  }
+
+  /** One outage or deploy can discard thousands of runs, so each function and cause is logged only now and then. */
+  discarded(work: Work, why: string): void {
+    if (!this.#discards.admit(`${work.kind}#${work.functionName} ${why}`)) return
+    areaLog('store').warn(`${describeWork(work)} could not commit, and runs again without using an attempt: ${why}`)
+  }
+
+  stopped(work: Work, { why }: Cancelled): void {
+    areaLog('store').warn(
+      `${describeWork(work)} was cut off by this replica's stop (${why}), and runs again without using an attempt: to let it finish, drain for longer`,
+    )
+  }
+
+  dropped(work: Work): void {
+    areaLog('store').warn(`${describeWork(work)} has not committed, because it was dropped or taken over while it ran`)
+  }
+}
+
+function describeWork(work: Work, place = declarationOf(kindOf(work), work.functionName)): string {
+  return `${work.functionName} (${place}), ${describeSource(work.timer)} ${work.kind} ${JSON.stringify(work.key)},`
 }
 
 function describeSource(timer: TimerEntry): string {

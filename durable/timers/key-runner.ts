@@ -5,35 +5,39 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { ENTITY_POLL_MS } from '../entity/protocol.ts'
 import { actorPauseMs } from '../entity/retry-policy.ts'
 import type { Loads } from '../replica/batches.ts'
+import { CLAIM_CHECK_MS } from '../replica/calls.ts'
 import type { RetryLog } from '../replica/retry-log.ts'
 import { SEND_PREFIX, STORE_PAGE_BYTES } from '../store/format.ts'
 import { claimOf, isUnchanged, type TimerClaim } from '../store/timer-status.ts'
 import type { AttemptRecorder } from './attempt-recorder.ts'
 import type { Attempt, Ending } from './attempt.ts'
+import type { Claimants } from './claimants.ts'
 import type { DueQueues, KeyQueue } from './due-queues.ts'
+import type { Slot } from './limiter.ts'
+import type { Limits } from './limits.ts'
 import type { Owners } from './owners.ts'
-import { failuresOf, lackedFunction } from './retries.ts'
+import { findLackedCode, isSpent } from './retries.ts'
 import type { TimerTurns } from './timer-turns.ts'
-import { kindOf, retryOf, type Work } from './work.ts'
+import { limitOf, retryOf, type Work } from './work.ts'
 
 /** Sends to one key that share a commit. @limit Internal */
 const MAX_SEND_BATCH = 256
 /** A batch has at most this many times the sends that the last one had time for. */
 const BATCH_GROWTH = 4
-/** How often a replica looks whether another's attempt has ended. */
-const CLAIM_CHECK_MS = 250
 
 /** What the runners of one replica share. */
 export interface RunnerContext {
   readonly runtime: ActorRuntime
   readonly queues: DueQueues
   readonly owners: Owners
+  readonly claimants: Claimants
   readonly turns: TimerTurns
   readonly recorder: AttemptRecorder
   readonly loads: Loads
   readonly retryLog: RetryLog
   /** Limits the keys that run a function at a time. */
   readonly permitsOf: (work: Work) => Semaphore
+  readonly loadLimits: () => Promise<Limits>
 }
 
 /** Works through the due timers of one key. It decides which get an attempt, in which batches, and at what pace. */
@@ -72,17 +76,47 @@ export class KeyRunner {
   }
 
   async #advance(work: Work): Promise<void> {
-    const { owners, queues, recorder } = this.#context
-    const { timer, kind, functionName } = work
-    const route = owners.routeAndNotify(timer, work.passed)
+    const { owners, claimants, queues, recorder } = this.#context
+    const route = owners.routeAndNotify(work.timer, work.passed)
     if (route.type !== 'here' || !queues.admitFirst(this.#queue)) return queues.remove(work)
 
-    const claim = claimOf(timer)
-    if (claim !== undefined && owners.isRunningElsewhere(kind, claim)) return await this.#waitForClaimant(work, claim)
-    if (!kindOf(work).functions.has(functionName)) return await recorder.handOver(work, lackedFunction(work))
+    const claim = claimOf(work.timer)
+    if (claim !== undefined && claimants.keepsAttempt(work.kind, claim)) return await this.#waitForClaimant(work, claim)
+    const lack = findLackedCode(work)
+    if (lack !== undefined) return await recorder.handOver(work, lack)
     if (claim !== undefined) return await recorder.recordAbandonedClaim(work)
-    if (failuresOf(timer) >= retryOf(work).attempts) return await this.#giveUp(work)
+    if (isSpent(work, work.timer)) return await this.#giveUp(work)
+    if (limitOf(work) !== undefined) return await this.#runWithinLimit(work)
     await this.#conclude(await this.#runBatch(work))
+  }
+
+  /** Runs a timer, or returns as soon as something else should happen first. */
+  async #runWithinLimit(work: Work): Promise<void> {
+    const { runtime, owners, queues, turns, loadLimits } = this.#context
+    const limits = await loadLimits()
+    const unlimited = this.#queue.works.find((other) => limitOf(other) === undefined)
+    if (unlimited !== undefined) return queues.moveToFront(unlimited)
+    const leftOut = limits.leftOut(work)
+    if (leftOut.includes(runtime.self.id)) return this.#passOn(work, leftOut)
+    // A key that waits for a slow call must not keep a slot from idle keys.
+    if (turns.isBusy(work)) await turns.untilIdle(work)
+
+    const slot = await limits.acquire(work)
+    if (slot === undefined) return
+    let attempts: Attempt[] = []
+    try {
+      // The wait may have been long.
+      if (owners.isActive(work.kind)) attempts = await this.#runBatch(work, slot)
+    } finally {
+      slot.release()
+    }
+    await this.#conclude(attempts)
+  }
+
+  /** If no replica with a share of the limit can take the timer now, it stays in the store for the next sweep. */
+  #passOn(work: Work, leftOut: readonly string[]): void {
+    this.#context.owners.routeAndNotify(work.timer, [...new Set([...work.passed, ...leftOut])])
+    this.#context.queues.remove(work)
   }
 
   async #waitForClaimant(work: Work, claim: TimerClaim): Promise<void> {
@@ -101,7 +135,7 @@ export class KeyRunner {
     await this.#conclude(await turns.replaceFunction(work, otherwise))
   }
 
-  async #runBatch(first: Work): Promise<Attempt[]> {
+  async #runBatch(first: Work, slot?: Slot): Promise<Attempt[]> {
     const { runtime, turns, permitsOf } = this.#context
     const permits = permitsOf(first)
     await permits.acquire(runtime.scope)
@@ -109,7 +143,7 @@ export class KeyRunner {
     const isBusy = turns.isBusy(first)
     if (isBusy) permits.release()
     try {
-      return await turns.run(this.#nextBatch(first))
+      return await turns.run(this.#nextBatch(first), slot?.use)
     } finally {
       if (!isBusy) permits.release()
     }
@@ -130,14 +164,16 @@ export class KeyRunner {
   #mayShareCommit(work: Work): boolean {
     const { name, attempts, error } = work.timer
     const isNewSend = name.startsWith(SEND_PREFIX) && attempts === 0 && error === ''
-    return isNewSend && this.#context.turns.isSynchronous(work) && retryOf(work).attempts > 1
+    if (!isNewSend || !this.#context.turns.isSynchronous(work) || findLackedCode(work) !== undefined) return false
+    const { attempts: allowed, delayMs } = retryOf(work)
+    return allowed > 1 && typeof delayMs !== 'function' && limitOf(work) === undefined
   }
 
   async #conclude(attempts: readonly Attempt[]): Promise<void> {
     const endings = await Promise.all(attempts.map(async (attempt) => await attempt.finish()))
     await this.#recordAll(attempts, endings)
     this.#resizeBatch(endings)
-    await this.#pauseIfRefused(attempts, endings)
+    await this.#pauseIfRefused(endings)
   }
 
   async #recordAll(attempts: readonly Attempt[], endings: readonly Ending[]): Promise<void> {
@@ -154,16 +190,14 @@ export class KeyRunner {
     this.#batchSize = begun < endings.length ? begun : Math.min(MAX_SEND_BATCH, BATCH_GROWTH * begun)
   }
 
-  /** A stale row is loaded again almost at once, unless that would repeat an async function in quick succession. */
-  async #pauseIfRefused(attempts: readonly Attempt[], endings: readonly Ending[]): Promise<void> {
-    const refused = endings.find((ending) => ending.type === 'refused')
+  /** A stale row is loaded again almost at once. */
+  async #pauseIfRefused(endings: readonly Ending[]): Promise<void> {
+    const refused = endings.find((ending) => 'refusal' in ending)
     if (refused === undefined) {
       this.#refusals = 0
       return
     }
-    const mayHaveActed =
-      refused.claim !== undefined && attempts.some(({ work }) => !this.#context.turns.isSynchronous(work))
-    const ms = refused.refusal.code === 'STALE' && !mayHaveActed ? actorPauseMs(this.#refusals) : ENTITY_POLL_MS
+    const ms = refused.refusal.code === 'STALE' ? actorPauseMs(this.#refusals) : ENTITY_POLL_MS
     this.#refusals += 1
     if (ms > 0) await this.#pause(ms)
   }

@@ -19,8 +19,6 @@ const POLLER_KEY = ''
 const POLLER_SILENCE_MS = 2_500
 /** A replica that takes no notices loses a timer that has stayed due this long. */
 const TAKE_OVER_MS = 2 * ENTITY_CALL_MS
-/** A living replica has this long after an attempt's timeout to record its failure. */
-const CLAIM_GRACE_MS = 10_000
 
 /** Where a timer runs. `passed` has the peer ids of the replicas that were passed over, and `nowhere` means that all were. */
 type Route =
@@ -109,20 +107,6 @@ export class Owners {
       return this.routeAndNotify(timer, [...passed, owner.record.peerId])
     if (lateMs > 2 * ENTITY_POLL_MS) this.#client.replicasOf(kind).probe(owner)
     return { type: 'elsewhere' }
-  }
-
-  /** Whether another replica may still be running the attempt that it has claimed. */
-  isRunningElsewhere(kind: string, { peerId, inc, until }: TimerClaim): boolean {
-    const { self, discovery } = this.#runtime
-    if (peerId === self.id || wallTime() > until + CLAIM_GRACE_MS) return false
-    const replicas = this.#client.replicasOf(kind)
-    const replica = replicas.router.members
-      .select()
-      .find(({ record }) => record.peerId === peerId && record.inc === inc)
-    // A draining replica has left its groups, and finishes its attempts.
-    if (replica === undefined) return discovery.state.registry.get(peerId)?.inc === inc
-    replicas.probe(replica)
-    return this.#candidates(kind).includes(replica)
   }
 
   /** Offers a timer to the replica that has claimed it. That one ignores it while it runs, and otherwise ends the claim. */

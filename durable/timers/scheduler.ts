@@ -1,34 +1,26 @@
 // A schedule is a row that says up to when it has run. For each time, a replica moves the row on and stores a send, in one
 // write. The row's revision lets only one replica do so. Each follows its own code, so a deploy needs no clean-up.
 import { areaLog } from '../../node/actor/log.ts'
+import { RecentCauses } from '../../node/async/recent-causes.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
+import { BACKLOG_TIMES, type EntityStats } from '../../telemetry/entity-stats.ts'
 import type { Schedule } from '../entity/kind.ts'
 import { ENTITY_POLL_MS } from '../entity/protocol.ts'
 import { newId } from '../entity/turn.ts'
-import { newRevision } from '../replica/batches.ts'
 import { storeTask } from '../replica/retry-log.ts'
 import { fromBytes, OWN_PREFIX, pack, pathOf, toBytes, unpack } from '../store/format.ts'
+import { newRevision } from '../store/holds.ts'
 import type { Store, StoredTimer } from '../store/store.ts'
-import { scheduledName } from '../store/timer-status.ts'
+import { packCall } from '../store/stored-call.ts'
+import { isParked, scheduledName } from '../store/timer-status.ts'
 import { Alarm } from './alarm.ts'
-import { cronTimes, type NextTime } from './cron-times.ts'
+import { cronTimes, findAmbiguities, type NextTime } from './cron-times.ts'
+import { type Progress, progressUnder, ranByWrongClock, type Rule, timeAfter } from './schedule-progress.ts'
 import type { Timers } from './timers.ts'
 
 /** Other replicas leave a time to the owner of the schedule's key for this long. */
 const OWNER_FIRST_MS = 250
-/** A schedule that has run further ahead than this has met a wrong clock. */
-const WRONG_CLOCK_MS = 3_600_000
-
-/** The state of a schedule's row. */
-interface Progress {
-  /** The cron pattern and the time zone of the replica that wrote it. */
-  readonly rule: string
-  /** No time up to this one may run again. */
-  readonly last: number
-  /** The next time by that rule. */
-  readonly next: number
-}
 
 interface SchedulerContext {
   readonly scope: CancelScope
@@ -36,101 +28,141 @@ interface SchedulerContext {
   readonly timers: Timers
 }
 
+/** What one write does. */
+interface Step {
+  readonly progress: Progress
+  readonly send?: StoredTimer
+  readonly isSkipped?: boolean
+}
+
 /** Makes the sends of one schedule. */
 export class Scheduler {
   readonly kind: string
-  readonly schedule: Schedule
-  /** In milliseconds since 1970. */
-  next: number
+  readonly #schedule: Schedule
   readonly #nextTime: NextTime
-  readonly #rule: string
   readonly #path: string
   readonly #target: string
-  /** This replica's rule applies to times after this one. */
-  #since = 0
-  #hasRegistered = false
+  readonly #warnings = new RecentCauses()
+  /** As it was last read or written. */
+  #progress: Progress | undefined
+  /** When this replica could first run the schedule. */
+  #since = Infinity
+  #skipped = 0
 
   /** @throws InvalidArgument if the cron pattern is invalid */
   constructor(kind: string, schedule: Schedule) {
     this.kind = kind
-    this.schedule = schedule
+    this.#schedule = schedule
     this.#nextTime = cronTimes(kind, schedule)
-    this.#rule = `${schedule.cron} ${schedule.timeZone}`
     this.#path = `${OWN_PREFIX}schedule/${kind}/${schedule.name}`
     this.#target = pathOf(kind, schedule.key)
-    this.next = this.#nextTime(wallTime())
   }
 
   /** Runs until the scope is cancelled. */
   start(context: SchedulerContext): void {
-    const what = `running the schedule ${this.schedule.name} of '${this.kind}'`
+    const what = `running the schedule ${this.#schedule.name} of '${this.kind}'`
     const alarm: Alarm = new Alarm(context.scope, () => task.wake())
     const task = storeTask(context.scope, what, ENTITY_POLL_MS, async () => await this.#check(context, alarm))
-    this.#since = Math.floor(wallTime())
+    for (const ambiguity of findAmbiguities(this.#schedule)) this.#warn(ambiguity)
+    if (context.timers.owners.isActive(this.kind)) this.#since = Math.floor(wallTime())
     task.wake()
+  }
+
+  stats(): NonNullable<EntityStats['schedules']>[number] {
+    const { next = this.#nextTime(wallTime()), overlaps = 0 } = this.#progress ?? {}
+    return { ...this.#schedule, next, skipped: this.#skipped, overlaps }
   }
 
   /** Catches up, and sets the alarm for the next time. If it cannot yet, it returns the milliseconds to wait. */
   async #check(context: SchedulerContext, alarm: Alarm): Promise<number | undefined> {
-    const { owners } = context.timers
-    if (!owners.isActive(this.kind)) return ENTITY_POLL_MS
     // If another replica was first, the second try reads what it wrote.
     const isDone = (await this.#catchUp(context)) || (await this.#catchUp(context))
-    if (!isDone) return OWNER_FIRST_MS
-    alarm.set(this.next + (owners.isOwn({ path: this.#target }) ? 0 : OWNER_FIRST_MS))
+    const { owners } = context.timers
+    if (!isDone) return owners.isActive(this.kind) ? OWNER_FIRST_MS : ENTITY_POLL_MS
+    alarm.set(this.#progress!.next + (owners.isOwn({ path: this.#target }) ? 0 : OWNER_FIRST_MS))
     return undefined
   }
 
-  /** Stores a send if a time has come, and this replica's rule if it is new. Returns false if the store refuses that. */
+  /** Stores a send if a time has come, and this replica's rule if it is new. Returns false if it could not. */
   async #catchUp(context: SchedulerContext): Promise<boolean> {
+    const isActive = (): boolean => context.timers.owners.isActive(this.kind)
+    if (!isActive()) return false
     const [row] = await context.store.load([{ path: this.#path }])
+    // The clock may have jumped meanwhile.
+    if (!isActive()) return false
     const stored = row!.state && (unpack(fromBytes(row!.state)) as Progress)
     const now = Math.floor(wallTime())
-    const own = stored?.rule === this.#rule ? stored : this.#underOwnRule(stored, now)
-    const isDue = own.next <= now
-    // One send stands for all times up to now.
-    const progress = isDue ? { ...own, last: now, next: this.#nextTime(now) } : own
-    const needsWrite = isDue || (own !== stored && !this.#hasRegistered)
-    const sends = isDue ? [this.#sendFor(own.next, now)] : []
-    if (needsWrite && !(await this.#write(context, row!.rev, progress, sends))) return false
-    if (progress.last > now + WRONG_CLOCK_MS) this.#warnOfClock(progress)
-    this.#hasRegistered = true
-    this.next = progress.next
+    const rule = this.#ruleAt(now)
+    const own = progressUnder(rule, stored, now)
+    const step = own.next <= now ? await this.#stepAt(context.store, rule, own, now) : { progress: own }
+    // During a deploy, two rules would otherwise overwrite each other without end.
+    const isOtherRule = this.#progress !== undefined && stored?.rule !== rule.text
+    const needsWrite = step.progress !== own || (own !== stored && !isOtherRule)
+    if (needsWrite && !(await this.#write(context, row!.rev, step))) return false
+    if (stored !== undefined && ranByWrongClock(stored, now)) this.#warnOfClock(stored)
+    if (step.progress !== own) this.#noteOverlaps(step)
+    this.#progress = step.progress
     return true
   }
 
-  /** A new rule does not reach into the past, except for a time that the old one has missed. */
-  #underOwnRule(stored: Progress | undefined, now: number): Progress {
-    const last = stored === undefined || stored.last > now + WRONG_CLOCK_MS ? 0 : stored.last
-    const since = Math.min(this.#since, (stored?.next ?? Infinity) - 1)
-    return { rule: this.#rule, last, next: this.#nextTime(Math.max(last, since)) }
+  #ruleAt(now: number): Rule {
+    const { cron, timeZone } = this.#schedule
+    this.#since = Math.min(this.#since, now)
+    return { text: `${cron} ${timeZone}`, nextTime: this.#nextTime, since: this.#since }
+  }
+
+  /** One step stands for all times up to now. */
+  async #stepAt(store: Store, rule: Rule, before: Progress, now: number): Promise<Step> {
+    const isOverlap = await isUnfinished(store, before)
+    const overlaps = isOverlap ? (before.overlaps ?? 0) + 1 : 0
+    const progress = { ...before, last: now, next: timeAfter(rule, before, now), overlaps }
+    if (isOverlap && this.#schedule.overlap === 'skip') return { progress, isSkipped: true }
+    const send = this.#sendFor(before.next, now)
+    return { progress: { ...progress, run: { path: send.path, name: send.name, time: before.next } }, send }
   }
 
   #sendFor(time: number, due: number): StoredTimer {
     const id = newId()
-    const body = toBytes(pack([this.schedule.name, []], 'args'))
+    const body = toBytes(packCall({ name: this.#schedule.name, args: [], version: 0 }))
     return { path: this.#target, name: scheduledName(id, time), id, due, attempts: 0, error: '', body }
   }
 
-  async #write(
-    { store, timers }: SchedulerContext,
-    base: number,
-    progress: Progress,
-    sends: readonly StoredTimer[],
-  ): Promise<boolean> {
+  async #write({ store, timers }: SchedulerContext, base: number, { progress, send }: Step): Promise<boolean> {
     const row = { path: this.#path, base, rev: newRevision(), version: 0, state: toBytes(pack(progress, 'state')) }
-    const applied = await store.commit([
-      { ...row, receipts: [], clearsTimers: false, deleteTimers: [], setTimers: sends },
-    ])
+    const setTimers = send === undefined ? [] : [send]
+    const applied = await store.commit([{ ...row, receipts: [], clearsTimers: false, deleteTimers: [], setTimers }])
     if (applied.length === 0) return false
-    for (const send of sends) timers.offer(send)
+    if (send !== undefined) timers.offer(send)
     return true
   }
 
+  #noteOverlaps({ progress: { overlaps = 0 }, isSkipped }: Step): void {
+    if (isSkipped === true) {
+      this.#skipped += 1
+      areaLog('store').info(
+        `the schedule ${this.#schedule.name} of '${this.kind}' skips a time: its last run is unfinished`,
+      )
+    } else if (overlaps >= BACKLOG_TIMES)
+      this.#warn(
+        `builds up a backlog, because its last run was unfinished at ${BACKLOG_TIMES} times in a row: give it overlap: 'skip'`,
+      )
+  }
+
   #warnOfClock({ last }: Progress): void {
-    areaLog('store').warn(
-      `the schedule ${this.schedule.name} of '${this.kind}' has already run for ${new Date(last).toISOString()}, and waits until after that: ` +
-        'correct the clocks of all hosts, and change its cron pattern to begin again from now',
+    this.#warn(
+      `has run for ${new Date(last).toISOString()}, which is in the future, and goes on from now: check the clocks of all hosts`,
     )
   }
+
+  #warn(text: string): void {
+    if (this.#warnings.admit(text))
+      areaLog('store').warn(`the schedule ${this.#schedule.name} of '${this.kind}' ${text}`)
+  }
+}
+
+/** A parked run does nothing more by itself, so it counts as finished. */
+async function isUnfinished(store: Store, { run }: Progress): Promise<boolean> {
+  if (run === undefined) return false
+  const [loaded] = await store.load([{ path: run.path, timer: run.name, skipsState: true }])
+  return loaded!.timer !== undefined && !isParked(loaded!.timer)
 }

@@ -1,28 +1,40 @@
 import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
-import { type Activation, storeRefusal } from '../replica/batches.ts'
+import { type Activation, type Loads, STALE, storeRefusal } from '../replica/batches.ts'
 import { rowOf } from '../replica/cache.ts'
 import { refuseNewerRow } from '../replica/calls.ts'
 import { stateOf } from '../replica/transaction.ts'
 import { pack } from '../store/format.ts'
+import { newHold } from '../store/holds.ts'
 import { Attempt, type AttemptContext } from './attempt.ts'
 import { lackedMigration, thrownFailure } from './retries.ts'
-import { kindOf, type Work } from './work.ts'
+import { kindOf, retryOf, type Work } from './work.ts'
 
 /** Sends that share a commit block the event loop for about this long. The rest waits for the next. @limit Internal */
 const SEND_BATCH_MS = 20
+/** A synchronous function that has once run for this long holds its key like an async one. @limit Internal */
+const SLOW_FUNCTION_MS = 500
+/** A hold's receipt outlasts the attempt's timeout by this much, which allows for wrong clocks. */
+const HOLD_MARGIN_MS = 120_000
 
-/** Holds a key, loads its row, and takes the attempts of its timers through their steps. */
+/** The attempts that have a key's lock. */
+interface Turn {
+  readonly activation: Activation
+  readonly attempts: readonly Attempt[]
+}
+
+/** Takes a key's lock, loads its row, and takes the attempts of its timers through their steps. */
 export class TimerTurns {
   readonly #context: AttemptContext
-  /** By path, the attempts of the turns that have begun. */
-  readonly #attempts = new Map<string, readonly Attempt[]>()
+  /** By path. */
+  readonly #turns = new Map<string, Turn>()
+  readonly #slowFunctions = new WeakSet<object>()
 
   constructor(context: AttemptContext) {
     this.#context = context
   }
 
   isSynchronous(work: Work): boolean {
-    return this.#context.calls.synchronous.has(kindOf(work).functions.get(work.functionName))
+    return this.#context.calls.synchronous.has(functionOf(work))
   }
 
   /** Whether a call's function holds the key now. */
@@ -30,58 +42,108 @@ export class TimerTurns {
     return this.#context.calls.active.get(timer.path)?.turn !== undefined
   }
 
-  isRunning(work: Work): boolean {
-    return this.#attempts.get(work.timer.path)?.find((attempt) => attempt.work === work)?.state === 'running'
+  /** Waits for the calls that hold the key or wait for it. */
+  async untilIdle({ timer }: Work): Promise<void> {
+    await this.#context.calls.withLock(timer.path, async () => {})
   }
 
-  /** Claims and runs timers of one key, whose changes share a commit. It does not wait for that commit. */
-  async run(works: readonly Work[]): Promise<Attempt[]> {
-    return await this.#takeTurn(works, async (activation, attempts) => {
+  isRunning(work: Work): boolean {
+    return this.#turns.get(work.timer.path)?.attempts.find((attempt) => attempt.work === work)?.state === 'running'
+  }
+
+  /**
+   * Claims and runs timers of one key, whose changes share a commit. Without a hold, it does not wait for that commit.
+   *
+   * @param onBegin called before each function
+   */
+  async run(works: readonly Work[], onBegin?: () => void): Promise<Attempt[]> {
+    return await this.#takeTurn(works, async (turn) => {
       // The row was read before the claims found the timers. So its revision shows whether any has fired since.
-      await Promise.all(attempts.map(async (attempt) => await attempt.claim()))
-      const until = performance.now() + SEND_BATCH_MS
-      for (const attempt of attempts.filter(({ state }) => state === 'claimed')) {
-        if (this.#context.runtime.scope.cancelled) return
-        await attempt.run(activation)
-        if (!this.isSynchronous(attempt.work) || performance.now() > until) return
-      }
+      await Promise.all(turn.attempts.map(async (attempt) => await attempt.claim()))
+      const needsHold = works.some((work) => this.#needsHold(work))
+      if (needsHold) await this.#hold(turn)
+      await this.#runClaimed(turn, needsHold, onBegin)
+      // A call that shared the commit could get it refused.
+      if (needsHold) await turn.activation.settled
     })
   }
 
   async replaceFunction(work: Work, name: string): Promise<Attempt[]> {
     return await this.#takeTurn(
       [work],
-      async (activation, [attempt]) => await attempt!.replaceFunction(activation, name),
+      async ({ activation, attempts }) => await attempts[0]!.replaceFunction(activation, name),
     )
   }
 
-  async #takeTurn(
-    works: readonly Work[],
-    use: (activation: Activation, attempts: readonly Attempt[]) => Promise<void>,
-  ): Promise<Attempt[]> {
+  /** Cancels the running functions whose timers are gone, or whose rows have changed. @throws StoreFailed */
+  async cancelLost(loads: Loads): Promise<void> {
+    const checks = this.#turns.values().map(async ({ activation, attempts }) => {
+      const attempt = attempts.find(({ state }) => state === 'running')
+      // While an earlier commit is under way, the row's revision is not known.
+      if (attempt === undefined || activation.settled !== undefined) return
+      const { path, name, id } = attempt.work.timer
+      const revision = activation.row?.rev
+      const stored = await loads.load({ path, timer: name, skipsState: true })
+      if (stored.timer?.id !== id || stored.rev !== revision) attempt.cancel()
+    })
+    await Promise.all(checks)
+  }
+
+  /** Only a quick function with no settings may simply run again. A hold would double its writes. */
+  #needsHold(work: Work): boolean {
+    if (!this.isSynchronous(work) || this.#slowFunctions.has(functionOf(work))) return true
+    return work.passed.length > 0 || kindOf(work).hasSettings(work.functionName)
+  }
+
+  /** Makes other replicas wait with this key until the claim ends. If the store refuses that, no function runs. */
+  async #hold({ activation, attempts }: Turn): Promise<void> {
+    const { calls, receiptTime } = this.#context
+    const first = attempts.find(({ state }) => state === 'claimed')
+    if (first === undefined) return
+    const expires = Math.ceil(receiptTime() + retryOf(first.work).timeoutMs + HOLD_MARGIN_MS)
+    const { revision, receipt } = newHold(first.work.timer, expires)
+    const changes = { ...activation.row!, revision, clearsTimers: false, timers: [], sends: [] }
+    const refusal = await calls.commits.add(activation, changes, [receipt])
+    if (refusal !== undefined) for (const attempt of attempts) attempt.abandon({ type: 'refused', refusal })
+  }
+
+  async #runClaimed({ activation, attempts }: Turn, hasHold: boolean, onBegin?: () => void): Promise<void> {
+    const began = performance.now()
+    for (const attempt of attempts.filter(({ state }) => state === 'claimed')) {
+      if (this.#context.runtime.scope.cancelled) return
+      onBegin?.()
+      await attempt.run(activation, hasHold)
+      const ms = performance.now() - began
+      if (ms > SLOW_FUNCTION_MS && this.isSynchronous(attempt.work)) this.#slowFunctions.add(functionOf(attempt.work))
+      if (ms > SEND_BATCH_MS || !this.isSynchronous(attempt.work)) return
+    }
+  }
+
+  async #takeTurn(works: readonly Work[], use: (turn: Turn) => Promise<void>): Promise<Attempt[]> {
     const { calls, runtime } = this.#context
     const { path } = works[0]!.timer
     const attempts = works.map((work) => new Attempt(this.#context, work))
-    this.#attempts.set(path, attempts)
     try {
-      await calls.hold(path, async (activation) => {
+      await calls.withLock(path, async (activation) => {
         if (runtime.drain.hasBegun) return
-        const isPrepared = await untilCancelled(runtime.scope, this.#prepare(activation, attempts))
-        if (isPrepared) await use(activation, attempts)
+        const turn = { activation, attempts }
+        this.#turns.set(path, turn)
+        const isPrepared = await untilCancelled(runtime.scope, this.#prepare(turn))
+        if (isPrepared) await use(turn)
       })
       return attempts
     } finally {
-      this.#attempts.delete(path)
+      this.#turns.delete(path)
     }
   }
 
   /** Gives the key a durable row, and the attempts their bodies. If it returns false, it has ended the first attempt. */
-  async #prepare(activation: Activation, attempts: readonly Attempt[]): Promise<boolean> {
+  async #prepare({ activation, attempts }: Turn): Promise<boolean> {
     const first = attempts[0]!
     try {
       await activation.settled
       if (!this.#mayUseCache(activation, first.work)) await this.#loadRow(activation, first)
-      if (first.state === 'gone' || !this.#checkVersion(activation, first)) return false
+      if (first.state === 'gone' || first.state === 'refused' || !this.#checkVersion(activation, first)) return false
       await this.#loadBodies(attempts)
       return activation.row!.state !== undefined || (await this.#createRow(activation, first))
     } catch (error) {
@@ -97,11 +159,15 @@ export class TimerTurns {
   }
 
   async #loadRow(activation: Activation, attempt: Attempt): Promise<void> {
+    const { calls } = this.#context
     const { path, name } = attempt.work.timer
     const knownRev = activation.row?.state === undefined ? undefined : activation.row.rev
-    const loaded = await this.#context.calls.loads.load({ path, timer: name, knownRev })
-    if (loaded.rev !== knownRev) activation.row = rowOf(loaded)
+    const loaded = await calls.loads.load({ path, timer: name, knownRev })
     attempt.read(loaded.timer)
+    if (loaded.rev === knownRev) return
+    const isHeld = await calls.isHeldElsewhere(path, loaded.rev)
+    activation.row = isHeld ? undefined : rowOf(loaded)
+    if (isHeld) attempt.abandon({ type: 'refused', refusal: STALE })
   }
 
   /** Returns whether this replica's code can read the row. */
@@ -134,4 +200,8 @@ export class TimerTurns {
       return false
     }
   }
+}
+
+function functionOf(work: Work): object {
+  return kindOf(work).functions.get(work.functionName)!
 }

@@ -11,21 +11,24 @@ import { ENTITY_POLL_MS } from '../entity/protocol.ts'
 import { Loads } from '../replica/batches.ts'
 import type { Calls } from '../replica/calls.ts'
 import type { KindCounts } from '../replica/kind-counts.ts'
-import { RetryLog } from '../replica/retry-log.ts'
+import { RetryLog, storeTask } from '../replica/retry-log.ts'
+import type { StoreClock } from '../replica/store-clock.ts'
 import { toBytes } from '../store/format.ts'
 import { lackedCode } from '../store/lacked-code.ts'
 import type { Store, StoredTimer, StoreWrite } from '../store/store.ts'
 import { isParked } from '../store/timer-status.ts'
 import { AttemptRecorder } from './attempt-recorder.ts'
+import { Claimants } from './claimants.ts'
 import { DueQueues } from './due-queues.ts'
 import { KeyRunner, type RunnerContext } from './key-runner.ts'
+import type { Limits } from './limits.ts'
 import { localReplicas } from './notices.ts'
 import { Owners } from './owners.ts'
 import { horizon, Scanner } from './scanner.ts'
 import { Swaps } from './swaps.ts'
 import { TimerTurns } from './timer-turns.ts'
 import { Upcoming } from './upcoming.ts'
-import { type FoundTimer, type Work, workOf } from './work.ts'
+import { type FoundTimer, limitOf, type Work, workOf } from './work.ts'
 
 /**
  * Keys for which one replica runs timers and sends of one function at a time. Others of that function wait.
@@ -38,6 +41,7 @@ export interface TimersOptions {
   readonly client: EntityClient
   readonly store: Store
   readonly calls: Calls
+  readonly clock: StoreClock
   /** The kinds that this replica serves now. */
   readonly kinds: () => string[]
   readonly countsOf: (kind: string) => KindCounts
@@ -48,6 +52,7 @@ export interface TimersOptions {
 /** Fires the timers and sends of this replica's keys. */
 export class Timers {
   readonly owners: Owners
+  readonly claimants: Claimants
   readonly #runtime: ActorRuntime
   /** Apart from those of calls, which must not wait for a burst of timers. */
   readonly #loads: Loads
@@ -58,16 +63,19 @@ export class Timers {
   /** By function id. */
   readonly #permits = new Map<string, Semaphore>()
   readonly #idle = new Condition()
+  /** Loaded only if a kind has the option. */
+  #limits: Limits | undefined
 
-  constructor({ runtime, client, store, calls, kinds, countsOf, receiptTime }: TimersOptions) {
+  constructor({ runtime, client, store, calls, clock, kinds, countsOf, receiptTime }: TimersOptions) {
     const { scope } = runtime
-    const owners = new Owners(runtime, client, kinds)
+    const owners = new Owners(runtime, client, () => (clock.isRight ? kinds() : []))
     const swaps = new Swaps(store)
     const loads = new Loads(store)
     const retryLog = new RetryLog(scope)
     const queues = this.#queues
     const offer = (timer: FoundTimer): void => this.offer(timer)
     this.owners = owners
+    this.claimants = new Claimants(runtime, client)
     this.#runtime = runtime
     this.#loads = loads
     this.#upcoming = new Upcoming(scope, (work) => this.#enqueue(work))
@@ -76,11 +84,13 @@ export class Timers {
       runtime,
       queues,
       owners,
+      claimants: this.claimants,
       loads,
       retryLog,
-      turns: new TimerTurns({ runtime, calls, swaps, retryLog, receiptTime }),
-      recorder: new AttemptRecorder({ runtime, queues, owners, swaps, loads, retryLog, countsOf, offer }),
+      turns: new TimerTurns({ runtime, calls, swaps, retryLog, clock, receiptTime }),
+      recorder: new AttemptRecorder({ runtime, queues, owners, swaps, loads, retryLog, clock, countsOf, offer }),
       permitsOf: (work) => this.#permitsOf(work),
+      loadLimits: async () => await this.loadLimits(),
     }
   }
 
@@ -89,7 +99,9 @@ export class Timers {
     const { scope, self } = this.#runtime
     localReplicas.set(self.id, async (peer, news) => await scope.run(async () => await this.receive(peer, news)))
     scope.onCancel(() => localReplicas.delete(self.id))
+    this.claimants.start()
     this.#scanner.start()
+    this.#watchAttempts()
   }
 
   /** Takes the timers of a commit, so that they need not wait for a poll. */
@@ -115,6 +127,13 @@ export class Timers {
     await this.#takeAll(timers.filter(({ path }) => path.startsWith(`${kind}/`)))
   }
 
+  async loadLimits(): Promise<Limits> {
+    if (this.#limits !== undefined) return this.#limits
+    const { Limits } = await import('./limits.ts')
+    this.#limits ??= new Limits(this.#runtime, this.claimants)
+    return this.#limits
+  }
+
   /** Polls at once. */
   wake(): void {
     this.#scanner.polls.wake()
@@ -122,6 +141,12 @@ export class Timers {
 
   async idle(): Promise<void> {
     await this.#idle.until(() => this.#queues.isEmpty)
+  }
+
+  /** Waits for the running attempts. Work that waits for a limit is left to other replicas. */
+  async drain(): Promise<void> {
+    this.#limits?.interrupt()
+    await this.idle()
   }
 
   stats(kind: string): Pick<EntityStats, 'runningTimers' | 'waitingTimers' | 'timerDelayMs'> {
@@ -136,6 +161,15 @@ export class Timers {
       stats.timerDelayMs = Math.max(stats.timerDelayMs, now - (works[begun]?.timer.due ?? now))
     }
     return stats
+  }
+
+  /** An operator drops work in the store, and tells no replica. */
+  #watchAttempts(): void {
+    const task = storeTask(this.#runtime.scope, 'checking the running timers', ENTITY_POLL_MS, async () => {
+      await this.#context.turns.cancelLost(this.#loads)
+      return ENTITY_POLL_MS
+    })
+    task.runAfter(ENTITY_POLL_MS)
   }
 
   async #takeAll(timers: readonly FoundTimer[]): Promise<void> {
@@ -184,6 +218,8 @@ export class Timers {
 
   #enqueue(work: Work): void {
     const queue = this.#queues.add(work)
+    // Work without a limit need not wait for its key's work that has one.
+    if (queue === undefined && limitOf(work) === undefined) this.#limits?.interrupt(work.timer.path)
     if (queue === undefined) return
     const runner = new KeyRunner(this.#context, queue)
     void outsideScopes(() => this.#runtime.scope.run(async () => await runner.run()))

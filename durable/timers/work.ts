@@ -1,7 +1,8 @@
 import type { TimerNotice } from '../entity/builtins.ts'
-import { type Kind, kinds, type Retry } from '../entity/kind.ts'
-import { fromBytes, functionOf, splitPath, unpack } from '../store/format.ts'
+import { type Kind, kinds, type Limit, type Retry } from '../entity/kind.ts'
+import { fromBytes, splitPath } from '../store/format.ts'
 import type { StoredTimer, TimerEntry } from '../store/store.ts'
+import { tryUnpackCall } from '../store/stored-call.ts'
 
 /** A larger body is read again when its timer runs. @limit Internal */
 export const MAX_KEPT_BODY_BYTES = 512
@@ -18,6 +19,8 @@ export interface Work {
   readonly kind: string
   readonly key: string
   readonly functionName: string
+  /** That of its arguments. */
+  readonly version: number
   /** Packed; undefined if it is large. */
   readonly body: string | undefined
   readonly bodyBytes: number
@@ -29,18 +32,16 @@ export interface Work {
 
 export function workOf({ path, name, id, due, attempts, error, body }: StoredTimer, passed: readonly string[]): Work {
   const packed = fromBytes(body)
+  const call = tryUnpackCall(packed)
   return {
     timer: { path, name, id, due, attempts, error },
     ...splitPath(path),
-    functionName: functionOf(body) ?? DAMAGED,
+    functionName: call?.name ?? DAMAGED,
+    version: call?.version ?? 0,
     body: packed.length <= MAX_KEPT_BODY_BYTES ? packed : undefined,
     bodyBytes: packed.length,
     passed,
   }
-}
-
-export function argumentsOf(body: string): unknown[] {
-  return (unpack(body) as [string, unknown[]])[1]
 }
 
 export function kindOf({ kind }: Work): Kind {
@@ -49,4 +50,8 @@ export function kindOf({ kind }: Work): Kind {
 
 export function retryOf(work: Work): Retry {
   return kindOf(work).retryOf(work.functionName)
+}
+
+export function limitOf(work: Work): Limit | undefined {
+  return kindOf(work).limitOf(work.functionName)
 }

@@ -12,6 +12,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import { encodeFailure } from '../../rpc/codec/error-codec.ts'
 import { LANE_PROTOCOL } from '../../rpc/wire/protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { asCrash } from '../../nursery/runtime/crash.ts'
 import type { BootFailure } from '../../nursery/runtime/feature.ts'
 import { exitSteps } from '../../nursery/runtime/exit-step.ts'
 import { FEATURES } from '../features.ts'
@@ -230,7 +231,8 @@ async function crash(error: unknown): Promise<void> {
   if (isAnyCancellationError(error) || isCancellationError(error, runtime?.scope.reason)) return
   if (crashed) return areaLog('nursery').error('another uncaught error while the actor was stopping', error)
   crashed = true
-  const reason = because(new Cancelled(self.name, `it had an uncaught error (${describeError(error)})`), asCause(error))
+  const reason = asCrash(new Cancelled(self.name, `it had an uncaught error (${describeError(error)})`))
+  because(reason, asCause(error))
   const wasEnding = ending
   ending = true
   await parent.send({ type: 'crashed', failure: encodeFailure(error, self, stacks) })

@@ -26,6 +26,11 @@ export const TIMER_LAWS: Readonly<Record<string, Law>> = {
     assert.deepEqual(await timersOf(store, 'a'), [again, own[3]!, other].map(entryOf))
   },
 
+  'tells the time in milliseconds since 1970, if it has time': async (store) => {
+    const offsetMs = Math.abs(((await store.time?.()) ?? Date.now()) - Date.now())
+    assert.ok(offsetMs < 60_000, `its time differs from this machine's by ${offsetMs} ms`)
+  },
+
   'pages the due timers of some kinds': async (store) => {
     const set = range(1_003).map((at) => timer('a/1', `timer:${at}`, { due: at % 2, id: `i${at}` }))
     const others = [timer('ab/1', 'send:1'), timer('a/2', 'send:2', { due: 2 })]

@@ -73,7 +73,7 @@ function WorkItem({ kind, row, showsKey }: { kind: string; row: WorkRow; showsKe
           {work}
         </bdi>
         <small>{facts.filter(Boolean).join(', ')}</small>
-        {target !== undefined && attempts > 0 && hello.value?.mayAct && <Repairs kind={kind} row={row} />}
+        {target !== undefined && hello.value?.mayAct && <Repairs kind={kind} row={row} />}
       </div>
       {error !== null && <p class="bad toned">{error}</p>}
     </li>
@@ -83,7 +83,6 @@ function WorkItem({ kind, row, showsKey }: { kind: string; row: WorkRow; showsKe
 /** Both acts ask first, because the list can move under the pointer. */
 function Repairs({ kind, row }: { kind: string; row: WorkRow }): VNode {
   const [asked, setAsked] = useState<WorkAct>()
-  const isDisabled = !isLive.value || row.status === 'running'
   const label = asked === 'drop' ? 'Drop' : 'Retry'
   const close = (): void => setAsked(undefined)
   const confirm = (event: SubmitEvent): void => {
@@ -93,10 +92,12 @@ function Repairs({ kind, row }: { kind: string; row: WorkRow }): VNode {
   }
   return (
     <span class="repairs">
-      <button disabled={isDisabled} onClick={() => setAsked('retry')}>
-        Retry
-      </button>
-      <button class="bad toned" disabled={isDisabled} onClick={() => setAsked('drop')}>
+      {row.attempts > 0 && (
+        <button disabled={!isLive.value || row.status === 'running'} onClick={() => setAsked('retry')}>
+          Retry
+        </button>
+      )}
+      <button class="bad toned" disabled={!isLive.value} onClick={() => setAsked('drop')}>
         Drop
       </button>
       {asked && (
@@ -105,7 +106,7 @@ function Repairs({ kind, row }: { kind: string; row: WorkRow }): VNode {
             <p>
               <bdi>{row.work}</bdi> of {kind} <bdi>{row.key}</bdi>{' '}
               {asked === 'drop'
-                ? "is deleted for good. Neither its function nor its 'otherwise' will run."
+                ? "is deleted for good. A running attempt is cancelled, and its 'otherwise' will not run."
                 : 'runs now, with the same callId.'}
             </p>
             <footer>

@@ -84,7 +84,7 @@ export class EntityClient {
     const functionId = `${kind}#${name}`
     const parent = Turn.current()
     const chain = parent?.chainTo(path) ?? []
-    const id = options.id ?? parent?.idOf(path, name, args)
+    const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(path, name, args))
     const callId = newId()
     const replicas = this.replicasOf(kind)
     // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
@@ -121,7 +121,10 @@ export class EntityClient {
           window.release(path)
           if (window.isIdle) this.#windows.delete(replica.record.peerId)
         }
-        if (isAnswer(reply)) return reply[0]
+        if (isAnswer(reply)) {
+          if (reply[1] === true && options.id === undefined) parent?.skipped.push(functionId)
+          return reply[0]
+        }
         if (reply?.code === 'SPENT') {
           round += 1
           isRepeat = false

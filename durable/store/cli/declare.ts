@@ -45,7 +45,10 @@ function declare(declaration: Declaration) {
     )
       .argument('<kind>', 'the name given to entity()')
       .argument('[key]', 'the text as typed, or a JSON string in double quotes')
-      .argument('[work]', "timer:NAME or send:ID, as 'entities failing' prints it; default all of the key")
+      .argument(
+        '[work]',
+        "timer:NAME or send:ID, as 'entities failing' or 'show' prints it; default the key's failing and parked work",
+      )
       .option('--all', 'the failing and parked work of every key of the kind')
   return {
     list: sub(
@@ -76,7 +79,9 @@ function declare(declaration: Declaration) {
       .argument('[kind]', 'the name given to entity(); default all kinds')
       .option('-n, --limit <number>', 'maximum number of rows', readCount, 100),
     retry: repair('retry', 'makes failing or parked work due now, with the same callId'),
-    drop: repair('drop', "deletes failing or parked work; its 'otherwise' does not run"),
+    drop: repair('drop', "deletes work, and cancels its running attempt; its 'otherwise' does not run")
+      .option('--waiting', 'with a key or --all, also takes work that has not begun')
+      .option('--running', 'with a key or --all, also takes running attempts'),
     set: sub(
       'set',
       "replaces an entity's state, and keeps its timers",

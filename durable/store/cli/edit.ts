@@ -47,7 +47,9 @@ export async function deleteEntity(kind: string, key: string, options: StoreOpti
     await output.line(`deleted ${showEntity(path)} and its timers`)
     await printBefore(before, output)
     if ((await store.timersOf(path)).length > 0)
-      output.note("sends to it remain, and will find the initial state: 'greenroom entities show' lists them")
+      output.note(
+        "sends to it remain, and will find the initial state: 'greenroom entities drop' takes them, with --waiting --running",
+      )
   })
 }
 

@@ -128,7 +128,11 @@ const LINE = shape.variant('type', [
   shape.object({ type: shape.oneOf('receipt'), ...place, id, expires: shape.count, resultBytes: base64 }),
   shape.object({ type: shape.oneOf('end'), entities: shape.count, timers: shape.count, receipts: shape.count }),
 ])
-const CALL = shape.exactTuple({ name: shape.string, args: shape.list(shape.unchecked()) })
+const CALL = shape.tuple(
+  { name: shape.string, args: shape.list(shape.unchecked()), version: shape.optional(shape.count) },
+  2,
+  3,
+)
 
 /**
  * Checks the lines of an export, yields their entries in pages, and counts them.

@@ -3,7 +3,7 @@ import type { Output } from '../../../cli/output/output.ts'
 import { visible } from '../../../node/actor/safe-text.ts'
 import { migrate, type Migration, pendingMigrations, type StoreSchema } from '../migrations.ts'
 import { openSchema } from '../open-store.ts'
-import { fallbackWarnings } from '../review-store.ts'
+import { placeWarnings } from '../review-store.ts'
 import { StoreFailed } from '../store.ts'
 import type { StoreOptions } from './declare.ts'
 import { checkChoice, chooseStore } from './with-store.ts'
@@ -18,7 +18,7 @@ export async function migrateStore(options: StoreOptions['migrate']): Promise<nu
     await using schema = await openSchema(url, { from, create: create && !(sql && url.startsWith('sqlite:')) })
     if (sql) await printScript(schema, output)
     else await applyPending(schema, create, output)
-    for (const warning of [...warnings, ...fallbackWarnings(schema)]) output.note(`warning: ${visible(warning)}`)
+    for (const warning of [...warnings, ...placeWarnings(schema)]) output.note(`warning: ${visible(warning)}`)
   })
 }
 

@@ -9,7 +9,7 @@ import { visible } from '../../../node/actor/safe-text.ts'
 import type { BulkStore } from '../format.ts'
 import { schemaOf } from '../migrations.ts'
 import { openStore } from '../open-store.ts'
-import { fallbackWarnings } from '../review-store.ts'
+import { placeWarnings } from '../review-store.ts'
 import { defaultStore, showStore } from '../store-url.ts'
 import { givenStore } from './given-store.ts'
 
@@ -55,7 +55,7 @@ export async function withStore(
     await body(store, output)
     if (output.json) output.note(note)
     const schema = schemaOf(store)
-    if (schema !== undefined) warnings.push(...fallbackWarnings(schema))
+    if (schema !== undefined) warnings.push(...placeWarnings(schema))
     for (const warning of warnings) output.note(`warning: ${visible(warning)}`)
   })
 }

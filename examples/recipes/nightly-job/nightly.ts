@@ -18,7 +18,7 @@ export const planner = entity(
   { plan },
   {
     initial: () => ({ nextDay: undefined }),
-    schedules: { plan: { cron: '0 3 * * *', timeZone: TIME_ZONE } },
+    schedules: { plan: { cron: '0 3 * * *', timeZone: TIME_ZONE, overlap: 'skip' } },
   },
 )
 

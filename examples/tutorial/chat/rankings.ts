@@ -16,6 +16,6 @@ export const rankings = entity(
   {
     initial: () => ({ top: [] }),
     allow: () => true,
-    schedules: { rank: { cron: '*/10 * * * * *', key: 'busiest' } },
+    schedules: { rank: { cron: '*/10 * * * * *', key: 'busiest', overlap: 'skip' } },
   },
 )

@@ -64,15 +64,27 @@ export function commandLaws(newStore: () => Promise<string>): void {
     ])
   })
 
-  test('drop takes a row as it is listed, changes only the revision, and leaves a running attempt', async () => {
+  test('drop takes a row as it is listed, and changes only the revision', async () => {
     const damaged = parked('a\n\0', { name: 'send:1 2', body: new Uint8Array([0xc1]) })
-    const { entities, store } = await storeWith(damaged, parked('a\n\0'), running('b'))
+    const { entities, store } = await storeWith(damaged, parked('a\n\0'))
     const row = (await entities('failing', 'till')).stdout.split('\n')[1]!.split(/ {2,}/)
     expect((await entities('drop', ...row.slice(0, 3))).stdout).toBe('dropped 1 timer or send')
     expect(await store.timersOf(damaged.path)).toMatchObject([{ name: 'timer:pay' }])
     expect((await store.load([{ path: damaged.path }]))[0]!.rev).toBeGreaterThan(1)
     expect((await entities('show', 'till', row[1]!)).stdout).toContain('{ cents: 0 }')
-    expect(await entities('drop', 'till', 'b', 'pay')).toMatchObject(refusal(1, 'left 1 running'))
+  })
+
+  test('drop takes waiting and running work only by its name or with a flag', async () => {
+    const healthy = { attempts: 0, error: '' }
+    const waiting = (key: string) => failing(key, { ...healthy, name: 'timer:later' })
+    const begun = (key: string) => ({ ...running(key), attempts: 0 })
+    const { entities, store } = await storeWith(...['a', 'b', 'c'].flatMap((key) => [waiting(key), begun(key)]))
+    const dropped = async (...args: string[]) =>
+      JSON.parse((await entities('drop', 'till', ...args, '--json')).stdout).done
+    expect(await entities('drop', 'till', 'a')).toMatchObject(refusal(4, '--waiting and --running'))
+    expect([await dropped('--all'), await dropped('a', 'pay'), await dropped('a', 'later')]).toEqual([0, 1, 1])
+    expect([await dropped('b', '--running'), await dropped('--all', '--waiting')]).toEqual([1, 2])
+    expect(await store.due(['till'], Date.now() * 2)).toMatchObject([{ path: 'till/c', name: 'timer:pay' }])
   })
 
   test('failing, retry and drop reach each of over 1,000 failures once', async () => {
@@ -86,12 +98,14 @@ export function commandLaws(newStore: () => Promise<string>): void {
     expect((await entities('drop', 'till', '--all')).stdout).toContain('dropped 1050 ')
   })
 
-  test('an export and its import keep parked work', async () => {
-    const { entities } = await storeWith(parked('a'), failing('b'))
+  test('an export and its import keep parked work, and the version of arguments', async () => {
+    const { entities } = await storeWith(parked('a'), failing('b', { body: encoded(['pay', [5], 2]) }))
     const [file, copy] = [newFile('export'), await newStore()]
     await entities('export', file)
     await greenroom('entities', 'import', file, '--store', copy)
     const imported = linesOf(await greenroom('entities', 'failing', '--json', '--store', copy))
+    const shown = await greenroom('entities', 'show', 'till', 'b', '--json', '--store', copy)
+    expect(JSON.parse(shown.stdout).timers).toMatchObject([{ call: ['pay', [5], 2] }])
     expect(imported).toEqual(linesOf(await entities('failing', '--json')))
   })
 

@@ -1,3 +1,4 @@
+// Long: it injects every fault in turn.
 import { test } from 'vitest'
 import { fixedSeeds } from '../../support/seeds.ts'
 import { describeBankOnHosts, expectRightUnderEveryFault } from './support/host-tests.ts'

@@ -11,5 +11,5 @@ test.each(searchSeeds(8))('the bank is right after many faults in a test mesh (s
 })
 
 test.each(searchSeeds(2))('the bank is right on a store without swapTimers (seed %i)', async (seed) => {
-  expect((await runInMesh(seed, 2, withoutSwapTimers)).findings).toEqual({})
+  expect((await runInMesh(seed, 2, { wrap: withoutSwapTimers })).findings).toEqual({})
 })

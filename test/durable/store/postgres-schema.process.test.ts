@@ -39,10 +39,12 @@ describe.skipIf(reason !== undefined)(`a store in PostgreSQL${reason === undefin
     await server.sql((await greenroom('entities', 'migrate', '--sql', '--store', url)).stdout, url)
   }
 
-  it('is separate for each schema', async () => {
+  it('is separate for each schema, and warns of the schema public', async () => {
     const url = await server.newDatabase()
-    for (const query of ['', '?schema=Staging-2', '?schema=public'])
+    for (const query of ['', '?schema=Staging-2'])
       expect(await visit(`mesh${query.length}`, url + query)).toEqual({ count: 1, warnings: '' })
+    const warnings = expect.stringContaining('in the schema public')
+    expect(await visit('open', `${url}?schema=public`)).toEqual({ count: 1, warnings })
   })
 
   it("of release 0.3.0 keeps its data although the URL names a schema, but is not taken for a second mesh's", async () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { replicaState } from '../../../durable/entity/feature.ts'
 import { lackedFunctionText } from '../../../durable/store/lacked-code.ts'
-import { currentActor, sleep, StoreFailed } from '../../../index.ts'
+import { sleep, StoreFailed } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -151,41 +151,6 @@ test("the timeout of a nested call does not tell the outer caller the inner call
   expect(String(await outer)).toMatch(/100 ms, while calling job#hang$/)
 })
 
-test('an outage of the store uses no attempt', async () => {
-  const count = (self: Notes) => note(self, self.attempt)
-  const jobs = declareJobs({ count }, { retries: { count: { attempts: 1 } } })
-  const { inJob, untilNotes } = await serve(jobs, 1, new URL('../faulty-store.ts', import.meta.url).href)
-  let commits = 0
-  using _ = faults(async (commit) => {
-    commits += 1
-    if (commits === 2) throw new StoreFailed('the store is down', { isTransient: true })
-    return await commit()
-  })
-  await inJob('17', (self) => self.setTimer('t', 0, count))
-  expect(await untilNotes('17', 1)).toEqual([1])
-  expect(commits).toBe(3)
-})
-
-test('a new replica leaves an attempt to the replica that drains', async () => {
-  const gate = Promise.withResolvers<void>()
-  const runs: string[] = []
-  const charge = async (self: Notes) => {
-    runs.push(currentActor().name)
-    await gate.promise
-    note(self, 'paid')
-  }
-  const jobs = declareJobs({ charge }, { retries: { charge: { attempts: 1 } } })
-  const { mesh, replicas, inJob, untilNotes, log } = await serve(jobs)
-  await inJob('17', (self) => self.setTimer('t', 0, charge))
-  await eventually('it runs', () => runs.length > 0)
-  const drained = mesh.act(() => replicas[0]!.portal.drainActor())
-  const next = await mesh.startActor('next', { modules: [jobs] })
-  await eventually('the new replica has found it', async () => (await statsOf(next)).waitingTimers === 1)
-  gate.resolve()
-  expect(await drained).toEqual({ complete: true })
-  expect([await untilNotes('17', 1), runs, log]).toEqual([['paid'], ['a'], []])
-})
-
 test('a function that no replica has is reported, and has all its attempts when it returns', async () => {
   const count = (self: Notes) => note(self, self.attempt)
   const withCount = () => declareJobs({ count }, { retries: { count: { attempts: 1 } } })
@@ -241,6 +206,8 @@ test.each([
   [{ note: { attempts: 0 } }, 'includes the first attempt'],
   [{ note: { attempt: 2 } }, 'attempts'],
   [{ note: 3 }, 'retries.note'],
+  [{ note: { delayMs: '5s' } }, 'retries.note.delayMs'],
+  [{ note: { delayMs: async () => 1 } }, 'cannot be async'],
   [{ note: { otherwise: decline } }, 'would never run'],
   [{ note: { attempts: 1, otherwise() {} } }, 'add it to those given to entity()'],
   [{ note: { attempts: 1, otherwise: decline }, decline: { attempts: 1, otherwise: note } }, 'in a circle'],

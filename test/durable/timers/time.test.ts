@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import type { EntityScheduleOptions } from '../../../index.ts'
+import { judgeTimers } from '../../../durable/cli/judge-timers.ts'
+import { type EntityScheduleOptions, sleep } from '../../../index.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { failureOf } from '../../support/failure-of.ts'
-import { clockAt, declareJobs, note, type Notes, serve, statsOf } from './support.ts'
+import { clockAt, declareJobs, note, type Notes, range, serve, statsOf } from './support.ts'
 
 const HOUR = 3_600_000
 const DAY = 24 * HOUR
@@ -116,7 +117,7 @@ describe('a schedule', () => {
     }
     await clock.advance(DAY)
     await deploy({ cron: '0 4 * * *' }, 0)
-    expect((await statsOf(replicas[1]!)).schedules).toEqual([
+    expect((await statsOf(replicas[1]!)).schedules).toMatchObject([
       { name: 'report', cron: '0 4 * * *', timeZone: 'UTC', key: 'report', next: Date.parse('2031-01-04T04:00Z') },
     ])
     await deploy({ cron: '0 0 4 * * *', key: 'moved' }, DAY)
@@ -147,12 +148,58 @@ describe('a schedule', () => {
     expect(await statsOf(replicas[0]!)).toMatchObject({ parkedTimers: 1, timersFired: 2 })
   })
 
+  test.each([
+    ['skip', ['00:01', '00:06', '00:07', '00:08'], 4, []],
+    ['queue', range(8).map((minute) => `00:0${minute + 1}`), 0, [expect.stringContaining("overlap: 'skip'")]],
+  ] as const)(
+    "with overlap '%s' counts or warns of the times that a slow run overlaps",
+    async (overlap, times, skipped, warnings) => {
+      using clock = clockAt('2031-01-01T00:00:30Z')
+      const sync = async (self: Notes) => {
+        if (self.state.length === 0) await sleep(270_000)
+        note(self, self.scheduledAt!.toISOString().slice(11, 16))
+      }
+      const options = { schedules: { sync: { cron: '* * * * *', overlap } }, retries: { sync: { timeoutMs: HOUR } } }
+      const { replicas, notesOf, log } = await serve(declareJobs({ sync }, options))
+      await clock.advance(270_000)
+      const findings = JSON.stringify(judgeTimers([{ ...(await statsOf(replicas[0]!)), replica: 'a' }]))
+      expect(findings.includes('builds up a backlog')).toBe(overlap === 'queue')
+      await clock.advance(210_000)
+      expect([await notesOf('sync'), log]).toEqual([times, warnings])
+      expect((await statsOf(replicas[0]!)).schedules).toMatchObject([{ skipped, overlaps: 0 }])
+    },
+  )
+
+  test("with overlap 'skip' waits for a run that is retried, but not for one that is parked", async () => {
+    using clock = clockAt('2031-01-01T00:00:30Z')
+    const sync = (self: Notes) => (self.scheduledAt!.getUTCMinutes() === 1 ? JSON.parse('{') : report(self))
+    const schedules = { sync: { cron: '* * * * *', overlap: 'skip' } } as const
+    const { notesOf } = await serve(
+      declareJobs({ sync }, { schedules, retries: { sync: { attempts: 2, delayMs: 90_000 } } }),
+      2,
+    )
+    await clock.advance(180_000)
+    expect(await notesOf('sync')).toEqual(['01-01T00:03'])
+  })
+
+  test.each([
+    [{ cron: '0 0 12 ? * 2' }, ['Quartz']],
+    [{ cron: '@daily', timeZone: 'EST' }, ['time zone EST']],
+    [{ cron: '@daily', timeZone: 'Etc/GMT+5' }, ['sign']],
+    [{ cron: '0 15 10 ? * MON-FRI', timeZone: 'CET' }, []],
+  ])('%j is accepted, with a warning if it is ambiguous', async (schedule, warnings) => {
+    const { log } = await serve(scheduled(schedule))
+    expect(log).toEqual(warnings.map((text) => expect.stringContaining(text)))
+  })
+
   test('that is invalid gets an error with the cure', async () => {
     expect(() => scheduled('0 3 * * *' as never)).toThrow("as in { cron: '0 3 * * *' }")
     expect(() => scheduled({ cron: '@daily', timeZone: 'Berlin' })).toThrow("such as 'Europe/Berlin'")
     expect(() => scheduled({ cron: '@daily', timezone: 'UTC' } as never)).toThrow('timeZone')
+    expect(() => scheduled({ cron: '@daily', timeZone: 'BST' })).toThrow('Asia/Dhaka')
+    expect(() => scheduled({ cron: '@daily', overlap: 'allow' } as never)).toThrow('skip')
     const { mesh } = await serve(scheduled(), 0)
-    for (const cron of ['', '03:00', '0 3 * *', '0 25 * * *', '0 0 30 2 *']) {
+    for (const cron of ['', '03:00', '0 3 * *', '0 25 * * *', '0 0 30 2 *', '0 10 * * ? *', '0 10 ? * MON *']) {
       const error = await failureOf(mesh.startActor('a', { modules: [scheduled({ cron })] }))
       expect(error).toMatchObject({
         code: 'INVALID_ARGUMENT',

@@ -83,11 +83,12 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
         timersFired: 6,
         failingTimers: 1,
         timersFailed: 7,
+        timersRefused: 9,
         parkedTimers: 2,
         runningTimers: 3,
         waitingTimers: 8,
         timerDelayMs: 1_500,
-        schedules: [{ name: 'report', cron: '0 3 * * *', timeZone: 'UTC', key: 'all', next: 97_200_000 }],
+        schedules: [{ name: 'report', cron: '0 3 * * *', timeZone: 'UTC', key: 'all', next: 97_200_000, skipped: 4 }],
         failures: [{ key: 'ada', name: 'expire', attempts: 2, error: 'no till' }],
         hotKeys: [
           { key: 'ada', callsPerSecond: 12.5 },

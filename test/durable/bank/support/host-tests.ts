@@ -4,8 +4,8 @@ import { whyNoNetwork } from '../../../hosts/support/network.ts'
 import { INSTALL_MS, newProject, packedTarball } from '../../../support/installed.ts'
 import { whyNoPostgres } from '../../../support/postgres.ts'
 import { audit, givenUpEarly, tally } from './audit.ts'
-import { Bank, newBankProject, type Setup } from './on-hosts.ts'
-import { auditTimers, tallyTimers } from './timer-audit.ts'
+import { Bank, type Fault, newBankProject, type Setup } from './on-hosts.ts'
+import { auditTimers, extraRuns, tallyTimers } from './timer-audit.ts'
 
 type OpenBank = (setup: Omit<Setup, 'workspace' | 'bare'>) => Promise<Bank>
 
@@ -40,7 +40,12 @@ export async function closeAndAudit(bank: Bank): Promise<{ calls: number; counts
 
 /** Injects every fault once, and expects a clean audit of a workload that has used every feature. */
 export async function expectRightUnderEveryFault(bank: Bank): Promise<void> {
-  await bank.round()
+  // A failure of the store or a freeze may repeat a run, so these faults come first.
+  await bank.round(['deploy', 'deploy another schedule, to a canary first'])
+  expect(extraRuns(bank.runs(), 'drains and canaries')).toEqual([])
+  await bank.round(['kill an actor', 'kill a host'])
+  expect(extraRuns(bank.runs(), 'kills')).toEqual([])
+  await bank.round((Object.keys(bank.faults) as Fault[]).filter((fault) => !bank.happened.includes(fault)))
   const { calls, counts } = await closeAndAudit(bank)
   expect(new Set(bank.happened)).toEqual(new Set(Object.keys(bank.faults)))
   expect(counts['returned']).toBeGreaterThan(calls / 2)

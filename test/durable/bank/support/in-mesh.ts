@@ -34,13 +34,26 @@ export interface MeshRun {
   readonly findings: Findings & TimerFindings
   readonly counts: Record<string, number>
   readonly storeFaults: readonly string[]
+  readonly runs: readonly Run[]
 }
 
-/** @param rounds each has every fault once @param wrap changes the store under the faults */
-export async function runInMesh(seed: number, rounds: number, wrap = (store: Store) => store): Promise<MeshRun> {
+interface MeshOptions {
+  /** Changes the store under the faults. */
+  readonly wrap?: (store: Store) => Store
+  /** Injects only this fault, on a store that works. */
+  readonly only?: 'deploy' | 'kill'
+}
+
+/** @param rounds each has every fault once */
+export async function runInMesh(
+  seed: number,
+  rounds: number,
+  { wrap = (store) => store, only }: MeshOptions = {},
+): Promise<MeshRun> {
   const random = seeded(seed)
   await using memory = await openStore(`memory:${randomUUID()}`)
   const store = new UnreliableStore(wrap(memory), seeded(random() * 2 ** 32))
+  if (only !== undefined) await store.calm()
   await using mesh = await openTestMesh({ logLevel: 'silent' })
   const deployed = { version: 0, at: 0 }
   declareLedgers(ledgers.url, deployed.version)
@@ -49,7 +62,7 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
     await mesh.startActor('bank', {
       modules: [accounts, archives, ledgers],
       store: UnreliableStore.url,
-      drainMs: 1_000,
+      drainMs: only === undefined ? 1_000 : STEP_MS,
     })
   const replicas: TestActor[] = []
   while (replicas.length < REPLICAS) replicas.push(await start())
@@ -77,32 +90,34 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
     const goal = counts[how] + STEP_CALLS
     await eventually(`more calls have ${how}`, () => counts[how] >= goal, STEP_MS)
   }
-  const faults: ((at: number) => Promise<void>)[] = [
-    // A rolling deploy, which changes the schedule.
-    async () => {
-      deployed.version++
-      declareLedgers(ledgers.url, deployed.version)
-      const leaving: Promise<void>[] = []
-      for (const [at, old] of replicas.entries()) {
-        replicas[at] = await start()
-        leaving.push(old.leave())
-      }
-      await Promise.all(leaving)
-      deployed.at = Date.now()
-    },
-    async (at) => {
-      using _ = cutOff(replicas[at]!, branch)
-      await someCalls()
-    },
-    // The commit lands after its replica may have died, and others have served its keys.
-    async (at) => {
-      using _ = await store.holdCommit()
-      await someCalls()
-      await replicas[at]!.die()
+  /** A rolling deploy, which changes the schedule. */
+  const deploy = async (): Promise<void> => {
+    deployed.version++
+    declareLedgers(ledgers.url, deployed.version)
+    const leaving: Promise<void>[] = []
+    for (const [at, old] of replicas.entries()) {
       replicas[at] = await start()
-      await someCalls()
-    },
-  ]
+      leaving.push(old.leave())
+    }
+    await Promise.all(leaving)
+    deployed.at = Date.now()
+  }
+  const kill = async (at: number): Promise<void> => {
+    await replicas[at]!.die()
+    replicas[at] = await start()
+  }
+  const cut = async (at: number): Promise<void> => {
+    using _ = cutOff(replicas[at]!, branch)
+    await someCalls()
+  }
+  /** The commit lands after its replica may have died, and others have served its keys. */
+  const killDuringCommit = async (at: number): Promise<void> => {
+    using _ = await store.holdCommit()
+    await someCalls()
+    await kill(at)
+    await someCalls()
+  }
+  const faults = only === undefined ? [deploy, cut, killDuringCommit] : [{ deploy, kill }[only]]
 
   try {
     for (let round = 0; round < rounds; round++)
@@ -135,6 +150,7 @@ export async function runInMesh(seed: number, rounds: number, wrap = (store: Sto
     findings: { ...audit(all, books), ...auditTimers(timers) },
     counts: { ...tally(all, books), ...tallyTimers(timers), 'shared commits': store.sharedCommits },
     storeFaults: [...store.happened].toSorted(),
+    runs: [...runs],
   }
 }
 

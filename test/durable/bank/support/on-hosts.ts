@@ -30,7 +30,7 @@ const FILES = [
   '../../../hosts/support/monotonic.ts',
 ]
 /** Results between two faults. */
-const RECOVERED = 100
+const RECOVERED = 60
 
 /** Returns the folder whose `app` is the bank's project. The caller removes it. */
 export async function newBankProject(): Promise<string> {
@@ -90,7 +90,11 @@ export class Bank {
     'freeze an actor': async ({ name, ms }: Strike): Promise<void> => await freezeFor(await this.#actorOn(name), ms),
     'freeze a root': async ({ name, ms }: Strike): Promise<void> => await freezeFor(this.#roots.get(name)!.pid, ms),
     deploy: async (): Promise<void> => await this.#redeploy(this.#deployed.version),
-    'deploy another schedule': async (): Promise<void> => await this.#redeploy(this.#deployed.version + 1),
+    'deploy another schedule, to a canary first': async ({ name }: Strike): Promise<void> => {
+      await this.#deploy(this.#deployed.version + 1, [name])
+      await this.#untilRecovered()
+      await this.#redeploy(this.#deployed.version + 1)
+    },
     'restart the primary': async ({ ms }: Strike): Promise<void> => await this.#database.restartPrimary(ms / 2),
     'restart the standby': async ({ ms }: Strike): Promise<void> => await this.#database.restartStandby(ms),
     'fail over': async ({ ms }: Strike): Promise<void> => await this.#database.failOver(ms / 2),
@@ -154,6 +158,11 @@ export class Bank {
     await this.#untilRecovered()
   }
 
+  /** All runs of the bills so far, committed or not. */
+  runs(): Run[] {
+    return readRecords<Run>(this.#runs, /"}$/)
+  }
+
   /** Stops the tellers, and waits for the last commit, send and timer. */
   async close(): Promise<{ calls: Call[]; books: Books; timers: TimerHistory }> {
     for (const teller of this.#tellers.values()) teller.endInput()
@@ -171,7 +180,7 @@ export class Bank {
     const books = (await eventually('the schedule still runs', () => this.#booksWithTickSince(calmAt), STEP_MS))!
     const calls = [...new Map(readRecords<Call>(this.#journal, /(\d|})}$/).map((call) => [call.serial, call])).values()]
     const parked = ((await timersWhere(`due = ${PARKED_DUE}`)) as StoredTimer[]).map(lastAttemptOf)
-    const runs = readRecords<Run>(this.#runs, /"}$/)
+    const runs = this.runs()
     return { calls, books, timers: { ...bookedTimers(calls, books), runs, parked, deployed: this.#deployed, calmAt } }
   }
 
@@ -227,7 +236,7 @@ export class Bank {
   }
 
   /** @param version chooses the schedule. The code changes in any case. */
-  async #deploy(version: number): Promise<void> {
+  async #deploy(version: number, hosts: readonly string[] = HOSTS): Promise<void> {
     const file = join(this.#app, 'bills.ts')
     const source = readFileSync(file, 'utf8').replace(/VERSION = \d+/, `VERSION = ${version}`)
     writeFileSync(file, `${source}// Another deploy.\n`)
@@ -239,7 +248,7 @@ export class Bank {
       },
       STEP_MS,
     )
-    await this.#hosts.greenroom('deploy', 'accounts.ts', '--trial', '0', '--on', ...HOSTS)
+    await this.#hosts.greenroom('deploy', 'accounts.ts', '--trial', '0', '--on', ...hosts)
   }
 
   async #startTellers(name: string): Promise<void> {

@@ -61,6 +61,18 @@ export function auditTimers(history: TimerHistory): TimerFindings {
   return Object.fromEntries([...byLaw].map(([law, all]) => [law, all.slice(0, CASES_SHOWN).map(([, text]) => text)]))
 }
 
+/**
+ * The runs that the outside world should not have seen while the store worked. No attempt runs twice, so a bill has at most
+ * its `attempts` runs. Without kills, only a run that declines is followed by another.
+ */
+export function extraRuns(runs: readonly Run[], faults: 'drains and canaries' | 'kills'): Run[] {
+  const byAttempt = Map.groupBy(runs, ({ id, fn, attempt }) => `${id} ${fn} ${attempt}`)
+  const repeats = [...byAttempt.values()].flatMap((same) => same.slice(1))
+  const beyond = runs.filter(({ fn, attempt }) => fn !== 'writeOff' && attempt > RETRIES[fn].attempts)
+  const needless = runs.filter(({ lastError = 'declined' }) => !/declined|^DeadlineExceeded/.test(lastError))
+  return [...repeats, ...beyond, ...(faults === 'kills' ? [] : needless)].slice(0, CASES_SHOWN)
+}
+
 /** Counts endings, to show what a run has covered. */
 export function tallyTimers({ ends, parked, runs, ticks }: TimerHistory): Record<string, number> {
   return countWords([

@@ -1,0 +1,110 @@
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import { wallTime } from '../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { EntityClient } from '../entity/client/client.ts'
+import { kinds } from '../entity/kind.ts'
+import type { TimerClaim } from '../store/timer-status.ts'
+
+/** A living replica has this long after an attempt's timeout to record its failure. @limit Entities */
+const CLAIM_GRACE_MS = 10_000
+/** An attempt stays with a silent replica until its timeout, but for at most this long a silence. @limit Entities */
+const MAX_SILENT_ATTEMPT_MS = 300_000
+/** Calls wait for a key that a silent replica's attempt holds for at most this long a silence. @limit Entities */
+// It is half the default timeout of a call, so that calls outlast the loss of a host.
+const MAX_SILENT_HOLD_MS = 15_000
+/** A replica that nobody has asked about for this long may have answered in between. */
+const FORGET_SILENCE_MS = 10_000
+
+/** A replica whose root was declared dead, which proves only that it was silent. `at` is by `performance.now()`. */
+interface Loss {
+  readonly record: ActorRecord
+  readonly at: number
+}
+
+/** Judges whether other replicas may still be running the attempts that they have claimed. */
+export class Claimants {
+  readonly #runtime: ActorRuntime
+  readonly #client: EntityClient
+  /** By peer id. */
+  readonly #losses = new Map<string, Loss>()
+  /** By peer id, in the time of `performance.now()`. */
+  readonly #silences = new Map<string, { readonly since: number; readonly askedAt: number }>()
+
+  constructor(runtime: ActorRuntime, client: EntityClient) {
+    this.#runtime = runtime
+    this.#client = client
+  }
+
+  start(): void {
+    const unlisten = this.#runtime.discovery.onEvent((event) => {
+      if (event.type === 'down' && event.record.modules.some((name) => kinds.has(name))) this.#noteEnd(event.record)
+    })
+    this.#runtime.atEnd(unlisten)
+  }
+
+  /** Whether a timer must be left to the replica that has claimed it. */
+  keepsAttempt(kind: string, claim: TimerClaim): boolean {
+    return this.#silenceOf(kind, claim) < MAX_SILENT_ATTEMPT_MS
+  }
+
+  /** Whether the other calls and timers of a key must wait for the attempt that holds it. */
+  keepsKey(kind: string, claim: TimerClaim): boolean {
+    return this.#silenceOf(kind, claim) < MAX_SILENT_HOLD_MS
+  }
+
+  /** The replicas of a kind that were lost in the last `ms`, and may still be running. */
+  lostWithin(kind: string, ms: number): ActorRecord[] {
+    const since = performance.now() - Math.min(ms, MAX_SILENT_ATTEMPT_MS)
+    const recent = [...this.#losses.values()].filter((loss) => loss.at > since && this.#mayLive(loss))
+    return recent.map(({ record }) => record).filter(({ modules }) => modules.includes(kind))
+  }
+
+  /** For how long a claim's replica has been silent or without its store. It is `Infinity` if the attempt is surely over. */
+  #silenceOf(kind: string, { peerId, inc, until }: TimerClaim): number {
+    const { self, discovery } = this.#runtime
+    if (peerId === self.id || wallTime() > until + CLAIM_GRACE_MS) return Infinity
+    if (discovery.state.registry.get(peerId)?.inc === inc)
+      return this.#isFit(kind, peerId) ? this.#noteAnswer(peerId) : this.#noteSilence(peerId, performance.now())
+    const loss = this.#losses.get(peerId)
+    return loss?.record.inc === inc && this.#mayLive(loss) ? this.#noteSilence(peerId, loss.at) : Infinity
+  }
+
+  #isFit(kind: string, peerId: string): boolean {
+    const replicas = this.#client.replicasOf(kind)
+    const replica = replicas.router.members.select().find(({ record }) => record.peerId === peerId)
+    // A draining replica has left its groups, and finishes its attempts.
+    if (replica === undefined) return true
+    replicas.probe(replica)
+    return replicas.candidates('').includes(replica)
+  }
+
+  #noteAnswer(peerId: string): number {
+    this.#silences.delete(peerId)
+    return 0
+  }
+
+  /** Returns how long the silence has lasted. */
+  #noteSilence(peerId: string, knownSince: number): number {
+    const now = performance.now()
+    for (const [id, { askedAt }] of this.#silences) if (now - askedAt > FORGET_SILENCE_MS) this.#silences.delete(id)
+    const since = Math.min(knownSince, this.#silences.get(peerId)?.since ?? now)
+    this.#silences.set(peerId, { since, askedAt: now })
+    return now - since
+  }
+
+  /** A replica that has left, or whose parent has seen it exit, is not lost. */
+  #noteEnd(record: ActorRecord): void {
+    const now = performance.now()
+    for (const [id, { at }] of this.#losses) if (now - at > MAX_SILENT_ATTEMPT_MS) this.#losses.delete(id)
+    const isLost = this.#runtime.discovery.state.registry.tombstone(record.root)?.state === 'dead'
+    if (isLost) this.#losses.set(record.peerId, { record, at: now })
+    else this.#losses.delete(record.peerId)
+  }
+
+  /** A root that has returned, left, or been seen to exit has settled the question. */
+  #mayLive({ record: { root } }: Loss): boolean {
+    const { registry, exitedRoots } = this.#runtime.discovery.state
+    const tombstone = registry.tombstone(root)
+    return tombstone?.state === 'dead' && exitedRoots.get(root) !== tombstone.inc
+  }
+}

@@ -1,0 +1,15 @@
+import type { Cancelled } from '../../node/errors/errors.ts'
+import { isOrphaned } from '../process/orphaned.ts'
+
+const crashes = new WeakSet<Cancelled>()
+
+/** Marks the reason with which an actor stops after an uncaught error or a simulated kill. Returns it. */
+export function asCrash(reason: Cancelled): Cancelled {
+  crashes.add(reason)
+  return reason
+}
+
+/** Whether an actor stops although nobody has asked it to: it has crashed, or an ancestor has. */
+export function isCrash(reason: Cancelled): boolean {
+  return crashes.has(reason) || isOrphaned(reason)
+}
