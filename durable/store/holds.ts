@@ -5,8 +5,9 @@
 // held needs no further read. To older releases it is a revision like any other.
 import type { StoredReceipt, StoreRequest, StoreResult, TimerEntry } from './store.ts'
 
-/** Marked revisions are multiples of this. Others write one by chance, which costs a read that finds no receipt. */
-const MARK = 1_024
+/** A marked revision has this remainder. Older releases write one by chance, which costs a read that finds no receipt. */
+const MARK = 1_021
+const MODULUS = 1_024
 
 /** A random revision never returns, as a counter would after a delete or a restore. */
 export function newRevision(): number {
@@ -15,12 +16,12 @@ export function newRevision(): number {
 }
 
 export function isMarked(revision: number): boolean {
-  return revision !== 0 && revision % MARK === 0
+  return revision % MODULUS === MARK
 }
 
 /** What an attempt writes to hold its key. @param expires when the attempt is surely over */
 export function newHold(timer: TimerEntry, expires: number): { revision: number; receipt: StoredReceipt } {
-  const revision = MARK * (1 + Math.floor((Math.random() * 2 ** 52) / MARK))
+  const revision = MARK + MODULUS * Math.floor((Math.random() * 2 ** 52) / MODULUS)
   return { revision, receipt: { id: receiptId(revision), expires, result: Buffer.from(timer.name) } }
 }
 

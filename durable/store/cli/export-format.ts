@@ -1,5 +1,4 @@
 // The lines of an export. docs/internals/store-format.md describes them.
-import { randomInt } from 'node:crypto'
 import { CommandError, EXIT } from '../../../cli/command-error.ts'
 import { parseJson } from '../../../cli/input/parse-json.ts'
 import * as shape from '../../../node/input/shapes.ts'
@@ -14,6 +13,7 @@ import {
   STORE_PAGE,
   STORE_PAGE_BYTES,
 } from '../format.ts'
+import { newRevision } from '../holds.ts'
 
 const HEADER = { format: 'greenroom-entities', version: 1 } as const
 
@@ -212,7 +212,7 @@ function entryOf(line: Exclude<shape.Infer<typeof LINE>, { type: 'end' }>): Dump
   if (line.type === 'entity') {
     const state = bytesOf('state', line.state, line.stateBytes)
     // No replica may take a cached state for this one.
-    return { type: 'entity', path, rev: randomInt(1, 2 ** 48), version: line.version, state }
+    return { type: 'entity', path, rev: newRevision(), version: line.version, state }
   }
   const body = bytesOf('call', line.call, line.callBytes)
   if (!shape.fits(CALL, decode(body))) throw new Error('call must be a name and arguments, as in ["deposit",[5]]')
