@@ -1,5 +1,4 @@
 // Deployments outlive their project, and every host that a command has sent them to.
-// Long: it replaces hosts under load.
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'

@@ -1,5 +1,4 @@
 // The commands of docs/start/install.md, with the newest dependencies that the version ranges allow.
-// Long: two of its installs build the package.
 import { existsSync } from 'node:fs'
 import { cp, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
