@@ -220,7 +220,7 @@ async function endingOf(state: State): Promise<Ending> {
 async function endingOfCommit({ outcome, claim, hasHold }: Extract<State, { type: 'committing' }>): Promise<Ending> {
   const { reply, failure, settled, wasAsync } = outcome
   const refusal = settled === undefined ? (reply as Refusal) : await settled
-  // A quick function without a hold may have begun on an outdated row, which also excuses its error.
+  // A send without a hold may have begun on an outdated row, which also excuses its error.
   if (refusal?.code === 'STALE' && !hasHold && wasAsync !== true) return { type: 'discarded', refusal, claim }
   if (failure !== undefined) return { type: 'failed', failure: thrownFailure(failure.error), claim }
   if (refusal === undefined) return { type: 'committed' }

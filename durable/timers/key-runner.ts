@@ -7,7 +7,7 @@ import { actorPauseMs } from '../entity/retry-policy.ts'
 import type { Loads } from '../replica/batches.ts'
 import { CLAIM_CHECK_MS } from '../replica/calls.ts'
 import type { RetryLog } from '../replica/retry-log.ts'
-import { SEND_PREFIX, STORE_PAGE_BYTES } from '../store/format.ts'
+import { STORE_PAGE_BYTES } from '../store/format.ts'
 import { claimOf, isUnchanged, type TimerClaim } from '../store/timer-status.ts'
 import type { AttemptRecorder } from './attempt-recorder.ts'
 import type { Attempt, Ending } from './attempt.ts'
@@ -18,7 +18,7 @@ import type { Limits } from './limits.ts'
 import type { Owners } from './owners.ts'
 import { findLackedCode, isSpent } from './retries.ts'
 import type { TimerTurns } from './timer-turns.ts'
-import { limitOf, retryOf, type Work } from './work.ts'
+import { isNewSend, limitOf, retryOf, type Work } from './work.ts'
 
 /** Sends to one key that share a commit. @limit Internal */
 const MAX_SEND_BATCH = 256
@@ -162,11 +162,9 @@ export class KeyRunner {
 
   /** A timer could be cleared by the function before it. A crash counts for a whole batch, so none has a last attempt. */
   #mayShareCommit(work: Work): boolean {
-    const { name, attempts, error } = work.timer
-    const isNewSend = name.startsWith(SEND_PREFIX) && attempts === 0 && error === ''
-    if (!isNewSend || !this.#context.turns.isSynchronous(work) || findLackedCode(work) !== undefined) return false
-    const { attempts: allowed, delayMs } = retryOf(work)
-    return allowed > 1 && typeof delayMs !== 'function' && limitOf(work) === undefined
+    if (!isNewSend(work) || !this.#context.turns.isSynchronous(work) || findLackedCode(work) !== undefined) return false
+    const { attempts, delayMs } = retryOf(work)
+    return attempts > 1 && typeof delayMs !== 'function' && limitOf(work) === undefined
   }
 
   async #conclude(attempts: readonly Attempt[]): Promise<void> {

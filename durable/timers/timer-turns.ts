@@ -5,9 +5,10 @@ import { refuseNewerRow } from '../replica/calls.ts'
 import { stateOf } from '../replica/transaction.ts'
 import { pack } from '../store/format.ts'
 import { newHold } from '../store/holds.ts'
+import { scheduledTimeOf } from '../store/timer-status.ts'
 import { Attempt, type AttemptContext } from './attempt.ts'
 import { lackedMigration, thrownFailure } from './retries.ts'
-import { kindOf, retryOf, type Work } from './work.ts'
+import { isNewSend, kindOf, retryOf, type Work } from './work.ts'
 
 /** Sends that share a commit block the event loop for about this long. The rest waits for the next. @limit Internal */
 const SEND_BATCH_MS = 20
@@ -89,8 +90,9 @@ export class TimerTurns {
     await Promise.all(checks)
   }
 
-  /** Only a quick function with no settings may simply run again. A hold would double its writes. */
+  /** Only a new send of a quick function with no settings may simply run again. A hold would double its writes. */
   #needsHold(work: Work): boolean {
+    if (!isNewSend(work) || scheduledTimeOf(work.timer) !== undefined) return true
     if (!this.isSynchronous(work) || this.#slowFunctions.has(functionOf(work))) return true
     return work.passed.length > 0 || kindOf(work).hasSettings(work.functionName)
   }

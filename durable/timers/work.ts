@@ -1,6 +1,6 @@
 import type { TimerNotice } from '../entity/builtins.ts'
 import { type Kind, kinds, type Limit, type Retry } from '../entity/kind.ts'
-import { fromBytes, splitPath } from '../store/format.ts'
+import { fromBytes, SEND_PREFIX, splitPath } from '../store/format.ts'
 import type { StoredTimer, TimerEntry } from '../store/store.ts'
 import { tryUnpackCall } from '../store/stored-call.ts'
 
@@ -42,6 +42,11 @@ export function workOf({ path, name, id, due, attempts, error, body }: StoredTim
     bodyBytes: packed.length,
     passed,
   }
+}
+
+/** Whether it is a send that has never begun. */
+export function isNewSend({ timer: { name, attempts, error } }: Work): boolean {
+  return name.startsWith(SEND_PREFIX) && attempts === 0 && error === ''
 }
 
 export function kindOf({ kind }: Work): Kind {

@@ -7,6 +7,7 @@ import { currentActor, currentSignal, type Store, StoreFailed } from '../../../i
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { cutOff, type TestActor } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { faults } from '../faulty-store.ts'
 import { links, SWITCHED } from '../fixtures/switched-store.ts'
 import { declareJobs, note, type Notes, serve, statsOf } from './support.ts'
 
@@ -127,4 +128,22 @@ test.each([
   expect([await untilNotes('17', 1), runs.map(({ attempt }) => attempt)]).toEqual([['mailed'], [1, 1]])
   expect(await statsOf(replicas[0]!)).toMatchObject({ timersRefused: 1, timersFailed: 0 })
   expect(log.join()).toMatch(/mail .* job "17", could not commit/)
+})
+
+test('a timer of a quick function pays one write for its hold, and a send pays none', async () => {
+  const jobs = declareJobs({})
+  const { inJob, untilNotes } = await serve(jobs, 1, new URL('../faulty-store.ts', import.meta.url).href)
+  await inJob('17', (self) => self.setTimer('t', 0, note, 'shows that it is quick'))
+  await untilNotes('17', 1)
+  let commits = 0
+  using _ = faults(async (commit) => {
+    commits += 1
+    return await commit()
+  })
+  await inJob('17', (self) => self.send(jobs.get('17'), note, 'sent'))
+  await untilNotes('17', 2)
+  expect(commits).toBe(2)
+  await inJob('17', (self) => self.setTimer('t', 0, note, 'fired'))
+  await untilNotes('17', 3)
+  expect(commits).toBe(5)
 })

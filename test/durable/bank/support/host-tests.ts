@@ -42,9 +42,9 @@ export async function closeAndAudit(bank: Bank): Promise<{ calls: number; counts
 export async function expectRightUnderEveryFault(bank: Bank): Promise<void> {
   // A failure of the store or a freeze may repeat a run, so these faults come first.
   await bank.round(['deploy', 'deploy another schedule, to a canary first'])
-  expect(extraRuns(bank.runs(), 'drains and canaries')).toEqual([])
+  expectNoExtraRuns(bank, 'drains and canaries')
   await bank.round(['kill an actor', 'kill a host'])
-  expect(extraRuns(bank.runs(), 'kills')).toEqual([])
+  expectNoExtraRuns(bank, 'kills')
   await bank.round((Object.keys(bank.faults) as Fault[]).filter((fault) => !bank.happened.includes(fault)))
   const { calls, counts } = await closeAndAudit(bank)
   expect(new Set(bank.happened)).toEqual(new Set(Object.keys(bank.faults)))
@@ -53,4 +53,11 @@ export async function expectRightUnderEveryFault(bank: Bank): Promise<void> {
     expect.arrayContaining(['threw', 'sent', 'timer', 'nested', 'deletes', 'unanswered changes']),
   )
   expect(Object.keys(counts)).toEqual(expect.arrayContaining(['collected', 'retried', 'otherwise', 'parked']))
+}
+
+function expectNoExtraRuns(bank: Bank, faults: Parameters<typeof extraRuns>[1]): void {
+  const runs = bank.runs()
+  const extra = extraRuns(runs, faults)
+  const history = runs.filter(({ id }) => id === extra[0]?.id)
+  expect(extra, `under ${faults}: ${JSON.stringify(history)}`).toEqual([])
 }
