@@ -19,8 +19,9 @@ export const fail = () => { throw new RangeError('too large') }
 export const setting = () => [process.env.REGION, globalThis.preloaded, process.cwd()].join(' ')
 export const nested = () => inActor('process', setting)
 export const jobs = expose(import.meta, { echo, name, fail, setting, nested }, 'jobs')
+// On a busy machine an exit takes longer than the default grace, which would be logged.
 export const inActor = (startMethod, job, ...args) =>
-  openNursery(async (nursery) => (await nursery.runInActor({ name: 'worker', startMethod }, job, ...args)).result())
+  openNursery(async (nursery) => (await nursery.runInActor({ name: 'worker', startMethod }, job, ...args)).result(), { graceMs: 10_000 })
 `
 const IMPORTS = `
 import { joinMesh, run, sleep, waitForActor } from 'greenroom'
