@@ -101,6 +101,15 @@ export type {
   EntityRetryOptions,
   EntityScheduleOptions,
 } from './durable/entity/entity-options.ts'
+export type {
+  EntityFilter,
+  EntityQuery,
+  Erased,
+  EraseOptions,
+  FieldComparison,
+  FieldValue,
+  FoundEntity,
+} from './durable/entity/query-types.ts'
 
 // # Users
 // See docs/guides/users.md.

@@ -15,4 +15,12 @@ export type {
   StoreWrite,
   TimerEntry,
 } from './index.ts'
+export type {
+  FieldCondition,
+  FieldLayout,
+  StoredFields,
+  StoreFilter,
+  StoreQuery,
+  TextRange,
+} from './durable/store/store-queries.ts'
 export { type OpenStore, storeContract, type StoreLaw } from './testing/store-contract/store-contract.ts'

@@ -6,6 +6,10 @@ export interface EntityStats {
   readonly kind: string
   /** The number of the kind's migrations in this replica's code. Release 0.3.0 leaves it out. */
   readonly stateVersion?: number | undefined
+  /** The kind's fields, if it has any. The type is `mixed` if a field has had several, or only null. */
+  readonly fields?:
+    | readonly { readonly name: string; readonly type: 'string' | 'number' | 'boolean' | 'date' | 'mixed' }[]
+    | undefined
   /** Names the store, without a password. */
   readonly store: string
   /** Why this replica cannot use its store now, with the cure. Absent while it can. */

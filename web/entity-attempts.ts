@@ -1,4 +1,4 @@
-import { type ActorRef, GreenroomError, LimitExceeded } from '../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, LimitExceeded, NotExposed } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
 import { isReplicaLost, PAGE_REPLICA_WAIT_MS, pagePauseMs } from '../durable/entity/retry-policy.ts'
@@ -81,7 +81,8 @@ export class EntityAttempts {
         if (isReplicaLost(error) || scope.cancelled || member === undefined) this.#directory.forget(this.#kind, member)
         scope.throwIfCancelled()
         // During a deploy, only some members have a new function.
-        if (member !== undefined && refusesFunction(error)) refusals.set(member.id, error)
+        if (member !== undefined && (refusesFunction(error) || error instanceof NotExposed))
+          refusals.set(member.id, error)
         else if (!isReplicaLost(error)) throw error
         mayHaveRun ||= member !== undefined && !wasRefused(error)
       }

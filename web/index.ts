@@ -18,6 +18,7 @@ export {
   ProtocolError,
   RemoteActorError,
 } from '../node/errors/errors.ts'
+export type { EntityFilter, EntityQuery, FoundEntity } from '../durable/entity/query-types.ts'
 export type { CallOptions } from '../rpc/caller/call-options.ts'
 export type { RemoteContext } from '../rpc/caller/remote-context.ts'
 export type { RemoteStream } from '../rpc/caller/remote-stream.ts'
@@ -26,6 +27,7 @@ export { joinMesh } from './join-mesh.ts'
 export { named } from './named.ts'
 export type {
   Named,
+  WebEntities,
   WebEntity,
   WebEntityOptions,
   WebJoinOptions,

@@ -9,6 +9,7 @@ import type { Subscription } from '../rpc/streams/fan-out.ts'
 import type { Connection } from './connection.ts'
 import { type Destination, dial, gatewayUrls, urlType } from './dial.ts'
 import { Directory } from './directory.ts'
+import { PageEntities } from './entities.ts'
 import { PageEntity } from './entity.ts'
 import { asGuest, asUser } from './handshake.ts'
 import { PagePortal } from './portal.ts'
@@ -105,6 +106,7 @@ function meshOf(session: Session, close: () => void): WebMesh {
     portal: (actor) => new PagePortal(session, readActor(actor)),
     actors: async () => await directory.actors(),
     entity: (kind, key) => new PageEntity(session, directory, kind, key),
+    entities: (kind) => new PageEntities(session, directory, kind),
     topic: <T>(given: string): WebTopic<T> => {
       const name = readTopicName(given)
       return {

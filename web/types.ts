@@ -1,5 +1,6 @@
 // The public types of greenroom/web. They must compile in a project without Node's types.
 /// <reference lib="esnext.disposable" preserve="true" />
+import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/entity/query-types.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
 import type { CallOptions } from '../rpc/caller/call-options.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
@@ -76,6 +77,17 @@ export interface WebMesh extends Disposable {
    * ```
    */
   entity<State = unknown>(kind: string, key: string): WebEntity<State>
+  /**
+   * Returns the handle of a kind of entity, for queries. They need the right `call KIND#$list`.
+   *
+   * @throws InvalidArgument if the kind is invalid
+   * @example
+   * ```ts
+   * const bookings = mesh.entities<Shop.Booking>('booking')
+   * for await (const { key, state } of bookings.list({ where: { status: 'unpaid' }, limit: 50 })) console.log(key, state)
+   * ```
+   */
+  entities<State = unknown>(kind: string): WebEntities<State>
   /** Leaves the mesh. Calls and streams reject with `Cancelled`, and subscriptions and watches end. */
   close(this: void): void
 }
@@ -159,6 +171,24 @@ export interface WebEntity<State> {
    * replaces its earlier value.
    */
   with(options: WebEntityOptions): WebEntity<State>
+}
+
+/** A kind of entity, as a page sees it. A user gets only the keys that `allow` admits, with their views. */
+export interface WebEntities<State> {
+  readonly kind: string
+  /**
+   * Yields the stored entities that match. After a lost connection it continues where it was.
+   *
+   * @throws NotGranted if the right is missing, or the kind has no `allow`
+   * @throws NotExposed if the gateway, or every replica, has a release before 0.5.0
+   * @throws RemoteActorError if the query is invalid, or the store or its fields have failed; `cause` is the error
+   * @throws DeadlineExceeded after `timeoutMs`
+   */
+  list(query?: EntityQuery): AsyncGenerator<FoundEntity<State>, void>
+  /** Returns the number of stored entities that {@link list} would yield, and throws like it. */
+  count(filter?: EntityFilter): Promise<number>
+  /** Returns a new handle with a signal, or with a timeout for each count and each 250 entities. Default: 40,000 ms. */
+  with(options: Omit<WebEntityOptions, 'id'>): WebEntities<State>
 }
 
 /** Options for subscribing in a page. */

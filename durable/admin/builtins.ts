@@ -2,6 +2,8 @@
 import * as option from '../../node/input/option-types.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
+import type { Reply } from '../entity/protocol.ts'
+import type { Erased, EraseOptions } from '../entity/query-types.ts'
 import { WORK_ACTS, type WorkList, type WorkOutcome } from './work.ts'
 
 /**
@@ -56,6 +58,23 @@ export const ENTITY_REPAIR = defineBuiltin({
     ['as?', unchecked<string>()],
   ],
   result: returns<WorkOutcome>(),
+})
+
+/**
+ * Erases the keys of `{ prefix }`, `{ key }` or `{ all }`. Streams `[{ entities, timers, results }]` for each step and then
+ * `[null]`, or ends with [a refusal](#entities).
+ *
+ * @needs `end`, and `call KIND#$erase`
+ */
+export const ENTITY_ERASE = defineBuiltin({
+  name: 'entityErase',
+  kind: 'stream',
+  needs: ([kind]) => ['end', rightOfKind(kind, 'erase')],
+  args: [
+    ['kind', option.string(64)],
+    ['keys', unchecked<EraseOptions>()],
+  ],
+  result: returns<Reply<Erased | null>>(),
 })
 
 function rightOfKind(kind: unknown, name: unknown): Need {

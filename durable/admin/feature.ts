@@ -2,9 +2,9 @@
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
-import { ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK } from './builtins.ts'
+import { ENTITY_ERASE, ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK } from './builtins.ts'
 
-/** Lets an operator who cannot open the store, as in the dashboard, see and repair timers and sends. */
+/** Lets an operator who cannot open the store, as in the dashboard, see and repair timers and sends, and erase. */
 export const entityAdmin: Feature = {
   builtins: [
     serve(ENTITY_FAILING, async (runtime: ActorRuntime, _peer, kind, page, withErrors) => {
@@ -18,6 +18,10 @@ export const entityAdmin: Feature = {
     serve(ENTITY_REPAIR, async (runtime: ActorRuntime, peer, act, kind, key, work, id, as) => {
       const { repair } = await import('./serve-work.ts')
       return await repair(runtime, peer, { act, kind, key, work, id, as })
+    }),
+    serve(ENTITY_ERASE, async function* (runtime: ActorRuntime, peer, kind, keys) {
+      const { serveErase } = await import('./serve-work.ts')
+      yield* serveErase(runtime, peer, kind, keys)
     }),
   ],
 }

@@ -4,11 +4,17 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
+import { readEraseOptions } from '../entity/address.ts'
 import { replicaState } from '../entity/feature.ts'
 import { kinds } from '../entity/kind.ts'
+import type { Reply } from '../entity/protocol.ts'
+import type { Erased } from '../entity/query-types.ts'
+import { storeRefusal } from '../replica/batches.ts'
+import type { Replica } from '../replica/replica.ts'
 import { pathOf, storedText } from '../store/format.ts'
-import type { Store } from '../store/store.ts'
+import { StoreFailed, type Store } from '../store/store.ts'
 import { changeWork } from './change-work.ts'
+import { erase, pathsToErase } from './erase.ts'
 import { firstFailing, type FoundTimers, timersOfKey } from './find-work.ts'
 import { reloadTimers, workOf } from './read-work.ts'
 import { type Work, WORK_PAGE, type WorkAct, type WorkList, type WorkOutcome } from './work.ts'
@@ -29,7 +35,7 @@ interface RepairRequest extends Pick<Work, 'key' | 'work' | 'id'> {
 }
 
 export async function listFailing(runtime: ActorRuntime, kind: string, request: PageRequest): Promise<WorkList> {
-  const store = storeOf(runtime, kind)
+  const { store } = replicaOf(runtime, kind)
   return await pageOf(store, await firstFailing(store, [kind]), request)
 }
 
@@ -39,33 +45,52 @@ export async function listTimers(
   key: string,
   request: PageRequest,
 ): Promise<WorkList> {
-  const store = storeOf(runtime, kind)
+  const { store } = replicaOf(runtime, kind)
   return await pageOf(store, await timersOfKey(store, pathOf(kind, key)), request)
 }
 
 export async function repair(runtime: ActorRuntime, peer: string, request: RepairRequest): Promise<WorkOutcome> {
   const { act, kind, key, work, id, as } = request
-  const { events, discovery, self } = runtime
-  const store = storeOf(runtime, kind)
+  const { store } = replicaOf(runtime, kind)
   const target = { path: pathOf(kind, key), name: storedText(work, 'work', WORK_NAME_BYTES), id }
-  // It is recorded first, because a store that fails may still have made the change.
-  events.emit({
-    type: 'act',
-    act: 'call',
-    by: requesterOf(discovery, peer, as),
-    target: { name: self.name, id: self.id },
-    what: eventText(`${kind}#$${act} ${JSON.stringify(key)} ${JSON.stringify(work)}`),
-  })
+  recordAct(runtime, peer, as, `${kind}#$${act} ${JSON.stringify(key)} ${JSON.stringify(work)}`)
   const [outcome] = await changeWork(store, act, [target])
   return outcome!
 }
 
+export async function* serveErase(
+  runtime: ActorRuntime,
+  peer: string,
+  kind: string,
+  keys: unknown,
+): AsyncGenerator<Reply<Erased | null>> {
+  const options = readEraseOptions(keys)
+  const replica = replicaOf(runtime, kind)
+  const refusal = replica.refusalOf(kinds.get(kind)!)
+  if (refusal !== undefined) return yield refusal
+  recordAct(runtime, peer, undefined, `${kind}#$erase ${JSON.stringify(options)}`)
+  try {
+    for await (const step of erase(replica.store, pathsToErase(kind, options), (path) => replica.noteDeleted(path)))
+      yield [step]
+    yield [null]
+  } catch (error) {
+    if (!(error instanceof StoreFailed)) throw error
+    yield storeRefusal(error)
+  }
+}
+
+/** An act is recorded before it is done, because a store that fails may still have made the change. */
+function recordAct({ events, discovery, self }: ActorRuntime, peer: string, as: unknown, what: string): void {
+  const target = { name: self.name, id: self.id }
+  events.emit({ type: 'act', act: 'call', by: requesterOf(discovery, peer, as), target, what: eventText(what) })
+}
+
 /** A store also holds the kinds of other trees, for which this tree's grants do not count. @throws InvalidArgument */
-function storeOf(runtime: ActorRuntime, kind: string): Store {
+function replicaOf(runtime: ActorRuntime, kind: string): Replica {
   const { discovery, self } = runtime
   const replica = replicaState.of(runtime)
   const modules = discovery.state.registry.get(self.id)?.modules ?? []
-  if (replica !== undefined && kinds.has(kind) && modules.includes(kind)) return replica.store
+  if (replica !== undefined && kinds.has(kind) && modules.includes(kind)) return replica
   throw new InvalidArgument(`${self.name} does not serve the entities ${showGiven(kind)}: ask a replica of that kind`)
 }
 

@@ -26,6 +26,7 @@ function escaped(row: EntityRow): EntityRow {
     ...row,
     kind: visible(row.kind),
     store: visible(row.store),
+    fields: row.fields?.map(({ name, type }) => ({ name: visible(name), type })),
     storeProblem: row.storeProblem && visible(row.storeProblem),
     storeWarnings: row.storeWarnings?.map(visible),
     heldKeys: row.heldKeys?.map((one) => ({ ...one, key: visible(one.key), function: visible(one.function) })),

@@ -37,3 +37,21 @@ export interface StateAnswer {
   /** Characters that were cut off its end. */
   readonly omitted: number
 }
+
+/** Entities in one page of a list. */
+export const KEY_PAGE = 20
+
+/** Asks for a page of a kind's entities, in the order of their keys. */
+export interface KeyQuery {
+  readonly kind: string
+  readonly prefix?: string | undefined
+  /** Filters as for `entities list --where`, separated by commas. */
+  readonly where?: string | undefined
+  readonly after?: string | undefined
+}
+
+export interface KeyList {
+  /** `target` names the key in a request. The other fields are escaped for display. */
+  readonly items: readonly { readonly key: string; readonly target: string; readonly state: string }[]
+  readonly hasMore: boolean
+}

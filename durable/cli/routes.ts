@@ -7,7 +7,7 @@ import { readKey } from '../../cli/input/read-key.ts'
 import type { MeshView } from '../../cli/mesh/mesh-view.ts'
 import { visible } from '../../cli/output/text.ts'
 import type { DashboardRoute } from '../../cli/views/feature-view.ts'
-import type { Portal } from '../../index.ts'
+import { DeadlineExceeded, type Portal } from '../../index.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import * as option from '../../node/input/option-types.ts'
 import * as shape from '../../node/input/shapes.ts'
@@ -18,7 +18,8 @@ import { type Work, WORK_ACTS, WORK_PAGE, WORK_STATUSES, type WorkList } from '.
 import { READ, WATCH } from '../entity/protocol.ts'
 import { showKey } from '../store/cli/show-stored.ts'
 import { askReplica, isTooOld, missingRight, whyUnanswered } from './ask-replica.ts'
-import type { RepairRequest, StateAnswer, WorkQuery, WorkRow } from './messages.ts'
+import { listKeys } from './list-keys.ts'
+import type { KeyList, KeyQuery, RepairRequest, StateAnswer, WorkQuery, WorkRow } from './messages.ts'
 
 /** Characters of an entity's state on the page. It says how many more there are. @limit Dashboard */
 const MAX_SHOWN_STATE = 100_000
@@ -27,6 +28,7 @@ const STATE_FORMAT = { depth: 8, maxArrayLength: 1_000, breakLength: 60 } as con
 
 const text = option.string()
 const WORK_QUERY = { kind: text, key: text, page: option.integer(0, Number.MAX_SAFE_INTEGER) }
+const KEY_QUERY = { kind: text, prefix: text, where: text, after: text }
 const REPAIR = { act: option.oneOf(WORK_ACTS), kind: text, key: text, work: text, id: text }
 
 const WORK = shape.object({
@@ -43,6 +45,7 @@ const WORK_LIST = shape.object({ items: shape.list(WORK, WORK_PAGE), total: shap
 
 export const ENTITY_ROUTES: readonly DashboardRoute[] = [
   { path: '/entities/work', isAct: false, answer: listWork },
+  { path: '/entities/keys', isAct: false, answer: findKeys },
   { path: '/entities/state', isAct: false, answer: showState },
   { path: '/entities/repair', isAct: true, answer: repair },
 ]
@@ -78,6 +81,19 @@ function rowOf(item: Work, withErrors: boolean): WorkRow {
     error: error && visibleLines(error),
     target: { key: showKey(key), work, id },
   }
+}
+
+async function findKeys(meshView: MeshView, request: IncomingMessage): Promise<KeyList> {
+  const { kind, prefix, where, after } = await readBody<KeyQuery>(request, KEY_QUERY, 'kind')
+  const query = {
+    kind,
+    where,
+    prefix: prefix && readKey(prefix, 'the prefix'),
+    after: after && readKey(after, 'the key'),
+  }
+  // Each replica passes a query on by itself, so a slow one would only be repeated.
+  const mayGoOn = (error: unknown): boolean => !(error instanceof DeadlineExceeded)
+  return await askReplica(meshView, kind, (portal) => listKeys(portal, query), mayGoOn).catch(refuse)
 }
 
 async function showState(meshView: MeshView, request: IncomingMessage): Promise<StateAnswer> {

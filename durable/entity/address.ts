@@ -1,11 +1,38 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionType, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import { type OptionType, type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { storedText } from '../store/format.ts'
-import type { EntityListOptions } from './entity-types.ts'
-import { MAX_ENTITY_ID_BYTES } from './protocol.ts'
+import { MAX_ENTITY_ID_BYTES, type QueryRequest } from './protocol.ts'
+import type { EntityFilter, EntityQuery, EraseOptions } from './query-types.ts'
 
-export const LIST_OPTIONS: OptionTypes<EntityListOptions> = { prefix: option.string(), after: option.string() }
+/** fields/read-query.ts checks what is inside, when a query runs. */
+const byField = <T>(given: unknown): T => given as T
+
+export const COUNT_OPTIONS: OptionTypes<EntityFilter> = { prefix: option.string(), where: byField }
+export const LIST_OPTIONS: OptionTypes<EntityQuery> = {
+  ...COUNT_OPTIONS,
+  after: option.string(),
+  orderBy: byField,
+  limit: option.number('a whole number from 0', (value) => Number.isSafeInteger(value) && value >= 0),
+  cursor: option.string(),
+}
+export const REQUEST_OPTIONS: OptionTypes<QueryRequest> = { ...LIST_OPTIONS, count: option.boolean }
+const ERASE_OPTIONS: OptionTypes<EraseOptions> = { prefix: option.string(), key: option.string(), all: option.boolean }
+
+/** Whether checked options need more than the plain list, which every release has. */
+export function isQuery(request: QueryRequest): boolean {
+  return Object.keys(request).some((name) => name !== 'prefix' && name !== 'after')
+}
+
+/** @throws InvalidArgument unless the options select keys in exactly one way */
+export function readEraseOptions(given: unknown): EraseOptions {
+  const { prefix, key, all = false } = readOptions('erase', (given ?? {}) as EraseOptions, ERASE_OPTIONS)
+  if ([prefix !== undefined, key !== undefined, all].filter(Boolean).length !== 1)
+    throw new InvalidArgument("erase needs exactly one of 'prefix', 'key' and 'all: true', as in { prefix: 'acme/' }")
+  if (prefix === '')
+    throw new InvalidArgument('an empty prefix would erase every key: if you mean that, give { all: true }')
+  return prefix === undefined ? (key === undefined ? { all } : { key }) : { prefix }
+}
 
 export const idType: OptionType<string> = (id, path) => {
   // An empty id is usually a missing one, and would give all calls the first one's result.

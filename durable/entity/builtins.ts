@@ -85,7 +85,7 @@ export const ENTITY_TIMERS = defineBuiltin({
 /** Paths in one `entityChanged`. @limit Internal */
 export const MAX_CHANGED_PATHS = 256
 
-/** Returns nothing. Has this replica read those of these entities again that are watched there. */
+/** Returns nothing. Has this replica drop these entities from its cache, and read those again that are watched there. */
 export const ENTITY_CHANGED = defineBuiltin({
   name: 'entityChanged',
   needs: 'membership',

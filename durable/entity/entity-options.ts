@@ -1,9 +1,10 @@
 // The options of `entity`. read-entity-options.ts checks them at run time.
 import type { EntityFunction } from './entity-types.ts'
+import type { AnyFields } from './query-types.ts'
 import type { AnyFunctions, ArgumentsOf } from './type-checks.ts'
 
 /** Options for `entity`. */
-export interface EntityOptions<State, Functions = AnyFunctions> {
+export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFields> {
   /** Returns the state of a key that has none stored. Required. */
   readonly initial: () => State
   /**
@@ -11,6 +12,24 @@ export interface EntityOptions<State, Functions = AnyFunctions> {
    * timers and sends that were stored before it. Only ever append to the list. Default: none.
    */
   readonly migrations?: readonly EntityMigration<keyof Functions>[]
+  /**
+   * Returns the values by which entities can be found: strings, numbers, booleans, dates or null. They commit with the
+   * state, and a call fails if this throws. It must be synchronous, depend only on the state, and return all its names
+   * for the initial state too. When its text changes, the stored fields are computed again. Default: none.
+   */
+  readonly fields?: (state: State) => Fields
+  /**
+   * Makes queries quick. Each index lists up to 8 fields: first those that a query compares for equality, and then the one
+   * that it sorts by or gives a range. Up to 16 indexes. Default: none, so a query may read all of the kind's rows.
+   */
+  readonly indexes?: readonly (readonly NoInfer<keyof Fields & string>[])[]
+  /** Change it when `fields` gives other values although its text is the same, as after a change of a helper. Default: none. */
+  readonly fieldsVersion?: number | string
+  /**
+   * The fields that `view` hides from no user whom `allow` admits. A user's query can use an index only for these. Other
+   * fields are computed from each entity's view. Default: none, or all if the kind has no `view`.
+   */
+  readonly publicFields?: readonly NoInfer<keyof Fields & string>[]
   /**
    * How timers and sends are retried, with an entry for each function's name. Default: for ever, with 30 s for each
    * attempt.

@@ -1,4 +1,5 @@
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import type { AnyFields, EntityFilter, EntityQuery, Erased, EraseOptions, FoundEntity } from './query-types.ts'
 import type { ListedFunction } from './type-checks.ts'
 
 /** A function of an entity. It may run twice, but commits once. */
@@ -152,7 +153,7 @@ export interface Entity<State, Listed = any> {
 
 /** The result of `entity`. An actor that has it among its `modules` serves the kind. */
 // oxlint-disable-next-line typescript/no-explicit-any
-export interface EntityKind<State, Listed = any> extends ExposedModule {
+export interface EntityKind<State, Listed = any, Fields = AnyFields> extends ExposedModule {
   /**
    * Returns the handle of a key, without a call. Every key exists, with the initial state.
    *
@@ -160,8 +161,42 @@ export interface EntityKind<State, Listed = any> extends ExposedModule {
    */
   get(key: string): Entity<State, Listed>
   /**
-   * Yields the stored entities in the order of their keys' UTF-8 bytes. It reads page by page, so the result is not a
-   * snapshot.
+   * Yields the stored entities in the order of their keys' UTF-8 bytes, or those that match a query on the kind's `fields`.
+   * It sees every call that was acknowledged before it began. It reads page by page, so the result is not a snapshot.
+   *
+   * @throws InvalidArgument if the query is malformed, or names a field that the kind lacks
+   * @throws GreenroomError `FIELDS_STALE` after waiting 30 s for a repair of fields, or `FIELDS_FAILED`
+   * @throws StoreFailed if the store fails, or is one of your own that cannot run queries
+   * @example
+   * ```ts
+   * const unpaid = bookings.list({ where: { status: 'unpaid' }, orderBy: { at: 'desc' }, limit: 50 })
+   * for await (const { key, state, cursor } of unpaid) console.log(key, state, cursor)
+   * ```
    */
   list(options?: EntityListOptions): AsyncGenerator<{ key: string; state: State }, void>
+  /** With `where`, `orderBy`, `limit` or `cursor`, each result also has a cursor from which a later list can continue. */
+  list(options: EntityQuery<Fields>): AsyncGenerator<FoundEntity<State>, void>
+  /**
+   * Returns the number of stored entities that match, at one moment. It throws like {@link list}.
+   *
+   * @example
+   * ```ts
+   * const open = await bookings.count({ where: { status: { in: ['held', 'unpaid'] } } })
+   * ```
+   */
+  count(options?: EntityFilter<Fields>): Promise<number>
+  /**
+   * Removes states, fields, timers, the sends to these keys and the stored results of their calls, and cancels their
+   * running timers and sends. A repeated call does not run again, but fails with `ERASED`. It has no timeout. If it is
+   * interrupted, run it again. For what remains, see docs/guides/queries.md#erasing.
+   *
+   * @throws InvalidArgument unless exactly one option is given, or if the prefix is empty
+   * @throws RemoteActorError whose cause has the code `ENTITY_BUSY`, if calls keep writing these keys
+   * @throws StoreFailed if the store fails, or is one of your own that cannot erase
+   * @example
+   * ```ts
+   * const { entities } = await bookings.erase({ prefix: 'acme/' })
+   * ```
+   */
+  erase(options: EraseOptions): Promise<Erased>
 }

@@ -11,13 +11,14 @@ import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type AnyFunction, expose } from '../../rpc/functions/exposed.ts'
 import type { Replica } from '../replica/replica.ts'
 import { pathOf, storedText } from '../store/format.ts'
-import { idType, LIST_OPTIONS, readAddress } from './address.ts'
+import { COUNT_OPTIONS, idType, LIST_OPTIONS, readAddress, readEraseOptions, REQUEST_OPTIONS } from './address.ts'
 import type { EntityClient } from './client/client.ts'
 import type { EntityMigration, EntityOptions } from './entity-options.ts'
-import type { Entity, EntityCallOptions, EntityFunction, EntityKind, EntityListOptions } from './entity-types.ts'
+import type { Entity, EntityCallOptions, EntityFunction, EntityKind } from './entity-types.ts'
 import { entityClients, replicaState } from './feature.ts'
 import { Kind, KIND, kinds } from './kind.ts'
-import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, PRESENCE, READ, WATCH } from './protocol.ts'
+import { IDEMPOTENT_MS, LIST, MAX_ENTITY_ID_BYTES, PRESENCE, type QueryRequest, READ, WATCH } from './protocol.ts'
+import type { AnyFields, EntityFilter, EntityQuery, Erased, FieldValue } from './query-types.ts'
 import { readEntityOptions } from './read-entity-options.ts'
 import type { AnyFunctions, ArgumentsOf, LastMigrationCheck } from './type-checks.ts'
 
@@ -54,14 +55,15 @@ export function entity<
   State,
   Functions = AnyFunctions,
   Migrations extends readonly [] | readonly EntityMigration[] = readonly EntityMigration[],
+  Fields extends { readonly [Name in keyof Fields]: FieldValue | undefined } = AnyFields,
 >(
   meta: { readonly url: string },
   kind: string,
   functions: Functions & Readonly<Record<string, EntityFunction<State>>>,
-  options: EntityOptions<NoInfer<State>, NoInfer<Functions>> & {
+  options: EntityOptions<NoInfer<State>, NoInfer<Functions>, Fields> & {
     readonly migrations?: Migrations & NoInfer<LastMigrationCheck<State, Migrations>>
   },
-): EntityKind<State, ArgumentsOf<Functions[keyof Functions]>> {
+): EntityKind<State, ArgumentsOf<Functions[keyof Functions]>, Fields> {
   const declared = declare(meta, kind, functions, options as EntityOptions<unknown>)
   const module = expose(meta, servedFunctions(declared), kind)
   kinds.set(kind, declared)
@@ -70,9 +72,11 @@ export function entity<
     { ...module },
     {
       get: { value: (key: string) => new Handle(declared, key, NO_OPTIONS) },
-      list: { value: (range: EntityListOptions = {}) => list(declared, readOptions('list', range, LIST_OPTIONS)) },
+      list: { value: (query: EntityQuery = {}) => list(declared, readOptions('list', query, LIST_OPTIONS)) },
+      count: { value: async (filter: EntityFilter = {}) => await count(declared, filter) },
+      erase: { value: async (selection: unknown) => await erase(declared, selection) },
     },
-  ) as EntityKind<State>
+  ) as EntityKind<State, never, Fields>
 }
 
 function declare(meta: Kind['meta'], name: string, functions: object, given: EntityOptions<unknown>): Kind {
@@ -152,8 +156,18 @@ class Handle<State> implements Entity<State> {
   }
 }
 
-async function* list(kind: Kind, range: EntityListOptions): AsyncGenerator<{ key: string; state: unknown }, void> {
-  yield* (await loadClient()).list(kind.name, range)
+async function* list(kind: Kind, request: QueryRequest): AsyncGenerator<unknown, void> {
+  yield* (await loadClient()).list(kind.name, request)
+}
+
+async function count(kind: Kind, filter: EntityFilter): Promise<number> {
+  const [total] = await Array.fromAsync(list(kind, { ...readOptions('count', filter, COUNT_OPTIONS), count: true }))
+  return total as number
+}
+
+async function erase(kind: Kind, selection: unknown): Promise<Erased> {
+  const options = readEraseOptions(selection)
+  return await (await loadClient()).erase(kind.name, options)
 }
 
 function loadClient(): Promise<EntityClient> {
@@ -184,17 +198,18 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
       for await (const users of handleOf(kind, isRouted ? to[0] : to).follow(PRESENCE, true))
         yield isRouted ? [users] : users
     },
-    async *[LIST](range: unknown = {}) {
-      const checked = readOptions<EntityListOptions>(
-        'list',
-        (Array.isArray(range) ? range[0] : range) as {},
-        LIST_OPTIONS,
-      )
-      if (Array.isArray(range)) return yield* replicaHere().list(kind, checked)
+    async *[LIST](request: unknown = {}) {
+      if (Array.isArray(request)) return yield* serveList(kind, request[0])
       refuseUser()
-      yield* list(kind, checked)
+      yield* list(kind, readOptions('list', request as QueryRequest, REQUEST_OPTIONS))
     },
   }
+}
+
+async function* serveList(kind: Kind, routed: unknown): AsyncGenerator<unknown, void> {
+  const { query } = (routed ?? {}) as { query?: QueryRequest }
+  if (query === undefined) yield* replicaHere().list(kind, readOptions('list', routed as EntityQuery, LIST_OPTIONS))
+  else yield await replicaHere().query(kind, readOptions('list', query, REQUEST_OPTIONS))
 }
 
 /** @param to a key, or `{ key, id }` */

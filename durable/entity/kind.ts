@@ -46,6 +46,10 @@ export class Kind {
   readonly initial: () => unknown
   readonly migrations: readonly Migration[]
   readonly schedules: readonly Schedule[]
+  readonly fields: EntityOptions<unknown>['fields']
+  readonly fieldsVersion: EntityOptions<unknown>['fieldsVersion']
+  readonly indexes: readonly (readonly string[])[]
+  readonly publicFields: readonly string[]
   readonly allow: EntityOptions<unknown>['allow']
   readonly view: EntityOptions<unknown>['view']
   readonly #retries: ReadonlyMap<unknown, EntityRetryOptions<unknown>>
@@ -59,6 +63,10 @@ export class Kind {
     this.functions = functions
     this.initial = options.initial
     this.migrations = (options.migrations ?? []).map((migration) => this.#longForm(migration))
+    this.fields = options.fields
+    this.fieldsVersion = options.fieldsVersion
+    this.indexes = options.indexes ?? []
+    this.publicFields = options.publicFields ?? []
     this.allow = options.allow
     this.view = options.view
     this.#names = new Map([...functions].map(([key, fn]) => [fn, key]))

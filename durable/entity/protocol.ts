@@ -1,5 +1,6 @@
 // What callers and replicas of a kind send each other. See "Entities" in docs/internals/protocol.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import type { EntityQuery } from './query-types.ts'
 
 /** The default timeout of a call, and of each attempt of a timer or send. @limit Entities */
 export const ENTITY_CALL_MS = 30_000
@@ -51,6 +52,9 @@ export interface Refusal {
    * - `CLOSED`: this replica's code has no `allow`, and so serves no user.
    * - `NOT_ALLOWED`: `allow` has refused the user.
    * - `UNREADABLE`: `view` has failed, or a migration in a feed.
+   * - `UNKNOWN_FIELD`: this replica's code lacks a field of the query.
+   * - `FIELDS_STALE`: too many rows lack this replica's fields for now.
+   * - `FIELDS_FAILED`: the fields of a stored row cannot be computed.
    * - The others are codes of errors.
    */
   readonly code:
@@ -62,6 +66,9 @@ export interface Refusal {
     | 'CLOSED'
     | 'NOT_ALLOWED'
     | 'UNREADABLE'
+    | 'UNKNOWN_FIELD'
+    | 'FIELDS_STALE'
+    | 'FIELDS_FAILED'
     | 'STORE_MISMATCH'
     | 'STATE_TOO_NEW'
   readonly message: string
@@ -72,6 +79,17 @@ export interface Refusal {
 type Answer<T> = readonly [value: T, isEarlier?: true]
 
 export type Reply<T = unknown> = Answer<T> | Refusal
+
+/** The argument of `$list`. With `count`, the only item is the number of entities. */
+export interface QueryRequest extends EntityQuery {
+  readonly count?: boolean | undefined
+}
+
+/** The answer to a routed query. Unless it is the last, it has at least one item. */
+export interface QueryPage {
+  readonly items: readonly (readonly [key: string, state: Uint8Array, cursor: string])[]
+  readonly isLast: boolean
+}
 
 /** Opens a watch of a feed. Without a key, it closes one. */
 export type FeedChange = readonly [id: number, key?: string, user?: string | undefined]

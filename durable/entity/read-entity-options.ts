@@ -16,6 +16,10 @@ import { IDEMPOTENT_MS, MAX_DELAY_MS } from './protocol.ts'
 type Options = Required<EntityOptions<unknown>>
 type Functions = ReadonlyMap<string, unknown>
 
+/** The indexes of one kind, and the fields of one index. @limit Entities, with MAX_INDEX_FIELDS */
+const MAX_INDEXES = 16
+const MAX_INDEX_FIELDS = 8
+
 /** JavaScript knows these abbreviations, but not as the zones that are usually meant. */
 const MISREAD_ZONES = /^(?:ART|AST|BST|ECT|NST|SST)$/i
 
@@ -53,6 +57,10 @@ export function readEntityOptions(
   const options = readOptions<EntityOptions<unknown>>('entity', given ?? {}, {
     initial: option.callback,
     migrations: option.list(migrationOf(functions)),
+    fields: synchronous('keep what it needs in the state'),
+    indexes: option.list(index, MAX_INDEXES),
+    fieldsVersion: (version, path) => (typeof version === 'number' ? version : option.string()(version, path)),
+    publicFields: option.list(option.string()),
     retries: retriesOf(functions),
     limits: byFunction(functions, LIMIT),
     schedules: schedulesOf(kind, functions),
@@ -61,7 +69,18 @@ export function readEntityOptions(
   })
   if (options.initial === undefined)
     throw new InvalidArgument(`entity needs the option 'initial', as in { initial: () => ({ cents: 0 }) }`)
+  const ofFields = (['indexes', 'fieldsVersion', 'publicFields'] as const).find((name) => options[name] !== undefined)
+  if (ofFields !== undefined && options.fields === undefined)
+    throw new InvalidArgument(`'${ofFields}' needs the option 'fields', as in { fields: ({ status }) => ({ status }) }`)
   return options
+}
+
+function index(given: unknown, path: string): readonly string[] {
+  if (typeof given === 'string')
+    throw new InvalidArgument(`${path} must be a list of fields, as in indexes: [[${showGiven(given)}]]`)
+  const names = option.list(option.string(), MAX_INDEX_FIELDS)(given, path)
+  if (names.length > 0 && new Set(names).size === names.length) return names
+  throw new InvalidArgument(`${path} must name at least one field, and each only once, got ${showGiven(given)}`)
 }
 
 function migrationOf(functions: Functions): OptionType<EntityMigration> {

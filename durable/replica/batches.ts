@@ -55,12 +55,14 @@ class Pending {
   readonly timers = new Map<string, StoredTimer | undefined>()
   /** The first of the sends that share this commit. The row's revision fences the others. */
   fired: StoreWrite['fired']
+  fields: StoreWrite['fields']
   clearsTimers = false
   isChanged = false
   revision: number | undefined
 
-  add({ clearsTimers, timers, sends, fired, revision }: Changes): void {
+  add({ fields, clearsTimers, timers, sends, fired, revision }: Changes): void {
     this.isChanged = true
+    this.fields = fields
     this.revision = revision
     this.fired ??= fired
     if (clearsTimers) {
@@ -72,14 +74,14 @@ class Pending {
   }
 
   toWrite(path: string, { rev: base, version, state }: Row): StoreWrite {
-    const { isChanged, receipts, clearsTimers, fired, sends: setTimers } = this
+    const { isChanged, fields, receipts, clearsTimers, fired, sends: setTimers } = this
     const deleteTimers: string[] = []
     for (const [name, timer] of this.timers)
       if (timer === undefined) deleteTimers.push(name)
       else setTimers.push(timer)
     const rev = !isChanged ? base : state === undefined ? 0 : (this.revision ?? newRevision())
     const bytes = isChanged && state !== undefined ? toBytes(state) : undefined
-    return { path, base, rev, version, state: bytes, receipts, clearsTimers, deleteTimers, setTimers, fired }
+    return { path, base, rev, version, state: bytes, fields, receipts, clearsTimers, deleteTimers, setTimers, fired }
   }
 }
 

@@ -8,12 +8,12 @@ import { findHolder, isMarked } from '../store/holds.ts'
 import { claimOf, type TimerClaim } from '../store/timer-status.ts'
 import type { Store, StoreResult, StoreWrite } from '../store/store.ts'
 import { Activation, Commits, Loads, STALE, storeRefusal } from './batches.ts'
-import { IdleCache, rowOf } from './cache.ts'
+import { IdleCache, type Row, rowOf } from './cache.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
 import { SynchronousFunctions } from './synchronous-functions.ts'
-import { refuseNewer, stateOf, type TransactionContext } from './transaction.ts'
+import { type Changes, refuseNewer, stateOf, type TransactionContext } from './transaction.ts'
 import { refuseUser } from './user-access.ts'
 
 /** How often a replica looks whether another's attempt has ended. */
@@ -38,6 +38,7 @@ export interface CallsOptions {
   readonly checkTarget: (kind: string) => void
   /** Whole milliseconds since 1970. */
   readonly now: () => number
+  readonly fieldsOf: TransactionContext['fieldsOf']
   /** Whether a key must wait for another replica's attempt that holds it. */
   readonly keepsKey: (path: string, claim: TimerClaim) => boolean
   /** Throws once a nested call is found to wait in a cycle. It ends with its scope. */
@@ -60,6 +61,7 @@ export class Calls {
     this.#context = {
       checkTarget: options.checkTarget,
       now: options.now,
+      fieldsOf: options.fieldsOf,
       loadTimer: (timer) => this.loads.loadTimer(timer),
     }
     this.commits = new Commits(options.store, { committed: options.committed, release: (one) => this.#release(one) })
@@ -97,6 +99,18 @@ export class Calls {
       await use(activation).finally(() => activation.lock.release())
     } finally {
       this.#release(activation)
+    }
+  }
+
+  /** The changes that only store a row again, which gives it a new revision. */
+  rewrite(kind: Kind, path: string, { state, version }: Omit<Row, 'rev'>): Changes {
+    const changes = { state, version, fields: undefined, clearsTimers: false, timers: [], sends: [] }
+    if (kind.fields === undefined) return changes
+    try {
+      return { ...changes, fields: this.#options.fieldsOf(kind, path, stateOf(kind, changes)) }
+    } catch {
+      // The row becomes stale, and the repair reports why. The timer that needs this write may correct the state.
+      return changes
     }
   }
 

@@ -1,6 +1,8 @@
 // Which receipts a call writes, and what those in the store mean for it. docs/internals/commit-once.md explains why.
+import { GreenroomError } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import type { Refusal, Reply } from '../entity/protocol.ts'
+import { ERASED_RESULT } from '../store/format.ts'
 import type { StoredReceipt, StoreResult } from '../store/store.ts'
 import type { Call, Receipt } from './call.ts'
 
@@ -34,6 +36,7 @@ export function receiptsToWrite(
  *
  * @param loaded has the receipt of the call's id, or else that of its round
  * @param ofRound has the receipt of the round, for a repeat with an id
+ * @throws GreenroomError `ERASED`
  */
 export function replyFromReceipts(
   call: Call,
@@ -41,6 +44,11 @@ export function replyFromReceipts(
   ofRound: StoreResult | undefined,
 ): Reply | undefined {
   if (loaded.receipt !== undefined && loaded.receipt.byteLength > 0) {
+    if (Buffer.compare(loaded.receipt, ERASED_RESULT) === 0)
+      throw new GreenroomError(
+        'ERASED',
+        `this call of ${call.name} has committed before, and its entity and result were erased since: do not repeat it`,
+      )
     const isEarlier = call.chain.length > 0 && call.idReceipt !== undefined && ofRound?.receipt === undefined
     return isEarlier ? [decode(loaded.receipt), true] : [decode(loaded.receipt)]
   }

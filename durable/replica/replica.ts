@@ -8,7 +8,6 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { EntityClient } from '../entity/client/client.ts'
-import type { EntityListOptions } from '../entity/entity-types.ts'
 import { groupOf, type Kind, kinds } from '../entity/kind.ts'
 import {
   checkEnvelope,
@@ -18,6 +17,7 @@ import {
   isAnswer,
   MAX_ENTITY_ID_BYTES,
   PRESENCE,
+  type QueryRequest,
   READ,
   type Refusal,
   type Reply,
@@ -25,6 +25,8 @@ import {
 } from '../entity/protocol.ts'
 import { hasStore, storeGroupOf, storeIdOf } from '../entity/store-group.ts'
 import type { Presence } from '../feed/presence.ts'
+import type * as Queries from '../fields/answer-query.ts'
+import type { FieldUpkeep } from '../fields/upkeep.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
 import { isMarked } from '../store/holds.ts'
 import type { Store, StoredRow } from '../store/store.ts'
@@ -76,14 +78,18 @@ export class Replica {
   readonly #schedulers: readonly Scheduler[]
   readonly #watches: Watches
   readonly #failing: FailingTimers
+  /** By kind, for those that have fields. */
+  readonly #upkeeps = new Map<string, FieldUpkeep>()
+  #queries: typeof Queries | undefined
   #presence: Presence | undefined
 
-  /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store or a schedule is invalid */
+  /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store or a schedule or field is invalid */
   static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<Replica> {
     const urls = served.map(({ meta }) => meta.url)
     const schedulers = await schedulersOf(served)
     const replica = new Replica(runtime, served, client, schedulers, await ReplicaStore.open(runtime, urls))
     if (served.some(({ hasLimits }) => hasLimits)) await replica.#timers.loadLimits()
+    await replica.#openFields(served.filter(({ fields }) => fields !== undefined))
     return replica
   }
 
@@ -115,6 +121,11 @@ export class Replica {
       },
       checkTarget: (kind) => this.#requireSameStore(kind),
       now: () => replicaStore.clock.now(),
+      fieldsOf: (kind, path, state) => {
+        const upkeep = this.#upkeeps.get(kind.name)
+        // A newer copy of the kind's module may compute other fields, so its rows are left to the repair.
+        return upkeep?.fields.kind === kind ? upkeep.fieldsOf(path, state) : undefined
+      },
       keepsKey: (path, claim) => this.#timers.claimants.keepsKey(splitPath(path).kind, claim),
       findCycle: async (call) => await findCycle(client, call),
     })
@@ -162,6 +173,7 @@ export class Replica {
       },
     })
     this.#timers.start()
+    for (const upkeep of this.#upkeeps.values()) upkeep.noteJoined()
     for (const scheduler of this.#schedulers) scheduler.start({ scope, store: this.#store, timers: this.#timers })
   }
 
@@ -232,7 +244,7 @@ export class Replica {
   }
 
   /** Yields one page, which is empty at the end. The caller asks for the next, so a slow reader holds nothing here. */
-  async *list(kind: Kind, { prefix = '', after }: EntityListOptions): AsyncGenerator<Reply, void> {
+  async *list(kind: Kind, { prefix = '', after }: QueryRequest): AsyncGenerator<Reply, void> {
     const user = currentUser()
     const start = pathOf(kind.name, prefix)
     let last = after === undefined ? undefined : `${kind.name}/${escapeText(after)}`
@@ -247,6 +259,27 @@ export class Replica {
       if (page === undefined) await nextTurn()
     }
     yield page
+  }
+
+  /** Returns one page of a query, or its count. */
+  async query(kind: Kind, request: QueryRequest): Promise<Reply> {
+    const user = currentUser()
+    const refusal = this.#refuse(kind, user)
+    if (refusal !== undefined) return refusal
+    this.#queries ??= await import('../fields/answer-query.ts')
+    const { answerQuery, Finder } = this.#queries
+    return await answerQuery(new Finder(kind, this.#store, this.#upkeeps.get(kind.name)), request, user)
+  }
+
+  /** Why this replica must not write a kind's rows now. */
+  refusalOf(kind: Kind): Refusal | undefined {
+    return this.#refuseForStore(kind)
+  }
+
+  /** Forgets a row that was deleted in the store, and tells its watchers and its usual replica. */
+  noteDeleted(path: string): void {
+    this.#calls.cache.take(path)
+    this.#watches.noteCommit(path)
   }
 
   /** Whether the store has the mark that another replica has written. @throws StoreFailed */
@@ -265,7 +298,10 @@ export class Replica {
 
   /** Serves `entityChanged`. */
   takeChanges(paths: readonly string[]): void {
-    for (const path of paths) this.#watches.refresh(path)
+    for (const path of paths) {
+      this.#calls.cache.take(path)
+      this.#watches.refresh(path)
+    }
   }
 
   waitsOf(path: string): string[] {
@@ -274,16 +310,19 @@ export class Replica {
 
   async vitals(): Promise<{ entities: EntityStats[] }> {
     const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
-    const storeWarnings = this.#replicaStore.warnings()
+    const ofStore = this.#replicaStore.warnings()
     const entities = [...this.#served].map(([kind, { stateVersion, counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
       const timers = failing.filter(({ path }) => isOfKind(path))
       const active = [...this.#calls.active.values()].filter(({ path }) => isOfKind(path))
       const { succeeded, failed, repeated, timersFired, timersFailed, timersRefused } = counts
       const storeProblem = this.#replicaStore.problem ?? mismatch?.message
+      const upkeep = this.#upkeeps.get(kind)
+      const storeWarnings = [...ofStore, ...(upkeep?.warnings() ?? [])]
       return {
         kind,
         stateVersion,
+        ...(upkeep?.layout === undefined ? {} : { fields: upkeep.layout.fields }),
         store: this.#store.location,
         ...(storeProblem === undefined ? {} : { storeProblem }),
         ...(storeWarnings.length === 0 ? {} : { storeWarnings }),
@@ -302,6 +341,13 @@ export class Replica {
       }
     })
     return { entities }
+  }
+
+  async #openFields(withFields: readonly Kind[]): Promise<void> {
+    if (withFields.length === 0) return
+    const { FieldUpkeep } = await import('../fields/upkeep.ts')
+    for (const kind of withFields) this.#upkeeps.set(kind.name, new FieldUpkeep(this.#runtime, kind, this.#store))
+    await Promise.all(this.#upkeeps.values().map(async (upkeep) => await upkeep.open()))
   }
 
   #followReplicas(): void {

@@ -1,6 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { describeError } from '../../node/errors/errors.ts'
+import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { BulkStore } from '../store/format.ts'
@@ -27,6 +27,11 @@ const PURPOSES = {
   timersOf: "list a key's timers",
   list: 'list entities',
   purge: 'purge old receipts',
+  query: 'run a query',
+  count: 'count entities',
+  setFields: 'repair fields',
+  eraseTimers: 'erase timers',
+  eraseResults: 'erase results',
 } as const
 
 /** A built-in store can also list the timers of one key, which the dashboard asks for. */
@@ -59,25 +64,19 @@ export class StoreHealth {
   constructor(store: ListingStore, owner: string) {
     this.#unwatched = store
     this.#owner = owner
+    const methods = (Object.keys(PURPOSES) as Method[]).filter((method) => store[method] !== undefined)
+    const watched = methods.map((method) => [
+      method,
+      (...args: unknown[]) => this.#watch(method, () => Reflect.apply(store[method]!, store, args) as Promise<unknown>),
+    ])
     this.store = {
+      ...(Object.fromEntries(watched) as ListingStore),
       id: store.id,
       location: store.location,
-      load: (wanted) => this.#watch('load', () => store.load(wanted)),
-      commit: (writes) => this.#watch('commit', () => store.commit(writes)),
-      due: (kinds, until, after) => this.#watch('due', () => store.due(kinds, until, after)),
-      failing: (kinds) => this.#watch('failing', () => store.failing(kinds)),
-      postpone: (timer) => this.#watch('postpone', () => store.postpone(timer)),
-      list: (prefix, after) => this.#watch('list', () => store.list(prefix, after)),
-      purge: (before) => this.#watch('purge', () => store.purge(before)),
       [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
     }
-    if (store.changeStamp !== undefined)
-      this.store.changeStamp = () => this.#watch('changeStamp', () => store.changeStamp!())
-    if (store.time !== undefined) this.store.time = () => this.#watch('time', () => store.time!())
-    if (store.timersOf !== undefined)
-      this.store.timersOf = (path) => this.#watch('timersOf', () => store.timersOf!(path))
-    if (store.swapTimers !== undefined)
-      this.store.swapTimers = (swaps, mustSync) => this.#watch('swapTimers', () => store.swapTimers!(swaps, mustSync))
+    // It may take hours, and its caller reports its failure.
+    if (store.indexFields !== undefined) this.store.indexFields = store.indexFields.bind(store)
   }
 
   warnings(): string[] {
@@ -115,6 +114,8 @@ export class StoreHealth {
       this.#failures.delete(method)
       return answer
     } catch (error) {
+      // A query that waits for its turn ends with its caller.
+      if (error instanceof Cancelled) throw error
       const text = `this replica could not ${PURPOSES[method]}, because ${this.#describe(error)}`
       const isLogged = this.#failures.get(method)?.isLogged ?? false
       this.#failures.set(method, { text, at: performance.now(), isLogged })

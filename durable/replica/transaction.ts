@@ -15,6 +15,7 @@ import {
   toBytes,
   unpack,
 } from '../store/format.ts'
+import type { StoredFields } from '../store/store-queries.ts'
 import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
 import { packCall, type StoredCall } from '../store/stored-call.ts'
 import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
@@ -33,6 +34,8 @@ export interface TransactionContext {
   checkTarget(kind: string): void
   /** Whole milliseconds since 1970. */
   now(): number
+  /** The fields to commit with a state, if any. It throws what the kind's `fields` throws. */
+  fieldsOf(kind: Kind, path: string, state: unknown): StoredFields | undefined
   loadTimer(timer: Pick<TimerEntry, 'path' | 'name'>): Promise<TimerEntry | undefined>
 }
 
@@ -41,6 +44,7 @@ export interface Changes {
   /** Packed; undefined if the entity has no row afterwards. */
   readonly state: string | undefined
   readonly version: number
+  readonly fields: StoredFields | undefined
   /** Applies before `timers`. */
   readonly clearsTimers: boolean
   /** By stored name; undefined deletes it. */
@@ -156,6 +160,7 @@ export class Transaction implements Self<unknown> {
     return {
       state: needsRow ? state : undefined,
       version,
+      fields: needsRow ? self.#context.fieldsOf(self.#kind, self.#turn.of.path, self.state) : undefined,
       clearsTimers: self.#isDeleted,
       timers,
       sends: self.#sends ?? [],

@@ -3,7 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { decode, encodeInPlace } from '../../rpc/codec/codec.ts'
 import { transferable } from '../../rpc/codec/transferable.ts'
-import type { Store, StoredReceipt, StoredRow, StoredTimer } from './store.ts'
+import type { FieldStore, Store, StoredReceipt, StoredRow, StoredTimer } from './store.ts'
 
 /** The number of breaking migrations that this build knows, the first included. */
 export const STORE_FORMAT = 1
@@ -16,6 +16,8 @@ export const STORE_PAGE_BYTES = 4 * 1024 * 1024
 export const PURGE_SLICE = 5_000
 /** How far one purge goes beyond the last while the store is ahead of the clock. @limit Internal */
 export const PURGE_STEP_MS = 5_000
+/** Receipts that one transaction looks at to erase results. @limit Internal */
+export const ERASE_SLICE = 10_000
 /** An entity's key, in UTF-8. @limit Entities */
 const MAX_KEY_BYTES = 1_024
 /** An entity's encoded state. Also the arguments of a timer or send, and the result of a call that writes. @limit Entities */
@@ -25,8 +27,19 @@ export const MAX_STATE_BYTES = 1024 * 1024
 export const TIMER_PREFIX = 'timer:'
 export const SEND_PREFIX = 'send:'
 
-/** Under such paths replicas test their store, and keep the times of schedules. No kind can have this name. */
+/** Under such paths replicas test their store, and keep schedules and declarations. No kind can have this name. */
 export const OWN_PREFIX = 'greenroom/'
+
+/** Stands in a receipt for a result that was erased. It is the one byte that no release can decode. */
+export const ERASED_RESULT: Uint8Array = Uint8Array.of(0xc1)
+
+/** The text of a field's number or date has its decimal form from this position on. */
+export const NUMBER_AT = 17
+
+/** The row that declares a kind's fields. Its `version` is the current one of those fields. */
+export function declarationPath(kind: string): string {
+  return `${OWN_PREFIX}fields/${kind}`
+}
 
 /** One item of a store's content. */
 export type DumpEntry =
@@ -35,7 +48,7 @@ export type DumpEntry =
   | ({ readonly type: 'receipt'; readonly path: string } & StoredReceipt)
 
 /** A built-in store, which `greenroom entities` can also read and write in bulk. */
-export interface BulkStore extends Store {
+export interface BulkStore extends Omit<Store, keyof FieldStore>, FieldStore {
   /** The number of entities, timers and failing timers of each kind, in the order of the kinds. */
   kinds(): Promise<{ kind: string; entities: number; timers: number; failing: number }[]>
   /** The first 1,000 timers and sends of one path, in the order of `due`. */

@@ -9,12 +9,16 @@ import {
   STORE_PAGE_BYTES,
   TIMER_PREFIX,
 } from './format.ts'
+import { compareRows, firstPage, type FoundRow, isSelected, type Selection } from './match-rows.ts'
+import type { StoredFields, StoreFilter } from './store-queries.ts'
 import { type StoredReceipt, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from './store.ts'
+import { compareText, isInRange } from './text-order.ts'
 import { maySwap } from './timer-status.ts'
 
 class Data {
   readonly id = randomUUID()
   readonly rows = new Map<string, StoredRow>()
+  readonly fields = new Map<string, StoredFields>()
   /** By path, then by name. */
   readonly timers = new Map<string, Map<string, StoredTimer>>()
   readonly receipts = new Map<string, StoredReceipt & { readonly path: string }>()
@@ -30,6 +34,7 @@ class Data {
     if (entry.type === 'entity') {
       this.rowChanges += 1
       if (!this.rows.has(path)) this.sorted = undefined
+      this.fields.delete(path)
       this.rows.set(path, { path, rev: entry.rev, version: entry.version, state: new Uint8Array(entry.state) })
     } else if (entry.type === 'timer') {
       const { name, id, due, attempts, error } = entry
@@ -49,7 +54,11 @@ class Data {
     if (rev === 0 && this.rows.delete(path)) {
       this.rowChanges += 1
       this.sorted = undefined
-    } else if (rev !== base) this.put({ type: 'entity', path, rev, version, state: state! })
+      this.fields.delete(path)
+    } else if (rev !== base) {
+      this.put({ type: 'entity', path, rev, version, state: state! })
+      if (write.fields !== undefined) this.fields.set(path, write.fields)
+    }
     for (const receipt of receipts) this.put({ ...receipt, type: 'receipt', path })
     const own = this.timers.get(path)
     for (const name of deleteTimers) own?.delete(name)
@@ -62,6 +71,19 @@ class Data {
   paths(): string[] {
     this.sorted ??= [...this.rows.keys()].toSorted(compareText)
     return this.sorted
+  }
+
+  /** Reads all rows, because this store has no indexes. */
+  select(filter: StoreFilter & Selection): { rows: FoundRow[]; stale: string[] } {
+    const rows: FoundRow[] = []
+    const stale: string[] = []
+    for (const [path, row] of this.rows) {
+      if (!path.startsWith(`${filter.kind}/`)) continue
+      const { version = 0, values = {} } = filter.version === 0 ? {} : (this.fields.get(path) ?? {})
+      if (version !== filter.version) stale.push(path)
+      else if (isSelected(filter, { path, values })) rows.push({ ...row, values })
+    }
+    return { rows, stale: stale.slice(0, STORE_PAGE) }
   }
 
   allTimers(): StoredTimer[] {
@@ -147,6 +169,39 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
       data().purged = Math.max(data().purged, oldest.at(-1)?.expires ?? 0)
       return oldest.length
     },
+    async query(query) {
+      const { rows, stale } = data().select(query)
+      const sorted = rows.toSorted((a, b) => compareRows(query.order, a, b))
+      return { rows: firstPage(sorted, query.limit), stale }
+    },
+    async count(filter) {
+      const { rows, stale } = data().select(filter)
+      return { count: rows.length, stale }
+    },
+    async setFields(rows) {
+      for (const { path, rev, fields } of rows) if (data().rows.get(path)?.rev === rev) data().fields.set(path, fields)
+    },
+    indexFields: async () => void data(),
+    async eraseTimers(paths) {
+      const { timers } = data()
+      const found = data()
+        .allTimers()
+        .filter(({ path }) => isInRange(path, paths))
+        .slice(0, STORE_PAGE)
+      for (const { path, name: timerName } of found) {
+        timers.get(path)!.delete(timerName)
+        if (timers.get(path)!.size === 0) timers.delete(path)
+      }
+      return found.map(({ body: _body, ...entry }) => entry)
+    },
+    async eraseResults(paths, erased) {
+      const { receipts } = data()
+      const found = [...receipts].filter(
+        ([, { path, result }]) => isInRange(path, paths) && result.length > 0 && Buffer.compare(result, erased) !== 0,
+      )
+      for (const [key, receipt] of found) receipts.set(key, { ...receipt, result: new Uint8Array(erased) })
+      return { count: found.length }
+    },
     async kinds() {
       const rows = Map.groupBy(data().rows.keys(), (path) => splitPath(path).kind)
       const timers = Map.groupBy(data().allTimers(), ({ path }) => splitPath(path).kind)
@@ -195,11 +250,4 @@ function keyOf(path: string, name: string): string {
 
 function compareTimers(a: Pick<StoredTimer, 'due' | 'id'>, b: Pick<StoredTimer, 'due' | 'id'>): number {
   return a.due - b.due || compareText(a.id, b.id)
-}
-
-/** The order of UTF-8 bytes, which is that of code points. */
-function compareText(a: string, b: string): number {
-  let at = 0
-  while (at < a.length && a[at] === b[at]) at++
-  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1)
 }

@@ -1,4 +1,5 @@
 // How the tables of a built-in store change. docs/internals/store-format.md has the rules.
+import type { FieldLayout } from './store-queries.ts'
 import type { Store } from './store.ts'
 
 /** One change of a store's tables. Once it is released, it never changes. */
@@ -29,6 +30,8 @@ export interface StoreSchema extends AsyncDisposable {
   apply(pending: readonly Migration[]): Promise<void>
   /** The same as SQL for an administrator. */
   script(pending: readonly Migration[]): Promise<string>
+  /** The statements for a kind's missing view and indexes. SQLite has no roles that could lack the right to run them. */
+  layoutScript?(layout: FieldLayout): Promise<string[]>
   /** When each mesh last used the store, by name, in milliseconds since 1970. It needs migration 2. */
   meshes(): Promise<Readonly<Record<string, number>>>
   recordMesh(name: string, time: number): Promise<void>

@@ -19,6 +19,8 @@ const CURES: readonly (readonly [RegExp, string])[] = [
     "connect as the database's owner, or grant this user rights on the store's schema and its tables. An administrator can also apply the SQL that 'greenroom entities migrate --sql' prints",
   ],
   [/^(42P07|42723)/, "something else in this schema has that name, so choose another 'schema' in the URL"],
+  [/^42703/, "it lacks a migration, so run 'greenroom entities migrate' as the owner of its tables"],
+  [/^2BP01/, 'drop the views that are built on it, and create them again afterwards'],
   [/^GR001/, 'upgrade greenroom'],
   [/^(GR002|3F000|42P01|42883)/, 'restore the database, or restart all replicas to use the new one'],
   [/^GR003/, "run ALTER ROLE with SET default_transaction_isolation = 'read committed' for this user"],

@@ -16,16 +16,47 @@ alter table ${schema}.meta
   add column created_at_migration integer not null default 1,
   add column meshes jsonb not null default '{}';`,
     },
-    { number: 3, isBreaking: false, summary: 'makes the commit of one key faster', sql: fasterApply(schema) },
+    {
+      number: 3,
+      isBreaking: false,
+      summary: 'makes the commit of one key faster',
+      sql: fasterApply(schema, NO_FIELDS),
+    },
+    {
+      number: 4,
+      isBreaking: false,
+      summary: 'stores the fields of entities',
+      sql: `
+alter table ${schema}.entities add column fields_version integer, add column fields jsonb;
+${fasterApply(schema, WITH_FIELDS)}`,
+    },
   ]
 }
 
 const TEXT = 'text collate "C" not null'
 
-/** In the function `apply`, the rows to store. */
-const CHANGED = `select path, rev, version, substr(bytes, at, size)
-    from unnest(paths, bases, revs, versions, ats, sizes) x(path, base, rev, version, at, size)
-    where rev not in (base, 0) and path <> all(refused)`
+/** The words with which the function `apply` stores fields. */
+interface FieldWords {
+  /** The values that follow a row's state. @param path an expression */
+  readonly values: (path: string) => string
+  /** The assignments that follow that of the state. @param values as above */
+  readonly assignments: (values: string) => string
+  /** Runs between the rows and the timers. */
+  readonly afterRows: string
+}
+
+const NO_FIELDS: FieldWords = { values: () => '', assignments: () => '', afterRows: '' }
+
+/**
+ * The first entry of `timed` may have the fields by path, so the function keeps its arguments. Older releases send none,
+ * and so leave the rows that they change without fields.
+ */
+const WITH_FIELDS: FieldWords = {
+  values: (path) =>
+    `, (timed #>> array['0', 'fields', ${path}, 'version'])::integer, timed #> array['0', 'fields', ${path}, 'values']`,
+  assignments: (values) => `, (fields_version, fields) = (${values.slice(', '.length)})`,
+  afterRows: "\n  if timed -> 0 ? 'fields' then timed = timed - 0; end if;",
+}
 
 function creation(schema: string): string {
   const deleteTimers = `if w.deletes <> '{}' then delete from ${schema}.timers where path = w.path and name = any(w.deletes); end if;`
@@ -54,7 +85,7 @@ end $$;
 -- all that the last holder of the lock wrote. A plain statement would check against its snapshot from before the wait.
 -- The arrays are the columns of the writes and of their receipts. Starting a statement costs more than writing a row, so
 -- each handles all rows. None joins a table, because a plan that was made for an empty one would scan it.
-create ${applyFunction(schema, writeAll(schema), deleteTimers)}`
+create ${applyFunction(schema, writeAll(schema, NO_FIELDS), deleteTimers)}`
 }
 
 /** @param write checks and stores the rows and receipts, and sets `refused` */
@@ -85,7 +116,10 @@ ${write}
 end $$;`
 }
 
-function writeAll(schema: string): string {
+function writeAll(schema: string, fields: FieldWords): string {
+  const changed = `select path, rev, version, substr(bytes, at, size)${fields.values('path')}
+    from unnest(paths, bases, revs, versions, ats, sizes) x(path, base, rev, version, at, size)
+    where rev not in (base, 0) and path <> all(refused)`
   return `  -- One order for all locks prevents deadlocks.
   perform pg_advisory_xact_lock(hash) from (select hashtextextended(path, 0) hash from unnest(paths) x(path) order by 1) hashes;
   -- One snapshot for the receipts and the meta row, so a purge cannot come between them.
@@ -98,10 +132,10 @@ function writeAll(schema: string): string {
         or (select true from ${schema}.receipts where id = x.id and path = x.path));
   -- A new row must not replace one that an import has just inserted.
   if 0 = any(bases) then
-    insert into ${schema}.entities ${CHANGED} and base = 0;
+    insert into ${schema}.entities ${changed} and base = 0;
   end if;
-  insert into ${schema}.entities ${CHANGED} and base <> 0
-    on conflict (path) do update set rev = excluded.rev, version = excluded.version, state = excluded.state;
+  insert into ${schema}.entities ${changed} and base <> 0
+    on conflict (path) do update set rev = excluded.rev, version = excluded.version, state = excluded.state${fields.assignments(', excluded.fields_version, excluded.fields')};
   if 0 = any(revs) then
     delete from ${schema}.entities where path = any(array(
       select path from unnest(paths, bases, revs) x(path, base, rev) where rev = 0 and base <> 0 and path <> all(refused)));
@@ -111,20 +145,21 @@ function writeAll(schema: string): string {
 }
 
 /** Does for one write with at most one receipt what `writeAll` does, with the same lock and far simpler plans. */
-function writeOne(schema: string): string {
+function writeOne(schema: string, fields: FieldWords): string {
+  const values = fields.values('paths[1]')
   const state = 'substr(bytes, ats[1], sizes[1])'
   const receiptIsNew = `not exists (select from ${schema}.meta where expiries[1] <= purged)
       and not exists (select from ${schema}.receipts where id = ids[1] and path = paths[1])`
   return `  -- Unlike perform, a condition starts no statement. It is never true.
   if pg_advisory_xact_lock(hashtextextended(paths[1], 0)) is null then return paths; end if;
   if bases[1] <> 0 and revs[1] not in (0, bases[1]) then
-    update ${schema}.entities set rev = revs[1], version = versions[1], state = ${state}
+    update ${schema}.entities set rev = revs[1], version = versions[1], state = ${state}${fields.assignments(values)}
       where path = paths[1] and rev = bases[1] and ${receiptIsNew};
     if not found then return paths; end if;
   else
     perform where bases[1] = coalesce((select rev from ${schema}.entities where path = paths[1]), 0) and ${receiptIsNew};
     if not found then return paths; end if;
-    if bases[1] = 0 and revs[1] <> 0 then insert into ${schema}.entities values (paths[1], revs[1], versions[1], ${state}); end if;
+    if bases[1] = 0 and revs[1] <> 0 then insert into ${schema}.entities values (paths[1], revs[1], versions[1], ${state}${values}); end if;
     if bases[1] <> 0 and revs[1] = 0 then delete from ${schema}.entities where path = paths[1]; end if;
   end if;
   refused = '{}';
@@ -134,12 +169,12 @@ function writeOne(schema: string): string {
 }
 
 /** The function keeps its arguments and its rights, so replicas of any release call it without knowing which one it is. */
-function fasterApply(schema: string): string {
+function fasterApply(schema: string, fields: FieldWords): string {
   const write = `  if cardinality(paths) = 1 and cardinality(ids) <= 1 then
-${indent(writeOne(schema))}
+${indent(writeOne(schema, fields))}
   else
-${indent(writeAll(schema))}
-  end if;`
+${indent(writeAll(schema, fields))}
+  end if;${fields.afterRows}`
   // For a list of names, the planner may read all timers of the path, which is a whole backlog of sends.
   const deleteTimers = `for i in 1..cardinality(w.deletes) loop
       delete from ${schema}.timers where path = w.path and name = w.deletes[i];

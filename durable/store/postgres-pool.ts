@@ -15,7 +15,7 @@ import { readSettings, type Settings } from './postgres-settings.ts'
 import { showStore } from './store-url.ts'
 import { StoreFailed } from './store.ts'
 
-/** Connections of one actor to PostgreSQL, including those that are being opened or closed. @limit Entities */
+/** Connections of one actor to PostgreSQL, including those that are being opened or closed. Queries of fields have as many again, and building an index takes one more. @limit Entities */
 const POSTGRES_CONNECTIONS = 4
 /** The wait for one of an actor's connections to PostgreSQL to become free. Calls are then repeated until their deadline. @limit Entities */
 const POSTGRES_QUEUE_MS = 5_000
@@ -48,11 +48,17 @@ export interface Pool extends AsyncDisposable {
   warnings(): readonly string[]
 }
 
-/** Connects at the first statement. @throws StoreFailed if `pg` is missing, or a parameter of the URL is refused */
-export function openPool(url: string, from: readonly string[]): Pool {
+/**
+ * Connects at the first statement.
+ *
+ * @param queryMs replaces the URL's wait for an answer
+ * @throws StoreFailed if `pg` is missing, or a parameter of the URL is refused
+ */
+export function openPool(url: string, from: readonly string[], queryMs?: number): Pool {
   const pg = loadPg(from)
   try {
-    const settings = readSettings(url, process.env, canBindChannel(pg))
+    const ofUrl = readSettings(url, process.env, canBindChannel(pg))
+    const settings = queryMs === undefined ? ofUrl : { ...ofUrl, queryMs }
     return new ConnectionPool(url, settings, (signal) => new Connector(pg, settings, signal))
   } catch (error) {
     throw error instanceof Fault ? explain(error, url) : error

@@ -3,6 +3,7 @@ import { type Migration, recordedSql, type StoreSchema } from './migrations.ts'
 import { postgresMigrations } from './postgres-migrations.ts'
 import { openPool, type Pool } from './postgres-pool.ts'
 import { DURABLE } from './postgres-sql.ts'
+import type { FieldLayout } from './store-queries.ts'
 import { showStore, storeSchema } from './store-url.ts'
 import { StoreFailed } from './store.ts'
 
@@ -17,6 +18,8 @@ export class PostgresSchema implements StoreSchema {
   readonly migrations: readonly Migration[]
   readonly isFallback: boolean
   readonly pool: Pool
+  /** Opens further connections, which their user must close. */
+  readonly openPool: (queryMs?: number) => Pool
   /** Quoted for SQL. */
   readonly name: string
 
@@ -28,19 +31,27 @@ export class PostgresSchema implements StoreSchema {
   static async open(url: string, from: readonly string[], mayFallBack: boolean): Promise<PostgresSchema> {
     const location = showStore(url)
     const wanted = quote(storeSchema(url) ?? DEFAULT_SCHEMA)
-    const pool = openPool(url, from)
+    const open = (queryMs?: number): Pool => openPool(url, from, queryMs)
+    const pool = open()
     try {
       await checkServer(pool, location)
       const isFallback = mayFallBack && !(await hasStore(pool, wanted)) && (await hasStoreOfFirstRelease(pool))
-      return new PostgresSchema(pool, location, isFallback ? quote(DEFAULT_SCHEMA) : wanted, isFallback)
+      return new PostgresSchema(pool, open, location, isFallback ? quote(DEFAULT_SCHEMA) : wanted, isFallback)
     } catch (error) {
       await pool[Symbol.asyncDispose]()
       throw error
     }
   }
 
-  private constructor(pool: Pool, location: string, name: string, isFallback: boolean) {
+  private constructor(
+    pool: Pool,
+    open: PostgresSchema['openPool'],
+    location: string,
+    name: string,
+    isFallback: boolean,
+  ) {
     this.pool = pool
+    this.openPool = open
     this.location = location
     this.name = name
     this.isFallback = isFallback
@@ -79,6 +90,11 @@ export class PostgresSchema implements StoreSchema {
       `grant execute on function ${this.name}.is_store, ${this.name}.apply to ${role};`,
       'commit;',
     ].join('\n')
+  }
+
+  async layoutScript(layout: FieldLayout): Promise<string[]> {
+    const { layoutStatements } = await import('./postgres-layout.ts')
+    return await layoutStatements(this.pool, this.name, layout)
   }
 
   async meshes(): Promise<Readonly<Record<string, number>>> {

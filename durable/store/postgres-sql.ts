@@ -1,8 +1,8 @@
-// The statements of the PostgreSQL store. In each, $1 is the store's id. They work with and without migrations 2 and 3.
+// The statements of the PostgreSQL store. In each, $1 is the store's id. They work with and without the later migrations.
 // PostgreSQL 13 needs `as` before a column's name that is a keyword.
 // A plan is kept, and may have been made for empty tables. So rows are looked up by their keys alone, and never joined.
 // Results name their columns, because a prepared statement fails if a migration adds one to its result.
-import { PURGE_SLICE, PURGE_STEP_MS, STORE_FORMAT, STORE_PAGE, STORE_PAGE_BYTES } from './format.ts'
+import { ERASE_SLICE, PURGE_SLICE, PURGE_STEP_MS, STORE_FORMAT, STORE_PAGE, STORE_PAGE_BYTES } from './format.ts'
 
 /**
  * Makes the commit wait for the disk and the standby, whatever the server's default. Stronger settings stay. It also
@@ -34,6 +34,8 @@ export type Statements = Readonly<
     | 'swapTimers'
     | 'list'
     | 'purge'
+    | 'eraseTimers'
+    | 'eraseResults'
     | 'kinds'
     | 'timersOf'
     | 'verify',
@@ -82,6 +84,10 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
     list: `${page(rows, 'path, rev, version, state', 'state', 'path', `${isStore} and ${confirmedIf('true')}`)}
       and starts_with(path, $2) order by path`,
     purge: purge(schema),
+    eraseTimers: `delete from ${schema}.timers where ctid = any(array(
+        select ctid from ${schema}.timers where path >= $2 and path < $3 order by path, name ${FIRST_PAGE} for update))
+      and ${isStore} and ${DURABLE} is not null returning ${TIMER}`,
+    eraseResults: eraseResults(schema),
     kinds: `
       select split_part(path, '/', 1) kind, sum(entity) entities, sum(1 - entity) timers, count(*) filter (where attempts > 0) failing
       from (select path, 1 entity, 0 attempts from ${schema}.entities union all select path, 0, attempts from ${schema}.timers) counted
@@ -92,7 +98,7 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
 }
 
 /** Raises an error unless the store is still the one that was opened. As a subquery, it runs once, before all else. */
-function isStoreIn(schema: string): string {
+export function isStoreIn(schema: string): string {
   return `(select ${schema}.is_store($1, ${STORE_FORMAT}))`
 }
 
@@ -103,7 +109,7 @@ function isStoreIn(schema: string): string {
  * for the standby only in a transaction that writes to the log. Locking a row does that, and this weakest lock blocks
  * nobody. It also makes a read-only server refuse the statement.
  */
-function awaitStandby(schema: string, when: string): string {
+export function awaitStandby(schema: string, when: string): string {
   return `(select count(*) >= 0 from (
     select ${DURABLE} from ${schema}.meta where current_setting('synchronous_standby_names') <> '' and ${when} for key share) locked)`
 }
@@ -174,6 +180,18 @@ function purge(schema: string): string {
         order by expires limit ${PURGE_SLICE} for update skip locked)) and ${isStoreIn(schema)} returning expires),
     raised as (update ${schema}.meta set purged = (select max(expires) from gone) where purged < (select max(expires) from gone))
     select count(*) from gone`
+}
+
+/** Receipts have no index of their paths, which every call would pay for. It returns the last of the slice, if any. */
+function eraseResults(schema: string): string {
+  return `
+    with slice as (
+      select ctid place, id, path from ${schema}.receipts where (id, path) > ($5, $6) order by id, path limit (select ${ERASE_SLICE})),
+    erased as (
+      update ${schema}.receipts set result = $4
+      where ctid = any(array(select place from slice where path >= $2 and path < $3)) and result not in ('', $4)
+        and ${isStoreIn(schema)} and ${DURABLE} is not null returning 1)
+    select id, path, (select count(*) from erased) from slice order by id desc, path desc limit 1`
 }
 
 /** The first rows of a query up to the one that passes the size of a page. */

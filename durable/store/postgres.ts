@@ -1,5 +1,6 @@
 // The store in Postgresql. A commit is one statement, so a replica that freezes holds no lock.
 import { type BulkStore, type DumpEntry, existsAlready, STORE_PAGE_BYTES } from './format.ts'
+import { lazyFields } from './lazy-fields.ts'
 import { migrate, SCHEMA, type StoreSchema } from './migrations.ts'
 import { PostgresSchema } from './postgres-schema.ts'
 import { statementsFor, tablesIn } from './postgres-sql.ts'
@@ -54,6 +55,10 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
     return row?.refusals === 0
   }
   await ask(sql.verify)
+  const { close: closeFields, ...fields } = lazyFields(location, async () => {
+    const { PostgresFields } = await import('./postgres-fields.ts')
+    return new PostgresFields(schema, id, isReader)
+  })
   return {
     id,
     location,
@@ -112,6 +117,19 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
     },
     list: async (prefix, after = '') => await ask(sql.list, prefix, after),
     purge: async (before) => (await ask<{ count: number }>(sql.purge, whole(before)))[0]!.count,
+    ...fields,
+    eraseTimers: async ({ from, to }) => await ask(sql.eraseTimers, from, to),
+    async eraseResults({ from, to }, erased, cursor = '["", ""]') {
+      const after = JSON.parse(cursor) as string[]
+      const [last] = await ask<{ id: string; path: string; count: number }>(
+        sql.eraseResults,
+        from,
+        to,
+        erased,
+        ...after,
+      )
+      return last === undefined ? { count: 0 } : { count: last.count, cursor: JSON.stringify([last.id, last.path]) }
+    },
     kinds: async () => await ask(sql.kinds),
     timersOf: async (path) => await ask(sql.timersOf, path),
     async *dump() {
@@ -145,7 +163,9 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
         }
       await connection.query('commit')
     },
-    [Symbol.asyncDispose]: async () => await pool[Symbol.asyncDispose](),
+    async [Symbol.asyncDispose]() {
+      await Promise.all([pool[Symbol.asyncDispose](), closeFields()])
+    },
   }
 }
 
@@ -173,6 +193,7 @@ class Slice {
   readonly #rows: number[][] = []
   readonly #receipts: (string | number)[][] = []
   readonly #timed: object[] = []
+  readonly #withFields: StoreWrite[] = []
   readonly #fired: StoreWrite['fired'][] = []
   readonly #bytes = new Bytes()
 
@@ -189,6 +210,7 @@ class Slice {
     const state = this.#bytes.add(write.state)
     this.paths.push(path)
     this.#fired.push(write.fired)
+    if (write.fields !== undefined) this.#withFields.push(write)
     this.#rows.push([base, rev, version, state.at, state.size])
     for (const { id, expires, result } of write.receipts) {
       const { at, size } = this.#bytes.add(result)
@@ -199,7 +221,7 @@ class Slice {
 
   /** The arguments of the function `apply`, and then the names and ids of the fired timers, if there are any. */
   values(): unknown[] {
-    const timed = JSON.stringify(this.#timed)
+    const timed = JSON.stringify([...fieldsEntry(this.#withFields), ...this.#timed])
     const ofApply = [
       this.paths,
       ...columnsOf(this.#rows, 5),
@@ -218,10 +240,19 @@ function valuesOfOne(write: StoreWrite): unknown[] {
   const bytes = new Bytes()
   const state = bytes.add(write.state)
   const result = bytes.add(receipts[0]?.result)
-  const timed = JSON.stringify(timerChanges(write, bytes))
+  const timed = JSON.stringify([
+    ...fieldsEntry(write.fields === undefined ? [] : [write]),
+    ...timerChanges(write, bytes),
+  ])
   const cause =
     fired === undefined ? [receipts[0]!.id, receipts[0]!.expires, result.at, result.size] : [fired.name, fired.id]
   return [path, base, rev, version, state.size, timed, bytes.join(), ...cause]
+}
+
+/** The first entry of the argument `timed`, if there are fields. Before migration 4, it changes no timers and is ignored. */
+function fieldsEntry(writes: readonly StoreWrite[]): object[] {
+  if (writes.length === 0) return []
+  return [{ fields: Object.fromEntries(writes.map(({ path, fields }) => [path, fields])), deletes: [] }]
 }
 
 /** A write's entry in the argument `timed` of the function `apply`, if it needs one. */

@@ -1,10 +1,22 @@
-// The thread of the SQLite store. It imports only types from the library, which would be a second copy in memory.
+// The thread of the SQLite store. It imports only types from the rest of the library, which would be a second copy in memory.
 import { accessSync, chmodSync, constants, existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
+import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
 import { parentPort } from 'node:worker_threads'
 import type { BulkStore, DumpEntry } from './format.ts'
-import type { StoredRow, StoredTimer, StoreRequest, StoreResult, StoreWrite, TimerEntry, TimerSwap } from './store.ts'
+import { SqliteFieldTables, type SqliteLayout, type SqliteSelect } from './sqlite-field-tables.ts'
+import { SqliteStatements } from './sqlite-statements.ts'
+import type { TextRange } from './store-queries.ts'
+import type {
+  FieldStore,
+  StoredRow,
+  StoredTimer,
+  StoreRequest,
+  StoreResult,
+  StoreWrite,
+  TimerEntry,
+  TimerSwap,
+} from './store.ts'
 
 export interface SqliteSettings {
   readonly file: string
@@ -17,6 +29,7 @@ export interface SqliteSettings {
   readonly pageRows: number
   readonly pageBytes: number
   readonly purgeRows: number
+  readonly eraseRows: number
   readonly lockMs: number
 }
 
@@ -43,6 +56,8 @@ const DUMPS = [
   "select 'timer' type, * from timers order by path, name",
   "select 'receipt' type, * from receipts",
 ]
+/** The migration that brings the tables of fields. */
+const FIELDS_SINCE = 3
 /** Commits between the checkpoints of a SQLite that has the WAL bug. @limit Internal */
 const CHECKPOINT_COMMITS = 100
 /** SQLite's result codes. */
@@ -54,8 +69,9 @@ class Refusal extends Error {}
 /** One connection. Its methods block, and are those of a {@link BulkStore}. */
 export class SqliteDatabase {
   readonly #settings: SqliteSettings
-  readonly #statements = new Map<string, StatementSync>()
   #db!: DatabaseSync
+  #sql!: SqliteStatements
+  #fields!: SqliteFieldTables
   #inode: bigint | undefined
   /** Before 3.51.3, a checkpoint beside another connection's commit can corrupt a file in WAL mode. */
   #hasWalBug = true
@@ -78,10 +94,12 @@ export class SqliteDatabase {
     // SQLite would open it for reading, and fail only at the first write.
     if (create) for (const path of found ? [file, dirname(file)] : [dirname(file)]) accessSync(path, constants.W_OK)
     this.#db = this.#connect()
+    this.#sql = new SqliteStatements(this.#db)
+    this.#fields = new SqliteFieldTables(this.#sql)
     // SQLite creates the file, since closing a descriptor of ours would drop its locks. Journals get the same mode.
     if (found === undefined) chmodSync(file, 0o600)
     this.#inode = statSync(file, { bigint: true }).ino
-    const { version } = this.#get<{ version: string }>('select sqlite_version() version')!
+    const { version } = this.#sql.get<{ version: string }>('select sqlite_version() version')!
     this.#hasWalBug = version.localeCompare('3.51.3', 'en', { numeric: true }) < 0
     this.#db.exec(`pragma cache_size = -16384; pragma journal_size_limit = 67108864;
       pragma wal_autocheckpoint = ${this.#hasWalBug ? 0 : 4096}`)
@@ -102,7 +120,6 @@ export class SqliteDatabase {
   }
 
   close(): void {
-    this.#statements.clear()
     if (this.#db?.isOpen) this.#db.close()
   }
 
@@ -115,10 +132,11 @@ export class SqliteDatabase {
       const results: StoreResult[] = []
       let bytes = 0
       for (const { path, id, timer: name, knownRev = 0, skipsState = false } of wanted) {
-        const row = this.#get<StoredRow>(ofRow, knownRev, Number(skipsState), path)
+        const row = this.#sql.get<StoredRow>(ofRow, knownRev, Number(skipsState), path)
         const state = row?.state ?? undefined
-        const receipt = id === undefined ? undefined : this.#get<{ result: Uint8Array }>(ofReceipt, id, path)?.result
-        const timer = name === undefined ? undefined : this.#get<StoredTimer>(ofTimer, path, name)
+        const receipt =
+          id === undefined ? undefined : this.#sql.get<{ result: Uint8Array }>(ofReceipt, id, path)?.result
+        const timer = name === undefined ? undefined : this.#sql.get<StoredTimer>(ofTimer, path, name)
         results.push({ rev: row?.rev ?? 0, version: row?.version ?? 0, state, receipt, timer, purged })
         bytes += (state?.length ?? 0) + (receipt?.length ?? 0) + (timer?.body.length ?? 0)
         if (bytes > this.#settings.pageBytes) break
@@ -135,8 +153,8 @@ export class SqliteDatabase {
     )
     if (changes && this.#hasWalBug && ++this.#commits % CHECKPOINT_COMMITS === 0) this.#checkpoint()
     return this.#within(changes ? 'begin immediate' : 'begin', () => {
-      const { purged } = this.#meta()
-      return writes.filter((write) => this.#apply(write, purged)).map(({ path }) => path)
+      const meta = this.#meta()
+      return writes.filter((write) => this.#apply(write, meta)).map(({ path }) => path)
     })
   }
 
@@ -144,7 +162,7 @@ export class SqliteDatabase {
     return this.#within('begin', () => {
       this.#meta()
       // SQLite counts only the commits of other connections.
-      const others = this.#get<{ data_version: number }>('pragma data_version')!.data_version
+      const others = this.#sql.get<{ data_version: number }>('pragma data_version')!.data_version
       return `${others} ${this.#rowChanges}`
     })
   }
@@ -160,7 +178,7 @@ export class SqliteDatabase {
 
   postpone({ path, name, id, due, attempts, error }: TimerEntry): void {
     const sql = 'update timers set due = ?, attempts = ?, error = ? where path = ? and name = ? and id = ?'
-    this.#run(sql, due, attempts, error, path, name, id)
+    this.#sql.run(sql, due, attempts, error, path, name, id)
   }
 
   swapTimers(swaps: readonly TimerSwap[], mustSync: boolean): string[] {
@@ -179,25 +197,71 @@ export class SqliteDatabase {
   list(prefix: string, after: string = ''): StoredRow[] {
     // No UTF-8 text has the byte ff.
     const sql = "select * from entities where path >= max(?, ?) and path <> ? and path < ? || x'ff' order by path"
-    const rows = this.#prepare(sql).iterate(prefix, after, after, prefix)
-    try {
-      return this.#page(rows as Iterator<never>)
-    } finally {
-      rows.return?.()
-    }
+    return this.#firstPage(sql, [prefix, after, after, prefix])
+  }
+
+  query(select: SqliteSelect): { rows: (StoredRow & { data: string })[]; stale: string[] } {
+    return this.#withFields('begin', () => ({
+      rows: this.#firstPage(this.#fields.statementOf(select), select.values),
+      stale: this.#fields.stalePaths(select, this.#settings.pageRows),
+    }))
+  }
+
+  count(select: SqliteSelect): { count: number; stale: string[] } {
+    const read = (): { count: number; stale: string[] } => ({
+      count: this.#sql.get<{ count: number }>(this.#fields.statementOf(select), ...select.values)!.count,
+      stale: this.#fields.stalePaths(select, this.#settings.pageRows),
+    })
+    return select.version === 0 ? this.#within('begin', read) : this.#withFields('begin', read)
+  }
+
+  setFields(rows: Parameters<FieldStore['setFields']>[0]): void {
+    this.#withFields('begin immediate', () => {
+      for (const row of rows) this.#fields.putIfCurrent(row)
+    })
+  }
+
+  applyLayout(layout: SqliteLayout): void {
+    this.#withFields('begin immediate', () => this.#fields.applyLayout(layout))
+  }
+
+  sweepFields(kind: string, limit: number): boolean {
+    return this.#withFields('begin immediate', () => this.#fields.sweep(kind, limit))
+  }
+
+  eraseTimers({ from, to }: TextRange): TimerEntry[] {
+    const sql = `delete from timers where rowid in (select rowid from timers where path >= ? and path < ? limit ?)
+      returning path, name, id, due, attempts, error`
+    return this.#within('begin immediate', () => {
+      this.#meta()
+      return this.#all(sql, from, to)
+    })
+  }
+
+  /** Receipts have no index of their paths, which every call would pay for. The cursor is the last `rowid`. */
+  eraseResults({ from, to }: TextRange, erased: Uint8Array, cursor: string = '0'): { count: number; cursor?: string } {
+    const slice = 'select max(rowid) last from (select rowid from receipts where rowid > ? order by rowid limit ?)'
+    const sql = `update receipts set result = ?
+      where rowid > ? and rowid <= ? and path >= ? and path < ? and length(result) > 0 and result <> ?`
+    return this.#within('begin immediate', () => {
+      this.#meta()
+      const { last } = this.#sql.get<{ last: number | null }>(slice, Number(cursor), this.#settings.eraseRows)!
+      if (last === null) return { count: 0 }
+      return { count: this.#sql.run(sql, erased, Number(cursor), last, from, to, erased), cursor: String(last) }
+    })
   }
 
   purge(before: number): number {
     // Every replica asks, mostly in vain, and should not take the write lock for that.
-    if (this.#get('select 1 from receipts where expires <= ?', before) === undefined) return 0
+    if (this.#sql.get('select 1 from receipts where expires <= ?', before) === undefined) return 0
     const oldest = 'from receipts where expires <= ? order by expires limit ?'
     const values = [before, this.#settings.purgeRows]
     return this.#within('begin immediate', () => {
-      this.#run(
+      this.#sql.run(
         `update meta set purged = max(purged, (select coalesce(max(expires), 0) from (select expires ${oldest})))`,
         ...values,
       )
-      return this.#run(`delete from receipts where rowid in (select rowid ${oldest})`, ...values)
+      return this.#sql.run(`delete from receipts where rowid in (select rowid ${oldest})`, ...values)
     })
   }
 
@@ -205,7 +269,7 @@ export class SqliteDatabase {
     const sql = `select ${KIND} kind, sum(1 - timer) entities, sum(timer) timers, sum(failing) failing
       from (select path, 0 timer, 0 failing from entities union all select path, 1, attempts > 0 from timers)
       group by kind order by kind`
-    return this.#prepare(sql).all() as never
+    return this.#sql.prepare(sql).all() as never
   }
 
   timersOf(path: string): StoredTimer[] {
@@ -229,12 +293,12 @@ export class SqliteDatabase {
   }
 
   recordMesh(name: string, time: number): void {
-    this.#run('update meta set meshes = json_patch(meshes, ?)', JSON.stringify({ [name]: time }))
+    this.#sql.run('update meta set meshes = json_patch(meshes, ?)', JSON.stringify({ [name]: time }))
   }
 
   beginDump(): void {
     this.#begin('begin')
-    this.#dump = DUMPS.values().flatMap((sql) => this.#prepare(sql).iterate()) as Iterator<never>
+    this.#dump = DUMPS.values().flatMap((sql) => this.#sql.prepare(sql).iterate()) as Iterator<never>
   }
 
   dumpPage(): DumpEntry[] {
@@ -259,15 +323,17 @@ export class SqliteDatabase {
     this.#db.exec('commit')
   }
 
-  #apply(write: StoreWrite, purged: number): boolean {
-    const { path, base, rev, receipts, fired } = write
+  #apply(write: StoreWrite, { purged, migration = 1 }: Meta): boolean {
+    const { path, base, rev, fields, receipts, fired } = write
     const ofTimer = 'select 1 from timers where path = ? and name = ? and id = ?'
-    if (fired !== undefined && this.#get(ofTimer, path, fired.name, fired.id) === undefined) return false
-    if ((this.#get<StoredRow>('select rev from entities where path = ?', path)?.rev ?? 0) !== base) return false
+    if (fired !== undefined && this.#sql.get(ofTimer, path, fired.name, fired.id) === undefined) return false
+    if ((this.#sql.get<StoredRow>('select rev from entities where path = ?', path)?.rev ?? 0) !== base) return false
     for (const { id, expires } of receipts)
-      if (expires <= purged || this.#get('select 1 from receipts where id = ? and path = ?', id, path)) return false
+      if (expires <= purged || this.#sql.get('select 1 from receipts where id = ? and path = ?', id, path)) return false
     if (rev !== base) this.#rowChanges += 1
-    if (rev !== base && rev === 0) this.#run('delete from entities where path = ?', path)
+    if (rev !== base && rev !== 0 && fields !== undefined && migration >= FIELDS_SINCE)
+      this.#fields.put(path, rev, fields)
+    if (rev !== base && rev === 0) this.#sql.run('delete from entities where path = ?', path)
     else if (rev !== base)
       this.#putRow(
         write as StoredRow,
@@ -275,8 +341,8 @@ export class SqliteDatabase {
       )
     for (const receipt of receipts) this.#putReceipt(path, receipt)
     if (write.clearsTimers)
-      this.#run('delete from timers where path = ? and instr(name, ?) = 1', path, this.#settings.timerPrefix)
-    for (const name of write.deleteTimers) this.#run('delete from timers where path = ? and name = ?', path, name)
+      this.#sql.run('delete from timers where path = ? and instr(name, ?) = 1', path, this.#settings.timerPrefix)
+    for (const name of write.deleteTimers) this.#sql.run('delete from timers where path = ? and name = ?', path, name)
     for (const timer of write.setTimers) this.#putTimer(timer, 'replace')
     return true
   }
@@ -284,21 +350,21 @@ export class SqliteDatabase {
   #swapTimer({ from: { path, name, id, due, attempts, error }, to, body }: TimerSwap): boolean {
     const sql = `update timers set due = ?, attempts = ?, error = ?
       where path = ? and name = ? and id = ? and due = ? and attempts = ? and error = ? and body = coalesce(?, body)`
-    return this.#run(sql, to.due, to.attempts, to.error, path, name, id, due, attempts, error, body ?? null) > 0
+    return this.#sql.run(sql, to.due, to.attempts, to.error, path, name, id, due, attempts, error, body ?? null) > 0
   }
 
   #putRow({ path, rev, version, state }: StoredRow, onConflict: string): boolean {
     const sql = `insert into entities values (?, ?, ?, ${BYTES}) on conflict do ${onConflict}`
-    return this.#run(sql, path, rev, version, state) > 0
+    return this.#sql.run(sql, path, rev, version, state) > 0
   }
 
   #putTimer({ path, name, id, due, attempts, error, body }: StoredTimer, verb: 'insert' | 'replace'): boolean {
     const sql = `${verb} into timers values (?, ?, ?, ?, ?, ?, ${BYTES})${verb === 'insert' ? ' on conflict do nothing' : ''}`
-    return this.#run(sql, path, name, id, due, attempts, error, body) > 0
+    return this.#sql.run(sql, path, name, id, due, attempts, error, body) > 0
   }
 
   #putReceipt(path: string, { id, expires, result }: StoreWrite['receipts'][number]): void {
-    this.#run(`insert into receipts values (?, ?, ?, ${BYTES}) on conflict do nothing`, id, path, expires, result)
+    this.#sql.run(`insert into receipts values (?, ?, ?, ${BYTES}) on conflict do nothing`, id, path, expires, result)
   }
 
   #connect(): DatabaseSync {
@@ -307,6 +373,8 @@ export class SqliteDatabase {
       // serveDatabase repeats the short timeout. SQLite's own pauses grow to 100 ms, and lose to a busy writer.
       // 'extra' is 'full' that also syncs the removal of a rollback journal. macOS needs 'fullfsync'.
       db.exec('pragma busy_timeout = 20; pragma synchronous = extra; pragma fullfsync = on')
+      // Overwrites deleted data wherever that takes no further write.
+      db.exec('pragma secure_delete = fast')
       return db
     } catch (error) {
       db.close()
@@ -317,11 +385,11 @@ export class SqliteDatabase {
   /** Whether the tables exist. @throws Refusal if the file cannot be a store */
   #isStore(): boolean {
     const names = `select name from sqlite_schema where lower(name) in ('${TABLES.join("', '")}')`
-    const tables = this.#prepare(names).all()
+    const tables = this.#sql.prepare(names).all()
     const columns = "select count(*) n from pragma_table_info('meta') where name in ('format', 'id', 'purged')"
-    const isOurs = this.#get<{ n: number }>(columns)!.n === 3
+    const isOurs = this.#sql.get<{ n: number }>(columns)!.n === 3
     if (isOurs) this.#meta()
-    if (this.#get<{ encoding: string }>('pragma encoding')!.encoding !== 'UTF-8')
+    if (this.#sql.get<{ encoding: string }>('pragma encoding')!.encoding !== 'UTF-8')
       throw new Refusal("is another program's database, in UTF-16: choose another file")
     if (!isOurs && tables.length > 0)
       throw new Refusal(`is another program's database, with a table '${String(tables[0]!.name)}': choose another file`)
@@ -334,7 +402,7 @@ export class SqliteDatabase {
     const { file, format } = this.#settings
     if (statSync(file, { bigint: true, throwIfNoEntry: false })?.ino !== this.#inode)
       throw new Refusal('was removed or replaced while it was open: restart the programs that use it')
-    const meta = this.#get<Meta>('select * from meta')
+    const meta = this.#sql.get<Meta>('select * from meta')
     if (meta === undefined || !(meta.format >= 1)) throw new Refusal('has no valid format: restore it from a backup')
     if (meta.format <= format) return meta
     throw new Refusal(`has format ${meta.format}, and this version reads format ${format}: upgrade greenroom`)
@@ -357,18 +425,34 @@ export class SqliteDatabase {
 
   #begin(begin: string): void {
     if (this.#db.isTransaction) this.#db.exec('rollback')
-    this.#run(begin)
+    this.#sql.run(begin)
     this.#meta()
   }
 
   #within<T>(begin: string, body: () => T): T {
-    this.#run(begin)
+    this.#sql.run(begin)
     try {
       const value = body()
-      this.#run('commit')
+      this.#sql.run('commit')
       return value
     } finally {
       if (this.#db.isTransaction) this.#db.exec('rollback')
+    }
+  }
+
+  #withFields<T>(begin: string, body: () => T): T {
+    return this.#within(begin, () => {
+      if (this.applied() >= FIELDS_SINCE) return body()
+      throw new Refusal(`lacks migration ${FIELDS_SINCE}, which queries need: run 'greenroom entities migrate'`)
+    })
+  }
+
+  #firstPage<T extends StoredRow>(sql: string, values: readonly string[]): T[] {
+    const rows = this.#sql.prepare(sql).iterate(...values)
+    try {
+      return this.#page(rows as Iterator<never>)
+    } finally {
+      rows.return?.()
     }
   }
 
@@ -384,22 +468,9 @@ export class SqliteDatabase {
     return page
   }
 
-  #prepare(sql: string): StatementSync {
-    return this.#statements.get(sql) ?? this.#statements.set(sql, this.#db.prepare(sql)).get(sql)!
-  }
-
-  #get<Row>(sql: string, ...values: SQLInputValue[]): Row | undefined {
-    return this.#prepare(sql).get(...values) as Row | undefined
-  }
-
   /** The statement ends in `limit ?`. */
   #all<Row>(sql: string, ...values: SQLInputValue[]): Row[] {
-    return this.#prepare(sql).all(...values, this.#settings.pageRows) as Row[]
-  }
-
-  /** Returns the number of changed rows. */
-  #run(sql: string, ...values: SQLInputValue[]): number {
-    return Number(this.#prepare(sql).run(...values).changes)
+    return this.#sql.all(sql, ...values, this.#settings.pageRows)
   }
 }
 

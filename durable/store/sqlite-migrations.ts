@@ -25,4 +25,14 @@ create index timers_failing on timers (due) where attempts > 0;`,
 alter table meta add column migration integer not null default 1;
 alter table meta add column meshes text not null default '{}';`,
   },
+  {
+    number: 3,
+    isBreaking: false,
+    summary: 'stores the fields of entities',
+    sql: `
+create table entity_field_values (path text primary key, kind text not null, rev integer not null, version integer not null,
+  tags text not null, data text not null) strict, without rowid;
+create index entity_field_values_version on entity_field_values (kind, version);
+create table entity_field_kinds (kind text primary key, tags text not null, filled text, swept text) strict, without rowid;`,
+  },
 ]

@@ -1,5 +1,6 @@
 // What entities need of a database. docs/internals/store-format.md describes how the built-in stores keep it.
 import { GreenroomError } from '../../node/errors/errors.ts'
+import type { FieldLayout, StoredFields, StoreFilter, StoreQuery, TextRange } from './store-queries.ts'
 
 /**
  * The durable storage of entities. All text is well formed and has no NUL, and is ordered by its UTF-8 bytes. Times are
@@ -59,7 +60,48 @@ export interface Store extends AsyncDisposable {
    * to the highest `expires` among them. Returns their number.
    */
   purge(before: number): Promise<number>
+  /**
+   * Optional; queries need it, `count` and `setFields`. Returns the first rows that a query selects: `limit` of them,
+   * unless there are fewer, or one passes 4 MiB and so ends the page.
+   *
+   * `stale` has the paths of the kind's rows that lack fields of the query's version, whatever its range and conditions:
+   * all of them, or any 1,000. It comes from the same snapshot as the rows.
+   */
+  query?(query: StoreQuery): Promise<{ rows: (StoredRow & Pick<StoredFields, 'values'>)[]; stale: string[] }>
+  /**
+   * Optional. Counts the rows that a filter selects, with `stale` as in `query`. With version 0 the filter has no
+   * conditions, all rows in its range count, and none is stale.
+   */
+  count?(filter: StoreFilter): Promise<{ count: number; stale: string[] }>
+  /** Optional. Replaces the fields of the rows that still have these revisions. It may skip a row that is being written. */
+  setFields?(
+    rows: readonly { readonly path: string; readonly rev: number; readonly fields: StoredFields }[],
+  ): Promise<void>
+  /**
+   * Optional. Creates a kind's indexes, and drops its others, without blocking commits. It alone may take long. Queries
+   * must be right before, during and after it.
+   */
+  indexFields?(layout: FieldLayout): Promise<void>
+  /**
+   * Optional; `erase` needs it and `eraseResults`. Deletes up to 1,000 timers and sends whose paths are in a range, and
+   * returns them.
+   */
+  eraseTimers?(paths: TextRange): Promise<TimerEntry[]>
+  /**
+   * Optional. Replaces the result of each receipt whose path is in a range, unless that is empty or `erased` already.
+   * It may do a part of this, and return a cursor from which the next call continues.
+   *
+   * @returns how many it has replaced
+   */
+  eraseResults?(
+    paths: TextRange,
+    erased: Uint8Array,
+    cursor?: string,
+  ): Promise<{ count: number; cursor?: string | undefined }>
 }
+
+/** The methods for fields, which all built-in stores have. */
+export type FieldStore = Required<Pick<Store, 'query' | 'count' | 'setFields' | 'indexFields'>>
 
 /** The state of one entity. */
 export interface StoredRow {
@@ -142,6 +184,8 @@ export interface StoreWrite {
   readonly version: number
   /** Set unless the row is left or deleted. */
   readonly state: Uint8Array | undefined
+  /** The fields of the new state. A write that changes the row without them leaves it with none. */
+  readonly fields?: StoredFields | undefined
   readonly receipts: readonly StoredReceipt[]
   /** Whether to delete the timers of this path whose names begin with `timer:`. It does not affect `setTimers`. */
   readonly clearsTimers: boolean

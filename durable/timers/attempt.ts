@@ -159,8 +159,9 @@ export class Attempt {
     }
     const timer = { ...work.timer, attempts: 0, error: lastErrorOf(work.timer), body: toBytes(body) }
     const timers = [[timer.name, timer] as const]
-    const changes = { ...activation.row!, clearsTimers: false, timers, sends: [], fired: work.timer }
-    const refusal = await this.#context.calls.commits.add(activation, changes, [])
+    const { calls } = this.#context
+    const changes = { ...calls.rewrite(kindOf(work), activation.path, activation.row!), timers, fired: work.timer }
+    const refusal = await calls.commits.add(activation, changes, [])
     this.#state = refusal === undefined ? { type: 'replaced', timer } : { type: 'refused', refusal }
   }
 

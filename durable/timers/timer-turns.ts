@@ -104,7 +104,7 @@ export class TimerTurns {
     if (first === undefined) return
     const expires = Math.ceil(receiptTime() + retryOf(first.work).timeoutMs + HOLD_MARGIN_MS)
     const { revision, receipt } = newHold(first.work.timer, expires)
-    const changes = { ...activation.row!, revision, clearsTimers: false, timers: [], sends: [] }
+    const changes = { ...calls.rewrite(kindOf(first.work), activation.path, activation.row!), revision }
     const refusal = await calls.commits.add(activation, changes, [receipt])
     if (refusal !== undefined) for (const attempt of attempts) attempt.abandon({ type: 'refused', refusal })
   }
@@ -189,11 +189,13 @@ export class TimerTurns {
 
   /** An absent row has no revision, and so could not keep a second replica from firing the same send. */
   async #createRow(activation: Activation, attempt: Attempt): Promise<boolean> {
+    const { calls } = this.#context
     const kind = kindOf(attempt.work)
     try {
       const state = pack(stateOf(kind, activation.row!), 'state')
-      const changes = { state, version: kind.migrations.length, clearsTimers: false, timers: [], sends: [] }
-      const refusal = await this.#context.calls.commits.add(activation, changes, [])
+      const changes = calls.rewrite(kind, activation.path, { state, version: kind.migrations.length })
+      // A send that was erased meanwhile must not bring its key back.
+      const refusal = await calls.commits.add(activation, { ...changes, fired: attempt.work.timer }, [])
       if (refusal !== undefined) attempt.abandon({ type: 'refused', refusal })
       return refusal === undefined
     } catch (error) {

@@ -42,7 +42,8 @@ export async function storeContract(newDatabase: () => OpenStore | Promise<OpenS
   // A store imports greenroom/store in production too, where it must not load the tests.
   const { ROW_LAWS } = await import('./row-laws.ts')
   const { TIMER_LAWS } = await import('./timer-laws.ts')
-  return Object.entries({ ...ROW_LAWS, ...TIMER_LAWS }).map(([name, law]) => ({
+  const { QUERY_LAWS } = await import('./query-laws.ts')
+  return Object.entries({ ...ROW_LAWS, ...TIMER_LAWS, ...QUERY_LAWS }).map(([name, law]) => ({
     name,
     check: async () => await checkLaw(law, await newDatabase()),
   }))

@@ -16,6 +16,7 @@ import { isStoreGroup, servedKinds } from '../../../cli/output/entity-groups.ts'
 import { OVERDUE_MS } from '../../admin/work.ts'
 import type { EntityReading, EntityRow } from '../messages.ts'
 import { Failures, hasFailures } from './failures.tsx'
+import { Find } from './find.tsx'
 import { Key } from './key.tsx'
 import { LookUp } from './look-up.tsx'
 
@@ -100,6 +101,7 @@ function Entities(): VNode {
       {shown.map(({ name, replicas }) => (
         <Failures key={name} kind={name} shares={figuresOf(replicas)} />
       ))}
+      {shown.length > 0 && <Find kinds={new Map(entityKinds.value.map((kind) => [kind.name, fieldsOf(kind)]))} />}
       {shown.length > 0 && <LookUp revision={timerActivity()} kinds={entityKinds.value.map(({ name }) => name)} />}
       <div class="cards patterns">
         {shown.map((kind) => (
@@ -115,6 +117,10 @@ function Entities(): VNode {
 function timerActivity(): string {
   const all = entityKinds.value.flatMap(({ replicas }) => figuresOf(replicas))
   return all.map(({ timersFired, timersFailed = 0 }) => timersFired + timersFailed).join()
+}
+
+function fieldsOf({ replicas }: Kind): string[] {
+  return [...new Set(figuresOf(replicas).flatMap(({ fields = [] }) => fields.map(({ name }) => name)))]
 }
 
 function figuresOf(replicas: readonly Replica[]): EntityRow[] {

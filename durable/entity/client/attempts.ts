@@ -3,6 +3,8 @@ import {
   ActorDied,
   DeadlineExceeded,
   GreenroomError,
+  InvalidArgument,
+  NotExposed,
   NotGranted,
   ProtocolError,
   RemoteActorError,
@@ -38,6 +40,8 @@ export class Attempts {
   readonly #isStream: boolean
   /** The replicas that have failed since the last pause. */
   #passed: Set<Member> | undefined
+  /** The replicas whose code or release cannot serve this request, with their reasons. */
+  #unable: Map<Member, Error> | undefined
   #pauses = 0
   #failingSince: number | undefined
   #tooNewSince: number | undefined
@@ -101,6 +105,9 @@ export class Attempts {
     this.#mayHaveRun ||= code === 'UNAVAILABLE' || code === 'STORE_FAILED'
     if (code === 'UNAVAILABLE') return this.#pass(replica, new StoreFailed(message, { isTransient: true }))
     if (code === 'STORE_FAILED') return this.#passOrThrow(replica, new StoreFailed(message))
+    if (code === 'FIELDS_STALE') return this.#pass(replica, new GreenroomError(code, message))
+    if (code === 'FIELDS_FAILED') return this.unable(replica, new GreenroomError(code, message))
+    if (code === 'UNKNOWN_FIELD') return this.unable(replica, new InvalidArgument(message))
     if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
     if (code === 'NOT_ALLOWED') throw new NotGranted(undefined, message)
     if (code === 'UNREADABLE') throw new Error(message)
@@ -116,6 +123,15 @@ export class Attempts {
     // Real time, because gossip takes real time.
     this.#tooNewSince ??= performance.now()
     if (performance.now() - this.#tooNewSince > NEWER_REPLICA_MS) throw error
+  }
+
+  /** Passes over a replica that cannot serve this one request, as during a deploy. Throws once none can. */
+  unable(replica: Member, error: Error): void {
+    this.#passed = (this.#passed ?? new Set()).add(replica)
+    this.#unable = (this.#unable ?? new Map<Member, Error>()).set(replica, error)
+    if (!this.#replicas.candidates(this.#functionId).every((one) => this.#unable!.has(one))) return
+    // An old release says less about the request than a replica that has understood it.
+    throw this.#unable.values().find((one) => !(one instanceof NotExposed)) ?? error
   }
 
   /** Waits a little longer each time, and then tries all replicas again. */
@@ -186,7 +202,12 @@ export class Attempts {
 
   #cause(ms: number): Error | undefined {
     const last = this.#last
-    if (last instanceof StoreFailed || (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')) return last
+    if (
+      last instanceof StoreFailed ||
+      isStale(last) ||
+      (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')
+    )
+      return last
     // A refusal and NO_MEMBER say that the call has not run.
     if (this.#mayHaveRun) return undefined
     if (!this.#isWithoutReplica) return last instanceof RemoteActorError && wasRefused(last) ? last : undefined

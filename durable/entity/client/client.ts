@@ -16,7 +16,8 @@ import { atCallSite } from '../../../rpc/codec/call-site.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
 import { pack, pathOf } from '../../store/format.ts'
 import { StoreFailed } from '../../store/store.ts'
-import type { EntityCallOptions, EntityListOptions } from '../entity-types.ts'
+import { isQuery } from '../address.ts'
+import type { EntityCallOptions } from '../entity-types.ts'
 import {
   ENTITY_CALL_MS,
   type Envelope,
@@ -24,16 +25,19 @@ import {
   isAnswer,
   LIST,
   PRESENCE,
+  type QueryRequest,
   READ,
-  type Refusal,
   type Reply,
   WATCH,
 } from '../protocol.ts'
+import type { Erased, EraseOptions } from '../query-types.ts'
 import { showKey } from '../show-key.ts'
 import { newId, Turn } from '../turn.ts'
 import { Attempts, purposeOf } from './attempts.ts'
 import { CallWindow } from './call-window.ts'
 import { KindReplicas } from './kind-replicas.ts'
+import type * as Queries from './queries.ts'
+import { streamFromReplicas } from './replica-stream.ts'
 import type { SharedWatches } from './shared-watches.ts'
 
 type Options = Layered<EntityCallOptions>
@@ -51,6 +55,14 @@ interface Watched {
 }
 
 const sharedWatches = new LazyState<SharedWatches>(async () => (await import('./shared-watches.ts')).SharedWatches)
+
+let queries: Promise<typeof Queries> | undefined
+
+/** Each `import()` resolves its file again, which takes as long as a small query. */
+function loadQueries(): Promise<typeof Queries> {
+  queries ??= import('./queries.ts')
+  return queries
+}
 
 /** Stands in for the scope of a portal, which an entity's handle does not have. */
 const NEVER = new CancelScope()
@@ -218,19 +230,34 @@ export class EntityClient {
     return await shared.follow({ replicas: this.replicasOf(kind), functionId: `${kind}#${name}`, key, onValue }, scope)
   }
 
-  async *list(kind: string, range: EntityListOptions): AsyncGenerator<{ key: string; state: unknown }, void> {
+  /** Yields the entities of a list or query, or else only their count. */
+  async *list(kind: string, request: QueryRequest): AsyncGenerator<unknown, void> {
     const scope = new CallScope(currentScope(), NEVER, NO_OPTIONS, `listing the entities '${kind}'`)
-    let rest = range
     try {
-      for await (const page of this.#stream(kind, LIST, undefined, scope, () => rest)) {
-        const rows = page as { key: string; state: unknown }[]
-        if (rows.length === 0) return
-        rest = { ...range, after: rows.at(-1)!.key }
-        if (actingUser(scope) === undefined) yield* rows
-        else for (const { key, state } of rows) yield { key, state: decode(state as Uint8Array) }
-      }
+      if (isQuery(request)) yield* (await loadQueries()).query(this.replicasOf(kind), kind, request, scope)
+      else yield* this.#listByKeys(kind, request, scope)
     } finally {
       scope.close()
+    }
+  }
+
+  async erase(kind: string, options: EraseOptions): Promise<Erased> {
+    const scope = new CallScope(currentScope(), NEVER, NO_OPTIONS, `erasing entities '${kind}'`)
+    try {
+      return await (await loadQueries()).erase(this.replicasOf(kind), kind, options, scope)
+    } finally {
+      scope.close()
+    }
+  }
+
+  async *#listByKeys(kind: string, range: QueryRequest, scope: CallScope): AsyncGenerator<unknown, void> {
+    let rest = range
+    for await (const page of this.#stream(kind, LIST, undefined, scope, () => rest)) {
+      const rows = page as { key: string; state: unknown }[]
+      if (rows.length === 0) return
+      rest = { ...range, after: rows.at(-1)!.key }
+      if (actingUser(scope) === undefined) yield* rows
+      else for (const { key, state } of rows) yield { key, state: decode(state as Uint8Array) }
     }
   }
 
@@ -281,8 +308,7 @@ export class EntityClient {
     }) as Promise<Reply>
   }
 
-  /** Yields the items of a replica's stream, and opens another whenever one ends. */
-  async *#stream(
+  #stream(
     kind: string,
     name: string,
     key: string | undefined,
@@ -290,39 +316,7 @@ export class EntityClient {
     argument: () => unknown,
   ): AsyncGenerator<unknown, never> {
     const functionId = `${kind}#${name}`
-    const replicas = this.replicasOf(kind)
-    const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope, true)
-    try {
-      for (;;) {
-        const replica = await attempts.next()
-        const stream = scope.run(() => replica.portal.stream(functionId, [argument()]))[Symbol.asyncIterator]()
-        let reading: Promise<IteratorResult<unknown>> | undefined
-        let end: Refusal | undefined
-        try {
-          while (end === undefined) {
-            reading = stream.next()
-            const { done, value } = await replicas.whileAnswering(replica, reading)
-            reading = undefined
-            const reply = value as Reply
-            if (done === true) break
-            if (isAnswer(reply)) {
-              attempts.succeeded()
-              yield reply[0]
-            } else end = reply
-          }
-        } catch (error) {
-          attempts.failed(replica, error)
-          continue
-        } finally {
-          // A silent replica's stream is closed when it speaks again. If it fails instead, nobody reads it any more.
-          if (reading === undefined) await stream.return?.()
-          else reading.then(async () => await stream.return?.()).catch(() => {})
-        }
-        if (end === undefined) await attempts.pause()
-        else attempts.refused(replica, end)
-      }
-    } catch (error) {
-      throw attempts.explain(error)
-    }
+    const open = (portal: Member['portal']): AsyncIterable<unknown> => portal.stream(functionId, [argument()])
+    return streamFromReplicas(this.replicasOf(kind), { functionId, key, open }, scope)
   }
 }

@@ -16,14 +16,19 @@ import { NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
 import type { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { isStream } from '../../../rpc/streams/stream-sources.ts'
 import { pathOf } from '../../store/format.ts'
-import { LIST_OPTIONS, readAddress } from '../address.ts'
-import type { EntityListOptions } from '../entity-types.ts'
+import { readAddress, REQUEST_OPTIONS } from '../address.ts'
 import { groupOf } from '../kind.ts'
-import { PRESENCE, READ, WATCH } from '../protocol.ts'
+import { PRESENCE, type QueryRequest, READ, WATCH } from '../protocol.ts'
 import type { EntityClient } from './client.ts'
 
-/** The messages of these errors name the database, or keys that the user may not know. */
-const PRIVATE_ERRORS: ReadonlySet<string> = new Set(['STORE_FAILED', 'STORE_MISMATCH', 'STATE_TOO_NEW'])
+/** The messages of these errors name the database, or keys and counts that the user may not know. */
+const PRIVATE_ERRORS: ReadonlySet<string> = new Set([
+  'STORE_FAILED',
+  'STORE_MISMATCH',
+  'STATE_TOO_NEW',
+  'FIELDS_STALE',
+  'FIELDS_FAILED',
+])
 
 /** Routes the requests of a gateway's pages as an actor routes its own. It needs none of the kinds' code. */
 export class GatewayEntities implements GuestEntities {
@@ -52,7 +57,7 @@ export class GatewayEntities implements GuestEntities {
   async *list(functionId: string, [range]: readonly unknown[]): AsyncGenerator<unknown, void> {
     try {
       const { kind } = this.#requireServed(functionId)
-      yield* this.#client.list(kind, readOptions<EntityListOptions>('list', range ?? {}, LIST_OPTIONS))
+      yield* this.#client.list(kind, readOptions<QueryRequest>('list', range ?? {}, REQUEST_OPTIONS))
     } catch (error) {
       throw this.#explain(error)
     }

@@ -6,7 +6,7 @@ import {
   withJson,
   withMeshOptions,
 } from '../../../cli/declare/declaration.ts'
-import { readCount, readStateVersion } from '../../../cli/input/read-option.ts'
+import { readCount, readStateVersion, readWords } from '../../../cli/input/read-option.ts'
 
 /** The subcommands that read and change the store of entities. */
 export const storeCommands = commandGroup('Manage stored entities:', declare, {
@@ -17,17 +17,20 @@ export const storeCommands = commandGroup('Manage stored entities:', declare, {
   drop: async () => (await import('./repair.ts')).drop,
   set: async () => (await import('./edit.ts')).setState,
   delete: async () => (await import('./edit.ts')).deleteEntity,
+  erase: async () => (await import('./erase.ts')).eraseEntities,
   export: async () => (await import('./transfer.ts')).exportEntities,
   import: async () => (await import('./transfer.ts')).importEntities,
   migrate: async () => (await import('./migrate.ts')).migrateStore,
 })
+
+const ALL_KEYS = 'every key of the kind; retry and drop take only its failing and parked work'
 
 export type StoreOptions = OptionsOf<typeof declare>
 
 function declare(declaration: Declaration) {
   const entities = declaration.plain(
     'entities',
-    'lists, shows, repairs, exports and imports entities, and migrates their store; the mesh need not run',
+    'lists, shows, repairs, erases, exports and imports entities, and migrates their store; the mesh need not run',
     ['greenroom entities --mesh shop', 'greenroom entities show cart ada', 'greenroom entities export shop.jsonl'],
   )
   const sub = (name: string, description: string, ...examples: string[]) =>
@@ -49,17 +52,25 @@ function declare(declaration: Declaration) {
         '[work]',
         "timer:NAME or send:ID, as 'entities failing' or 'show' prints it; default the key's failing and parked work",
       )
-      .option('--all', 'the failing and parked work of every key of the kind')
+      .option('--all', ALL_KEYS)
   return {
     list: sub(
       'list',
       "lists the kinds with their counts, or one kind's keys and states",
       'greenroom entities list',
       'greenroom entities list cart --prefix eu/ --limit 10 --json',
+      "greenroom entities list booking --where status=unpaid --where 'at>=2026-05-01' --order-by at:desc",
     )
       .argument('[kind]', 'the name given to entity()')
       .option('--prefix <text>', 'only keys that begin with this')
       .option('--after <key>', 'only keys that come after this one')
+      .option(
+        '--where <filter>',
+        'FIELD=VALUE, or with < <= > >=; repeat it to add filters, or to allow more values of one field',
+        (filter: string, before: string[] | undefined) => [...(before ?? []), filter],
+      )
+      .option('--order-by <fields>', 'FIELD or FIELD:desc, separated by commas; default by key', readWords)
+      .option('--cursor <text>', 'continues a list with --where or --order-by, as its last line says')
       .option('-n, --limit <number>', 'maximum number of rows', readCount, 100),
     show: sub(
       'show',
@@ -99,11 +110,22 @@ function declare(declaration: Declaration) {
       .option('--force', 'also replaces a state with values that JSON lacks, such as a Date'),
     delete: sub(
       'delete',
-      "deletes an entity's state and timers, as self.delete() does",
+      "deletes an entity's state and timers, as self.delete() does; 'erase' also removes sends and results",
       'greenroom entities delete cart ada',
     )
       .argument('<kind>', 'the name given to entity()')
       .argument('<key>', 'the text as typed, or a JSON string in double quotes'),
+    erase: sub(
+      'erase',
+      'removes states, fields, timers, sends and stored results for good, and cancels running work',
+      'greenroom entities erase booking --prefix acme/ --yes',
+      'greenroom entities erase customer --key ada --yes',
+    )
+      .argument('<kind>', 'the name given to entity()')
+      .option('--prefix <text>', 'only keys that begin with this')
+      .option('--key <key>', 'exactly this key: the text as typed, or a JSON string in double quotes')
+      .option('--all', ALL_KEYS)
+      .option('-y, --yes', 'erases; without it, the command only says how many entities it would erase'),
     export: sub(
       'export',
       'writes a snapshot of all entities, timers and receipts as JSON Lines',
@@ -118,7 +140,7 @@ function declare(declaration: Declaration) {
     ).argument('<file>', "output of 'greenroom entities export'; - reads standard input"),
     migrate: sub(
       'migrate',
-      "brings the store's tables up to this release",
+      "brings the store's tables up to this release, and creates the indexes and views of fields",
       'greenroom entities migrate --mesh shop',
       'greenroom entities migrate --sql --store postgres://shop@db/shop > migrate.sql',
     )

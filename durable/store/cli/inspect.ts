@@ -5,7 +5,7 @@ import { fit, showCount, showTime, visible, widthOf } from '../../../cli/output/
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { workOf } from '../../admin/read-work.ts'
 import { pathOf, SEND_PREFIX, splitPath, STORE_PAGE, unescapeText } from '../format.ts'
-import type { StoredRow, StoredTimer } from '../store.ts'
+import type { Store, StoredRow, StoredTimer } from '../store.ts'
 import type { StoreOptions } from './declare.ts'
 import { safeJson } from './export-format.ts'
 import { checkKind, isKind, listKinds } from './kinds.ts'
@@ -17,33 +17,47 @@ const KEY_COLUMNS = 40
 
 /** Lists the kinds, or the entities of one. Returns the exit code. */
 export async function list(kind: string | undefined, options: StoreOptions['list']): Promise<number> {
+  const isQuery = (options.where ?? options.orderBy ?? options.cursor) !== undefined
   if (kind === undefined) {
-    if ((options.prefix ?? options.after) !== undefined)
-      throw badOption("--prefix and --after need a kind, as in 'greenroom entities list cart --prefix eu/'")
+    if (isQuery || (options.prefix ?? options.after) !== undefined)
+      throw badOption(
+        "--prefix and --after need a kind, and so does a query, as in 'greenroom entities list cart --prefix eu/'",
+      )
     return await withStore(options, listKinds)
   }
   const prefix = pathOf(kind, readKey(options.prefix ?? '', '--prefix'))
   const after = options.after === undefined ? undefined : pathOf(kind, readKey(options.after, '--after'))
   return await withStore(options, async (store, output) => {
     await checkKind(store, kind)
-    let [left, last, hasMore] = [options.limit, after, false]
-    // A page at a time, because the limit may be millions.
-    while (!hasMore) {
-      await currentScope().checkpoint()
-      const page = await store.list(prefix, last)
-      if (page.length === 0) break
-      const rows = page.slice(0, left)
-      await printRows(rows, output)
-      hasMore = page.length > left
-      left -= rows.length
-      last = rows.at(-1)?.path ?? last
-    }
-    if (hasMore) {
-      const key = showKey(splitPath(last!).key)
-      const word = /^[\w./@:+-]+$/.test(key) ? key : `'${key.replaceAll("'", `'\\''`)}'`
-      output.note(`there are more than these ${options.limit}: raise --limit, or continue with --after=${word}`)
-    } else if (left === options.limit) output.note(`no entity of kind '${kind}' matches`)
+    const print = async (rows: readonly StoredRow[]): Promise<void> => await printRows(rows, output)
+    const { count, next } = isQuery
+      ? await (await import('./find.ts')).printMatches(store, kind, options, print)
+      : await printByKeys(store, { prefix, after, limit: options.limit }, print)
+    if (next !== undefined) output.note(`there are more than these ${count}: raise --limit, or continue with ${next}`)
+    else if (count === 0) output.note(`no entity of kind '${kind}' matches`)
   })
+}
+
+/** Prints a page at a time, because the limit may be millions. Returns what `printMatches` does. */
+async function printByKeys(
+  store: Store,
+  { prefix, after, limit }: { prefix: string; after: string | undefined; limit: number },
+  print: (rows: readonly StoredRow[]) => Promise<void>,
+): Promise<{ count: number; next: string | undefined }> {
+  for (let [count, last] = [0, after]; ;) {
+    await currentScope().checkpoint()
+    const page = await store.list(prefix, last)
+    if (page.length === 0) return { count, next: undefined }
+    const rows = page.slice(0, limit - count)
+    await print(rows)
+    count += rows.length
+    last = rows.at(-1)?.path ?? last
+    if (page.length > rows.length) return { count, next: `--after=${shellWord(showKey(splitPath(last!).key))}` }
+  }
+}
+
+function shellWord(text: string): string {
+  return /^[\w./@:+-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
 }
 
 async function printRows(rows: readonly StoredRow[], output: Output): Promise<void> {

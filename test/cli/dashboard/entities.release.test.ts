@@ -3,6 +3,8 @@ import { describe, expect, test } from 'vitest'
 import { serveDashboard } from '../../../cli/dashboard/server.ts'
 import { joinMesh, openNursery } from '../../../index.ts'
 import { parked, seed } from '../../durable/admin/support.ts'
+import { declareBookings, importStates, manyStates } from '../../durable/fields/support.ts'
+import { opened } from '../../durable/store/support.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
 import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
@@ -101,5 +103,38 @@ describe.skipIf(!hasChromium)('entities in the dashboard', { timeout: deadline(1
     await page.keyboard.press('Enter')
     await shows(lookUp, '{ cents: 7 }')
     await shows(lookUp, 'No timers or sends')
+  })
+
+  test('lists keys by prefix and fields, a page at a time, and leads to their states', async () => {
+    await using browser = await launchBrowser()
+    const bookings = declareBookings()
+    const store = `sqlite:${join(directory.path, 'bookings.db')}`
+    await importStates(await opened(store), [...manyStates(250), [MARKUP, { status: `a, ${MARKUP}` }]])
+    await using _shop = await joinMesh({ mesh: 'hotel', name: 'shop', store, modules: [bookings], logLevel: 'error' })
+    await using dashboard = await serveDashboard(':0', { mesh: 'hotel', act: false, intervalMs: 250 })
+    const page = await openPage(browser, dashboard.url)
+    await page.setViewportSize({ width: 375, height: 800 })
+    await page.getByRole('link', { name: 'Entities' }).click()
+    const find = region(page, 'Find entities')
+    const list = async (prefix: string, filters: string): Promise<void> => {
+      await find.getByLabel('Prefix').fill(prefix)
+      await find.getByLabel('Filters').fill(filters)
+      await page.keyboard.press('Enter')
+    }
+    await shows(find, 'tenant, status, at')
+    await list('key', 'status=unpaid, at>=10')
+    await shows(find, 'key 10')
+    expect(await find.getByRole('listitem').count()).toBe(20)
+    await find.getByRole('link', { name: 'Next' }).click()
+    await shows(find, 'key 90')
+    expect(await find.getByRole('listitem').count()).toBe(4)
+    await list('', 'at=soon')
+    await shows(find, 'needs a number')
+
+    await list('', `status=${JSON.stringify(`a, ${MARKUP}`)}`)
+    await find.getByRole('link', { name: SHOWN }).click()
+    await shows(region(page, 'Look up a key'), `a, ${SHOWN}`)
+    expect(await page.locator('#markup').count()).toBe(0)
+    expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
   })
 })

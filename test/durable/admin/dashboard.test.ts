@@ -45,6 +45,7 @@ test.each(['member', 'guest'])("a %s's dashboard shows and does only what its ri
       failures: await postTo(client, 'work'),
       timers: await postTo(client, 'work', { key: 'ada' }),
       state: await postTo(client, 'state', { key: 'ada' }),
+      keys: await postTo(client, 'keys'),
       drop: await postTo(client, 'repair', { act: 'drop', ...ADA }),
       retry: await postTo(client, 'repair', { act: 'retry', ...ADA }),
     }
@@ -56,6 +57,7 @@ test.each(['member', 'guest'])("a %s's dashboard shows and does only what its ri
     failures: withoutErrors,
     timers: withoutErrors,
     state: { state: '{ cents: 0 }' },
+    keys: { items: [{ key: 'ada', state: '{ cents: 0 }' }], hasMore: false },
     drop: needs('end'),
     retry: needs('end'),
   })
@@ -66,6 +68,7 @@ test.each(['member', 'guest'])("a %s's dashboard shows and does only what its ri
     failures: listWith('card 4111'),
     timers: needs('call till#$read'),
     state: needs('call till#$read'),
+    keys: needs('call till#$list'),
     drop: needs('call till#$drop'),
     retry: { message: 'timer:pay of till ada is due now' },
   })

@@ -32,8 +32,8 @@ it('migrations never change, and the format counts the breaking ones', () => {
   const lists = [SQLITE_MIGRATIONS, postgresMigrations('"greenroom"')]
   const hashes = lists.map((list) => list.map(({ sql }) => createHash('sha256').update(sql).digest('hex').slice(0, 12)))
   expect(hashes).toEqual([
-    ['a5c83cbe787b', 'cef236b5f4f3'],
-    ['d2a679a1f24a', '32abfc965987', '1551198d5f66'],
+    ['a5c83cbe787b', 'cef236b5f4f3', 'c20f26e5842a'],
+    ['d2a679a1f24a', '32abfc965987', '1551198d5f66', '4784b1e3543f'],
   ])
   for (const list of lists) {
     expect(list.map(({ number }) => number)).toEqual(list.map((_, index) => index + 1))
@@ -44,7 +44,7 @@ it('migrations never change, and the format counts the breaking ones', () => {
 it('replicas migrate a released file, which keeps its format and its data', async () => {
   const file = releasedFile()
   await meshOf(`sqlite:${file}`)
-  expect(metaOf(file)).toMatchObject({ format: 1, id: 'format-1', migration: 2 })
+  expect(metaOf(file)).toMatchObject({ format: 1, id: 'format-1', migration: SQLITE_MIGRATIONS.length })
   expect(await (await opened(`sqlite:${file}`)).list('cart/')).toHaveLength(1)
 })
 
@@ -63,8 +63,13 @@ it('the command prints SQL that does what it would do itself', async () => {
 it("a later release's compatible migration keeps a store open, and its breaking one closes it", async () => {
   const url = `sqlite:${newFile()}`
   const schema = schemaOf(await opened(url))!
-  const compatible = { number: 3, isBreaking: false, summary: 'adds', sql: 'create table later (x);' }
-  const breaking = { number: 4, isBreaking: true, summary: 'drops', sql: 'drop table later;' }
+  const compatible = {
+    number: SQLITE_MIGRATIONS.length + 1,
+    isBreaking: false,
+    summary: 'adds',
+    sql: 'create table later (x);',
+  }
+  const breaking = { number: compatible.number + 1, isBreaking: true, summary: 'drops', sql: 'drop table later;' }
   expect(await migrate({ ...schema, migrations: [...SQLITE_MIGRATIONS, compatible] })).toEqual([compatible])
   expect(await migrate(schemaOf(await opened(url))!)).toEqual([])
   await expect(schema.apply([compatible])).rejects.toThrow('another process')

@@ -8,7 +8,7 @@ import { releasesBefore } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greet, MESH } from './fixtures/mixed-rooms.ts'
 import { CAN, enterHall, openSite, startMember, TOO_OLD, untilMembers } from './mixed-members.ts'
-import { collect } from './support.ts'
+import { collect, patiently } from './support.ts'
 
 const folder = useRuntimeDir()
 expectNothingLeft()
@@ -26,7 +26,7 @@ describe.each(releasesBefore('0.4.0'))('an actor of release %s', { timeout: INST
 })
 
 describe.each(['0.3.0'] as const)('a member of release %s', { timeout: INSTALL_MS }, (release) => {
-  test("still serves an invited page's calls and watches", async () => {
+  test("still serves an invited page's calls and watches, and leaves its queries to a new one", async () => {
     const main = async () => {
       await using _old = await startMember(folder.path, release)
       await untilMembers(1)
@@ -34,6 +34,11 @@ describe.each(['0.3.0'] as const)('a member of release %s', { timeout: INSTALL_M
       const watch = collect(page.entity('hall', 'first').watch())
       await page.entity('hall', 'first').run(enterHall)
       await watch.until(['undefined at old'])
+
+      const tooOld = { code: 'NOT_EXPOSED', message: expect.stringMatching(/^old .*upgrade/) }
+      await expect(page.entities('hall').count()).rejects.toMatchObject(tooOld)
+      await using _new = await startMember(folder.path)
+      await expect.poll(() => page.entities('hall').count(), patiently).toBe(1)
     }
     await run(main, { ...MESH, gateway: 'ws://127.0.0.1:0' })
   })

@@ -1,0 +1,121 @@
+// Erases entities for good. It keeps no place in the store, so an interrupted run is finished by running it again.
+import { pause } from '../../node/async/wait-at-most.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
+import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import type { Erased, EraseOptions } from '../entity/query-types.ts'
+import { ERASED_RESULT, pathOf, STORE_PAGE } from '../store/format.ts'
+import type { TextRange } from '../store/store-queries.ts'
+import { type Store, StoreFailed, type StoreWrite } from '../store/store.ts'
+import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
+import { claimOf } from '../store/timer-status.ts'
+
+/** How often `erase` goes over its keys while calls keep writing them. It then fails with `ENTITY_BUSY`. @limit Entities */
+const MAX_ERASE_PASSES = 20
+/** A replica cancels an attempt at its next poll after the timer is gone. */
+const CANCEL_MS = 1.5 * ENTITY_POLL_MS
+
+export const NOTHING_ERASED: Erased = { entities: 0, timers: 0, results: 0 }
+
+export function addErased(a: Erased, b: Erased): Erased {
+  return { entities: a.entities + b.entities, timers: a.timers + b.timers, results: a.results + b.results }
+}
+
+/** The paths that checked options select. The range begins with their common prefix. @throws InvalidArgument */
+export function pathsToErase(kind: string, { key, prefix = '' }: EraseOptions): TextRange {
+  if (key === undefined) return prefixRange(pathOf(kind, prefix))
+  const path = pathOf(kind, key)
+  return { from: path, to: textAfter(path) }
+}
+
+/**
+ * Yields what each step has removed.
+ *
+ * @param onDeleted gets the path of each deleted row
+ * @throws StoreFailed, or GreenroomError `ENTITY_BUSY`
+ */
+export async function* erase(
+  store: Store,
+  paths: TextRange,
+  onDeleted?: (path: string) => void,
+): AsyncGenerator<Erased> {
+  if (store.eraseTimers === undefined || store.eraseResults === undefined)
+    throw new StoreFailed(
+      `the store ${store.location} cannot erase: give it the methods eraseTimers() and eraseResults()`,
+    )
+
+  // Work that has not been stopped yet can write to keys that are done. So only a pass that finds nothing is the last.
+  let isEmpty = false
+  for (let pass = 0; pass < MAX_ERASE_PASSES && !isEmpty; pass++) {
+    const timers = yield* eraseTimers(store, paths)
+    const hadRows = yield* eraseRows(store, paths, onDeleted)
+    if (timers.wasRunning) await pause(CANCEL_MS, { timer: startRealTimer, scopes: [currentScope()] })
+    isEmpty = !timers.hadAny && !hadRows
+  }
+  yield* eraseResults(store, paths)
+  if (isEmpty) return
+  throw new GreenroomError(
+    'ENTITY_BUSY',
+    `these keys were erased ${MAX_ERASE_PASSES} times, but calls or sends keep writing them: stop those, and erase again`,
+  )
+}
+
+/** They go first, so that the keys become quiet. */
+async function* eraseTimers(
+  store: Store,
+  paths: TextRange,
+): AsyncGenerator<Erased, { hadAny: boolean; wasRunning: boolean }> {
+  const outcome = { hadAny: false, wasRunning: false }
+  for (;;) {
+    await currentScope().checkpoint()
+    const timers = await store.eraseTimers!(paths)
+    outcome.hadAny ||= timers.length > 0
+    outcome.wasRunning ||= timers.some((timer) => claimOf(timer) !== undefined)
+    yield { ...NOTHING_ERASED, timers: timers.length }
+    // Waiting for an empty answer would never end while sends keep arriving.
+    if (timers.length < STORE_PAGE) return outcome
+  }
+}
+
+/** Returns whether it has found any. A row that changes meanwhile is left to the next pass. */
+async function* eraseRows(
+  store: Store,
+  paths: TextRange,
+  onDeleted?: (path: string) => void,
+): AsyncGenerator<Erased, boolean> {
+  for (let last: string | undefined; ;) {
+    await currentScope().checkpoint()
+    const rows = (await store.list(paths.from, last)).filter(({ path }) => isInRange(path, paths))
+    if (rows.length === 0) return last !== undefined
+    const deleted = await store.commit(rows.map(({ path, rev }) => deletionOf(path, rev)))
+    for (const path of deleted) onDeleted?.(path)
+    yield { ...NOTHING_ERASED, entities: deleted.length }
+    last = rows.at(-1)!.path
+  }
+}
+
+/** The receipts themselves stay until they expire, so that a repeated call does not run again. */
+async function* eraseResults(store: Store, paths: TextRange): AsyncGenerator<Erased> {
+  let cursor: string | undefined
+  do {
+    await currentScope().checkpoint()
+    const step = await store.eraseResults!(paths, ERASED_RESULT, cursor)
+    yield { ...NOTHING_ERASED, results: step.count }
+    cursor = step.cursor
+  } while (cursor !== undefined)
+}
+
+function deletionOf(path: string, base: number): StoreWrite {
+  return {
+    path,
+    base,
+    rev: 0,
+    version: 0,
+    state: undefined,
+    receipts: [],
+    clearsTimers: true,
+    deleteTimers: [],
+    setTimers: [],
+  }
+}

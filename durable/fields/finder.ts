@@ -1,0 +1,119 @@
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { Kind } from '../entity/kind.ts'
+import type { Refusal } from '../entity/protocol.ts'
+import { refuseNewer } from '../replica/transaction.ts'
+import { STORE_PAGE } from '../store/format.ts'
+import { firstPage, type FoundRow, isFullPage, isSelected } from '../store/match-rows.ts'
+import type { StoreFilter } from '../store/store-queries.ts'
+import type { Store } from '../store/store.ts'
+import { compareText, isInRange } from '../store/text-order.ts'
+import { storeRefusal } from '../replica/batches.ts'
+import { chooseIndex } from './choose-index.ts'
+import { type Page, PageBuilder } from './page-builder.ts'
+import { type Query, usedFields } from './read-query.ts'
+import { computeFields, loadRows } from './stale-rows.ts'
+import { canQuery, type FieldUpkeep } from './upkeep.ts'
+
+/** Ends a query with a refusal for its caller. */
+export class QueryRefused extends Error {
+  readonly refusal: Refusal
+
+  constructor(refusal: Refusal) {
+    super(refusal.message)
+    this.refusal = refusal
+  }
+}
+
+/**
+ * Runs queries on the stored rows of a kind. The store selects among the rows with current fields. A few stale rows are
+ * tested here, so the answer is complete even while an older replica writes. Each method throws {@link QueryRefused}.
+ */
+export class Finder {
+  readonly kind: Kind
+  /** Undefined if the kind has no fields. */
+  readonly upkeep: FieldUpkeep | undefined
+  readonly #store: Store
+
+  constructor(kind: Kind, store: Store, upkeep: FieldUpkeep | undefined) {
+    this.kind = kind
+    this.upkeep = upkeep
+    this.#store = store
+  }
+
+  /** @param limit 1 to 1,000 */
+  async page(query: Query, limit: number): Promise<Page> {
+    if (usedFields(query).length === 0) return await this.#pageByKeys(query, limit)
+    const { order, after } = query
+    const filter = this.#filterOf(query)
+    const { rows, stale } = await this.#ask(this.#store.query!({ ...filter, order, after, limit }))
+    const current = { rows, isLast: !isFullPage(rows, limit) }
+    if (stale.length === 0) return current
+    const builder = new PageBuilder({ order, limit }, current)
+    for await (const row of this.#staleMatches(query, stale)) builder.add(row)
+    return builder.finish()
+  }
+
+  async count(query: Query): Promise<number> {
+    const filter = this.#filterOf(query)
+    const { count, stale } = await this.#ask(this.#store.count!(filter))
+    let matches = count
+    for await (const _ of this.#staleMatches(query, stale)) matches += 1
+    return matches
+  }
+
+  /** It needs no fields, so it also works during a repair, and on a store that cannot query. */
+  async #pageByKeys({ prefix, afterPath, after }: Query, limit: number): Promise<Page> {
+    const last = [afterPath, after?.path]
+      .filter((path) => path !== undefined)
+      .toSorted(compareText)
+      .at(-1)
+    const listed = await this.#ask(this.#store.list(prefix, last))
+    return { rows: firstPage(listed, limit).map((row) => ({ ...row, values: {} })), isLast: listed.length === 0 }
+  }
+
+  #filterOf(query: Query): StoreFilter {
+    const { kind, from, to, where } = query
+    if (!canQuery(this.#store)) {
+      const message = `the store ${this.#store.location} cannot run queries: give it the methods query(), count() and setFields(), or use list() without 'where' and 'orderBy'`
+      throw new QueryRefused({ code: 'STORE_FAILED', message })
+    }
+    if (usedFields(query).length === 0) return { kind, from, to, where, version: 0 }
+    const { version, problem, fields } = this.upkeep!
+    if (version !== undefined) return { kind, from, to, where, version, index: chooseIndex(fields.kind.indexes, query) }
+    throw new QueryRefused({
+      code: 'UNAVAILABLE',
+      message: `the fields of '${kind}' could not be declared, because ${problem}`,
+    })
+  }
+
+  async *#staleMatches(query: Query, stale: readonly string[]): AsyncGenerator<FoundRow> {
+    if (stale.length === 0) return
+    const upkeep = this.upkeep!
+    upkeep.noteStale()
+    if (stale.length >= STORE_PAGE)
+      throw new QueryRefused({ code: 'FIELDS_STALE', message: await this.#ask(upkeep.describeWait()) })
+    const rows = loadRows(
+      this.#store,
+      stale.filter((path) => isInRange(path, query)),
+    )
+    for (let next = await this.#ask(rows.next()); next.done !== true; next = await this.#ask(rows.next())) {
+      const row = next.value
+      const values = computeFields(upkeep.fields, row)
+      if (typeof values === 'string')
+        throw new QueryRefused(
+          refuseNewer(this.kind, row.path, row.version) ?? { code: 'FIELDS_FAILED', message: values },
+        )
+      if (isSelected(query, { path: row.path, values })) yield { ...row, values }
+    }
+  }
+
+  async #ask<T>(request: Promise<T>): Promise<T> {
+    const scope = currentScope()
+    try {
+      return await untilCancelled(scope, request)
+    } catch (error) {
+      scope.throwIfCancelled()
+      throw new QueryRefused(storeRefusal(error))
+    }
+  }
+}

@@ -1,0 +1,126 @@
+import { hash } from 'node:crypto'
+import { describeError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
+import type { Kind } from '../entity/kind.ts'
+import type { StoredFields } from '../store/store-queries.ts'
+import { fieldText, NULL_TEXT, tryFieldText } from './field-text.ts'
+
+/** The fields of one kind. @limit Entities */
+export const MAX_FIELDS = 100
+/** All fields of one entity, in UTF-8. @limit Entities */
+const MAX_FIELDS_BYTES = 64 * 1024
+/** An entity's kind and key with the fields of one index, in UTF-8. A number or date takes up to 42 bytes. @limit Entities */
+const MAX_INDEXED_BYTES = 2_400
+/** The length of PostgreSQL's names. */
+const MAX_NAME_BYTES = 63
+
+export type FieldValues = StoredFields['values']
+
+/** Runs and checks a kind's `fields`. Its result for the initial state gives the names. */
+export class KindFields {
+  readonly kind: Kind
+  readonly names: readonly string[]
+  readonly ofInitial: FieldValues
+  /** A hash of all that is known to decide the values. */
+  readonly code: string
+
+  /** @throws InvalidArgument */
+  constructor(kind: Kind) {
+    this.kind = kind
+    const returned = this.#callOnInitial()
+    this.names = Object.keys(returned)
+    this.#checkNames()
+    this.ofInitial = this.#textsOf(returned)
+    const { fields, fieldsVersion, migrations } = kind
+    this.code = hash('sha256', JSON.stringify([String(fields), fieldsVersion, migrations.length, this.names]))
+  }
+
+  /** @throws what `fields` throws, InvalidArgument or LimitExceeded */
+  valuesOf(path: string, state: unknown): FieldValues {
+    const values = this.#textsOf(this.#call(state))
+    this.#checkSizes(path, values)
+    return values
+  }
+
+  /** For a user's view, which may lack what a field is made of. That field is then null. @throws what `fields` throws */
+  valuesOfView(view: unknown): FieldValues {
+    const returned = this.#call(view)
+    return Object.fromEntries(this.names.map((name) => [name, tryFieldText(returned[name]) ?? NULL_TEXT]))
+  }
+
+  #call(state: unknown): Readonly<Record<string, unknown>> {
+    const returned: unknown = this.kind.fields!(state)
+    if (typeof returned === 'object' && returned !== null && !(Symbol.iterator in returned) && !('then' in returned))
+      return returned as Record<string, unknown>
+    throw new InvalidArgument(
+      `'fields' of '${this.kind.name}' must return an object, as in ({ status }) => ({ status }), got ${showGiven(returned)}`,
+    )
+  }
+
+  #callOnInitial(): Readonly<Record<string, unknown>> {
+    try {
+      return this.#call(this.kind.initial())
+    } catch (error) {
+      const what = `'fields' of '${this.kind.name}' must also work on the initial state`
+      throw new InvalidArgument(`${what}, but has failed: ${describeError(error)}`, { cause: error })
+    }
+  }
+
+  #textsOf(returned: Readonly<Record<string, unknown>>): FieldValues {
+    const kind = this.kind.name
+    const other = Object.keys(returned).find((name) => !this.names.includes(name))
+    if (other !== undefined)
+      throw new InvalidArgument(
+        `'fields' of '${kind}' has returned ${showGiven(other)}, but not for the initial state: always return the same names, with null where there is no value`,
+      )
+    const values: Record<string, string> = {}
+    for (const name of this.names) {
+      const value = Object.hasOwn(returned, name) ? returned[name] : null
+      values[name] = fieldText(value, `the field '${name}' of '${kind}'`)
+    }
+    return values
+  }
+
+  #checkNames(): void {
+    const { names, kind } = this
+    if (names.length > MAX_FIELDS)
+      throw new InvalidArgument(`'${kind.name}' has ${names.length} fields, and at most ${MAX_FIELDS} are allowed`)
+    const invalid = names.find((name) => !isFieldName(name))
+    if (invalid !== undefined)
+      throw new InvalidArgument(
+        `the field ${showGiven(invalid)} of '${kind.name}' needs another name: up to ${MAX_NAME_BYTES} bytes of letters, digits, '_', '.' or '-', which begin with a letter or '_'`,
+      )
+    for (const [option, listed] of Object.entries({ indexes: kind.indexes.flat(), publicFields: kind.publicFields })) {
+      const unknown = listed.find((name) => !names.includes(name))
+      if (unknown !== undefined)
+        throw new InvalidArgument(
+          `'${option}' of '${kind.name}' names ${showGiven(unknown)}, which 'fields' does not return for the initial state: use ${names.join(', ')}`,
+        )
+    }
+  }
+
+  /** PostgreSQL would refuse a larger index entry, and with it the other calls of that commit. */
+  #checkSizes(path: string, values: FieldValues): void {
+    const length = this.names.reduce((sum, name) => sum + values[name]!.length, path.length)
+    if (length <= MAX_INDEXED_BYTES / 3) return
+    const bytesOf = (names: readonly string[]): number => Buffer.byteLength(names.map((name) => values[name]).join(''))
+    const cure = 'return only the start of a long text, or a hash of it'
+    if (bytesOf(this.names) > MAX_FIELDS_BYTES)
+      throw new LimitExceeded(
+        'MAX_FIELDS_BYTES',
+        `the fields of a '${this.kind.name}' have ${bytesOf(this.names)} bytes, and at most ${MAX_FIELDS_BYTES} are allowed: ${cure}`,
+      )
+    const index = this.kind.indexes.find((names) => Buffer.byteLength(path) + bytesOf(names) > MAX_INDEXED_BYTES)
+    if (index !== undefined)
+      throw new LimitExceeded(
+        'MAX_INDEXED_BYTES',
+        `the key and the fields ${index.join(', ')} of a '${this.kind.name}' have over ${MAX_INDEXED_BYTES} bytes, which is too much for their index: ${cure}`,
+      )
+  }
+}
+
+function isFieldName(name: string): boolean {
+  return (
+    /^[\p{L}_][\p{L}\p{M}\p{N}_.-]*$/u.test(name) && name !== '__proto__' && Buffer.byteLength(name) <= MAX_NAME_BYTES
+  )
+}

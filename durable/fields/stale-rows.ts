@@ -1,0 +1,45 @@
+// A row is stale if it lacks fields of the current version. Its fields are then computed from its state.
+import { describeError } from '../../node/errors/errors.ts'
+import { loadEach } from '../admin/read-work.ts'
+import { refuseNewer, stateOf } from '../replica/transaction.ts'
+import { fromBytes, splitPath } from '../store/format.ts'
+import type { StoreFilter } from '../store/store-queries.ts'
+import type { Store, StoredRow } from '../store/store.ts'
+import { prefixRange } from '../store/text-order.ts'
+import type { FieldValues, KindFields } from './kind-fields.ts'
+
+/** Yields the rows that still exist. @throws StoreFailed */
+export async function* loadRows(store: Store, paths: readonly string[]): AsyncGenerator<StoredRow> {
+  let at = 0
+  for await (const { rev, version, state } of loadEach(
+    store,
+    paths.map((path) => ({ path })),
+  )) {
+    const path = paths[at++]!
+    if (state !== undefined) yield { path, rev, version, state }
+  }
+}
+
+/** Returns the fields of a stored row, or why this code cannot compute them. */
+export function computeFields(fields: KindFields, { path, version, state }: StoredRow): FieldValues | string {
+  const { kind } = fields
+  const tooNew = refuseNewer(kind, path, version)
+  if (tooNew !== undefined) return tooNew.message
+  try {
+    return fields.valuesOf(path, stateOf(kind, { version, state: fromBytes(state) }))
+  } catch (error) {
+    const what = `the fields of ${kind.name} ${JSON.stringify(splitPath(path).key)} cannot be computed`
+    return `${what} (${describeError(error)}): correct 'fields' or that state`
+  }
+}
+
+export function wholeKind(kind: string, version: number): StoreFilter {
+  return { kind, version, ...prefixRange(`${kind}/`), where: [] }
+}
+
+/** Says how far the repair is. It reads all rows of the kind. @throws StoreFailed */
+export async function describeRepair(store: Store, kind: string, version: number): Promise<string> {
+  const { count: current } = await store.count!(wholeKind(kind, version))
+  const { count: all } = await store.count!(wholeKind(kind, 0))
+  return `only ${current} of the ${all} entities '${kind}' have current fields`
+}

@@ -1,0 +1,26 @@
+import { type FieldStore, StoreFailed } from './store.ts'
+
+type Opened = FieldStore & AsyncDisposable
+
+/** The methods for fields of a built-in store, whose code loads at the first use. */
+export function lazyFields(location: string, open: () => Promise<Opened>): FieldStore & { close: () => Promise<void> } {
+  let opening: Promise<Opened> | undefined
+  let isClosed = false
+  const fields = async (): Promise<Opened> => {
+    if (isClosed) throw new StoreFailed(`the store ${location} is closed`)
+    opening ??= open()
+    return await opening
+  }
+  return {
+    query: async (query) => await (await fields()).query(query),
+    count: async (filter) => await (await fields()).count(filter),
+    setFields: async (rows) => await (await fields()).setFields(rows),
+    indexFields: async (layout) => await (await fields()).indexFields(layout),
+    async close() {
+      isClosed = true
+      // A failure to open has gone to the method that caused it.
+      const opened = await opening?.catch(() => undefined)
+      await opened?.[Symbol.asyncDispose]()
+    },
+  }
+}

@@ -1,0 +1,201 @@
+import { beforeEach, expect, onTestFinished, test } from 'vitest'
+import { readFilters } from '../../../durable/fields/read-filters.ts'
+import { entity, InvalidArgument, type Self, StoreFailed } from '../../../index.ts'
+import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { failureOf } from '../../support/failure-of.ts'
+import { type Booking, declareBookings, serve } from './support.ts'
+
+// The meshes end after `afterEach`.
+beforeEach(() => onTestFinished(watchLeftovers()))
+
+test('a malformed query is refused, and the error names its part', async () => {
+  const bookings = declareBookings()
+  const { mesh, put, keys } = await serve(bookings, 'memory:')
+  await put('a', { at: 1 })
+  const [first] = await mesh.act(() => Array.fromAsync(bookings.list({ orderBy: { at: 'asc' } })))
+  const forged = Buffer.from(JSON.stringify(['', 'booking/\0'])).toString('base64url')
+  const queries: [object, string][] = [
+    [{ wher: {} }, 'where'],
+    [{ where: { staus: 1 } }, 'tenant, status, at'],
+    [{ orderBy: { constructor: 'asc' } }, 'constructor'],
+    [{ where: 'status=paid' }, 'where'],
+    [{ where: new Map([['status', 1]]) }, 'where'],
+    [{ where: { tenant: undefined } }, 'where.tenant'],
+    [{ where: { status: ['a'] } }, '{ in: [...] }'],
+    [{ where: { status: {} } }, 'where.status'],
+    [{ where: { status: { $gt: 1 } } }, 'gte'],
+    [{ where: { status: { in: 'a' } } }, 'where.status.in'],
+    [{ where: { status: { in: Array.from({ length: 10_001 }, () => 1) } } }, '10000'],
+    [{ where: { at: { gt: null } } }, 'where.at.gt'],
+    [{ where: { at: { gt: 1, lt: 'z' } } }, 'where.at'],
+    [{ where: { at: new Date('soon') } }, 'where.at'],
+    [{ where: { at: 1n } }, 'where.at'],
+    [{ orderBy: { at: -1 } }, 'orderBy.at'],
+    [{ limit: '50' }, 'limit'],
+    [{ cursor: 'a' }, 'cursor'],
+    [{ cursor: forged }, 'cursor'],
+    [{ cursor: first!.cursor, orderBy: { at: 'desc' } }, 'orderBy'],
+  ]
+  for (const [query, named] of queries) {
+    const error = await failureOf(keys(query))
+    expect([query, error]).toEqual([
+      query,
+      expect.objectContaining({ code: 'INVALID_ARGUMENT', message: expect.stringContaining(named) }),
+    ])
+  }
+  expect(await keys({ limit: 0 })).toEqual([])
+  expect(await keys({ where: undefined, cursor: '', orderBy: { at: 'DESC' as 'desc' } })).toEqual(['a'])
+})
+
+test('a call whose fields are invalid fails, and changes nothing', async () => {
+  const bookings = declareBookings({ fields: (state) => ({ ...state }), initial: () => ({ at: null }) })
+  const { mesh, put } = await serve(bookings, 'memory:')
+  for (const changes of [
+    { at: Number.NaN },
+    { at: Infinity },
+    { at: [] },
+    { at: new Date('soon') },
+    { other: 1 },
+    { at: 'x'.repeat(70_000) },
+  ])
+    await expect(put('a', changes)).rejects.toMatchObject({ code: 'REMOTE_ACTOR_ERROR' })
+  expect(await mesh.act(() => bookings.count())).toBe(0)
+})
+
+test('invalid options are refused when the kind is declared, or else when its replica starts', async () => {
+  const atOnce: object[] = [
+    { fields: async () => ({}) },
+    { indexes: ['status'] },
+    { indexes: [[]] },
+    { indexes: [['at', 'at']] },
+    { fields: undefined, indexes: [] },
+  ]
+  for (const options of atOnce) expect(() => declareBookings(options)).toThrow(InvalidArgument)
+  const { mesh } = await serve(declareBookings(), 'memory:', 0)
+  const atStart: [object, string][] = [
+    [{ indexes: [['staus']] }, 'staus'],
+    [{ publicFields: ['staus'] }, 'staus'],
+    [{ fields: () => ({ "it's": 1 }) }, "it's"],
+    [{ fields: () => ['status'] }, 'object'],
+    [{ fields: (state: { user: Booking }) => ({ name: state.user['name'] }) }, 'initial state'],
+  ]
+  for (const [options, named] of atStart)
+    await expect(mesh.startActor('a', { modules: [declareBookings(options)] })).rejects.toThrow(named)
+})
+
+test('erase needs exactly one selection, and an empty prefix is none', async () => {
+  const bookings = declareBookings()
+  const { mesh, put } = await serve(bookings, 'memory:')
+  await put('a', { at: 1 })
+  for (const options of [
+    undefined,
+    {},
+    { prefix: '' },
+    { prefix: undefined },
+    { all: false },
+    { all: 'yes' },
+    { key: 'a', all: true },
+    { where: {} },
+  ])
+    await expect(mesh.act(() => bookings.erase(options as never))).rejects.toThrow(InvalidArgument)
+  expect(await mesh.act(() => bookings.count())).toBe(1)
+})
+
+test('a kind without fields pages and counts, and stores nothing for queries', async () => {
+  const bookings = declareBookings({ fields: undefined as never })
+  const { mesh, put, keys } = await serve(bookings, 'memory:')
+  for (const key of ['a/1', 'a/2', 'a/3', 'b']) await put(key, { at: 1 })
+  const [first] = await mesh.act(() => Array.fromAsync(bookings.list({ prefix: 'a/', limit: 1 })))
+  expect(await keys({ prefix: 'a/', cursor: first!.cursor })).toEqual(['a/2', 'a/3'])
+  expect(await mesh.act(() => Array.fromAsync(bookings.list({ after: 'a/3' })))).toEqual([
+    { key: 'b', state: { at: 1 } },
+  ])
+  expect(await mesh.act(() => bookings.count({ prefix: 'a/' }))).toBe(3)
+  await expect(keys({ where: { at: 1 } })).rejects.toThrow("the option 'fields'")
+})
+
+test('a store without the new methods serves calls, and names the method that a query or erase lacks', async () => {
+  const bookings = declareBookings()
+  const { mesh, put, keys, log } = await serve(bookings, new URL('fixtures/released-store.ts', import.meta.url).href)
+  await put('a', { at: 1 })
+  expect(await keys({ limit: 5 })).toEqual(['a'])
+  const errors = [
+    await failureOf(keys({ where: { at: 1 } })),
+    await failureOf(mesh.act(() => bookings.erase({ key: 'a' }))),
+  ]
+  expect(errors).toEqual([expect.any(StoreFailed), expect.any(StoreFailed)])
+  expect(errors).toMatchObject([
+    { message: expect.stringContaining('query()') },
+    { message: expect.stringContaining('eraseTimers()') },
+  ])
+  expect(log).toEqual([])
+})
+
+test('a typed filter is read by the type of its field', () => {
+  const types = { s: 'string', n: 'number', b: 'boolean', d: 'date', m: 'mixed' } as const
+  const read = (...filters: string[]) =>
+    readFilters(filters, { kind: 'k', fields: Object.entries(types).map(([name, type]) => ({ name, type })) })
+  expect(read('s=007', 's = a=b, c ', 's==" x"', 's=', 'n>=-1.5', 'n<1e3', 'b=TRUE', 'm=1', 'm>2', 'd=null')).toEqual({
+    s: { in: ['007', 'a=b, c', ' x', ''] },
+    n: { gte: -1.5, lt: 1_000 },
+    b: { in: [true] },
+    m: { in: [1, '1'], gt: 2 },
+    d: { in: [null] },
+  })
+  expect(read('d>2026-05-31', 'd<=2026-06-01 14:00', 'd=2026-06-01T14:00:05+02:00')).toEqual({
+    d: {
+      gt: new Date('2026-05-31T00:00Z'),
+      lte: new Date('2026-06-01T14:00Z'),
+      in: [new Date('2026-06-01T12:00:05Z')],
+    },
+  })
+  for (const filters of [
+    ['s'],
+    ['s!=a'],
+    ['x=1'],
+    ['n=1,5'],
+    ['n='],
+    ['b=yes'],
+    ['d=2026-02-30'],
+    ['d=today'],
+    ['s="a'],
+    ['n>1', 'n>2'],
+  ])
+    expect(() => read(...filters)).toThrow(InvalidArgument)
+})
+
+test('queries are typed from the fields', () => {
+  interface Stay {
+    status: 'unpaid' | 'paid'
+    at?: Date
+    guests: string[]
+  }
+  const pay = (self: Self<Stay>): void => void Object.assign(self.state, { status: 'paid' })
+  const initial = (): Stay => ({ status: 'unpaid', guests: [] })
+  const meta = (): { url: string } => ({ url: import.meta.url })
+  const stays = entity(
+    meta(),
+    'stay',
+    { pay },
+    { initial, fields: ({ status, at }) => ({ status, at }), indexes: [['status', 'at']] },
+  )
+  const lists: AsyncIterable<{ state: Stay; cursor: string }>[] = [
+    stays.list({ where: { status: { in: ['paid'] }, at: { gte: new Date() } }, orderBy: { at: 'desc' } }),
+    stays.list({ where: { at: null }, cursor: undefined }),
+  ]
+  const mistakes = [
+    // @ts-expect-error
+    () => stays.list({ where: { status: 'payed' } }),
+    // @ts-expect-error
+    () => stays.count({ where: { guests: 'ada' } }),
+    // @ts-expect-error
+    () => stays.list({ where: { at: { gte: '2026-01-01' } } }),
+    // @ts-expect-error
+    () => stays.list({ orderBy: { time: 'asc' } }),
+    // @ts-expect-error
+    () => entity(meta(), 'stay', { pay }, { initial, fields: ({ status }) => ({ status }), indexes: [['at']] }),
+    // @ts-expect-error
+    () => entity(meta(), 'stay', { pay }, { initial, fields: ({ guests }) => ({ guests }) }),
+  ]
+  expect([lists.length, mistakes.length]).toEqual([2, 6])
+})

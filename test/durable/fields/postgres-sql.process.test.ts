@@ -1,0 +1,151 @@
+// The indexes and views of fields in PostgreSQL, as an administrator sees them.
+import { execFileSync } from 'node:child_process'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { postgresMigrations } from '../../../durable/store/postgres-migrations.ts'
+import { recordedSql } from '../../../durable/store/migrations.ts'
+import { moveOnAfter } from '../../../index.ts'
+import { greenroom } from '../../cli/support/greenroom.ts'
+import { eventually } from '../../support/eventually.ts'
+import { type Postgres, postgresProgram, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { opened } from '../store/support.ts'
+import { untilRepaired } from './query-laws.ts'
+import { declareBookings, importStates, keysOf, manyStates, range, serve } from './support.ts'
+
+useRuntimeDir()
+
+const INDEXES =
+  "select indexrelid::regclass::text name, indisvalid from pg_index where indexrelid::regclass::text like '%booking%' order by 1"
+
+describe.skipIf(whyNoPostgres() !== undefined)('fields in PostgreSQL', () => {
+  let server: Postgres
+  beforeAll(async () => {
+    server = await startPostgres({ fsync: false })
+    await server.sql('create user app; create user reports')
+  })
+  afterAll(async () => await server[Symbol.asyncDispose]())
+
+  const validIndexes = async (url: string) =>
+    (await server.sql(INDEXES, url)).filter((index) => index['indisvalid']).length
+  const untilIndexes = (url: string, count: number) =>
+    eventually(`${count} indexes are valid`, async () => (await validIndexes(url)) === count, 15_000)
+
+  it('have a typed, read-only view, which keeps its readers when a type becomes known', async () => {
+    const url = await server.newDatabase()
+    const fields = ({ status = '', at, key }: Record<string, unknown>) => ({
+      status,
+      at,
+      key,
+      isPaid: status === 'paid',
+    })
+    await using served = await serve(declareBookings({ fields }), url)
+    const view = 'greenroom.booking_fields'
+    await server.sql('grant usage on schema greenroom to reports', url)
+    await eventually('the view exists', () => server.sql(`grant select on ${view} to reports`, url))
+    await served.put('a', { status: 'paid', at: new Date('2026-05-01T10:00:00.123Z'), key: 0.1 })
+    await served.put('b', { status: "it's", at: new Date(-8.64e15), key: 0.2 })
+    await served.put('c', { status: 'x' })
+    await using reports = await server.connect(url)
+    await reports.query('set role reports')
+    const rows = async (sql: string) => (await reports.query({ text: sql, rowMode: 'array' })).rows
+    const sum = await eventually(
+      'the column is numeric',
+      () => rows(`select sum(key) from ${view} where not stale`),
+      10_000,
+    )
+    expect(sum).toEqual([['0.3']])
+
+    await served[Symbol.asyncDispose]()
+    await greenroom('entities', 'set', 'booking', 'c', '{}', '--store', url)
+    expect(await rows(`select _key, stale, status, at, "isPaid" from ${view} order by 1`)).toEqual([
+      ['a', false, 'paid', new Date('2026-05-01T10:00:00.123Z'), true],
+      ['b', false, "it's", -Infinity, false],
+      ['c', true, null, null, null],
+    ])
+    await expect(server.sql(`delete from ${view}`, url)).rejects.toMatchObject({ code: '55000' })
+  })
+
+  it('get an index while calls go on, also after an interrupted build, and queries then read only its rows', async () => {
+    const url = await server.newDatabase()
+    const store = await opened(url)
+    await importStates(store, manyStates(5_000))
+    const bookings = declareBookings({ indexes: [['status'], ['status', 'at']] })
+    // A build waits for every older transaction.
+    await using blocker = await server.connect(url)
+    await blocker.query('begin isolation level repeatable read; select from greenroom.meta')
+    await using first = await serve(bookings, url)
+    await eventually('a build has begun', async () => (await server.sql(INDEXES, url)).length > 0)
+    await first.put('key 0', { status: 'paid' })
+    expect([await first.count({ status: 'unpaid' }), await validIndexes(url)]).toEqual([499, 0])
+    await first[Symbol.asyncDispose]()
+    await blocker.query('commit')
+
+    await using second = await serve(bookings, url)
+    await untilIndexes(url, 3)
+    await untilRepaired(store)
+    await server.sql('vacuum analyze', url)
+    expect(await second.keys({ where: { status: 'paid' }, orderBy: { at: 'desc' }, limit: 2 })).toEqual([
+      'key 4999',
+      'key 4998',
+    ])
+    await second[Symbol.asyncDispose]()
+    const reads =
+      "select idx_tup_read::integer n from pg_stat_user_indexes where indexrelname like 'booking_status%' order by indexrelname like '%status_at%'"
+    await expect.poll(() => server.sql(reads, url)).toEqual([{ n: 0 }, { n: 2 }])
+  })
+
+  it('work for a role that may create nothing, once an administrator has run the printed SQL', async () => {
+    const url = (await server.newDatabase()).replace('greenroom@', 'app@')
+    const released = recordedSql(postgresMigrations('greenroom').slice(0, 3), 'greenroom.meta')
+    await server.sql(
+      `${released}; grant usage on schema greenroom to app; grant all on all tables in schema greenroom to app`,
+      url,
+    )
+    const applyPrintedSql = async (): Promise<void> => {
+      const { stdout } = await greenroom('entities', 'migrate', '--sql', '--store', url)
+      execFileSync(postgresProgram('psql'), ['--set', 'ON_ERROR_STOP=1', url.replace('app@', 'postgres@')], {
+        input: stdout,
+        stdio: 'pipe',
+      })
+    }
+    await using first = await serve(declareBookings({ indexes: [['status']] }), url)
+    await Promise.all(['a', 'b'].map(async (key) => await first.put(key, { status: 'paid' })))
+    await expect(first.count({ status: 'paid' })).rejects.toThrow('entities migrate')
+    await applyPrintedSql()
+    expect([await first.count({ status: 'paid' }), await validIndexes(url)]).toEqual([2, 2])
+    await first[Symbol.asyncDispose]()
+
+    const second = await serve(declareBookings({ indexes: [['at']] }), url)
+    await eventually('it warns of the index', async () => (await second.warnings()).includes('migrate --sql'))
+    expect(await second.count({ at: null })).toBe(2)
+    await applyPrintedSql()
+    await eventually('the warning ends', async () => (await second.warnings()) === '', 15_000)
+    expect((await server.sql(INDEXES, url)).map(({ name }) => name).join()).not.toContain('status')
+    expect(await greenroom('entities', 'migrate', '--sql', '--store', url)).toMatchObject({ code: 0, stdout: '' })
+  })
+
+  it('let calls commit while queries are stuck, and a cancel end those', async () => {
+    const url = await server.newDatabase()
+    const bookings = declareBookings()
+    const { mesh, put, count } = await serve(bookings, url)
+    await untilIndexes(url, 1)
+    // Only queries call this function with a lock in their way.
+    await server.sql(
+      `create or replace function greenroom.is_store(store text, known integer) returns boolean language plpgsql as $$ begin
+        if current_query() like '%row_number%' then perform pg_advisory_xact_lock_shared(1); end if; return true; end $$`,
+      url,
+    )
+    await using blocker = await server.connect(url)
+    await blocker.query('select pg_advisory_lock(1)')
+    const stuck = range(10).map(() =>
+      mesh.act(() => moveOnAfter(1_500, () => keysOf(bookings.list({ where: { at: 1 } })))),
+    )
+    const waiting = "select from pg_locks where locktype = 'advisory' and not granted"
+    await eventually('the queries wait', async () => (await server.sql(waiting, url)).length === 4)
+    await put('a', { at: 1 })
+    expect(await server.sql(waiting, url)).toHaveLength(4)
+    await Promise.all(stuck)
+    await blocker.query('select pg_advisory_unlock(1)')
+    expect(await count({ at: 1 })).toBe(1)
+  })
+})
