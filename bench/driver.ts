@@ -35,6 +35,12 @@ export type Command =
     }
   | { readonly type: 'entity'; readonly what: 'many' | 'one' | 'sqlite' | 'postgres'; readonly windowMs: number }
   | { readonly type: 'ship'; readonly what: 'edit' | 'upload' | 'large' }
+  | {
+      readonly type: 'queries'
+      readonly what: 'find' | 'write' | 'upkeep'
+      readonly store: 'sqlite' | 'postgres'
+      readonly windowMs: number
+    }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
   | { readonly type: 'pages'; readonly what: 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }
   | { readonly type: 'deploy'; readonly windowMs: number }
@@ -103,6 +109,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
     case 'service':
       throw new Error('this pair has no service')
     case 'entity':
+    case 'queries':
     case 'sends':
     case 'pages':
       throw new Error('this pair has no entities')

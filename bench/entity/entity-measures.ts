@@ -2,8 +2,13 @@ import { ENTITY_CACHE_BYTES } from '../../durable/replica/cache.ts'
 import { whyNoPostgres } from '../../test/support/postgres.ts'
 import type { Measure, RowPlan, Target } from '../runner/measure.ts'
 import type { PairName } from '../runner/pair.ts'
+import type { StoreName } from './counters.ts'
 
 type Line = [metric: string, name: string, unit: string, ...Target[]]
+
+/** Ten times the keys may take this much more memory, which allows for the garbage collector. */
+const LEVEL = 1.2
+const UPKEEP_MS = 30 * 60_000
 
 export const ENTITY_MEASURES: readonly Measure[] = [
   measure('many', compared('1,000 keys', [atLeast(8)], [atLeast(1.3)])),
@@ -25,6 +30,8 @@ export const ENTITY_MEASURES: readonly Measure[] = [
     ['many', '  each to a key of its own', 'µs'],
     ['times', '    one key over that', '×', { of: 'value', atMost: 2 }],
   ]),
+  ...measureQueries('sqlite', 'SQLite'),
+  ...measureQueries('postgres', 'PostgreSQL'),
 ]
 
 function compared(load: string, overWorkerd: Target[], overUpserts: Target[]): Line[] {
@@ -73,6 +80,41 @@ function measureSends(what: 'chain' | 'cpu', lines: Line[]): Measure {
     command: (windowMs) => ({ type: 'sends', what, windowMs: 5 * windowMs }),
     rows: rowsOf(id, 'sends', lines),
   }
+}
+
+function measureQueries(store: StoreName, title: string): Measure[] {
+  const atMost = (bound: number): Target => ({ of: 'value', atMost: bound })
+  const lines: Record<'find' | 'write' | 'upkeep', Line[]> = {
+    find: [
+      ['large', `50 results among a million keys on ${title}`, 'µs'],
+      ['small', '  among 10,000', 'µs'],
+      ['grown', '    a million over that', '×', atMost(2)],
+      ['driver', '  the same SQL through the driver', 'µs'],
+      ['overDriver', '    the query over that', '×', atMost(3)],
+      ['remote', '  the query from another process', 'µs'],
+      ['remoteOverDriver', '    over the driver', '×', atMost(3)],
+    ],
+    write: [
+      ['rate', `writes with three fields and an index on ${title}`, 'calls/s'],
+      ['times', '    over those without fields', '×', atLeast(0.75)],
+    ],
+    upkeep: [
+      ['repairRate', `repairing a million keys on ${title}`, 'keys/s'],
+      ['repair', '  peak resident memory', 'MiB'],
+      ['repairGrown', '    over that for 100,000', '×', atMost(LEVEL)],
+      ['eraseRate', `erasing a million keys on ${title}`, 'keys/s'],
+      ['erase', '  peak resident memory', 'MiB'],
+      ['eraseGrown', '    over that for 100,000', '×', atMost(LEVEL)],
+    ],
+  }
+  return (['find', 'write', 'upkeep'] as const).map((what) => ({
+    id: `queries-${what}-${store}`,
+    pairs: ['queries'],
+    whyNot: whyNoPostgres,
+    ...(what === 'upkeep' && { once: { timeoutMs: UPKEEP_MS } }),
+    command: (windowMs) => ({ type: 'queries', what, store, windowMs: 2 * windowMs }),
+    rows: rowsOf(`queries-${what}-${store}`, 'queries', lines[what]),
+  }))
 }
 
 function rowsOf(id: string, ours: PairName, lines: Line[]): RowPlan[] {

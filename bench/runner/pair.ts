@@ -21,6 +21,7 @@ export const PAIRS = {
   deploy: { file: '../deploy/deploy.ts', env: {} },
   start: { file: '../start/start.ts', env: {} },
   entity: { file: '../entity/entity.ts', env: {} },
+  queries: { file: '../entity/queries.ts', env: {} },
   sends: { file: '../entity/sends.ts', env: {} },
   pages: { file: '../pages/pages.ts', env: {} },
   libp2p: { file: '../floors/libp2p.ts', env: {} },
