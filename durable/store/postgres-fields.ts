@@ -14,6 +14,9 @@ import { type FieldStore, StoreFailed } from './store.ts'
 /** How long PostgreSQL may take to build an index of fields. It is then tried again. @limit Entities */
 const INDEX_BUILD_MS = 6 * 60 * 60 * 1_000
 
+/** The forms of indexed queries that stay prepared. Any others are planned each time. @limit Internal */
+const MAX_PREPARED_QUERIES = 200
+
 export class PostgresFields implements FieldStore, AsyncDisposable {
   readonly #schema: PostgresSchema
   readonly #id: string
@@ -21,6 +24,7 @@ export class PostgresFields implements FieldStore, AsyncDisposable {
   /** Slow queries must not take the connections of commits. */
   readonly #readers: Pool
   readonly #builder: Pool
+  readonly #prepared = new Set<string>()
   /** Two builds on one table would wait for each other. */
   readonly #building = new Semaphore(1, Infinity, Error)
 
@@ -47,7 +51,10 @@ export class PostgresFields implements FieldStore, AsyncDisposable {
         from (select * ${this.#matches(query, dialect)} order by ${order} limit ${Number(query.limit)}) first
         window sorted as (order by ${order} rows unbounded preceding)) sized
       where before <= ${STORE_PAGE_BYTES} order by n`
-    const [first, ...rows] = await this.#readers.query<FoundRow>(sql, values)
+    // Planning takes longer than reading a page of an index, and the plan does not depend on the values.
+    if (query.index !== undefined && this.#prepared.size < MAX_PREPARED_QUERIES) this.#prepared.add(sql)
+    const run = this.#prepared.has(sql) ? this.#readers.prepared : this.#readers.query
+    const [first, ...rows] = await run<FoundRow>(sql, values)
     return { rows, stale: first!.values as unknown as string[] }
   }
 

@@ -14,7 +14,17 @@ import { writeFiles } from './support/workspace.ts'
 function filesWith(text: string, folders: readonly string[]): string[] {
   return folders
     .flatMap((folder) => globSync(join(folder, '**/*')))
-    .filter((file) => statSync(file).isFile() && readFileSync(file).includes(text))
+    .filter((file) => hasText(file, text))
+}
+
+function hasText(file: string, text: string): boolean {
+  try {
+    return statSync(file).isFile() && readFileSync(file).includes(text)
+  } catch (error) {
+    // A running host renames its history's spool each second.
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false
+    throw error
+  }
 }
 
 test.each(['writable', 'read-only'])(
