@@ -48,6 +48,9 @@ create trigger if not exists entity_field_values_delete after delete on entities
   delete from entity_field_values where path = old.path;
 end;`
 
+const SET_REVISION = 'update entity_field_values set rev = ? where path = ? and version = ? and data = ?'
+const SET_DATA = 'update entity_field_values set rev = ?, data = ? where path = ? and version = ?'
+
 /** Each method runs inside its caller's transaction. */
 export class SqliteFieldTables {
   readonly #sql: SqliteStatements
@@ -59,17 +62,9 @@ export class SqliteFieldTables {
   /** Stores the fields for a row's revision. */
   put(path: string, rev: number, { version, values }: StoredFields): void {
     const data = JSON.stringify(values)
-    // Unlike the statement below, this one touches no index.
-    if (
-      this.#sql.run(
-        'update entity_field_values set rev = ? where path = ? and version = ? and data = ?',
-        rev,
-        path,
-        version,
-        data,
-      ) > 0
-    )
-      return
+    // A statement rewrites the indexes of all columns that it sets, so the narrowest one that fits is used.
+    if (this.#sql.run(SET_REVISION, rev, path, version, data) > 0) return
+    if (this.#sql.run(SET_DATA, rev, data, path, version) > 0) return
     const kind = path.slice(0, path.indexOf('/'))
     const { tags } = this.#register(kind)
     this.#sql.run('replace into entity_field_values values (?, ?, ?, ?, ?, ?)', path, kind, rev, version, tags, data)
