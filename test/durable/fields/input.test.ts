@@ -1,4 +1,5 @@
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
+import { fieldText } from '../../../durable/fields/field-text.ts'
 import { readFilters } from '../../../durable/fields/read-filters.ts'
 import { entity, InvalidArgument, type Self, StoreFailed } from '../../../index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -129,6 +130,21 @@ test('a store without the new methods serves calls, and names the method that a 
     { message: expect.stringContaining('eraseTimers()') },
   ])
   expect(log).toEqual([])
+})
+
+test('the stored texts of fields never change', () => {
+  const values = [null, false, true, 0, -0, 1.5, -1.5, new Date(1), 'a\0\uD800😀']
+  expect(values.map((value) => fieldText(value, 'value'))).toEqual([
+    '-',
+    'b0',
+    'b1',
+    'n80000000000000000',
+    'n80000000000000000',
+    'nbff80000000000001.5',
+    'n4007ffffffffffff-1.5',
+    'dbff00000000000001',
+    'sa\x01\x01\uD7FFd800😀',
+  ])
 })
 
 test('a typed filter is read by the type of its field', () => {
