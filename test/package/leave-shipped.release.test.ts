@@ -12,9 +12,7 @@ import { unusedPort } from './support/web-host.ts'
 import { writeFiles } from './support/workspace.ts'
 
 function filesWith(text: string, folders: readonly string[]): string[] {
-  return folders
-    .flatMap((folder) => globSync(join(folder, '**/*')))
-    .filter((file) => hasText(file, text))
+  return folders.flatMap((folder) => globSync(join(folder, '**/*'))).filter((file) => hasText(file, text))
 }
 
 function hasText(file: string, text: string): boolean {

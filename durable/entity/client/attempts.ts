@@ -105,8 +105,8 @@ export class Attempts {
     this.#mayHaveRun ||= code === 'UNAVAILABLE' || code === 'STORE_FAILED'
     if (code === 'UNAVAILABLE') return this.#pass(replica, new StoreFailed(message, { isTransient: true }))
     if (code === 'STORE_FAILED') return this.#passOrThrow(replica, new StoreFailed(message))
-    if (code === 'FIELDS_STALE') return this.#pass(replica, new GreenroomError(code, message))
-    if (code === 'FIELDS_FAILED') return this.unable(replica, new GreenroomError(code, message))
+    if (code === 'FIELDS_STALE') return this.#pass(replica, new GreenroomError('FIELDS_STALE', message))
+    if (code === 'FIELDS_FAILED') return this.unable(replica, new GreenroomError('FIELDS_FAILED', message))
     if (code === 'UNKNOWN_FIELD') return this.unable(replica, new InvalidArgument(message))
     if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
     if (code === 'NOT_ALLOWED') throw new NotGranted(undefined, message)
@@ -202,12 +202,7 @@ export class Attempts {
 
   #cause(ms: number): Error | undefined {
     const last = this.#last
-    if (
-      last instanceof StoreFailed ||
-      isStale(last) ||
-      (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')
-    )
-      return last
+    if (last instanceof StoreFailed || (last instanceof GreenroomError && last.code === 'STATE_TOO_NEW')) return last
     // A refusal and NO_MEMBER say that the call has not run.
     if (this.#mayHaveRun) return undefined
     if (!this.#isWithoutReplica) return last instanceof RemoteActorError && wasRefused(last) ? last : undefined

@@ -155,6 +155,6 @@ test('a guest erases only with both rights', async () => {
   const invitationFor = async (...can: string[]) => await mesh.act(() => invite('hotel', { can }))
   const caller = await mesh.startActor('caller', { join: await invitationFor('call booking#*') })
   await expect(caller.act(() => bookings.erase({ key: 'a' }))).rejects.toThrow("'end'")
-  const operator = await mesh.startActor('operator', { join: await invitationFor('end', 'call booking#$erase') })
+  const operator = await mesh.startActor('operator', { join: await invitationFor('see', 'end', 'call booking#$erase') })
   expect(await operator.act(() => bookings.erase({ key: 'a' }))).toMatchObject({ entities: 1 })
 })
