@@ -4,7 +4,7 @@ import type { EntityStats } from './entity-stats.ts'
 
 /** The longest key fits. Longer errors are cut. */
 const MAX_TEXT = 1_024
-/** Above what this build sends of kinds, hot keys, schedules, failures or warnings. */
+/** At least what this build sends of kinds, fields, hot keys, schedules, failures or warnings. */
 const MAX_ENTRIES = 64
 
 const text = v.map(v.string, (given) => truncate(given, MAX_TEXT))
@@ -29,10 +29,13 @@ const SCHEDULE = v.object({
   overlaps: v.lenient(v.count),
 })
 
+const FIELD = v.object({ name: text, type: v.oneOf('string', 'number', 'boolean', 'date', 'mixed') })
+
 const ENTITIES = readable(
   v.object({
     kind: text,
     stateVersion: v.lenient(v.count),
+    fields: v.optional(readable(FIELD)),
     store: text,
     storeProblem: v.lenient(text),
     storeWarnings: v.optional(readable(text)),

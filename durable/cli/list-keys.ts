@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import { visible } from '../../cli/output/text.ts'
 import { type Portal, readVitals } from '../../index.ts'
 import * as shape from '../../node/input/shapes.ts'
+import { readEntities } from '../../telemetry/read-entities.ts'
 import { LIST } from '../entity/protocol.ts'
 import { readFilters } from '../fields/read-filters.ts'
 import { showKey } from '../store/cli/show-stored.ts'
@@ -33,6 +34,6 @@ export async function listKeys(portal: Portal, { kind, prefix, after, where = ''
 }
 
 async function whereOf(portal: Portal, kind: string, filters: readonly string[]): Promise<object> {
-  const { entities = [] } = await readVitals(portal, { brief: true })
+  const entities = readEntities(await readVitals(portal, { brief: true }))
   return readFilters(filters, { kind, fields: entities.find((one) => one.kind === kind)?.fields ?? [] })
 }

@@ -6,7 +6,7 @@ import type { StoredFields } from '../store/store-queries.ts'
 import { fieldText, NULL_TEXT, tryFieldText } from './field-text.ts'
 
 /** The fields of one kind. @limit Entities */
-export const MAX_FIELDS = 100
+export const MAX_FIELDS = 64
 /** All fields of one entity, in UTF-8. @limit Entities */
 const MAX_FIELDS_BYTES = 64 * 1024
 /** An entity's kind and key with the fields of one index, in UTF-8. A number or date takes up to 42 bytes. @limit Entities */
