@@ -70,7 +70,7 @@ async function untilRepaired(url: string, kind: string): Promise<void> {
   await using store = (await openStore(url)) as BulkStore
   const { declaration } = await readDeclaration(store, kind)
   const probe = { ...wholeKind(kind, declaration!.version), order: [], limit: 0 }
-  while ((await store.query(probe)).stale.length > 0) await delay(REPAIR_CHECK_MS)
+  while ((await store.queryByFields(probe)).stale.length > 0) await delay(REPAIR_CHECK_MS)
   // It has nothing to do once the member has built the indexes, and fails until then.
   const [layout] = await readLayouts(store)
   while (!(await store.indexFields(layout!).then(() => true, isTransient))) await delay(REPAIR_CHECK_MS)

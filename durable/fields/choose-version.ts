@@ -26,7 +26,12 @@ export async function chooseVersion(
   if (declared === undefined || sample.length === 0) return version
 
   const range = { to: textAfter(sample.at(-1)!.path) }
-  const { rows } = await store.query!({ ...wholeKind(kind.name, version), ...range, order: [], limit: STORE_PAGE })
+  const { rows } = await store.queryByFields!({
+    ...wholeKind(kind.name, version),
+    ...range,
+    order: [],
+    limit: STORE_PAGE,
+  })
   const hasChanged = rows.some((row) => {
     const own = computeFields(fields, row)
     return typeof own === 'string' || names.some((name) => own[name] !== row.values[name])

@@ -45,7 +45,7 @@ export class Finder {
     if (usedFields(query).length === 0) return await this.#pageByKeys(query, limit)
     const { order, after } = query
     const filter = this.#filterOf(query)
-    const { rows, stale } = await this.#ask(this.#store.query!({ ...filter, order, after, limit }))
+    const { rows, stale } = await this.#ask(this.#store.queryByFields!({ ...filter, order, after, limit }))
     const current = { rows, isLast: !isFullPage(rows, limit) }
     if (stale.length === 0) return current
     const builder = new PageBuilder({ order, limit }, current)
@@ -55,7 +55,7 @@ export class Finder {
 
   async count(query: Query): Promise<number> {
     const filter = this.#filterOf(query)
-    const { count, stale } = await this.#ask(this.#store.count!(filter))
+    const { count, stale } = await this.#ask(this.#store.countByFields!(filter))
     let matches = count
     for await (const _ of this.#staleMatches(query, stale)) matches += 1
     return matches
@@ -74,7 +74,7 @@ export class Finder {
   #filterOf(query: Query): StoreFilter {
     const { kind, from, to, where } = query
     if (!canQuery(this.#store)) {
-      const message = `the store ${this.#store.location} cannot run queries: give it the methods query(), count() and setFields(), or use list() without 'where' and 'orderBy'`
+      const message = `the store ${this.#store.location} cannot run queries: give it the methods queryByFields(), countByFields() and setFields(), or use list() without 'where' and 'orderBy'`
       throw new QueryRefused({ code: 'STORE_FAILED', message })
     }
     if (usedFields(query).length === 0) return { kind, from, to, where, version: 0 }

@@ -33,7 +33,11 @@ export class Repair {
   /** Repairs one slice, and returns the milliseconds until the next. @throws StoreFailed */
   async step(version: number): Promise<number> {
     const began = performance.now()
-    const { stale } = await this.#store.query!({ ...wholeKind(this.#fields.kind.name, version), order: [], limit: 0 })
+    const { stale } = await this.#store.queryByFields!({
+      ...wholeKind(this.#fields.kind.name, version),
+      order: [],
+      limit: 0,
+    })
     const restMs = Math.max(FIELDS_POLL_MS, REST_FACTOR * (performance.now() - began))
     const { repaired, failure } = await this.#compute(stale, version)
     if (repaired.length > 0) await this.#store.setFields!(repaired)

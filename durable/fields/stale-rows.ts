@@ -39,7 +39,7 @@ export function wholeKind(kind: string, version: number): StoreFilter {
 
 /** Says how far the repair is. It reads all rows of the kind. @throws StoreFailed */
 export async function describeRepair(store: Store, kind: string, version: number): Promise<string> {
-  const { count: current } = await store.count!(wholeKind(kind, version))
-  const { count: all } = await store.count!(wholeKind(kind, 0))
+  const { count: current } = await store.countByFields!(wholeKind(kind, version))
+  const { count: all } = await store.countByFields!(wholeKind(kind, 0))
   return `only ${current} of the ${all} entities '${kind}' have current fields`
 }

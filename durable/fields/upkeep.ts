@@ -209,6 +209,6 @@ export class FieldUpkeep {
 }
 
 /** A store of the user's own may lack these methods. */
-export function canQuery({ query, count, setFields }: Pick<Store, 'query' | 'count' | 'setFields'>): boolean {
-  return query !== undefined && count !== undefined && setFields !== undefined
+export function canQuery(store: Store): boolean {
+  return store.queryByFields !== undefined && store.countByFields !== undefined && store.setFields !== undefined
 }

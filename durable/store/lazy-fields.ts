@@ -12,8 +12,8 @@ export function lazyFields(location: string, open: () => Promise<Opened>): Field
     return await opening
   }
   return {
-    query: async (query) => await (await fields()).query(query),
-    count: async (filter) => await (await fields()).count(filter),
+    queryByFields: async (query) => await (await fields()).queryByFields(query),
+    countByFields: async (filter) => await (await fields()).countByFields(filter),
     setFields: async (rows) => await (await fields()).setFields(rows),
     indexFields: async (layout) => await (await fields()).indexFields(layout),
     async close() {

@@ -169,12 +169,12 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
       data().purged = Math.max(data().purged, oldest.at(-1)?.expires ?? 0)
       return oldest.length
     },
-    async query(query) {
+    async queryByFields(query) {
       const { rows, stale } = data().select(query)
       const sorted = rows.toSorted((a, b) => compareRows(query.order, a, b))
       return { rows: firstPage(sorted, query.limit), stale }
     },
-    async count(filter) {
+    async countByFields(filter) {
       const { rows, stale } = data().select(filter)
       return { count: rows.length, stale }
     },

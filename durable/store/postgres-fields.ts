@@ -39,7 +39,7 @@ export class PostgresFields implements FieldStore, AsyncDisposable {
     this.#builder = schema.openPool(INDEX_BUILD_MS)
   }
 
-  async query(query: StoreQuery): ReturnType<FieldStore['query']> {
+  async queryByFields(query: StoreQuery): ReturnType<FieldStore['queryByFields']> {
     const values: unknown[] = [this.#id]
     const dialect = dialectOf(query, values)
     const order = orderSql(query.order, dialect)
@@ -58,7 +58,7 @@ export class PostgresFields implements FieldStore, AsyncDisposable {
     return { rows, stale: first!.values as unknown as string[] }
   }
 
-  async count(filter: StoreFilter): ReturnType<FieldStore['count']> {
+  async countByFields(filter: StoreFilter): ReturnType<FieldStore['countByFields']> {
     const values: unknown[] = [this.#id]
     const stale = filter.version === 0 ? "'[]'::json" : this.#stalePaths(filter)
     const sql = `select (select count(*) ${this.#matches(filter, dialectOf(filter, values))}), ${stale} stale where ${this.#guard}`

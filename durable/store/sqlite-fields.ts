@@ -33,7 +33,7 @@ export class SqliteFields implements FieldStore, AsyncDisposable {
     this.#writer = writer
   }
 
-  async query(query: StoreQuery): ReturnType<FieldStore['query']> {
+  async queryByFields(query: StoreQuery): ReturnType<FieldStore['queryByFields']> {
     const select = selectOf(query, (rows, conditions, dialect) => {
       const order = orderSql(query.order, dialect)
       return `select f.path, e.rev, e.version, e.state, data from ${rows} cross join entities e on e.path = f.path
@@ -50,7 +50,7 @@ export class SqliteFields implements FieldStore, AsyncDisposable {
     return { rows: found, stale }
   }
 
-  async count(filter: StoreFilter): ReturnType<FieldStore['count']> {
+  async countByFields(filter: StoreFilter): ReturnType<FieldStore['countByFields']> {
     const select = selectOf(filter, (rows, conditions) => `select count(*) count from ${rows} where ${conditions}`)
     return await this.#read(async (reader) => await reader.run('count', select))
   }

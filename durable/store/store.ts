@@ -61,18 +61,18 @@ export interface Store extends AsyncDisposable {
    */
   purge(before: number): Promise<number>
   /**
-   * Optional; queries need it, `count` and `setFields`. Returns the first rows that a query selects: `limit` of them,
+   * Optional; queries need it, `countByFields` and `setFields`. Returns the first rows that a query selects: `limit` of them,
    * unless there are fewer, or one passes 4 MiB and so ends the page.
    *
    * `stale` has the paths of the kind's rows that lack fields of the query's version, whatever its range and conditions:
    * all of them, or any 1,000. It comes from the same snapshot as the rows.
    */
-  query?(query: StoreQuery): Promise<{ rows: (StoredRow & Pick<StoredFields, 'values'>)[]; stale: string[] }>
+  queryByFields?(query: StoreQuery): Promise<{ rows: (StoredRow & Pick<StoredFields, 'values'>)[]; stale: string[] }>
   /**
-   * Optional. Counts the rows that a filter selects, with `stale` as in `query`. With version 0 the filter has no
+   * Optional. Counts the rows that a filter selects, with `stale` as in `queryByFields`. With version 0 the filter has no
    * conditions, all rows in its range count, and none is stale.
    */
-  count?(filter: StoreFilter): Promise<{ count: number; stale: string[] }>
+  countByFields?(filter: StoreFilter): Promise<{ count: number; stale: string[] }>
   /** Optional. Replaces the fields of the rows that still have these revisions. It may skip a row that is being written. */
   setFields?(
     rows: readonly { readonly path: string; readonly rev: number; readonly fields: StoredFields }[],
@@ -101,7 +101,7 @@ export interface Store extends AsyncDisposable {
 }
 
 /** The methods for fields, which all built-in stores have. */
-export type FieldStore = Required<Pick<Store, 'query' | 'count' | 'setFields' | 'indexFields'>>
+export type FieldStore = Required<Pick<Store, 'queryByFields' | 'countByFields' | 'setFields' | 'indexFields'>>
 
 /** The state of one entity. */
 export interface StoredRow {

@@ -33,11 +33,11 @@ const fields = (x: string, y: string = 's', version: number = ALL.version): Stor
 })
 const row = (path: string, x: string, y?: string): StoreWrite => write(path, { fields: fields(x, y) })
 
-/** Returns the paths, after checking that `count` agrees. */
+/** Returns the paths, after checking that the count agrees. */
 async function find(store: Store, query: Partial<StoreQuery> = {}): Promise<string[]> {
-  const { rows, stale } = await store.query!({ ...ALL, ...query })
+  const { rows, stale } = await store.queryByFields!({ ...ALL, ...query })
   if (query.after === undefined && query.limit === undefined) {
-    const counted = await store.count!({ ...ALL, ...query })
+    const counted = await store.countByFields!({ ...ALL, ...query })
     assert.deepEqual(
       [counted.count, counted.stale.toSorted()],
       [rows.length, stale.toSorted()],
@@ -48,13 +48,13 @@ async function find(store: Store, query: Partial<StoreQuery> = {}): Promise<stri
 }
 
 async function stalePaths(store: Store, version: number = ALL.version): Promise<string[]> {
-  return (await store.query!({ ...ALL, version, limit: 0 })).stale.toSorted()
+  return (await store.queryByFields!({ ...ALL, version, limit: 0 })).stale.toSorted()
 }
 
 const ifItQueries =
   (law: Law): Law =>
   async (store, handles) => {
-    if (store.query !== undefined) await law(store, handles)
+    if (store.queryByFields !== undefined) await law(store, handles)
   }
 
 export const QUERY_LAWS: Readonly<Record<string, Law>> = {
@@ -62,7 +62,7 @@ export const QUERY_LAWS: Readonly<Record<string, Law>> = {
     const first = row('a/1', 'sone')
     await commit(store, first, row('ab/1', 'sone'))
     await commit(store, write('a/1', { base: first.rev + 1, fields: fields('srefused') }))
-    const { rows, stale } = await (await open()).query!(ALL)
+    const { rows, stale } = await (await open()).queryByFields!(ALL)
     const found = rows.map(({ path, rev, state, values }) => [path, rev, textOf(state), { ...values }])
     assert.deepEqual([found, stale], [[['a/1', first.rev, 'a/1', { x: 'sone', y: 's' }]], []])
     await commit(store, write('a/1', { base: first.rev, rev: first.rev, state: undefined, receipts: [receipt('r')] }))
@@ -78,7 +78,7 @@ export const QUERY_LAWS: Readonly<Record<string, Law>> = {
     await commit(store, write('a/newer', { fields: fields('s', 's', 8) }), write('a/changed', { base: changed.rev }))
     assert.deepEqual(await stalePaths(store), ['a/changed', 'a/newer', 'a/none', 'a/older'])
     assert.deepEqual(await find(store), ['a/current'])
-    assert.deepEqual(await store.count!({ ...ALL, version: 0, from: 'a/n' }), { count: 3, stale: [] })
+    assert.deepEqual(await store.countByFields!({ ...ALL, version: 0, from: 'a/n' }), { count: 3, stale: [] })
     await commit(store, ...range(STORE_PAGE).map((at) => write(`a/${at}`)))
     assert.equal(new Set(await stalePaths(store)).size, STORE_PAGE)
   }),
@@ -126,7 +126,7 @@ export const QUERY_LAWS: Readonly<Record<string, Law>> = {
     const orders = { '': '1234', x: '1243', X: '3421', xy: '2143', xY: '4123', Xy: '3214', XY: '3412' }
     for (const [letters, expected] of Object.entries(orders)) {
       const order = Array.from(letters, (letter) => ({ field: letter.toLowerCase(), isDescending: letter < 'a' }))
-      const { rows } = await store.query!({ ...ALL, order })
+      const { rows } = await store.queryByFields!({ ...ALL, order })
       assert.deepEqual(
         pathsOf(rows),
         Array.from(expected, (key) => `a/${key}`),
@@ -140,7 +140,7 @@ export const QUERY_LAWS: Readonly<Record<string, Law>> = {
   'ends the page of a query with the row that passes 4 MiB': ifItQueries(async (store) => {
     const state = new Uint8Array(1024 * 1024)
     await commit(store, ...range(7).map((at) => write(`a/${at}`, { state, fields: fields('s') })))
-    assert.equal((await store.query!(ALL)).rows.length, 5)
+    assert.equal((await store.queryByFields!(ALL)).rows.length, 5)
   }),
 
   'erases the timers and sends of a range of paths': async (store) => {

@@ -18,7 +18,7 @@ export async function eraseEntities(kind: string, options: StoreOptions['erase']
   const paths = pathsToErase(kind, readSelection(options))
   return await withStore(options, async (store, output) => {
     if (options.yes !== true) {
-      const { count } = await store.count({ kind, version: 0, ...paths, where: [] })
+      const { count } = await store.countByFields({ kind, version: 0, ...paths, where: [] })
       throw badOption(
         `this would erase ${showEntities(count)} of '${kind}' for good, with their timers, sends and results: add --yes`,
       )

@@ -69,7 +69,7 @@ async function currentPage(store: BulkStore, query: StoreQuery): Promise<FoundRo
   const deadline = performance.now() + REPAIR_WAIT_MS
   do {
     await currentScope().checkpoint()
-    const { rows, stale } = await store.query(query)
+    const { rows, stale } = await store.queryByFields(query)
     if (stale.length < STORE_PAGE && !stale.some((path) => isInRange(path, query))) return rows
     await pause(REPAIR_CHECK_MS, { scopes: [currentScope()] })
   } while (performance.now() < deadline)

@@ -126,7 +126,7 @@ test('a store without the new methods serves calls, and names the method that a 
   ]
   expect(errors).toEqual([expect.any(StoreFailed), expect.any(StoreFailed)])
   expect(errors).toMatchObject([
-    { message: expect.stringContaining('query()') },
+    { message: expect.stringContaining('queryByFields()') },
     { message: expect.stringContaining('eraseTimers()') },
   ])
   expect(log).toEqual([])

@@ -40,7 +40,7 @@ const INDEXES = [['tenant', 'status', 'at'], ['at'], ['status']]
 
 async function stalePaths(store: BulkStore): Promise<string[]> {
   const { declaration } = await readDeclaration(store, 'booking')
-  return (await store.count(wholeKind('booking', declaration!.version))).stale
+  return (await store.countByFields(wholeKind('booking', declaration!.version))).stale
 }
 
 export async function untilRepaired(store: BulkStore): Promise<void> {

@@ -59,7 +59,7 @@ async function kill(replica: Program): Promise<void> {
 
 async function currentRows(store: BulkStore): Promise<number> {
   const { declaration } = await readDeclaration(store, 'booking')
-  return (await store.count(wholeKind('booking', declaration!.version))).count
+  return (await store.countByFields(wholeKind('booking', declaration!.version))).count
 }
 
 /** Changes keys, and expects each change in the next count. Returns the replicas that have written. */
@@ -149,11 +149,11 @@ describe.skipIf(whyNoPostgres() !== undefined).each(['SQLite', 'PostgreSQL'])(
         const erasing = bookings.erase({ prefix: 'key ' })
         await eventually(
           'it has begun',
-          async () => (await store.count(wholeKind('booking', 0))).count <= 40_000,
+          async () => (await store.countByFields(wholeKind('booking', 0))).count <= 40_000,
           STEP_MS,
         )
         await kill(first)
-        expect((await store.count(wholeKind('booking', 0))).count).toBeGreaterThan(1)
+        expect((await store.countByFields(wholeKind('booking', 0))).count).toBeGreaterThan(1)
         await start('second', 'second')
         await erasing
         expect((await contentOf(store)).filter(({ type: entry }) => entry === 'entity')).toMatchObject([
