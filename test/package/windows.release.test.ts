@@ -36,7 +36,11 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
   const inProfile = (pattern: string): string[] => globSync(join(wine.prefix, 'drive_c/users/*', pattern))
 
   test('runs two actors that call each other', async () => {
-    expect(await wine.run('scene.ts')).toMatch(/^Alright.*\nHi my name is donny\nHi my name is gretchen\nCUTTTT.*$/)
+    const output = await wine.run('scene.ts')
+    // A run's progress shows only the start of a value that does not match.
+    expect(output, `it wrote ${JSON.stringify(output)}`).toMatch(
+      /^Alright.*\nHi my name is donny\nHi my name is gretchen\nCUTTTT.*$/,
+    )
   })
 
   test('cancels all actors when one fails', async () => {
