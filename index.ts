@@ -28,6 +28,8 @@ export type { ActorLimits } from './nursery/process/limits.ts'
 export type { PlacementTarget } from './nursery/placement/host-choice.ts'
 export type { ActorStdio } from './nursery/process/actor-output.ts'
 export { nurseryReports, type ChildReport, type NurseryReport, type ShutdownStep } from './nursery/events/report.ts'
+export { runProcess } from './deploy/process/run-process.ts'
+export type { ProcessOutput, RunProcessOptions } from './deploy/process/run-process-types.ts'
 export type { RestartRecord } from './nursery/events/restart-record.ts'
 
 // # Calls
@@ -110,6 +112,24 @@ export type {
   FieldValue,
   FoundEntity,
 } from './durable/entity/query-types.ts'
+
+// # Workflows
+// See docs/guides/workflows.md.
+export { workflow } from './durable/workflow/workflow.ts'
+export type {
+  Flow,
+  FlowNursery,
+  FlowNurseryOptions,
+  RunRequest,
+  FlowStep,
+  StepRetry,
+  Workflow,
+  WorkflowChanges,
+  WorkflowLimits,
+  WorkflowOptions,
+  WorkflowRun,
+} from './durable/workflow/workflow-types.ts'
+export type { Emitted, RunFields, RunState, RunStatus } from './durable/workflow/run-state.ts'
 
 // # Users
 // See docs/guides/users.md.
@@ -261,6 +281,7 @@ export {
   NameTaken,
   NotExposed,
   NotGranted,
+  ProcessFailed,
   ProtocolError,
   RemoteActorError,
   TaskFailed,

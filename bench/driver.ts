@@ -41,6 +41,11 @@ export type Command =
       readonly store: 'sqlite' | 'postgres'
       readonly windowMs: number
     }
+  | {
+      readonly type: 'workflows'
+      readonly what: 'turn' | 'many' | 'children' | 'jobs' | 'long'
+      readonly windowMs: number
+    }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
   | { readonly type: 'pages'; readonly what: 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }
   | { readonly type: 'deploy'; readonly windowMs: number }
@@ -110,6 +115,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair has no service')
     case 'entity':
     case 'queries':
+    case 'workflows':
     case 'sends':
     case 'pages':
       throw new Error('this pair has no entities')

@@ -5,6 +5,7 @@ import { debugCommands } from '../features/debug/cli/declare.ts'
 import { deployCommands } from '../deploy/cli/declare.ts'
 import { grantsCommands } from '../features/grant-admin/cli/declare.ts'
 import { historyCommands } from '../features/history/cli/declare.ts'
+import { runCommands } from '../durable/cli/runs/declare.ts'
 import { storeCommands } from '../durable/store/cli/declare.ts'
 // Importing index.ts would make --help load the library.
 import { GREENROOM_VERSION } from '../node/system/version.ts'
@@ -33,6 +34,7 @@ const GROUPS: readonly CommandGroup[] = [
   controlCommands,
   chaosCommands,
   nngCommands,
+  runCommands,
   storeCommands,
   topicCommands,
   debugCommands,

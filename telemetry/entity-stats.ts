@@ -74,6 +74,21 @@ export interface EntityStats {
     /** Only a note, for a peer that lacks the right `logs`. */
     readonly error: string
   }[]
+  /**
+   * Set for a workflow. `running` counts the runs that are at work in this replica, and `done`, `failed` and `cancelled`
+   * those whose functions have ended in it. `stuck` counts those of its keys, among the workflow's first 1,000. `problems`
+   * has at most 5 of them. Their `error` is only a note for a peer that lacks the right `logs`.
+   */
+  readonly runs?:
+    | {
+        readonly running: number
+        readonly done: number
+        readonly failed: number
+        readonly cancelled: number
+        readonly stuck: number
+        readonly problems: readonly { readonly key: string; readonly error: string }[]
+      }
+    | undefined
   /** The busiest keys of the last 10 to 20 seconds, at most 5, the busiest first. The rates are lower bounds. */
   readonly hotKeys: readonly { readonly key: string; readonly callsPerSecond: number }[]
 }

@@ -236,6 +236,28 @@ export const METRICS: readonly Metric[] = [
     byKind(({ parkedTimers }) => (parkedTimers === undefined ? [] : [[parkedTimers]])),
   ),
   gauge(
+    'greenroom.workflow.runs.running',
+    '{run}',
+    'Runs of a workflow that are at work',
+    byKind(({ runs }) => (runs === undefined ? [] : [[runs.running]])),
+  ),
+  gauge(
+    'greenroom.workflow.runs.stuck',
+    '{run}',
+    'Runs that no code fits, or that keep crashing',
+    byKind(({ runs }) => (runs === undefined ? [] : [[runs.stuck]])),
+  ),
+  counter(
+    'greenroom.workflow.runs.ended',
+    '{run}',
+    'Runs whose functions have ended',
+    byKind(({ runs }) =>
+      runs === undefined
+        ? []
+        : (['done', 'failed', 'cancelled'] as const).map((outcome) => [runs[outcome], { outcome }]),
+    ),
+  ),
+  gauge(
     'greenroom.entity.timers.running',
     '{key}',
     'Keys whose timer or send is running',

@@ -5,7 +5,7 @@ import type { EntityStats } from './entity-stats.ts'
 /** The longest key fits. Longer errors are cut. */
 const MAX_TEXT = 1_024
 /** At least what this build sends of kinds, fields, hot keys, schedules, failures or warnings. */
-const MAX_ENTRIES = 64
+const MAX_ENTRIES = 256
 
 const text = v.map(v.string, (given) => truncate(given, MAX_TEXT))
 
@@ -31,6 +31,15 @@ const SCHEDULE = v.object({
 
 const FIELD = v.object({ name: text, type: v.oneOf('string', 'number', 'boolean', 'date', 'mixed') })
 
+const RUNS = v.object({
+  running: v.count,
+  done: v.count,
+  failed: v.count,
+  cancelled: v.count,
+  stuck: v.count,
+  problems: readable(v.object({ key: text, error: text })),
+})
+
 const ENTITIES = readable(
   v.object({
     kind: text,
@@ -54,6 +63,7 @@ const ENTITIES = readable(
     parkedTimers: v.lenient(v.count),
     failingTimers: v.count,
     failures: readable(v.map(FAILURE, (one) => ({ ...one, name: one.name ?? undefined }))),
+    runs: v.lenient(RUNS),
     hotKeys: readable(v.object({ key: text, callsPerSecond: v.between(0, Number.MAX_SAFE_INTEGER) })),
   }),
 )

@@ -19,6 +19,7 @@ export {
   RemoteActorError,
 } from '../node/errors/errors.ts'
 export type { EntityFilter, EntityQuery, FoundEntity } from '../durable/entity/query-types.ts'
+export type { Emitted, RunState, RunStatus } from '../durable/workflow/run-state.ts'
 export type { CallOptions } from '../rpc/caller/call-options.ts'
 export type { RemoteContext } from '../rpc/caller/remote-context.ts'
 export type { RemoteStream } from '../rpc/caller/remote-stream.ts'
@@ -33,6 +34,7 @@ export type {
   WebJoinOptions,
   WebMesh,
   WebPortal,
+  WebRun,
   WebStatus,
   WebStatusListener,
   WebSubscribeOptions,

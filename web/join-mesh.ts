@@ -14,6 +14,7 @@ import { PageEntity } from './entity.ts'
 import { asGuest, asUser } from './handshake.ts'
 import { PagePortal } from './portal.ts'
 import { Publisher } from './publisher.ts'
+import { PageRun } from './run.ts'
 import { PAGE_OFFLINE_WAIT_MS, Session } from './session.ts'
 import { subscribe } from './subscribe.ts'
 import type { WebJoinOptions, WebMesh, WebTopic } from './types.ts'
@@ -107,6 +108,7 @@ function meshOf(session: Session, close: () => void): WebMesh {
     actors: async () => await directory.actors(),
     entity: (kind, key) => new PageEntity(session, directory, kind, key),
     entities: (kind) => new PageEntities(session, directory, kind),
+    workflow: (name, key) => new PageRun(session, directory, name, key),
     topic: <T>(given: string): WebTopic<T> => {
       const name = readTopicName(given)
       return {

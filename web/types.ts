@@ -1,6 +1,7 @@
 // The public types of greenroom/web. They must compile in a project without Node's types.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/entity/query-types.ts'
+import type { Emitted, RunState } from '../durable/workflow/run-state.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
 import type { CallOptions } from '../rpc/caller/call-options.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
@@ -88,6 +89,18 @@ export interface WebMesh extends Disposable {
    * ```
    */
   entities<State = unknown>(kind: string): WebEntities<State>
+  /**
+   * Returns the handle of a workflow's run, without a call. To list runs, give the workflow's name to {@link entities}.
+   *
+   * @throws InvalidArgument if the name is invalid, or the key is not a string
+   * @example
+   * ```ts
+   * const run = mesh.workflow<[question: string], string>('agent', 'ada/17')
+   * await run.start('Where is my parcel?')
+   * for await (const { value } of run.follow()) console.log(value)
+   * ```
+   */
+  workflow<Args extends unknown[] = unknown[], Result = unknown>(name: string, key: string): WebRun<Args, Result>
   /** Leaves the mesh. Calls and streams reject with `Cancelled`, and subscriptions and watches end. */
   close(this: void): void
 }
@@ -189,6 +202,30 @@ export interface WebEntities<State> {
   count(filter?: EntityFilter): Promise<number>
   /** Returns a new handle with a signal, or with a timeout for each count and each 250 entities. Default: 40,000 ms. */
   with(options: Omit<WebEntityOptions, 'id'>): WebEntities<State>
+}
+
+/**
+ * One run of a workflow, as a page sees it. Its methods work like those in Node, go on after a reconnect, and throw like a
+ * {@link WebEntity}'s. Each needs its right, such as `call NAME#start` or `call NAME#$follow`.
+ */
+export interface WebRun<Args extends unknown[], Result> {
+  readonly workflow: string
+  readonly key: string
+  /** Returns false and changes nothing if the key was started before. */
+  start(...args: Args): Promise<boolean>
+  /** Returns false if the run has ended. */
+  signal(name: string, value?: unknown): Promise<boolean>
+  /** Returns false if the run is not open. */
+  cancel(): Promise<boolean>
+  /** Waits for the run's end with a watch, and returns its result or throws its error. */
+  result(): Promise<Result>
+  read(): Promise<RunState<Result>>
+  /** Yields the state, and again when it changes, until the run has ended. */
+  watch(): AsyncGenerator<RunState<Result>, void>
+  /** Yields what the run's steps emit, from the start of the current attempt, until the run has ended. */
+  follow(): AsyncGenerator<Emitted, void>
+  /** Returns a new handle whose calls and streams a signal can cancel. */
+  with(options: Pick<WebEntityOptions, 'signal'>): WebRun<Args, Result>
 }
 
 /** Options for subscribing in a page. */

@@ -32,6 +32,18 @@ export const ENTITY_MEASURES: readonly Measure[] = [
   ]),
   ...measureQueries('sqlite', 'SQLite'),
   ...measureQueries('postgres', 'PostgreSQL'),
+  measureWorkflows('turn', besideDbos('steps, runs of 10 in turn', 'steps/s', 1.2)),
+  measureWorkflows('many', besideDbos('steps, 32 runs at once', 'steps/s', 3)),
+  measureWorkflows('children', besideDbos('children of one step', 'runs/s', 2)),
+  measureWorkflows('jobs', [
+    ...besideDbos('queued jobs of one step', 'jobs/s', 3),
+    ['graphile', '  graphile-worker', 'jobs/s'],
+  ]),
+  measureWorkflows('long', [
+    ['early', 'a step after 100 steps', 'ms'],
+    ['late', '  after 10,000', 'ms'],
+    ['times', '    over that', '×', { of: 'value', atMost: 1.5 }],
+  ]),
 ]
 
 function compared(load: string, overWorkerd: Target[], overUpserts: Target[]): Line[] {
@@ -79,6 +91,27 @@ function measureSends(what: 'chain' | 'cpu', lines: Line[]): Measure {
     whyNot: () => (what === 'cpu' && process.platform !== 'linux' ? 'needs Linux' : whyNoPostgres()),
     command: (windowMs) => ({ type: 'sends', what, windowMs: 5 * windowMs }),
     rows: rowsOf(id, 'sends', lines),
+  }
+}
+
+function besideDbos(name: string, unit: string, target: number): Line[] {
+  return [
+    ['ours', name, unit],
+    ['dbos', '  DBOS', unit],
+    ['times', '    workflows over that', '×', atLeast(target)],
+  ]
+}
+
+function measureWorkflows(what: 'turn' | 'many' | 'children' | 'jobs' | 'long', lines: Line[]): Measure {
+  const id = `workflows-${what}`
+  const pair = what === 'jobs' ? 'jobs' : 'workflows'
+  return {
+    id,
+    pairs: [pair],
+    whyNot: whyNoPostgres,
+    ...(what === 'long' && { once: { timeoutMs: UPKEEP_MS } }),
+    command: (windowMs) => ({ type: 'workflows', what, windowMs: 2 * windowMs }),
+    rows: rowsOf(id, pair, lines),
   }
 }
 

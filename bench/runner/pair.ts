@@ -22,6 +22,8 @@ export const PAIRS = {
   start: { file: '../start/start.ts', env: {} },
   entity: { file: '../entity/entity.ts', env: {} },
   queries: { file: '../entity/queries.ts', env: {} },
+  workflows: { file: '../entity/workflows.ts', env: {} },
+  jobs: { file: '../entity/workflows.ts', env: { GREENROOM_BENCH_QUEUE: 'on' } },
   sends: { file: '../entity/sends.ts', env: {} },
   pages: { file: '../pages/pages.ts', env: {} },
   libp2p: { file: '../floors/libp2p.ts', env: {} },

@@ -5,17 +5,20 @@ import { environment } from '../../nursery/process/environment.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { DEFAULTS_VARIABLE, type DeployedDefaults, HIDDEN_VARIABLE } from '../actor/deployed-defaults.ts'
+import { TRIAL_VARIABLE } from '../../durable/workflow/trial-variable.ts'
 import { hiddenVariables } from './hidden-variables.ts'
 import type { ReleaseContext } from './release-context.ts'
 
 /** What an instance of either form gets on top of the root's variables. @param index from 0 */
-export function instanceVariables({ release, variables }: ReleaseContext, index: number): NodeJS.ProcessEnv {
+export function instanceVariables(context: ReleaseContext, index: number): NodeJS.ProcessEnv {
+  const { release, variables, startMs } = context
   const { port } = release.settings ?? {}
   const hidden = hiddenVariables(release, variables).map(([name]) => name)
   return {
     ...Object.fromEntries(variables),
     ...(hidden.length === 0 ? {} : { [HIDDEN_VARIABLE]: hidden.join() }),
     ...(port === undefined ? {} : { PORT: String(port) }),
+    ...(context.isStartingOnTrial() ? { [TRIAL_VARIABLE]: String(Date.now() + startMs) } : {}),
     GREENROOM_INSTANCE_INDEX: String(index),
   }
 }

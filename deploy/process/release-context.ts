@@ -16,6 +16,8 @@ export interface ReleaseContext {
   readonly startMs: number
   /** Whether its first start must pass `--health`. */
   readonly mustStartHealthy: boolean
+  /** Whether it is making its first start, and has a trial to pass. */
+  readonly isStartingOnTrial: () => boolean
   readonly output: KeptOutput
   readonly sockets: SharedSockets
   /** The keys of the sockets that any of its processes has used. */

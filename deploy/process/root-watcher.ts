@@ -73,6 +73,6 @@ function warnUnwatched(error: unknown): void {
   if (hasWarned) return
   hasWarned = true
   areaLog('deploy').warn(
-    `if this root is killed, processes of its deployments may keep running, because /bin/sh cannot watch it: ${describeError(error)}`,
+    `if this process is killed, the programs that it has started may keep running, because /bin/sh cannot watch it: ${describeError(error)}`,
   )
 }

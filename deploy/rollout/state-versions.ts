@@ -1,7 +1,6 @@
 // Asks a running release how far it migrates its entities. Code with fewer migrations cannot read what it has written.
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import { MAX_SNAPSHOT_ENTRIES, type MemberSnapshot } from '../../discovery/shell/snapshot.ts'
-import { groupOf } from '../../durable/entity/kind.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
@@ -10,6 +9,7 @@ import { allValues, askAll, askWithin } from '../../nursery/inspect/ask-all.ts'
 import { readVitals } from '../../nursery/inspect/read-vitals.ts'
 import type { DeploymentStatus } from '../records/deployment.ts'
 import type { StateVersions } from '../policy/plan.ts'
+import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { type MeshAccess, portalTo, readHosts } from './hosts.ts'
 
 /** The wait for each of three rounds of questions. After it, a release's state versions are unknown. @limit Internal */
@@ -78,7 +78,7 @@ function entityReplicasUnder(tops: readonly MemberSnapshot[], actors: readonly M
   const found = new Set(tops)
   // The loop also visits the actors that it adds.
   for (const { id } of found) for (const child of children.get(id) ?? []) found.add(child)
-  return [...found].filter(({ modules, groups }) => modules.some((kind) => groups.includes(groupOf(kind))))
+  return [...found].filter(({ modules, groups }) => modules.some((kind) => groups.includes(groupOfKind(kind))))
 }
 
 async function askStateVersions(

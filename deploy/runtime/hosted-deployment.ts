@@ -152,6 +152,7 @@ export class HostedDeployment {
       shipped,
       startMs: settings?.startMs ?? DEPLOYED_START_MS,
       mustStartHealthy,
+      isStartingOnTrial: () => this.running?.context !== context && hasTrial(release),
       output: this.#output,
       sockets: this.#sockets,
       usedSockets: new Set(),
@@ -210,6 +211,10 @@ export class HostedDeployment {
 function needsHealth({ rollout }: Release, old: RunningRelease | undefined): boolean {
   const isKnownGood = rollout !== undefined && (rollout.outcome === 'passed' || rollout.isProven === true)
   return !isKnownGood || old?.hasHealthyInstance() === true
+}
+
+function hasTrial({ rollout }: Release): boolean {
+  return rollout?.outcome === 'on trial' && rollout.isProven !== true && rollout.trialMs !== 0
 }
 
 function canOverlap(old: RunningRelease, next: Release): boolean {

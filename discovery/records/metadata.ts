@@ -30,7 +30,7 @@ export interface MetadataOptions {
 export const MAX_TAGS = 32
 /** One tag. @limit Discovery */
 export const MAX_TAG_BYTES = 128
-/** Groups per actor. @limit Discovery */
+/** Groups per actor, apart from those of its kinds of entities. @limit Discovery */
 export const MAX_GROUPS = 16
 /** A group's name. @limit Option */
 export const MAX_GROUP_BYTES = 128

@@ -5,6 +5,7 @@ import { describeError, GreenroomError, InvalidArgument } from '../../node/error
 import * as v from '../../node/input/shapes.ts'
 import { advertEntries, type Adverts } from './adverts.ts'
 import { MAX_GROUP_BYTES, MAX_GROUPS, MAX_TAG_BYTES, MAX_TAGS, MAX_VERSION_BYTES, type Metadata } from './metadata.ts'
+import { joinOverflow, LISTED_MODULES, MAX_MODULES, overflowFields, splitOverflow } from './overflow.ts'
 import { isProfileName, type ProfileName } from './profile.ts'
 import { PROOF_BYTES } from './secret-proof.ts'
 import { isSignedBy, peerIdShape, publicKeyIn, SIGNATURE_BYTES, signBytes } from './signing.ts'
@@ -62,7 +63,7 @@ export const recordLimits = {
   nameBytes: 256,
   addrs: 8,
   addrBytes: 512,
-  modules: 64,
+  modules: MAX_MODULES,
   moduleBytes: 256,
   metaEntries: 32,
 } as const
@@ -104,8 +105,13 @@ export function signRecord(record: ActorRecord, privateKey: Ed25519PrivateKey): 
 
 /** The bytes of a record that are signed. @throws BadRecord when a field, or the whole, is outside of `recordLimits` */
 function encodeRecord(record: ActorRecord): Uint8Array {
-  const { mesh, peerId, name, parent, root, inc, rev, seq, addrs, status, modules } = record
-  const { tags = [], groups = [], version } = record.meta
+  if (record.modules.length > MAX_MODULES)
+    throw new BadRecord(
+      `it has ${record.modules.length} modules, more than ${MAX_MODULES}: serve some from another actor`,
+    )
+  const { mesh, peerId, name, parent, root, inc, rev, seq, addrs, status } = record
+  const { tags = [], version } = record.meta
+  const { modules, groups, entries } = splitOverflow({ modules: record.modules, groups: record.meta.groups ?? [] })
   const meta: [string, unknown][] = []
   if (groups.length > 0) meta.push(['groups', groups])
   if (tags.length > 0) meta.push(['tags', tags])
@@ -113,6 +119,7 @@ function encodeRecord(record: ActorRecord): Uint8Array {
   if (record.proof !== undefined) meta.push(['proof', Buffer.from(record.proof)])
   if (record.profile !== undefined) meta.push(['profile', record.profile])
   if (record.adverts !== undefined) meta.push(...advertEntries(record.adverts))
+  meta.push(...entries)
   const fields = [domain, layout, mesh, peerId, name, parent ?? null, root, inc, rev, seq, addrs, status, modules, meta]
   readFields(fields)
   const bytes = new Uint8Array(writeField(fields))
@@ -182,6 +189,7 @@ const metaShape = v.pipe(
     groups: v.optional(v.list(v.utf8(1, MAX_GROUP_BYTES), MAX_GROUPS)),
     tags: v.optional(v.list(v.utf8(1, MAX_TAG_BYTES), MAX_TAGS)),
     version: v.optional(v.utf8(1, MAX_VERSION_BYTES)),
+    ...overflowFields(recordLimits.moduleBytes),
     proof: v.optional(v.bytes(PROOF_BYTES)),
     profile: v.lenient(v.matching('a profile', isProfileName)),
     // A root without `publishes` is treated like one of a release before 0.4.0.
@@ -203,7 +211,7 @@ const recordShape = v.exactTuple({
   seq: v.count,
   addrs: v.list(v.utf8(1, recordLimits.addrBytes), recordLimits.addrs),
   status: v.oneOf('up', 'leaving', 'left'),
-  modules: v.list(v.utf8(1, recordLimits.moduleBytes), recordLimits.modules),
+  modules: v.list(v.utf8(1, recordLimits.moduleBytes), LISTED_MODULES),
   meta: metaShape,
 })
 
@@ -217,10 +225,13 @@ function readFields(fields: unknown): ActorRecord {
   if (hasParent === isRoot(record))
     throw fail('a root has no parent and names itself as root; every other actor has a parent and another root')
   if (parent === record.peerId) throw fail('parent is the actor itself')
-  const { proof, profile, publishes, revocations, ...said } = meta
+  const { proof, profile, publishes, revocations, modules: moreModules, kinds, ...said } = meta
+  const listed = { modules: record.modules, groups: said.groups ?? [] }
+  const { modules, groups } = joinOverflow(listed, { modules: moreModules, kinds })
   return {
     ...record,
-    meta: said as Metadata,
+    modules,
+    meta: { ...said, ...(groups.length > 0 && { groups }) } as Metadata,
     ...(hasParent && { parent }),
     ...(proof !== undefined && { proof }),
     ...(profile !== undefined && { profile }),

@@ -1,5 +1,6 @@
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { checkGroup, checkTags, MAX_GROUPS, type Metadata } from '../records/metadata.ts'
+import { groupOfKind } from '../records/overflow.ts'
 import { sameStrings } from '../core/registry/version.ts'
 
 /** This actor's current tags, groups and version. */
@@ -8,6 +9,8 @@ export class OwnMetadata {
   readonly #memberships = new Map<string, number>()
   /** The groups that {@link leaveAll} keeps. */
   readonly #lasting = new Set<string>()
+  /** The groups of the kinds that it serves, which do not count against the limit. */
+  readonly #ofKinds = new Set<string>()
   #value: Metadata
   #hasLeftAll = false
   #check: (next: Metadata) => void = () => {}
@@ -47,7 +50,7 @@ export class OwnMetadata {
     if (outlastsDrain) this.#lasting.add(group)
     const others = this.#memberships.get(group) ?? 0
     if (others === 0) {
-      if (this.#memberships.size >= MAX_GROUPS)
+      if (this.#memberships.size - this.#ofKinds.size >= MAX_GROUPS)
         throw new LimitExceeded('MAX_GROUPS', `cannot join '${group}': this actor is already in ${MAX_GROUPS} groups`)
       this.#setGroups([...this.#memberships.keys(), group])
     }
@@ -57,6 +60,16 @@ export class OwnMetadata {
       if (left) return
       left = true
       this.#leave(group)
+    }
+  }
+
+  /** Joins the groups of these modules, which are kinds of entities, in one change. @throws InvalidArgument if they do not fit */
+  joinKinds(kinds: readonly string[]): void {
+    const groups = kinds.map(groupOfKind)
+    this.#setGroups([...new Set([...this.#memberships.keys(), ...groups])])
+    for (const group of groups) {
+      this.#ofKinds.add(group)
+      this.#memberships.set(group, (this.#memberships.get(group) ?? 0) + 1)
     }
   }
 

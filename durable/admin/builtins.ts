@@ -4,6 +4,7 @@ import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { Reply } from '../entity/protocol.ts'
 import type { Erased, EraseOptions } from '../entity/query-types.ts'
+import { RUN_ACTS, type TreeRow } from '../workflow/tree-rows.ts'
 import { WORK_ACTS, type WorkList, type WorkOutcome } from './work.ts'
 
 /**
@@ -75,6 +76,40 @@ export const ENTITY_ERASE = defineBuiltin({
     ['keys', unchecked<EraseOptions>()],
   ],
   result: returns<Reply<Erased | null>>(),
+})
+
+/**
+ * Returns a run with its operations and descendants, as the rows of a tree. A row is `{ depth, type, name, status, at, ms }`,
+ * and may have `until`, `attempt`, `error`, `workflow`, `key`, `isCancelling` and `traceId`.
+ *
+ * @needs `call WORKFLOW#$read`, `see`; with errors also `logs`
+ */
+export const RUN_TREE = defineBuiltin({
+  name: 'runTree',
+  needs: ([workflow, _key, withErrors]) => [rightOfKind(workflow, 'read'), 'see', ...errorNeeds(withErrors)],
+  args: [
+    ['workflow', option.string(64)],
+    ['key', option.string()],
+    ['withErrors', isTrue],
+  ],
+  result: returns<TreeRow[]>(),
+})
+
+/**
+ * Retries, restarts or kills a run. Returns null, or the reason why it has done nothing.
+ *
+ * @needs `end`, and `call WORKFLOW#$retry`, `call WORKFLOW#$restart` or `call WORKFLOW#$kill`
+ */
+export const RUN_REPAIR = defineBuiltin({
+  name: 'runRepair',
+  needs: ([act, workflow]) => ['end', rightOfKind(workflow, act)],
+  args: [
+    ['act', option.oneOf(RUN_ACTS)],
+    ['workflow', option.string(64)],
+    ['key', option.string()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<string | null>(),
 })
 
 function rightOfKind(kind: unknown, name: unknown): Need {

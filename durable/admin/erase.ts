@@ -7,14 +7,22 @@ import { ENTITY_POLL_MS } from '../entity/protocol.ts'
 import type { Erased, EraseOptions } from '../entity/query-types.ts'
 import { ERASED_RESULT, pathOf, STORE_PAGE } from '../store/format.ts'
 import type { TextRange } from '../store/store-queries.ts'
-import { type Store, StoreFailed, type StoreWrite } from '../store/store.ts'
+import { type Store, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
 import { claimOf } from '../store/timer-status.ts'
+import { descendantsOf, sendsAtDeletion } from '../workflow/erase-runs.ts'
 
 /** How often `erase` goes over its keys while calls keep writing them. It then fails with `ENTITY_BUSY`. @limit Entities */
 const MAX_ERASE_PASSES = 20
 /** A replica cancels an attempt at its next poll after the timer is gone. */
 const CANCEL_MS = 1.5 * ENTITY_POLL_MS
+
+interface Eraser {
+  readonly store: Store
+  readonly onDeleted: ((path: string) => void) | undefined
+  /** Whether the paths are those of a run's descendants. */
+  readonly isTree: boolean
+}
 
 export const NOTHING_ERASED: Erased = { entities: 0, timers: 0, results: 0 }
 
@@ -45,20 +53,27 @@ export async function* erase(
       `the store ${store.location} cannot erase: give it the methods eraseTimers() and eraseResults()`,
     )
 
-  // Work that has not been stopped yet can write to keys that are done. So only a pass that finds nothing is the last.
-  let isEmpty = false
-  for (let pass = 0; pass < MAX_ERASE_PASSES && !isEmpty; pass++) {
-    const timers = yield* eraseTimers(store, paths)
-    const hadRows = yield* eraseRows(store, paths, onDeleted)
-    if (timers.wasRunning) await pause(CANCEL_MS, { timer: startRealTimer, scopes: [currentScope()] })
-    isEmpty = !timers.hadAny && !hadRows
-  }
+  const isEmpty = yield* eraseUntilEmpty({ store, onDeleted, isTree: false }, paths)
   yield* eraseResults(store, paths)
-  if (isEmpty) return
-  throw new GreenroomError(
+  if (!isEmpty) throw keptBusy()
+}
+
+function keptBusy(): Error {
+  return new GreenroomError(
     'ENTITY_BUSY',
     `these keys were erased ${MAX_ERASE_PASSES} times, but calls or sends keep writing them: stop those, and erase again`,
   )
+}
+
+/** Work that has not been stopped yet can write to keys that are done. So only a pass that finds nothing is the last. */
+async function* eraseUntilEmpty(eraser: Eraser, paths: TextRange): AsyncGenerator<Erased, boolean> {
+  for (let pass = 0; pass < MAX_ERASE_PASSES; pass++) {
+    const timers = yield* eraseTimers(eraser.store, paths)
+    const hadRows = yield* eraseRows(eraser, paths)
+    if (timers.wasRunning) await pause(CANCEL_MS, { timer: startRealTimer, scopes: [currentScope()] })
+    if (!timers.hadAny && !hadRows) return true
+  }
+  return false
 }
 
 /** They go first, so that the keys become quiet. */
@@ -79,16 +94,16 @@ async function* eraseTimers(
 }
 
 /** Returns whether it has found any. A row that changes meanwhile is left to the next pass. */
-async function* eraseRows(
-  store: Store,
-  paths: TextRange,
-  onDeleted?: (path: string) => void,
-): AsyncGenerator<Erased, boolean> {
+async function* eraseRows(eraser: Eraser, paths: TextRange): AsyncGenerator<Erased, boolean> {
+  const { store, onDeleted, isTree } = eraser
   for (let last: string | undefined; ;) {
     await currentScope().checkpoint()
     const rows = (await store.list(paths.from, last)).filter(({ path }) => isInRange(path, paths))
     if (rows.length === 0) return last !== undefined
-    const deleted = await store.commit(rows.map(({ path, rev }) => deletionOf(path, rev)))
+    // Only a run's row leads to its descendants, so they go first. If it starts more meanwhile, its deletion is refused.
+    for (const tree of rows.flatMap(descendantsOf))
+      if (!(yield* eraseUntilEmpty({ ...eraser, isTree: true }, tree))) throw keptBusy()
+    const deleted = await store.commit(rows.map((row) => deletionOf(row, sendsAtDeletion(row, !isTree))))
     for (const path of deleted) onDeleted?.(path)
     yield { ...NOTHING_ERASED, entities: deleted.length }
     last = rows.at(-1)!.path
@@ -106,7 +121,7 @@ async function* eraseResults(store: Store, paths: TextRange): AsyncGenerator<Era
   } while (cursor !== undefined)
 }
 
-function deletionOf(path: string, base: number): StoreWrite {
+function deletionOf({ path, rev: base }: StoredRow, sends: readonly StoredTimer[]): StoreWrite {
   return {
     path,
     base,
@@ -116,6 +131,6 @@ function deletionOf(path: string, base: number): StoreWrite {
     receipts: [],
     clearsTimers: true,
     deleteTimers: [],
-    setTimers: [],
+    setTimers: sends,
   }
 }

@@ -2,9 +2,9 @@
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
-import { ENTITY_ERASE, ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK } from './builtins.ts'
+import { ENTITY_ERASE, ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK, RUN_REPAIR, RUN_TREE } from './builtins.ts'
 
-/** Lets an operator who cannot open the store, as in the dashboard, see and repair timers and sends, and erase. */
+/** Lets an operator who cannot open the store, as in the dashboard, see and repair timers, sends and runs, and erase. */
 export const entityAdmin: Feature = {
   builtins: [
     serve(ENTITY_FAILING, async (runtime: ActorRuntime, _peer, kind, page, withErrors) => {
@@ -22,6 +22,14 @@ export const entityAdmin: Feature = {
     serve(ENTITY_ERASE, async function* (runtime: ActorRuntime, peer, kind, keys) {
       const { serveErase } = await import('./serve-work.ts')
       yield* serveErase(runtime, peer, kind, keys)
+    }),
+    serve(RUN_TREE, async (runtime: ActorRuntime, _peer, workflow, key, withErrors) => {
+      const { serveTree } = await import('./serve-runs.ts')
+      return await serveTree(runtime, workflow, key, withErrors)
+    }),
+    serve(RUN_REPAIR, async (runtime: ActorRuntime, peer, act, workflow, key, as) => {
+      const { repairRun } = await import('./serve-runs.ts')
+      return await repairRun(runtime, peer, { act, workflow, key, as })
     }),
   ],
 }

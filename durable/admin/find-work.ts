@@ -1,13 +1,15 @@
 // Finds timers and sends with the methods that every store has.
 import { duePages } from '../store/due-pages.ts'
 import { type BulkStore, splitPath, STORE_PAGE } from '../store/format.ts'
+import { isWork } from '../store/pages.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
 import { isParked, PARKED_DUE } from '../store/timer-status.ts'
 
 /** Timers of a kind that a replica searches for those of one key, if its store cannot list them. @limit Dashboard */
 const MAX_SEARCHED_TIMERS = 20_000
 
-const END_OF_TIME = Number.MAX_SAFE_INTEGER
+/** Only pages are due later. */
+const END_OF_TIME = PARKED_DUE
 /** Every id comes after the empty one. */
 const BEFORE_PARKED = { due: PARKED_DUE, id: '' }
 
@@ -61,7 +63,9 @@ export async function timersOfKey(
 ): Promise<FoundTimers> {
   const listed = await store.timersOf?.(path)
   const { timers, isComplete } =
-    listed === undefined ? await searchKind(store, path) : { timers: listed, isComplete: listed.length < STORE_PAGE }
+    listed === undefined
+      ? await searchKind(store, path)
+      : { timers: listed.filter(isWork), isComplete: listed.filter(isWork).length < STORE_PAGE }
   // Parked work is due last, so a limit would hide it first.
   const failing = isComplete ? [] : (await firstFailing(store, [splitPath(path).kind])).timers
   const all = distinct([...timers, ...failing.filter((timer) => timer.path === path)])

@@ -80,13 +80,13 @@ export async function* serveErase(
 }
 
 /** An act is recorded before it is done, because a store that fails may still have made the change. */
-function recordAct({ events, discovery, self }: ActorRuntime, peer: string, as: unknown, what: string): void {
+export function recordAct({ events, discovery, self }: ActorRuntime, peer: string, as: unknown, what: string): void {
   const target = { name: self.name, id: self.id }
   events.emit({ type: 'act', act: 'call', by: requesterOf(discovery, peer, as), target, what: eventText(what) })
 }
 
 /** A store also holds the kinds of other trees, for which this tree's grants do not count. @throws InvalidArgument */
-function replicaOf(runtime: ActorRuntime, kind: string): Replica {
+export function replicaOf(runtime: ActorRuntime, kind: string): Replica {
   const { discovery, self } = runtime
   const replica = replicaState.of(runtime)
   const modules = discovery.state.registry.get(self.id)?.modules ?? []

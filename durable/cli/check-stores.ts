@@ -5,6 +5,7 @@ import { type ActorVitals, type MemberSnapshot, readVitals } from '../../index.t
 import { askAll, type Unanswered } from '../../nursery/inspect/ask-all.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
+import { judgeRuns } from './judge-runs.ts'
 import { judgeTimers } from './judge-timers.ts'
 import { type EntityReplica, entityReplicas } from './store-faults.ts'
 import { type StoreReport, storeReport } from './store-report.ts'
@@ -35,6 +36,7 @@ export async function checkStores(meshView: MeshView, timeoutMs: number): Promis
     ...judgeUnanswered(working),
     ...judgeWorking(working),
     ...judgeTimers(replicas.flatMap(({ shown, entities }) => entities.map((stats) => ({ ...stats, replica: shown })))),
+    ...judgeRuns(replicas.flatMap(({ entities }) => entities)),
   ]
 }
 

@@ -31,6 +31,8 @@ function escaped(row: EntityRow): EntityRow {
     storeWarnings: row.storeWarnings?.map(visible),
     heldKeys: row.heldKeys?.map((one) => ({ ...one, key: visible(one.key), function: visible(one.function) })),
     hotKeys: row.hotKeys.map((one) => ({ ...one, key: visible(one.key) })),
+    // The page lists stuck runs with a query.
+    runs: row.runs && { ...row.runs, problems: [] },
     schedules: row.schedules?.map(({ name, cron, timeZone, key, next }) => ({
       name: visible(name),
       cron: visible(cron),

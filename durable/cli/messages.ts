@@ -2,6 +2,7 @@
 import type { Reading } from '../../cli/dashboard/messages.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { Work, WorkAct } from '../admin/work.ts'
+import type { RunStatus } from '../workflow/run-state.ts'
 
 export interface EntityReading extends Partial<Reading> {
   /** The kinds of entities that the actor serves, and those that it has called. Absent if there are none. */
@@ -55,3 +56,38 @@ export interface KeyList {
   readonly items: readonly { readonly key: string; readonly target: string; readonly state: string }[]
   readonly hasMore: boolean
 }
+
+/** The newest runs that the page lists. */
+export const RUN_PAGE = 100
+
+export interface RunQuery {
+  readonly workflow: string
+  readonly status?: RunStatus | undefined
+  readonly prefix?: string | undefined
+}
+
+/** One run in a list. Times are milliseconds since 1970. */
+export interface RunSummary {
+  readonly workflow: string
+  readonly key: string
+  readonly status: RunStatus
+  readonly startedAt: number
+  readonly endedAt: number | null
+  /** What it waits for, why it is stuck, or its error. */
+  readonly note: string
+}
+
+export interface SteerRequest {
+  readonly act: 'cancel' | 'retry' | 'kill'
+  readonly workflow: string
+  readonly key: string
+}
+
+/** What is said of a run after an act. */
+export const STEERED = {
+  signal: 'has the signal',
+  cancel: 'is cancelled, and ends after its clean-up',
+  retry: 'is tried again',
+  restart: 'begins again',
+  kill: 'was killed',
+} as const

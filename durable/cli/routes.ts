@@ -141,11 +141,11 @@ async function repair(meshView: MeshView, request: IncomingMessage): Promise<{ m
   throw new HttpError(409, `${what} was left, because its key kept changing: try again`)
 }
 
-function refuse(error: unknown): never {
+export function refuse(error: unknown): never {
   currentScope().throwIfCancelled()
   throw new HttpError(missingRight(error) === undefined ? 502 : 403, whyUnanswered(error))
 }
 
-function visibleLines(lines: string): string {
+export function visibleLines(lines: string): string {
   return lines.split('\n').map(visible).join('\n')
 }

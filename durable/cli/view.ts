@@ -4,6 +4,7 @@ import { describeEntities } from './describe-entities.ts'
 import { entityLines } from './entity-lines.ts'
 import { entityReading, isEntityService } from './entity-reading.ts'
 import { ENTITY_ROUTES } from './routes.ts'
+import { RUN_ROUTES } from './runs/routes.ts'
 import { storeReport } from './store-report.ts'
 
 export const entityView: FeatureView = {
@@ -15,7 +16,7 @@ export const entityView: FeatureView = {
   ownsPattern: isEntityService,
   watch: { section: { title: 'entities', lines: entityLines } },
   dashboard: { reading: entityReading },
-  routes: ENTITY_ROUTES,
+  routes: [...ENTITY_ROUTES, ...RUN_ROUTES],
   describe: describeEntities,
   doctor: { mesh: checkStores },
 }

@@ -1,4 +1,5 @@
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import type { WorkflowRun } from '../workflow/workflow-types.ts'
 import type { AnyFields, EntityFilter, EntityQuery, Erased, EraseOptions, FoundEntity } from './query-types.ts'
 import type { ListedFunction } from './type-checks.ts'
 
@@ -44,6 +45,18 @@ export interface Self<State> {
     fn: ListedFunction<Self<NoInfer<Other>>, NoInfer<Listed>, Args, unknown>,
     ...args: NoInfer<Args>
   ): void
+  /**
+   * Starts a run of a workflow after this call has committed, as `send` would. A key that was started before stays as it is.
+   *
+   * @throws GreenroomError `STORE_MISMATCH` if the workflow is served from another store
+   * @example
+   * ```ts
+   * self.start(order.get(self.key), self.state.cart)
+   * ```
+   */
+  start<Args extends unknown[]>(run: WorkflowRun<Args>, ...args: NoInfer<Args>): void
+  /** Cancels a run after this call has committed. A start that is still on its way is cancelled too. */
+  cancel(run: WorkflowRun): void
   /**
    * Sets a timer that calls a function of this entity later. The function commits once. If it fails, it is tried again
    * as `retries` says.

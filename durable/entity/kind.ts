@@ -1,5 +1,7 @@
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import type { Definition } from '../workflow/definition.ts'
+import { groupOfKind } from '../../discovery/records/overflow.ts'
 import type { EntityFunction } from './entity-types.ts'
 import type { EntityMigration, EntityOptions, EntityRetryOptions, EntityScheduleOptions } from './entity-options.ts'
 import { ENTITY_CALL_MS } from './protocol.ts'
@@ -52,14 +54,26 @@ export class Kind {
   readonly publicFields: readonly string[]
   readonly allow: EntityOptions<unknown>['allow']
   readonly view: EntityOptions<unknown>['view']
+  /** Set if its rows are the runs of a workflow. */
+  readonly workflow: Definition | undefined
+  /** Turns a stored state into what callers see, if that differs. */
+  readonly show: ((state: unknown) => unknown) | undefined
   readonly #retries: ReadonlyMap<unknown, EntityRetryOptions<unknown>>
   readonly #limits: ReadonlyMap<unknown, Partial<Limit>>
   readonly #names: ReadonlyMap<unknown, string>
 
-  constructor(meta: Kind['meta'], name: string, functions: Kind['functions'], options: EntityOptions<unknown>) {
+  constructor(
+    meta: Kind['meta'],
+    name: string,
+    functions: Kind['functions'],
+    options: EntityOptions<unknown>,
+    ofWorkflow?: Pick<Kind, 'workflow' | 'show'>,
+  ) {
     this.name = name
+    this.workflow = ofWorkflow?.workflow
+    this.show = ofWorkflow?.show
     this.meta = meta
-    this.group = groupOf(name)
+    this.group = groupOfKind(name)
     this.functions = functions
     this.initial = options.initial
     this.migrations = (options.migrations ?? []).map((migration) => this.#longForm(migration))
@@ -121,10 +135,6 @@ export class Kind {
   #byFunction<T>(byName: Readonly<Record<string, T | undefined>> = {}): Map<unknown, T> {
     return new Map(Object.entries(byName).map(([name, value]) => [this.functions.get(name), value!]))
   }
-}
-
-export function groupOf(kind: string): string {
-  return `entity:${kind}`
 }
 
 /** The key under which a handle has its {@link Kind}. */

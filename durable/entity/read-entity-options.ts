@@ -1,5 +1,4 @@
 // Checks the options of `entity`.
-import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, readOptions, showGiven } from '../../node/input/read-options.ts'
@@ -11,7 +10,7 @@ import type {
   EntityRetryOptions,
   EntityScheduleOptions,
 } from './entity-options.ts'
-import { IDEMPOTENT_MS, MAX_DELAY_MS } from './protocol.ts'
+import { count, RETRY_TYPES, synchronous } from './option-types.ts'
 
 type Options = Required<EntityOptions<unknown>>
 type Functions = ReadonlyMap<string, unknown>
@@ -23,17 +22,8 @@ const MAX_INDEX_FIELDS = 8
 /** JavaScript knows these abbreviations, but not as the zones that are usually meant. */
 const MISREAD_ZONES = /^(?:ART|AST|BST|ECT|NST|SST)$/i
 
-const count = (expected: string): OptionType<number> =>
-  option.number(expected, (value) => value >= 1 && value === Math.floor(value))
-const constantDelay = option.milliseconds(0, MAX_DELAY_MS)
-
 const RETRY = option.nested<EntityRetryOptions<unknown>>({
-  attempts: count('a whole number from 1, which includes the first attempt'),
-  timeoutMs: option.milliseconds(1, IDEMPOTENT_MS),
-  delayMs: (given, path) =>
-    typeof given === 'function'
-      ? synchronous('read what it needs from the error')(given, path)
-      : constantDelay(given, path),
+  ...RETRY_TYPES,
   otherwise: option.callback,
 })
 const LIMIT = option.nested<EntityLimits>({
@@ -115,13 +105,6 @@ function schedulesOf(kind: string, functions: Functions): OptionType<Options['sc
     pathOf(kind, schedule.key ?? '')
     return schedule
   })
-}
-
-function synchronous(cure: string): <F extends (...args: never[]) => unknown>(given: unknown, path: string) => F {
-  return (given, path) => {
-    if (types.isAsyncFunction(given)) throw new InvalidArgument(`${path} cannot be async: ${cure}`)
-    return option.callback(given, path)
-  }
 }
 
 /** An object whose keys name functions. An undefined entry is left out, for `report: isLive ? { … } : undefined`. */

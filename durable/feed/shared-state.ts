@@ -1,7 +1,7 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import type { Kind } from '../entity/kind.ts'
 import type { Row } from '../replica/cache.ts'
-import { stateOf } from '../replica/transaction.ts'
+import { shownStateOf } from '../replica/transaction.ts'
 import { pack } from '../store/format.ts'
 
 /** The encoded result of `view` in a watch. @limit Pages */
@@ -37,9 +37,9 @@ export class SharedState {
 
   /** @throws what a migration throws */
   readonly read = (): unknown => {
-    if (!this.#isShared) return stateOf(this.#kind, this.#row)
+    if (!this.#isShared) return shownStateOf(this.#kind, this.#row)
     if (this.#copy === undefined) {
-      const state = stateOf(this.#kind, this.#row)
+      const state = shownStateOf(this.#kind, this.#row)
       this.#copy = { state, packed: pack(state, 'state') }
     }
     return this.#copy.state

@@ -1,7 +1,7 @@
 import { describeError } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { QueryPage, QueryRequest, Refusal, Reply } from '../entity/protocol.ts'
-import { refuseNewer, stateOf } from '../replica/transaction.ts'
+import { refuseNewer, shownStateOf } from '../replica/transaction.ts'
 import { fromBytes, pack, splitPath, STORE_PAGE, toBytes } from '../store/format.ts'
 import type { FoundRow } from '../store/match-rows.ts'
 import { cursorOf } from './cursor.ts'
@@ -49,11 +49,11 @@ function refuseUnknownField({ kind, upkeep }: Finder, query: Query, user: string
 
 /** The encoded state, after the migrations that it lacks. */
 function currentState({ kind }: Finder, { path, version, state }: FoundRow): Uint8Array {
-  if (version === kind.migrations.length) return state
+  if (version === kind.migrations.length && kind.show === undefined) return state
   const tooNew = refuseNewer(kind, path, version)
   if (tooNew !== undefined) throw new QueryRefused(tooNew)
   try {
-    return toBytes(pack(stateOf(kind, { version, state: fromBytes(state) }), 'state'))
+    return toBytes(pack(shownStateOf(kind, { version, state: fromBytes(state) }), 'state'))
   } catch (error) {
     const what = `the state of ${kind.name} ${JSON.stringify(splitPath(path).key)} cannot be read (${describeError(error)})`
     throw new QueryRefused({ code: 'UNREADABLE', message: `${what}: correct the migration` })

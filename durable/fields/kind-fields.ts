@@ -32,7 +32,9 @@ export class KindFields {
     this.#checkNames()
     this.ofInitial = this.#textsOf(returned)
     const { fields, fieldsVersion, migrations } = kind
-    this.code = hash('sha256', JSON.stringify([String(fields), fieldsVersion, migrations.length, this.names]))
+    // A workflow's `fields` is the library's own, whose text differs in its bundle.
+    const text = kind.workflow === undefined ? String(fields) : 'workflow'
+    this.code = hash('sha256', JSON.stringify([text, fieldsVersion, migrations.length, this.names]))
   }
 
   /** @throws what `fields` throws, InvalidArgument or LimitExceeded */

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isAnswer, LIST } from '../entity/protocol.ts'
-import { refuseNewer, stateOf } from '../replica/transaction.ts'
+import { refuseNewer, shownStateOf } from '../replica/transaction.ts'
 import { showUser } from '../replica/user-access.ts'
 import { fromBytes, pack, splitPath, STORE_PAGE, toBytes } from '../store/format.ts'
 import { type FoundRow, isSelected } from '../store/match-rows.ts'
@@ -75,7 +75,7 @@ export class UserFinder {
     const { kind } = this.#finder
     const { path, version } = row
     const request = { kind, key: splitPath(path).key, name: LIST, user: this.#user }
-    const readState = (): unknown => stateOf(kind, { version, state: fromBytes(row.state) })
+    const readState = (): unknown => shownStateOf(kind, { version, state: fromBytes(row.state) })
     const reply =
       refuseNewer(kind, `${kind.name}/…`, version) ??
       showUser(request, readState, (view) => ({ view, state: toBytes(pack(view, 'view')) }))

@@ -13,7 +13,7 @@ import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
 import { SynchronousFunctions } from './synchronous-functions.ts'
-import { type Changes, refuseNewer, stateOf, type TransactionContext } from './transaction.ts'
+import { type Changes, refuseNewer, shownStateOf, stateOf, type TransactionContext } from './transaction.ts'
 import { refuseUser } from './user-access.ts'
 
 /** How often a replica looks whether another's attempt has ended. */
@@ -261,9 +261,12 @@ function needsLookUp({ isRepeat, idReceipt, user }: Call): boolean {
 }
 
 /** Asks `allow` about a user's call, on the row that its function would see. */
-function refuseCaller(activation: Activation, { kind, key, name, user }: Call): Refusal | undefined {
+function refuseCaller(activation: Activation, { kind, key, name, user, args }: Call): Refusal | undefined {
   if (user === undefined) return undefined
-  return refuseNewerRow(activation, kind) ?? refuseUser({ kind, key, name, user }, () => stateOf(kind, activation.row!))
+  return (
+    refuseNewerRow(activation, kind) ??
+    refuseUser({ kind, key, name, user, args }, () => shownStateOf(kind, activation.row!))
+  )
 }
 
 /** Refuses a row that newer code has migrated. */

@@ -69,9 +69,19 @@ export class ChangeNotices {
 
   tell(path: string): void {
     const owner = this.otherOwnerOf(path)
-    if (owner === undefined) return
-    const outbox = this.#outboxes.get(owner) ?? new ChangeOutbox(this.#runtime.scope, owner)
-    this.#outboxes.set(owner, outbox)
+    if (owner !== undefined) this.#send(path, owner)
+  }
+
+  /** Tells the replica that drives a run. One that has left its groups is not told, and polls. */
+  tellReplica(path: string, peerId: string): void {
+    const known = this.#client.replicasOf(splitPath(path).kind).router.members.select()
+    const replica = known.find(({ record }) => record.peerId === peerId)
+    if (replica !== undefined) this.#send(path, replica)
+  }
+
+  #send(path: string, replica: Member): void {
+    const outbox = this.#outboxes.get(replica) ?? new ChangeOutbox(this.#runtime.scope, replica)
+    this.#outboxes.set(replica, outbox)
     outbox.tell(path)
   }
 }

@@ -3,7 +3,7 @@ import type { Kind } from '../entity/kind.ts'
 import { isAnswer, LIST, type Reply } from '../entity/protocol.ts'
 import { fromBytes, pack, splitPath, toBytes } from '../store/format.ts'
 import type { StoredRow } from '../store/store.ts'
-import { refuseNewer, stateOf } from './transaction.ts'
+import { refuseNewer, shownStateOf } from './transaction.ts'
 import { showUser } from './user-access.ts'
 
 /**
@@ -19,7 +19,7 @@ export function listPage(kind: Kind, rows: readonly StoredRow[]): Reply {
   for (const { path, version, state } of rows) {
     const { key } = splitPath(path)
     try {
-      page.push({ key, state: stateOf(kind, { version, state: fromBytes(state) }) })
+      page.push({ key, state: shownStateOf(kind, { version, state: fromBytes(state) }) })
     } catch (error) {
       // The caller's next request begins with this row.
       if (page.length > 0) break
@@ -40,7 +40,7 @@ export function listPageFor(user: string, kind: Kind, rows: readonly StoredRow[]
     const { key } = splitPath(path)
     // The user may not know this key.
     const tooNew = refuseNewer(kind, `${kind.name}/…`, version)
-    const readState = (): unknown => stateOf(kind, { version, state: fromBytes(state) })
+    const readState = (): unknown => shownStateOf(kind, { version, state: fromBytes(state) })
     const reply = tooNew ?? showUser({ kind, key, name: LIST, user }, readState, (view) => toBytes(pack(view, 'view')))
     if (isAnswer(reply)) page.push({ key, state: reply[0] })
     else if (reply.code !== 'NOT_ALLOWED') return page.length > 0 ? [page] : reply

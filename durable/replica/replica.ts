@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { MAX_GROUPS } from '../../discovery/records/metadata.ts'
+import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../node/errors/errors.ts'
@@ -8,7 +9,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { EntityClient } from '../entity/client/client.ts'
-import { groupOf, type Kind, kinds } from '../entity/kind.ts'
+import { type Kind, kinds } from '../entity/kind.ts'
 import {
   checkEnvelope,
   type FeedChange,
@@ -29,10 +30,11 @@ import type * as Queries from '../fields/answer-query.ts'
 import type { FieldUpkeep } from '../fields/upkeep.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
 import { isMarked } from '../store/holds.ts'
-import type { Store, StoredRow } from '../store/store.ts'
+import type { Store, StoredRow, StoreWrite } from '../store/store.ts'
 import { readNews } from '../timers/notices.ts'
 import type { Scheduler } from '../timers/scheduler.ts'
 import { Timers } from '../timers/timers.ts'
+import type { Runs } from '../workflow/runs.ts'
 import { storeRefusal } from './batches.ts'
 import { rowOf } from './cache.ts'
 import { callOf } from './call.ts'
@@ -46,7 +48,7 @@ import { KindCounts } from './kind-counts.ts'
 import { listPage, listPageFor } from './list-page.ts'
 import { hasMark } from './marks.ts'
 import { ReplicaStore } from './replica-store.ts'
-import { refuseNewer, stateOf } from './transaction.ts'
+import { refuseNewer, shownStateOf } from './transaction.ts'
 import { readAsUser, refuseClosed } from './user-access.ts'
 import { Watches } from './watches.ts'
 
@@ -77,9 +79,12 @@ export class Replica {
   readonly #timers: Timers
   readonly #schedulers: readonly Scheduler[]
   readonly #watches: Watches
+  readonly #notices: ChangeNotices
   readonly #failing: FailingTimers
   /** By kind, for those that have fields. */
   readonly #upkeeps = new Map<string, FieldUpkeep>()
+  /** Set if it serves a workflow. */
+  #runs: Runs | undefined
   #queries: typeof Queries | undefined
   #presence: Presence | undefined
 
@@ -90,6 +95,7 @@ export class Replica {
     const replica = new Replica(runtime, served, client, schedulers, await ReplicaStore.open(runtime, urls))
     if (served.some(({ hasLimits }) => hasLimits)) await replica.#timers.loadLimits()
     await replica.#openFields(served.filter(({ fields }) => fields !== undefined))
+    await replica.#openRuns(served.filter(({ workflow }) => workflow !== undefined))
     return replica
   }
 
@@ -116,7 +122,7 @@ export class Replica {
       store,
       committed: (write) => {
         // A hold changes only the revision.
-        if (write.rev !== write.base && !isMarked(write.rev)) this.#watches.noteCommit(write.path)
+        if (write.rev !== write.base && !isMarked(write.rev)) this.#noteCommit(write)
         this.#timers.followCommit(write)
       },
       checkTarget: (kind) => this.#requireSameStore(kind),
@@ -130,7 +136,8 @@ export class Replica {
       findCycle: async (call) => await findCycle(client, call),
     })
     this.#failing = new FailingTimers(store, [...this.#served.keys()])
-    this.#watches = new Watches(store, this.#calls.loads, new ChangeNotices(runtime, client))
+    this.#notices = new ChangeNotices(runtime, client)
+    this.#watches = new Watches(store, this.#calls.loads, this.#notices)
     this.#timers = new Timers({
       runtime,
       client,
@@ -142,7 +149,8 @@ export class Replica {
       receiptTime: () => replicaStore.purger.now(),
     })
     runtime.atEnd(async () => {
-      await waitAtMost(LAST_COMMIT_MS, Promise.all([this.#calls.commits.idle(), this.#timers.idle()]))
+      const last = [this.#calls.commits.idle(), this.#timers.idle(), this.#untilRunsIdle()]
+      await waitAtMost(LAST_COMMIT_MS, Promise.all(last))
       await store[Symbol.asyncDispose]()
     })
   }
@@ -151,28 +159,34 @@ export class Replica {
     return this.#store
   }
 
+  /** Only for a replica of a workflow. */
+  get runs(): Runs {
+    return this.#runs!
+  }
+
   /** Lets callers find this replica. @throws GreenroomError `STORE_MISMATCH`, or LimitExceeded */
   join(): void {
     const { discovery, drain, actor, scope } = this.#runtime
     const names = [...this.#served.keys()]
     for (const name of names) this.#requireSameStore(name)
-    const groups = names.map(groupOf)
-    if (new Set([...actor.groups, this.#replicaStore.group, ...groups]).size > MAX_GROUPS)
+    if (new Set([...actor.groups, this.#replicaStore.group]).size > MAX_GROUPS)
       throw new LimitExceeded(
         'MAX_GROUPS',
-        `${actor.name} needs a group for its store and for each of its ${names.length} kinds, but may be in ${MAX_GROUPS}: serve some kinds from another actor`,
+        `${actor.name} needs a group for its store, but is in ${MAX_GROUPS} already: leave one`,
       )
     this.#runtime.atEnd(discovery.onEvent(() => this.#followReplicas()))
     // The store's group comes first, because a replica without it counts as unfit.
     this.#replicaStore.start()
-    for (const group of groups) discovery.metadata.join(group)
+    discovery.metadata.joinKinds(names)
     drain.participants.add({
       onBegin: async () => {
         this.#watches.end(() => true)
         await this.#timers.drain()
+        await this.#untilRunsIdle()
       },
     })
     this.#timers.start()
+    this.#runs?.start()
     for (const upkeep of this.#upkeeps.values()) upkeep.noteJoined()
     for (const scheduler of this.#schedulers) scheduler.start({ scope, store: this.#store, timers: this.#timers })
   }
@@ -215,13 +229,23 @@ export class Replica {
     if ('code' in row) return row
     const tooNew = refuseNewer(kind, path, row.version)
     if (tooNew !== undefined) return tooNew
-    return user === undefined ? [stateOf(kind, row)] : readAsUser({ kind, key: key as string, name: READ, user }, row)
+    return user === undefined
+      ? [shownStateOf(kind, row)]
+      : readAsUser({ kind, key: key as string, name: READ, user }, row)
   }
 
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
     const refusal = this.#refuse(kind)
     if (refusal !== undefined) yield refusal
     else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
+  }
+
+  /** @param isForwarded whether another replica asks for a step that runs here, which a drain waits for anyway */
+  async *follow(kind: Kind, key: unknown, user: string | undefined, isForwarded: boolean): AsyncGenerator<Reply, void> {
+    const ref = { kind, key: key as string, path: pathOf(kind.name, key) }
+    const refusal = this.#refuse(kind, user)
+    if (refusal !== undefined) yield refusal
+    else if (isForwarded || !this.#runtime.drain.hasBegun) yield* this.runs.follow(ref, user, isForwarded)
   }
 
   /** Serves `entityFeed`. */
@@ -280,6 +304,7 @@ export class Replica {
   noteDeleted(path: string): void {
     this.#calls.cache.take(path)
     this.#watches.noteCommit(path)
+    this.#runs?.noteChange(path)
   }
 
   /** Whether the store has the mark that another replica has written. @throws StoreFailed */
@@ -301,6 +326,7 @@ export class Replica {
     for (const path of paths) {
       this.#calls.cache.take(path)
       this.#watches.refresh(path)
+      this.#runs?.noteChange(path)
     }
   }
 
@@ -310,6 +336,7 @@ export class Replica {
 
   async vitals(): Promise<{ entities: EntityStats[] }> {
     const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
+    await this.#runs?.stats.refresh()
     const ofStore = this.#replicaStore.warnings()
     const entities = [...this.#served].map(([kind, { stateVersion, counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
@@ -338,6 +365,7 @@ export class Replica {
         schedules: this.#schedulers.filter((one) => one.kind === kind).map((scheduler) => scheduler.stats()),
         ...failureStats(timers),
         hotKeys: counts.hotKeys(),
+        ...(kinds.get(kind)!.workflow && { runs: this.runs.stats.of(kind) }),
       }
     })
     return { entities }
@@ -350,10 +378,36 @@ export class Replica {
     await Promise.all(this.#upkeeps.values().map(async (upkeep) => await upkeep.open()))
   }
 
+  async #openRuns(workflows: readonly Kind[]): Promise<void> {
+    if (workflows.length === 0) return
+    const { Runs } = await import('../workflow/runs.ts')
+    this.#runs = new Runs({
+      runtime: this.#runtime,
+      client: this.#client,
+      store: this.#store,
+      calls: this.#calls,
+      timers: this.#timers,
+      watches: this.#watches,
+      notices: this.#notices,
+      upkeeps: new Map(workflows.map(({ name }) => [name, this.#upkeeps.get(name)!])),
+      now: () => this.#replicaStore.clock.now(),
+    })
+    await this.#runs.checkOnTrial()
+  }
+
+  async #untilRunsIdle(): Promise<void> {
+    await this.#runs?.drivers.untilIdle()
+  }
+
+  #noteCommit(write: StoreWrite): void {
+    this.#watches.noteCommit(write.path)
+    this.#runs?.noteCommit(write)
+  }
+
   #followReplicas(): void {
     const { discovery, self } = this.#runtime
     for (const [kind, served] of this.#served) {
-      const records = discovery.directory.members(groupOf(kind))
+      const records = discovery.directory.members(groupOfKind(kind))
       const replicas = records.map((record) => `${record.peerId} ${record.inc} ${storeGroupOf(record)}`).join()
       if (replicas === served.replicas) continue
       served.replicas = replicas
@@ -403,7 +457,7 @@ export class Replica {
     const { group, copyMismatch } = this.#replicaStore
     if (copyMismatch !== undefined) return copyMismatch.message
     const other = discovery.directory
-      .members(groupOf(kind))
+      .members(groupOfKind(kind))
       .find((record) => record.peerId !== self.id && hasStore(record) && storeGroupOf(record) !== group)
     if (other === undefined) return undefined
     const them = showActor({ name: other.name, id: other.peerId })

@@ -1,6 +1,7 @@
 import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { currentTracing } from '../../node/scopes/tracing.ts'
 import type { Entity, Self } from '../entity/entity-types.ts'
 import { type Kind, KIND } from '../entity/kind.ts'
 import { MAX_ENTITY_ID_BYTES, type Refusal } from '../entity/protocol.ts'
@@ -15,10 +16,13 @@ import {
   toBytes,
   unpack,
 } from '../store/format.ts'
+import { PAGE_DUE, pageName } from '../store/pages.ts'
 import type { StoredFields } from '../store/store-queries.ts'
 import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
 import { packCall, type StoredCall } from '../store/stored-call.ts'
 import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
+import { checkRootKey } from '../workflow/names.ts'
+import type { WorkflowRun } from '../workflow/workflow-types.ts'
 import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
 import { dueTime } from './due-time.ts'
@@ -106,10 +110,23 @@ export class Transaction implements Self<unknown> {
   send(to: Entity<never>, fn: unknown, ...args: unknown[]): void {
     const kind = (to as { [KIND]?: Kind } | undefined)?.[KIND]
     if (kind === undefined) throw new InvalidArgument(`send takes the result of get(key) first, got ${showGiven(to)}`)
-    this.#context.checkTarget(kind.name)
-    const timer = this.#schedule(pathOf(kind.name, to.key), undefined, this.now, callOf(kind, fn, args))
-    this.#sends ??= []
-    this.#sends.push(timer)
+    Transaction.sendTo(this, kind.name, to.key, callOf(kind, fn, args))
+  }
+
+  start(run: WorkflowRun, ...args: unknown[]): void {
+    const { workflow, key } = checkRun('start', run)
+    checkRootKey(key)
+    const origin = { user: this.user, trace: currentTracing()?.trace }
+    Transaction.sendTo(this, workflow, key, { name: '$begin', args: [args, origin], version: 0 })
+  }
+
+  cancel(run: WorkflowRun): void {
+    const { workflow, key } = checkRun('cancel', run)
+    const reason = {
+      by: `the entity '${this.#kind.name}'`,
+      why: `the run ${JSON.stringify(key)} of ${workflow} was cancelled`,
+    }
+    Transaction.sendTo(this, workflow, key, { name: '$stop', args: ['cancel', reason], version: 0 })
   }
 
   setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
@@ -138,6 +155,27 @@ export class Transaction implements Self<unknown> {
     this.#hasRow = false
     this.#isDeleted = true
     this.#timers = undefined
+  }
+
+  /** Like {@link send}, for a kind whose code this process may lack. */
+  static sendTo(given: Self<unknown>, kind: string, key: string, call: StoredCall): void {
+    const self = given as Transaction
+    self.#context.checkTarget(kind)
+    const timer = self.#schedule(pathOf(kind, key), undefined, self.now, call)
+    self.#sends ??= []
+    self.#sends.push(timer)
+  }
+
+  /** Stores a page of this row. */
+  static setPage(given: Self<unknown>, index: number, items: readonly unknown[]): void {
+    const self = given as Transaction
+    const page = self.#schedule(self.#turn.of.path, pageName(index), PAGE_DUE, {
+      name: '$page',
+      args: items,
+      version: 0,
+    })
+    self.#timers ??= new Map()
+    self.#timers.set(page.name, page)
   }
 
   /**
@@ -201,6 +239,11 @@ function callOf(kind: Kind, fn: unknown, args: readonly unknown[]): StoredCall {
   return { name: kind.nameOf(fn), args, version: kind.migrations.length }
 }
 
+function checkRun(method: string, run: WorkflowRun): WorkflowRun {
+  if ((run as { [KIND]?: Kind } | undefined)?.[KIND]?.workflow !== undefined && 'key' in run) return run
+  throw new InvalidArgument(`${method} takes the result of a workflow's get(key) first, got ${showGiven(run)}`)
+}
+
 function timerName(name: string): string {
   return TIMER_PREFIX + storedText(name, "a timer's name", MAX_ENTITY_ID_BYTES)
 }
@@ -220,6 +263,12 @@ export function stateOf({ name, initial, migrations }: Kind, { version, state }:
     if (value === undefined) throw new InvalidArgument(`migrations[${at}] of '${name}' must return the new state`)
   }
   return value
+}
+
+/** The state of a row as callers see it. */
+export function shownStateOf(kind: Kind, row: Omit<Row, 'rev'>): unknown {
+  const state = stateOf(kind, row)
+  return kind.show === undefined ? state : kind.show(state)
 }
 
 export function refuseNewer(kind: Kind, path: string, version: number): Refusal | undefined {

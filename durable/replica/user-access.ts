@@ -5,7 +5,7 @@ import { copyValue } from '../../rpc/codec/codec.ts'
 import type { Kind } from '../entity/kind.ts'
 import type { Refusal, Reply } from '../entity/protocol.ts'
 import type { Row } from './cache.ts'
-import { stateOf } from './transaction.ts'
+import { shownStateOf } from './transaction.ts'
 
 export interface UserRequest {
   readonly kind: Kind
@@ -13,18 +13,29 @@ export interface UserRequest {
   /** A function's name, or one such as `$watch`. */
   readonly name: string
   readonly user: string
+  readonly args?: readonly unknown[]
 }
 
 /** Refuses every user if the kind has no `allow`. */
-export function refuseClosed({ name, allow }: Kind): Refusal | undefined {
-  if (allow !== undefined) return undefined
-  return { code: 'CLOSED', message: `the entity '${name}' is closed to users: give it the option 'allow'` }
+export function refuseClosed(kind: Kind): Refusal | undefined {
+  if (kind.allow !== undefined) return undefined
+  return { code: 'CLOSED', message: `${showKind(kind)} is closed to users: give it the option 'allow'` }
 }
 
 /** Asks `allow`. Every refusal reads the same. @param readState may throw, as a migration can */
-export function refuseUser({ kind, key, name, user }: UserRequest, readState: () => unknown): Refusal | undefined {
+export function refuseUser(
+  { kind, key, name, user, args = [] }: UserRequest,
+  readState: () => unknown,
+): Refusal | undefined {
   try {
-    const answer: unknown = kind.allow?.({ user, key, state: readState(), functionName: name })
+    // An entity's function can check its arguments by itself, but a run's start cannot.
+    const answer: unknown = kind.allow?.({
+      user,
+      key,
+      state: readState(),
+      functionName: name,
+      ...(kind.workflow && { args }),
+    })
     if (answer === true) return undefined
     requireSynchronous(answer)
     // `roles[user]` is truthy for a user named 'constructor'.
@@ -34,7 +45,7 @@ export function refuseUser({ kind, key, name, user }: UserRequest, readState: ()
   }
   return {
     code: 'NOT_ALLOWED',
-    message: `'allow' of the entity '${kind.name}' refuses ${name} on this key to this user`,
+    message: `'allow' of ${showKind(kind)} refuses ${name} on this key to this user`,
   }
 }
 
@@ -49,14 +60,18 @@ export function showUser<T>(request: UserRequest, readState: () => unknown, enco
     return [encode(view)]
   } catch (error) {
     logFailure('view', kind, key, error)
-    return { code: 'UNREADABLE', message: `'view' of the entity '${kind.name}' has failed: the service's log says why` }
+    return { code: 'UNREADABLE', message: `'view' of ${showKind(kind)} has failed: the service's log says why` }
   }
 }
 
 /** Like {@link showUser}, for one read of a row. */
 export function readAsUser(request: UserRequest, row: Omit<Row, 'rev'>): Reply {
-  const readState = (): unknown => stateOf(request.kind, row)
+  const readState = (): unknown => shownStateOf(request.kind, row)
   return showUser(request, readState, (view) => copyValue(view, 'view'))
+}
+
+function showKind({ name, workflow }: Kind): string {
+  return `the ${workflow === undefined ? 'entity' : 'workflow'} '${name}'`
 }
 
 function requireSynchronous(returned: unknown): void {

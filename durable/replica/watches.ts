@@ -6,7 +6,7 @@ import type { Store } from '../store/store.ts'
 import { type Loads, storeRefusal } from './batches.ts'
 import { type Row, rowOf } from './cache.ts'
 import type { ChangeNotices } from './change-notices.ts'
-import { refuseNewer, stateOf } from './transaction.ts'
+import { refuseNewer, shownStateOf } from './transaction.ts'
 import { WatchPoll } from './watch-poll.ts'
 
 /** Receives the committed rows of one key. */
@@ -79,7 +79,7 @@ export class Watches {
         if ('code' in news) return yield news
         const refusal = refuseNewer(kind, path, news.version)
         if (refusal !== undefined) return yield refusal
-        yield [stateOf(kind, news)]
+        yield [shownStateOf(kind, news)]
       }
     } finally {
       stop()

@@ -44,12 +44,12 @@ export class Claimants {
 
   /** Whether a timer must be left to the replica that has claimed it. */
   keepsAttempt(kind: string, claim: TimerClaim): boolean {
-    return this.#silenceOf(kind, claim) < MAX_SILENT_ATTEMPT_MS
+    return this.silenceOf(kind, claim) < MAX_SILENT_ATTEMPT_MS
   }
 
   /** Whether the other calls and timers of a key must wait for the attempt that holds it. */
   keepsKey(kind: string, claim: TimerClaim): boolean {
-    return this.#silenceOf(kind, claim) < MAX_SILENT_HOLD_MS
+    return this.silenceOf(kind, claim) < MAX_SILENT_HOLD_MS
   }
 
   /** The replicas of a kind that were lost in the last `ms`, and may still be running. */
@@ -60,7 +60,7 @@ export class Claimants {
   }
 
   /** For how long a claim's replica has been silent or without its store. It is `Infinity` if the attempt is surely over. */
-  #silenceOf(kind: string, { peerId, inc, until }: TimerClaim): number {
+  silenceOf(kind: string, { peerId, inc, until }: TimerClaim): number {
     const { self, discovery } = this.#runtime
     if (peerId === self.id || wallTime() > until + CLAIM_GRACE_MS) return Infinity
     if (discovery.state.registry.get(peerId)?.inc === inc)

@@ -1,8 +1,9 @@
 // Each replica takes a fixed share of a limit, which it works out from the registry. So a run needs no request.
 import { compareAge } from '../../discovery/core/registry/version.ts'
+import { groupOfKind } from '../../discovery/records/overflow.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { groupOf, type Kind, type Limit } from '../entity/kind.ts'
+import { type Kind, type Limit } from '../entity/kind.ts'
 import { hasStore } from '../entity/store-group.ts'
 import type { Claimants } from './claimants.ts'
 import { Limiter, type Slot } from './limiter.ts'
@@ -69,7 +70,7 @@ export class Limits {
   #sharers({ name }: Kind, timeoutMs: number): string[] {
     const { discovery, self } = this.#runtime
     const lacksStore = (record: ActorRecord): boolean =>
-      record.peerId !== self.id && record.meta.groups?.includes(groupOf(name)) === true && !hasStore(record)
+      record.peerId !== self.id && record.meta.groups?.includes(groupOfKind(name)) === true && !hasStore(record)
     const known = [...discovery.state.registry.actors()].filter(({ modules }) => modules.includes(name))
     const all = [...known.filter((record) => !lacksStore(record)), ...this.#claimants.lostWithin(name, timeoutMs)]
     return all.toSorted(compareAge).map(({ peerId }) => peerId)

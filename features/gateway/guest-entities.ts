@@ -5,6 +5,8 @@ import type { CallScope } from '../../rpc/caller/call-scope.ts'
 export interface GuestEntities {
   call(functionId: string, args: readonly unknown[]): Promise<unknown>
   list(functionId: string, args: readonly unknown[]): AsyncIterable<unknown>
+  /** Serves `WORKFLOW#$follow`. */
+  followRun(functionId: string, args: readonly unknown[]): AsyncIterable<unknown>
   /** Follows `KIND#$watch` or `KIND#$presence`. Watches with equal values receive the same encoded bytes. */
   follow(functionId: string, key: string, scope: CallScope, onValue: (bytes: Uint8Array) => void): Promise<never>
 }

@@ -129,6 +129,10 @@ function isForEntity({ discovery }: ActorRuntime, { functionId, to }: GuestReque
 function entityCall({ runtime, account }: GuestSession, { functionId, kind }: GuestRequest): Plan['run'] {
   const load = guestEntities.of(runtime)!
   if (kind === 'value') return async (args) => await (await load()).call(functionId, args)
+  if (kind === 'stream' && functionId.endsWith('#$follow'))
+    return async function* (args) {
+      yield* offHeapItems((await load()).followRun(functionId, args))
+    }
   if (kind !== 'stream' || !functionId.endsWith('#$list'))
     throw new InvalidArgument(`a user cannot open ${functionId} as a ${kind}: use mesh.entity(kind, key)`)
   return async function* (args) {

@@ -191,6 +191,23 @@ export class TaskFailed extends GreenroomError {
   }
 }
 
+/** A program of `runProcess` could not be started, or has not exited with 0. Code `PROCESS_FAILED`. */
+export class ProcessFailed extends GreenroomError {
+  /** Null if a signal has ended it, or if it has not started. */
+  readonly exitCode: number | null
+  /** Such as `SIGKILL`, or null. */
+  readonly signal: string | null
+  /** The last lines of its standard output, and then those of its standard error. */
+  readonly output: string
+
+  constructor(message: string, end: Pick<ProcessFailed, 'exitCode' | 'signal' | 'output'>, options?: ErrorOptions) {
+    super('PROCESS_FAILED', message, options)
+    this.exitCode = end.exitCode
+    this.signal = end.signal
+    this.output = end.output
+  }
+}
+
 /** A peer violated the wire protocol. Only the exchange with that peer is affected. Code `PROTOCOL`. */
 export class ProtocolError extends GreenroomError {
   constructor(message: string, options?: ErrorOptions) {

@@ -8,6 +8,9 @@ export function withoutErrorTexts(vitals: ActorVitals): ActorVitals {
   const entities = vitals.entities.map((stats) => ({
     ...stats,
     failures: stats.failures.map((failure) => ({ ...failure, error: NEEDS_LOGS })),
+    ...(stats.runs && {
+      runs: { ...stats.runs, problems: stats.runs.problems.map(({ key }) => ({ key, error: NEEDS_LOGS })) },
+    }),
   }))
   return { ...vitals, entities }
 }

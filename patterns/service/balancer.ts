@@ -151,7 +151,7 @@ function byExpectedWait<T extends MemberLoad>(fast: T, slow: T): T {
 // Every caller must compute the same scores, so these functions are part of the protocol.
 
 /** 32-bit FNV-1a over UTF-16 code units. */
-function hashText(text: string): number {
+export function hashText(text: string): number {
   let hash = 0x811c9dc5 | 0
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193)
   return hash

@@ -8,9 +8,9 @@ export interface Registrations {
   readonly hasUnknownName: boolean
 }
 
-const MAY_REGISTER = /\b(expose|entity|registerError)[(<]/
+const MAY_REGISTER = /\b(expose|entity|workflow|registerError)[(<]/
 
-/** The names that a module registers with `expose`, `entity` and `registerError`. */
+/** The names that a module registers with `expose`, `entity`, `workflow` and `registerError`. */
 export function registrationsOf(path: string, text: string): Registrations {
   const found: (string | undefined)[] = []
   if (MAY_REGISTER.test(text)) {
@@ -28,6 +28,7 @@ function namesOf({ callee, arguments: [first, second, third] }: CallExpression):
       // The default namespace is the module's own path.
       return third === undefined ? [] : [literalName('namespace', third)]
     case 'entity':
+    case 'workflow':
       return second === undefined ? [] : [literalName('namespace', second)]
     case 'registerError':
       if (second !== undefined) return [literalName('error', second)]

@@ -91,7 +91,7 @@ describe.skipIf(reason !== undefined)(
       await using provider = await laptop.start('provider.ts')
       const env = { GREENROOM_MESH: 'dev' }
       await laptop.run(block('order', 'greenroom deploy').join(' && '), SCALED_WAITS)
-      const [list = '', ...shown] = block('order', 'greenroom entities list')
+      const [list = '', ...shown] = block('order', '$ greenroom runs')
       await pollSlowly('all have ended', async () => (await laptop.run(list, env)) === shown.join('\n'), STEP_MS)
       expect(provider.stdout.filter((line) => line.includes('charged'))).toHaveLength(3)
       await laptop.asWritten('greenroom leave', env)

@@ -17,8 +17,8 @@ import type { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { isStream } from '../../../rpc/streams/stream-sources.ts'
 import { pathOf } from '../../store/format.ts'
 import { readAddress, REQUEST_OPTIONS } from '../address.ts'
-import { groupOf } from '../kind.ts'
 import { PRESENCE, type QueryRequest, READ, WATCH } from '../protocol.ts'
+import { groupOfKind } from '../../../discovery/records/overflow.ts'
 import type { EntityClient } from './client.ts'
 
 /** The messages of these errors name the database, or keys and counts that the user may not know. */
@@ -63,6 +63,17 @@ export class GatewayEntities implements GuestEntities {
     }
   }
 
+  async *followRun(functionId: string, [to]: readonly unknown[]): AsyncGenerator<unknown, void> {
+    try {
+      const { kind } = this.#requireServed(functionId)
+      const { key } = readAddress(to)
+      const { followRun } = await import('../../workflow/follow-run.ts')
+      yield* followRun(this.#client.replicasOf(kind), { workflow: kind, key }, this.#runtime.drain)
+    } catch (error) {
+      throw this.#explain(error)
+    }
+  }
+
   async follow(
     functionId: string,
     key: string,
@@ -80,7 +91,7 @@ export class GatewayEntities implements GuestEntities {
   /** The page waits for a first replica by itself, so that invented kinds cost nothing here. */
   #requireServed(functionId: string): { readonly kind: string; readonly name: string } {
     const [kind = '', name = ''] = functionId.split('#')
-    if (this.#runtime.discovery.directory.members(groupOf(kind)).length > 0) return { kind, name }
+    if (this.#runtime.discovery.directory.members(groupOfKind(kind)).length > 0) return { kind, name }
     throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${kind}': start one that has it in its modules`)
   }
 

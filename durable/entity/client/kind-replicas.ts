@@ -7,8 +7,8 @@ import { choose, serving } from '../../../patterns/service/balancer.ts'
 import { Member } from '../../../patterns/service/member.ts'
 import type { Router } from '../../../patterns/service/router.ts'
 import type { Routers } from '../../../patterns/service/routers.ts'
-import { groupOf } from '../kind.ts'
 import { hasStore } from '../store-group.ts'
+import { groupOfKind } from '../../../discovery/records/overflow.ts'
 
 /** A replica is asked for a sign of life when a call has waited for it this long, and at most this often. */
 const PROBE_MS = 1_000
@@ -41,7 +41,7 @@ export class KindReplicas {
   constructor(runtime: ActorRuntime, routers: Routers, kind: string) {
     this.#runtime = runtime
     this.#routers = routers
-    this.#group = groupOf(kind)
+    this.#group = groupOfKind(kind)
     runtime.atEnd(() => clearInterval(this.#timer))
   }
 
@@ -117,7 +117,7 @@ export class KindReplicas {
   #drainingSelf(): Member[] {
     const { drain, discovery, self } = this.#runtime
     const record = drain.hasBegun ? discovery.state.registry.get(self.id) : undefined
-    if (record?.modules.some((name) => groupOf(name) === this.#group) !== true) return []
+    if (record?.modules.some((name) => groupOfKind(name) === this.#group) !== true) return []
     this.#self ??= Object.assign(new Member(this.#runtime, record), { isRegistered: true })
     return [this.#self]
   }

@@ -9,7 +9,7 @@ import {
 import { readCount, readStateVersion, readWords } from '../../../cli/input/read-option.ts'
 
 /** The subcommands that read and change the store of entities. */
-export const storeCommands = commandGroup('Manage stored entities:', declare, {
+export const storeCommands = commandGroup('Manage runs and stored entities:', declare, {
   list: async () => (await import('./inspect.ts')).list,
   show: async () => (await import('./inspect.ts')).show,
   failing: async () => (await import('./failing.ts')).listFailing,

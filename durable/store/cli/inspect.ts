@@ -5,6 +5,7 @@ import { fit, showCount, showTime, visible, widthOf } from '../../../cli/output/
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { workOf } from '../../admin/read-work.ts'
 import { pathOf, SEND_PREFIX, splitPath, STORE_PAGE, unescapeText } from '../format.ts'
+import { isWork } from '../pages.ts'
 import type { Store, StoredRow, StoredTimer } from '../store.ts'
 import type { StoreOptions } from './declare.ts'
 import { safeJson } from './export-format.ts'
@@ -81,7 +82,8 @@ export async function show(kind: string, given: string, options: StoreOptions['s
   const key = readKey(given, 'the key')
   const path = pathOf(kind, key)
   return await withStore(options, async (store, output) => {
-    const [[row], pending] = await Promise.all([store.load([{ path }]), store.timersOf(path)])
+    const [[row], stored] = await Promise.all([store.load([{ path }]), store.timersOf(path)])
+    const pending = stored.filter(isWork)
     const { state, version } = row!
     if (!isKind(kind) || (state === undefined && pending.length === 0)) {
       await checkKind(store, kind)

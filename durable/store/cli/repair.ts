@@ -6,6 +6,7 @@ import { allPages, failingPages } from '../../admin/find-work.ts'
 import { statusOf } from '../../admin/read-work.ts'
 import type { WorkAct, WorkOutcome, WorkStatus } from '../../admin/work.ts'
 import { type BulkStore, escapeText, pathOf, SEND_PREFIX, STORE_PAGE, TIMER_PREFIX } from '../format.ts'
+import { isWork } from '../pages.ts'
 import type { TimerEntry } from '../store.ts'
 import type { StoreOptions } from './declare.ts'
 import { checkKind } from './kinds.ts'
@@ -82,7 +83,7 @@ async function* candidates(store: BulkStore, { kind, key, work, statuses }: Sele
     const [loaded] = await store.load([{ path: pathOf(kind, key), timer: escapeText(work), skipsState: true }])
     return yield loaded!.timer === undefined ? [] : [loaded!.timer]
   }
-  const ofKey = key === undefined ? undefined : await store.timersOf(pathOf(kind, key))
+  const ofKey = key === undefined ? undefined : (await store.timersOf(pathOf(kind, key))).filter(isWork)
   if (ofKey !== undefined && ofKey.length < STORE_PAGE) return yield ofKey
   yield* statuses.length === 0 ? failingPages(store, [kind]) : allPages(store, kind)
 }

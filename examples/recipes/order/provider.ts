@@ -1,20 +1,20 @@
-// Stands for a payment provider and a warehouse. The item of an order chooses what goes wrong.
+// Stands for a payment provider and a warehouse. The key and the items of an order choose what goes wrong.
 import { createServer, type Server } from 'node:http'
 import { json } from 'node:stream/consumers'
 
-interface Order {
+interface Request {
   order: string
-  item: string
-  cents: number
+  item?: string
+  cents?: number
 }
 
 export function createProvider(report: (line: string) => void): Server {
   const statusByKey = new Map<unknown, number>()
   const charged = new Set<string>()
 
-  function perform(path: string | undefined, { order, item, cents }: Order): number {
+  function perform(path: string | undefined, { order, item, cents }: Request): number {
     if (path === '/charges') {
-      if (item === 'no-credit') return 422
+      if (order === 'no-credit') return 422
       charged.add(order)
       report(`order ${order}: charged ${cents}`)
     } else if (path === '/parcels') {
@@ -26,17 +26,17 @@ export function createProvider(report: (line: string) => void): Server {
     return 200
   }
 
-  function answer(path: string | undefined, key: unknown, order: Order): number {
+  function answer(path: string | undefined, key: unknown, request: Request): number {
     const isRepeat = statusByKey.has(key)
-    if (!isRepeat) statusByKey.set(key, perform(path, order))
+    if (!isRepeat) statusByKey.set(key, perform(path, request))
     // The card is charged, but the caller does not learn of it.
-    const isLost = path === '/charges' && (order.item === 'no-answer' || (order.item === 'flaky' && !isRepeat))
+    const isLost = path === '/charges' && (request.order === 'no-answer' || (request.order === 'flaky' && !isRepeat))
     return isLost ? 504 : statusByKey.get(key)!
   }
 
   return createServer((request, response) => {
     json(request).then(
-      (order) => response.writeHead(answer(request.url, request.headers['idempotency-key'], order as Order)).end(),
+      (body) => response.writeHead(answer(request.url, request.headers['idempotency-key'], body as Request)).end(),
       () => response.writeHead(400).end('the body is not JSON'),
     )
   })

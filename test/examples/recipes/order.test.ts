@@ -3,12 +3,12 @@ import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { orders, place } from '../../../examples/recipes/order/order.ts'
+import { order, parcel } from '../../../examples/recipes/order/order.ts'
 import { createProvider } from '../../../examples/recipes/order/provider.ts'
 import { type FakeClock, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 
-const order = orders.get('17')
+const modules = [order, parcel]
 let provider: Server
 let ledger: string[]
 let charges: number
@@ -16,7 +16,7 @@ let charges: number
 beforeEach(async () => {
   ledger = []
   charges = 0
-  provider = createProvider((line) => ledger.push(line)).listen(0, '127.0.0.1')
+  provider = createProvider((line) => ledger.push(line.replace(/^.*?: /, ''))).listen(0, '127.0.0.1')
   provider.on('request', ({ url }: IncomingMessage) => {
     if (url === '/charges') charges += 1
   })
@@ -30,43 +30,53 @@ afterEach(async () => {
 })
 
 /** The provider answers in real time, so the clock moves in steps that are far below an attempt's timeout. */
-async function untilStatus(mesh: TestMesh, clock: FakeClock, wanted: string): Promise<void> {
+async function untilStatus(mesh: TestMesh, clock: FakeClock, key: string, wanted: string): Promise<void> {
   const hasStatus = async (): Promise<boolean> => {
     await clock.advance(250)
-    return (await mesh.act(() => order.read())).status === wanted
+    return (await mesh.act(() => order.get(key).read())).status === wanted
   }
   await eventually(`the order is ${wanted}`, hasStatus, 20_000)
 }
 
 test.each([
-  { item: 'tea', status: 'shipped', requests: 1, effects: ['charged 250', 'shipped tea'] },
-  { item: 'flaky', status: 'shipped', requests: 2, effects: ['charged 250', 'shipped flaky'] },
-  { item: 'no-credit', status: 'declined', requests: 1, effects: [] },
-  { item: 'sold-out', status: 'refunded', requests: 1, effects: ['charged 250', 'refunded 250'] },
-  { item: 'no-answer', status: 'refunded', requests: 4, effects: ['charged 250', 'refunded 250'] },
-])('an order of $item that is placed twice ends as $status', async ({ item, status, requests, effects }) => {
+  { key: '17', item: 'tea', status: 'done', requests: 1, effects: ['charged 250', 'shipped tea'] },
+  { key: 'flaky', item: 'tea', status: 'done', requests: 2, effects: ['charged 250', 'shipped tea'] },
+  { key: 'no-credit', item: 'tea', status: 'failed', requests: 1, effects: [] },
+  { key: '18', item: 'sold-out', status: 'failed', requests: 1, effects: ['charged 250', 'refunded 250'] },
+  { key: 'no-answer', item: 'tea', status: 'failed', requests: 4, effects: ['charged 250', 'refunded 250'] },
+])('the order $key, placed twice, is $status', async ({ key, item, status, requests, effects }) => {
   using clock = fakeClock()
-  await using mesh = await openTestMesh({ modules: [orders], logLevel: 'silent' })
-  await mesh.act(() => Promise.all([order.run(place, item, 250), order.run(place, item, 250)]))
-  await untilStatus(mesh, clock, status)
-  expect(ledger).toEqual(effects.map((effect) => `order 17: ${effect}`))
-  expect(charges).toBe(requests)
+  await using mesh = await openTestMesh({ modules, logLevel: 'silent' })
+  const cart = { items: [item], cents: 250 }
+  await mesh.act(() => order.get(key).signal('approval'))
+  await mesh.act(() => Promise.all([order.get(key).start(cart), order.get(key).start(cart)]))
+  await untilStatus(mesh, clock, key, status)
+  expect([ledger, charges]).toEqual([effects, requests])
+})
+
+test.each(['cancelled', 'failed'])('an order without an approval is refunded, and ends as %s', async (status) => {
+  using clock = fakeClock()
+  await using mesh = await openTestMesh({ modules, logLevel: 'silent' })
+  await mesh.act(() => order.get('17').start({ items: ['tea'], cents: 250 }))
+  await untilStatus(mesh, clock, '17', 'waiting')
+  await (status === 'failed' ? clock.advance(86_400_000) : mesh.act(() => order.get('17').cancel()))
+  await untilStatus(mesh, clock, '17', status)
+  expect(ledger).toEqual(['charged 250', 'refunded 250'])
 })
 
 test('a replica that dies between the charge and its commit does not charge twice', async () => {
   using clock = fakeClock()
   await using mesh = await openTestMesh({ logLevel: 'silent' })
-  const first = await mesh.startActor('first', { modules: [orders] })
+  const first = await mesh.startActor('first', { modules })
   // The answer to the first charge never leaves the provider.
   provider.prependOnceListener('request', (_: IncomingMessage, response: ServerResponse) => {
     response.end = () => response
   })
-  await mesh.act(() => order.run(place, 'tea', 250))
-  await clock.advance(0)
+  await mesh.act(() => order.get('17').signal('approval'))
+  await mesh.act(() => order.get('17').start({ items: ['tea'], cents: 250 }))
   await eventually('the card is charged', () => ledger.length === 1)
   await first.die()
-  await mesh.startActor('second', { modules: [orders] })
-  await untilStatus(mesh, clock, 'shipped')
-  expect(ledger).toEqual(['order 17: charged 250', 'order 17: shipped tea'])
-  expect(charges).toBe(2)
+  await mesh.startActor('second', { modules })
+  await untilStatus(mesh, clock, '17', 'done')
+  expect([ledger, charges]).toEqual([['charged 250', 'shipped tea'], 2])
 })

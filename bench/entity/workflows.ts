@@ -1,0 +1,126 @@
+// Measures workflows beside DBOS and graphile-worker. All run in this process, on one PostgreSQL that syncs each commit.
+import assert from 'node:assert/strict'
+import { type Flow, run, workflow } from '../../index.ts'
+import { type Reading, serve } from '../driver.ts'
+import { ratePerSecond } from '../timing/load.ts'
+import { startDatabase } from './database.ts'
+import { AT_ONCE, type Engine, noteJob, RESULT, startAll, startDbos, startGraphile } from './workflow-rivals.ts'
+
+const IS_BRIEF = process.env['GREENROOM_BENCH_BRIEF'] !== undefined
+const STEPS = 10
+const CHILDREN = IS_BRIEF ? 20 : 500
+const JOBS = IS_BRIEF ? 64 : 1_000
+const LONG_STEPS = IS_BRIEF ? 300 : 10_000
+/** The steps at each end of the long run that are timed. */
+const TIMED_STEPS = 200
+
+let keys = 0
+
+async function takeSteps(flow: Flow, count: number): Promise<number> {
+  for (let step = 0; step < count; step++) await flow.step('step', () => RESULT)
+  return count
+}
+
+const steps = workflow(import.meta, 'steps', takeSteps)
+const parent = workflow(import.meta, 'parent', async (flow, count: number) => {
+  const results = await flow.nursery('all', async (nursery) => {
+    for (let child = 0; child < count; child++) await nursery.start(String(child), steps, 1)
+  })
+  return Object.keys(results).length
+})
+const job = workflow(import.meta, 'job', (flow) => flow.step('step', noteJob), { limits: { atOnce: AT_ONCE } })
+
+const greenroom: Engine = {
+  async steps(count) {
+    const one = steps.get(String(keys++))
+    await one.start(count)
+    return await one.result()
+  },
+  async children(count) {
+    const one = parent.get(String(keys++))
+    await one.start(count)
+    return await one.result()
+  },
+  jobs: async (count) => await startAll(count, () => job.get(String(keys++)).start()),
+}
+
+/** The order of the turns cancels a steady change in speed. */
+async function compare(rateOf: (engine: Engine) => Promise<number>): Promise<Reading> {
+  const rates: number[] = []
+  for (const engine of [greenroom, dbos, dbos, greenroom]) rates.push(await rateOf(engine))
+  const [ours, theirs] = [(rates[0]! + rates[3]!) / 2, (rates[1]! + rates[2]!) / 2]
+  return { ours, dbos: theirs, times: ours / theirs }
+}
+
+async function perSecond(count: number, work: () => Promise<unknown>): Promise<number> {
+  const began = performance.now()
+  await work()
+  return (1_000 * count) / (performance.now() - began)
+}
+
+async function compareSteps(runsAtOnce: number, windowMs: number): Promise<Reading> {
+  return await compare(async (engine) => {
+    const { rate } = await ratePerSecond(runsAtOnce, windowMs, async () =>
+      assert.equal(await engine.steps(STEPS), STEPS),
+    )
+    return STEPS * rate
+  })
+}
+
+async function compareChildren(): Promise<Reading> {
+  return await compare((engine) =>
+    perSecond(CHILDREN, async () => assert.equal(await engine.children(CHILDREN), CHILDREN)),
+  )
+}
+
+async function compareJobs(): Promise<Reading> {
+  const reading = await compare((engine) => perSecond(JOBS, () => engine.jobs(JOBS)))
+  await using graphile = await startGraphile(await postgres.newDatabase())
+  await graphile.jobs(JOBS)
+  return { ...reading, graphile: await perSecond(JOBS, () => graphile.jobs(JOBS)) }
+}
+
+/** A short run and a long one take their last steps in turns, so that the disk's changing speed is the same for both. */
+const aged = workflow(import.meta, 'aged', async (flow, count: number) => {
+  await takeSteps(flow, count)
+  for (;;) {
+    await flow.receive('go')
+    const began = await flow.step('begin', () => performance.now())
+    await takeSteps(flow, TIMED_STEPS / 4)
+    await flow.step('end', () => onTimed((performance.now() - began) / (TIMED_STEPS / 4 + 1)))
+  }
+})
+let onTimed = (_ms: number): void => {}
+
+async function compareAges(): Promise<Reading> {
+  const [short, long] = [aged.get(String(keys++)), aged.get(String(keys++))]
+  await Promise.all([short.start(100), long.start(LONG_STEPS)])
+  for (const one of [short, long]) for await (const { status } of one.watch()) if (status === 'waiting') break
+  const ms = new Map([short, long].map((one) => [one, 0]))
+  for (const one of [short, long, long, short, short, long, long, short]) {
+    const timed = Promise.withResolvers<number>()
+    onTimed = timed.resolve
+    await one.signal('go')
+    ms.set(one, ms.get(one)! + (await timed.promise) / 4)
+  }
+  return { early: ms.get(short)!, late: ms.get(long)!, times: ms.get(long)! / ms.get(short)! }
+}
+
+const postgres = await startDatabase()
+const dbos = await startDbos(await postgres.newDatabase(), process.env['GREENROOM_BENCH_QUEUE'] !== undefined)
+try {
+  const main = async (): Promise<void> =>
+    await serve(
+      async (command) => {
+        if (command.type !== 'workflows') throw new Error('this pair measures only workflows')
+        const { what, windowMs } = command
+        if (what === 'turn' || what === 'many') return await compareSteps(what === 'turn' ? 1 : AT_ONCE, windowMs)
+        return await { children: compareChildren, jobs: compareJobs, long: compareAges }[what]()
+      },
+      new Promise(() => {}),
+    )
+  await run(main, { modules: [steps, parent, job, aged], store: postgres.url })
+} finally {
+  await dbos[Symbol.asyncDispose]()
+  await postgres[Symbol.asyncDispose]()
+}

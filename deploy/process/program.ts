@@ -1,0 +1,149 @@
+// One call of `runProcess`.
+import type { ChildProcess } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import type { Writable } from 'node:stream'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { describeError, InvalidArgument, ProcessFailed } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionType, type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { withNamedWait } from '../../node/scopes/waits.ts'
+import { environment } from '../../nursery/process/environment.ts'
+import { type ProcessGroup, spawnGroup } from './process-group.ts'
+import { OutputReader } from './program-output.ts'
+import type { ProcessOutput, RunProcessOptions } from './run-process-types.ts'
+
+/** The default `graceMs` of `runProcess`. @limit Option */
+const PROCESS_GRACE_MS = 2_000
+/** A process that has escaped the group may keep a pipe open. It is closed after this long without data. */
+const PIPE_SILENCE_MS = 1_000
+
+const destination: OptionType<NonNullable<RunProcessOptions['stdout']>> = (given, path) => {
+  if (typeof given === 'function' || typeof (given as Writable | null)?.write === 'function') return given as Writable
+  throw new InvalidArgument(`${path} must be a function or a Writable, such as process.stdout, got ${showGiven(given)}`)
+}
+
+const OPTIONS: OptionTypes<RunProcessOptions> = {
+  input: (given, path) => {
+    if (typeof given === 'string' || given instanceof Uint8Array || Symbol.asyncIterator in Object(given))
+      return given as string
+    throw new InvalidArgument(`${path} must be a string, bytes or a stream of those, got ${showGiven(given)}`)
+  },
+  stdout: destination,
+  stderr: destination,
+  cwd: (given, path) => (given instanceof URL ? given : option.string()(given, path)),
+  env: (given, path) => option.record(given, path) as RunProcessOptions['env'],
+  graceMs: option.milliseconds(0),
+}
+
+export class Program {
+  readonly #command: string
+  readonly #args: readonly string[]
+  readonly #options: RunProcessOptions
+  /** The first failure of its input or output. */
+  #failure: { readonly error: unknown } | undefined
+
+  /** @throws InvalidArgument */
+  constructor(command: string, args: readonly unknown[], options: RunProcessOptions) {
+    if (typeof command !== 'string' || command === '')
+      throw new InvalidArgument(`runProcess takes a program such as 'ffmpeg', got ${showGiven(command)}`)
+    if (!Array.isArray(args) || !args.every((arg) => typeof arg === 'string' || Number.isFinite(arg)))
+      throw new InvalidArgument(`runProcess takes a list of strings after the program, got ${showGiven(args)}`)
+    this.#command = command
+    this.#args = args.map(String)
+    this.#options = readOptions('runProcess', options, OPTIONS)
+  }
+
+  async run(): Promise<ProcessOutput> {
+    const outer = currentScope()
+    await outer.checkpoint()
+    const scope = new CancelScope(outer)
+    try {
+      return await withNamedWait(
+        `running ${this.#command}`,
+        async () => await scope.run(() => this.#runIn(scope, outer)),
+      )
+    } finally {
+      scope.cancel('the program has ended')
+      scope.close()
+    }
+  }
+
+  async #runIn(scope: CancelScope, outer: CancelScope): Promise<ProcessOutput> {
+    const group = await this.#start()
+    const { child } = group
+    const fail = (error: unknown): void => {
+      if (!scope.cancelled) this.#failure = { error }
+      scope.cancel('the input or output of the program has failed')
+    }
+    const stdout = new OutputReader(child.stdout!, 'stdout', this.#options.stdout)
+    const stderr = new OutputReader(child.stderr!, 'stderr', this.#options.stderr)
+    const reading = Promise.all([stdout.read(scope).catch(fail), stderr.read(scope).catch(fail)])
+    // The program need not read all its input, so nothing waits for this.
+    writeInput(child.stdin!, this.#options.input).catch(fail)
+
+    await this.#untilEnded(group, scope)
+    child.stdin!.destroy()
+    while ((await waitAtMost(PIPE_SILENCE_MS, reading)) === undefined)
+      for (const reader of [stdout, stderr]) reader.closeIfSilent(PIPE_SILENCE_MS)
+    await OutputReader.endAll([stdout, stderr], scope).catch(fail)
+
+    if (this.#failure !== undefined) throw this.#failure.error
+    await outer.finalCheckpoint()
+    if (child.exitCode !== 0) throw this.#exitError(child, stdout.last + stderr.last)
+    return { stdout: stdout.text, stderr: stderr.text }
+  }
+
+  async #start(): Promise<ProcessGroup> {
+    const { cwd, env } = this.#options
+    let group: ProcessGroup | undefined
+    try {
+      group = spawnGroup(this.#command, this.#args, { cwd, env: { ...environment(), ...env }, stdio: 'pipe' })
+      const { child } = group
+      await new Promise((resolve, reject) => child.once('spawn', resolve).on('error', reject))
+      return group
+    } catch (cause) {
+      await group?.ended
+      const message = `${showGiven(this.#command)} could not be started: ${this.#explainStart(cause)}`
+      throw new ProcessFailed(message, { exitCode: null, signal: null, output: '' }, { cause })
+    }
+  }
+
+  async #untilEnded({ ended, signalAll }: ProcessGroup, scope: CancelScope): Promise<void> {
+    // Only a cancel rejects it, which the caller reports.
+    await untilCancelled(scope, ended).catch(() => {})
+    if (!scope.cancelled) return
+    signalAll('SIGTERM')
+    await waitAtMost(this.#options.graceMs ?? PROCESS_GRACE_MS, ended)
+    signalAll('SIGKILL')
+    await ended
+  }
+
+  #explainStart(error: unknown): string {
+    const { cwd } = this.#options
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') return describeError(error)
+    if (cwd !== undefined && !existsSync(cwd)) return `the directory ${String(cwd)} does not exist: correct 'cwd'`
+    if (/\s/.test(this.#command))
+      return "it was not found. There is no shell, so list the arguments, as in ('ls', ['-l'])"
+    return 'it was not found: install it, or give its whole path'
+  }
+
+  /** The arguments are left out, because they may hold a secret. */
+  #exitError({ exitCode, signalCode: signal }: ChildProcess, output: string): ProcessFailed {
+    const how = signal === null ? `exited with code ${exitCode}` : `was ended by ${signal}`
+    const shown = output === '' ? '' : `, after this output:\n${output.trimEnd().replace(/^/gm, '  ')}`
+    return new ProcessFailed(`${this.#command} ${how}${shown}`, { exitCode, signal, output })
+  }
+}
+
+/** @throws only the error of the input itself */
+async function writeInput(stdin: Writable, input: RunProcessOptions['input'] = ''): Promise<void> {
+  // A program may close its input at any time. Its exit code says whether that was a failure.
+  stdin.on('error', () => {})
+  const chunks = typeof input === 'string' || input instanceof Uint8Array ? [input] : input
+  for await (const chunk of chunks) {
+    const error = await new Promise((resolve) => void stdin.write(chunk, resolve))
+    if (error) return
+  }
+  stdin.end()
+}

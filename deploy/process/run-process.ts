@@ -1,0 +1,26 @@
+import type { ProcessOutput, RunProcessOptions } from './run-process-types.ts'
+
+/**
+ * Runs another program, without a shell. It returns or throws only when the program and its descendants have ended. A cancel
+ * ends them, and so does the death of this process. A cancel point.
+ *
+ * On Windows, only the program and the descendants that Node processes start are ended.
+ *
+ * @param command a path, or a name that is found in `PATH`
+ * @param args passed as they are, with no quoting or expansion
+ * @throws ProcessFailed if it cannot be started, or exits with a code other than 0 or by a signal
+ * @throws LimitExceeded if an output that is not streamed passes 64 MiB
+ * @throws the error of `input`, `stdout` or `stderr`, which ends the program
+ * @example
+ * ```ts
+ * const { stdout } = await failAfter(10_000, () => runProcess('git', ['rev-parse', 'HEAD']))
+ * ```
+ */
+export async function runProcess(
+  command: string,
+  args: readonly (string | number)[] = [],
+  options: RunProcessOptions = {},
+): Promise<ProcessOutput> {
+  const { Program } = await import('./program.ts')
+  return await new Program(command, args, options).run()
+}

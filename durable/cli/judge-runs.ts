@@ -1,0 +1,22 @@
+import { showCount, visible } from '../../cli/output/text.ts'
+import { type Finding, ok, problem } from '../../cli/views/finding.ts'
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import { showKey } from '../store/cli/show-stored.ts'
+
+const CHECK = 'runs'
+
+/** Judges the runs of each workflow, across the replicas that have answered. */
+export function judgeRuns(all: readonly EntityStats[]): Finding[] {
+  const workflows = Map.groupBy(
+    all.filter(({ runs }) => runs !== undefined),
+    ({ kind }) => visible(kind),
+  )
+  return Array.from(workflows, ([workflow, shares]) => {
+    const stuck = shares.reduce((sum, { runs }) => sum + runs!.stuck, 0)
+    if (stuck === 0) return ok(CHECK, `no replica reports a stuck run of '${workflow}'`)
+    const [first] = shares.flatMap(({ runs }) => runs!.problems)
+    const example = first === undefined ? '' : ` (${showKey(first.key)}: ${visible(first.error)})`
+    const remedy = `'greenroom runs ${workflow} --status stuck' lists them; they go on when code that fits them is deployed, or end with 'greenroom runs kill ${workflow} KEY'`
+    return problem(CHECK, `'${workflow}' has ${showCount(stuck, 'stuck run')}${example}`, remedy)
+  })
+}

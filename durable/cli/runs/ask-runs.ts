@@ -1,0 +1,165 @@
+// What the command and the dashboard ask the replicas of workflows. The answers are checked here, and not escaped yet.
+import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { visible } from '../../../cli/output/text.ts'
+import type { Portal } from '../../../index.ts'
+import { operatorName } from '../../../node/actor/operator-name.ts'
+import { describeError } from '../../../node/errors/errors.ts'
+import * as shape from '../../../node/input/shapes.ts'
+import { ask } from '../../../rpc/functions/define-builtin.ts'
+import { RUN_REPAIR, RUN_TREE } from '../../admin/builtins.ts'
+import { LIST } from '../../entity/protocol.ts'
+import { FOLLOW, type RunStatus, STARTED_STATUSES } from '../../workflow/run-state.ts'
+import { MAX_TREE_ROWS, ROW_TYPES, type RunAct, type TreeRow } from '../../workflow/tree-rows.ts'
+import { askReplica, isTooOld, missingRight } from '../ask-replica.ts'
+import type { RunQuery, RunSummary } from '../messages.ts'
+import { entityReplicas } from '../store-faults.ts'
+
+const STATUS = shape.oneOf('new', ...STARTED_STATUSES)
+const [text, number] = [shape.lenient(shape.string), shape.lenient(shape.number)]
+const DATE = shape.matching<Date>('a date', (value) => value instanceof Date && !Number.isNaN(value.getTime()))
+const TREE: shape.Shape<TreeRow[]> = shape.list(
+  shape.object({
+    depth: shape.integer(0, MAX_TREE_ROWS),
+    type: shape.oneOf(...ROW_TYPES),
+    name: shape.string,
+    status: shape.lenient(STATUS),
+    at: number,
+    ms: number,
+    until: number,
+    attempt: number,
+    error: text,
+    workflow: text,
+    key: text,
+    isCancelling: shape.lenient(shape.boolean),
+    traceId: text,
+  }),
+  MAX_TREE_ROWS,
+  1,
+)
+const FOUND = shape.object({
+  key: shape.string,
+  state: shape.object({
+    status: STATUS,
+    startedAt: DATE,
+    endedAt: shape.lenient(DATE),
+    runningStep: text,
+    waitingFor: shape.lenient(shape.object({ type: shape.string, name: shape.string, error: text })),
+    isCancelling: shape.lenient(shape.boolean),
+    problem: text,
+    error: shape.optional(shape.unchecked()),
+  }),
+})
+
+/** The workflows that some actor serves, sorted. */
+export async function servedWorkflows(meshView: MeshView): Promise<string[]> {
+  const unknown = new Set(entityReplicas(meshView.members()).flatMap(({ kinds }) => kinds))
+  const workflows: string[] = []
+  for (const kind of unknown) {
+    const functions = await askReplica(meshView, kind, async (portal) => await portal.describe())
+    const ids = new Set(functions.map(({ id }) => id))
+    // The one answer settles all kinds of that replica.
+    for (const other of unknown) {
+      if (ids.has(`${other}#${FOLLOW}`)) workflows.push(other)
+      if (ids.has(`${other}#${FOLLOW}`) || ids.has(`${other}#${LIST}`)) unknown.delete(other)
+    }
+  }
+  return workflows.toSorted()
+}
+
+/** @throws CommandError `NO_SUCH_WORKFLOW` */
+export async function requireWorkflow(meshView: MeshView, workflow: string): Promise<void> {
+  if (entityReplicas(meshView.members()).some(({ kinds }) => kinds.includes(workflow))) return
+  throw noSuchWorkflow(workflow, await servedWorkflows(meshView))
+}
+
+export function noSuchWorkflow(workflow: string, served: readonly string[]): Error {
+  const cure = served.length === 0 ? 'start one that has it in its modules' : `use ${served.map(visible).join(', ')}`
+  return new CommandError(
+    'NO_SUCH_WORKFLOW',
+    EXIT.noActor,
+    `no actor serves the workflow '${visible(workflow)}': ${cure}`,
+  )
+}
+
+export async function countRuns(meshView: MeshView, workflow: string, status: RunStatus): Promise<number> {
+  return await askReplica(meshView, workflow, async (portal) => {
+    const [count] = await Array.fromAsync(portal.stream(`${workflow}#${LIST}`, { where: { status }, count: true }))
+    return read(shape.count, count, portal)
+  })
+}
+
+/** The newest runs, the newest first. An index serves only one status at a time. */
+export async function findRuns(meshView: MeshView, query: RunQuery, limit: number): Promise<RunSummary[]> {
+  const { workflow, status, prefix } = query
+  const find = async (portal: Portal, one: RunStatus): Promise<RunSummary[]> => {
+    const request = { where: { status: one }, prefix, orderBy: { startedAt: 'desc' }, limit }
+    const found = portal.stream(`${workflow}#${LIST}`, request)
+    return await Array.fromAsync(found, (item) => summaryOf(workflow, read(FOUND, item, portal)))
+  }
+  const statuses = status === undefined ? STARTED_STATUSES : [status]
+  const lists = await askReplica(meshView, workflow, (portal) => Promise.all(statuses.map((one) => find(portal, one))))
+  // A run may have changed its status between two lists.
+  return newestFirst([...new Map(lists.flat().map((run) => [run.key, run])).values()]).slice(0, limit)
+}
+
+export function newestFirst(runs: readonly RunSummary[]): RunSummary[] {
+  return runs.toSorted((a, b) => b.startedAt - a.startedAt)
+}
+
+export async function readRunTree(meshView: MeshView, workflow: string, key: string): Promise<TreeRow[]> {
+  return await askReplica(meshView, workflow, async (portal) => {
+    const rows = await ask(portal, RUN_TREE, workflow, key, true).catch(async (error: unknown) => {
+      if (missingRight(error) !== 'logs') throw error
+      return await ask(portal, RUN_TREE, workflow, key, false)
+    })
+    return read(TREE, rows, portal)
+  })
+}
+
+/** Returns null, or why nothing was done. @param args the name and value of a signal */
+export async function steerRun(
+  meshView: MeshView,
+  act: RunAct | 'cancel' | 'signal',
+  { workflow, key }: { readonly workflow: string; readonly key: string },
+  ...args: unknown[]
+): Promise<string | null> {
+  const steer = async (portal: Portal): Promise<string | null> => {
+    if (act !== 'cancel' && act !== 'signal')
+      return read(
+        shape.nullable(shape.string),
+        await ask(portal, RUN_REPAIR, act, workflow, key, operatorName()),
+        portal,
+      )
+    const outcome = await portal.invoke(`${workflow}#${act}`, [key, ...args])
+    if (outcome.kind === 'value' && outcome.value === true) return null
+    return act === 'signal' ? 'it has ended' : 'it has ended, or was never started'
+  }
+  // After any other failure, the act may have taken effect.
+  return await askReplica(meshView, workflow, steer, (error) => isTooOld(error) || missingRight(error) !== undefined)
+}
+
+function summaryOf(workflow: string, { key, state }: shape.Infer<typeof FOUND>): RunSummary {
+  const { status, startedAt, endedAt } = state
+  return {
+    workflow,
+    key,
+    status,
+    startedAt: startedAt.getTime(),
+    endedAt: endedAt?.getTime() ?? null,
+    note: noteOf(state),
+  }
+}
+
+function noteOf(state: shape.Infer<typeof FOUND>['state']): string {
+  const { status, problem, waitingFor, runningStep, isCancelling, error } = state
+  if (status === 'failed' || status === 'cancelled') return describeError(error)
+  const waiting =
+    waitingFor && `${waitingFor.type} ${waitingFor.name}${waitingFor.error ? `: ${waitingFor.error}` : ''}`
+  const notes = [isCancelling === true && 'cancelling', problem, waiting, runningStep && `step ${runningStep}`]
+  return notes.filter(Boolean).join(', ')
+}
+
+function read<T>(expected: shape.Shape<T>, answer: unknown, { name }: Portal): T {
+  return shape.read(expected, answer, (why) => new Error(`the answer of ${name} is malformed: ${why}`))
+}

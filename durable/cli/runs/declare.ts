@@ -1,0 +1,65 @@
+import { Option } from 'commander'
+import {
+  commandGroup,
+  type Declaration,
+  type OptionsOf,
+  subcommand,
+  withJson,
+  withMeshOptions,
+} from '../../../cli/declare/declaration.ts'
+import { readCount } from '../../../cli/input/read-option.ts'
+import { STARTED_STATUSES } from '../../workflow/run-state.ts'
+
+/** The subcommands that show and steer the runs of workflows. */
+export const runCommands = commandGroup('Manage runs and stored entities:', declare, {
+  list: async () => (await import('./list.ts')).listRuns,
+  show: async () => (await import('./show.ts')).showRun,
+  signal: async () => (await import('./steer.ts')).signal,
+  cancel: async () => (await import('./steer.ts')).cancel,
+  retry: async () => (await import('./steer.ts')).retry,
+  kill: async () => (await import('./steer.ts')).kill,
+})
+
+export type RunsOptions = OptionsOf<typeof declare>
+
+function declare(declaration: Declaration) {
+  const runs = declaration.plain('runs', 'lists, shows, signals, cancels, retries and kills the runs of workflows', [
+    'greenroom runs --mesh shop',
+    'greenroom runs --status stuck',
+    'greenroom runs show order 17',
+  ])
+  const sub = (name: string, description: string, ...examples: string[]) =>
+    withMeshOptions(withJson(subcommand(runs, name, description, examples, { isDefault: name === 'list' })))
+  const ofRun = (name: string, description: string, ...examples: string[]) =>
+    sub(name, description, ...examples)
+      .argument('<workflow>', 'the name given to workflow()')
+      .argument('<key>', 'the text as typed, or a JSON string in double quotes')
+  return {
+    list: sub(
+      'list',
+      'counts the runs of each workflow by status; with a workflow or a filter, lists the newest runs',
+      'greenroom runs list',
+      'greenroom runs list order --status failed --json',
+    )
+      .argument('[workflow]', 'the name given to workflow(); default all')
+      .addOption(new Option('-s, --status <status>', 'only runs with this status').choices(STARTED_STATUSES))
+      .option('--prefix <text>', 'only keys that begin with this')
+      .option('-n, --limit <number>', 'maximum number of rows', readCount, 100),
+    show: ofRun(
+      'show',
+      'prints a run as a tree, with its steps, children, times and errors',
+      'greenroom runs show order 17',
+    ),
+    signal: ofRun('signal', 'sends a signal to a run', `greenroom runs signal order 17 approval '{"by":"ada"}'`)
+      .argument('<name>', 'the name given to flow.receive')
+      .argument('[value]', 'JSON; - reads standard input'),
+    cancel: ofRun('cancel', 'cancels a run and its children, which then clean up', 'greenroom runs cancel order 17'),
+    retry: ofRun(
+      'retry',
+      'tries a stuck run or a failing step now, or lets a failed run go on from its failed last step',
+      'greenroom runs retry order 17',
+      'greenroom runs retry order 17 --from-start',
+    ).option('--from-start', 'runs all of an ended run again, with its arguments and new step ids'),
+    kill: ofRun('kill', 'ends a run and its children at once, without their clean-up', 'greenroom runs kill order 17'),
+  }
+}

@@ -1,0 +1,69 @@
+import { readKey } from '../../../cli/input/read-key.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { withMesh } from '../../../cli/mesh/with-mesh.ts'
+import type { Output } from '../../../cli/output/output.ts'
+import type { Column } from '../../../cli/output/table.ts'
+import { showMs, showTime, visible } from '../../../cli/output/text.ts'
+import { showKey } from '../../store/cli/show-stored.ts'
+import { STARTED_STATUSES } from '../../workflow/run-state.ts'
+import type { RunSummary } from '../messages.ts'
+import { countRuns, findRuns, newestFirst, noSuchWorkflow, servedWorkflows } from './ask-runs.ts'
+import type { RunsOptions } from './declare.ts'
+
+const COLUMNS: readonly Column<RunSummary>[] = [
+  { title: 'WORKFLOW', cell: ({ workflow }) => visible(workflow) },
+  { title: 'KEY', cell: ({ key }) => showKey(key) },
+  { title: 'STATUS', cell: ({ status }) => status },
+  { title: 'STARTED', cell: ({ startedAt }) => showTime(startedAt) },
+  {
+    title: 'TIME',
+    cell: ({ startedAt, endedAt }) => showMs(Math.max(1, (endedAt ?? Date.now()) - startedAt)),
+    right: true,
+  },
+  { title: 'NOTE', cell: ({ note }) => visible(note) },
+]
+
+/** Counts the runs of each workflow, or lists the newest. Returns the exit code. */
+export async function listRuns(workflow: string | undefined, options: RunsOptions['list']): Promise<number> {
+  const { status, limit } = options
+  const prefix = options.prefix && readKey(options.prefix, '--prefix')
+  return await withMesh(options, async (meshView, output) => {
+    const workflows = await chooseWorkflows(meshView, workflow)
+    if (workflows.length === 0) return output.note('no actor serves a workflow')
+    if ((workflow ?? status ?? prefix) === undefined) return await printCounts(meshView, workflows, output)
+    const found: RunSummary[] = []
+    for (const one of workflows) found.push(...(await findRuns(meshView, { workflow: one, status, prefix }, limit + 1)))
+    const runs = newestFirst(found).slice(0, limit)
+    if (output.json) for (const run of runs) await output.item(run)
+    else if (runs.length > 0) await output.table(COLUMNS, runs)
+    if (found.length === 0) output.note('no run matches')
+    if (found.length > limit) output.note(`these are the newest ${limit}: raise --limit`)
+  })
+}
+
+async function chooseWorkflows(meshView: MeshView, given: string | undefined): Promise<string[]> {
+  const served = await servedWorkflows(meshView)
+  if (given === undefined) return served
+  if (served.includes(given)) return [given]
+  throw noSuchWorkflow(given, served)
+}
+
+async function printCounts(meshView: MeshView, workflows: readonly string[], output: Output): Promise<void> {
+  const rows: { workflow: string; counts: number[] }[] = []
+  for (const workflow of workflows)
+    rows.push({
+      workflow,
+      counts: await Promise.all(STARTED_STATUSES.map((status) => countRuns(meshView, workflow, status))),
+    })
+  if (output.json) {
+    for (const { workflow, counts } of rows)
+      await output.item({ workflow, ...Object.fromEntries(STARTED_STATUSES.map((status, at) => [status, counts[at]])) })
+    return
+  }
+  const ofStatuses = STARTED_STATUSES.map((status, at): Column<(typeof rows)[number]> => ({
+    title: status.toUpperCase(),
+    cell: ({ counts }) => String(counts[at]),
+    right: true,
+  }))
+  await output.table([{ title: 'WORKFLOW', cell: ({ workflow }) => visible(workflow) }, ...ofStatuses], rows)
+}

@@ -1,0 +1,55 @@
+// The dashboard's requests about runs. Replicas check the rights. Their text is escaped here.
+import type { IncomingMessage } from 'node:http'
+import { HttpError } from '../../../cli/dashboard/guard.ts'
+import { readBody } from '../../../cli/dashboard/read-request.ts'
+import { readKey } from '../../../cli/input/read-key.ts'
+import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { visible } from '../../../cli/output/text.ts'
+import type { DashboardRoute } from '../../../cli/views/feature-view.ts'
+import * as option from '../../../node/input/option-types.ts'
+import { showKey } from '../../store/cli/show-stored.ts'
+import { STARTED_STATUSES } from '../../workflow/run-state.ts'
+import type { TreeRow } from '../../workflow/tree-rows.ts'
+import { RUN_PAGE, type RunQuery, type RunSummary, STEERED, type SteerRequest } from '../messages.ts'
+import { refuse, visibleLines } from '../routes.ts'
+import { findRuns, readRunTree, steerRun } from './ask-runs.ts'
+
+const text = option.string()
+const RUN = { workflow: text, key: text }
+
+export const RUN_ROUTES: readonly DashboardRoute[] = [
+  { path: '/runs/list', isAct: false, answer: list },
+  { path: '/runs/tree', isAct: false, answer: tree },
+  { path: '/runs/steer', isAct: true, answer: steer },
+]
+
+/** Keys are spelt as the command takes them. */
+async function list(meshView: MeshView, request: IncomingMessage): Promise<RunSummary[]> {
+  const types = { workflow: text, status: option.oneOf(STARTED_STATUSES), prefix: text }
+  const { prefix, ...query } = await readBody<RunQuery>(request, types, 'workflow')
+  const runs = await findRuns(meshView, { ...query, prefix: prefix && readKey(prefix, 'the prefix') }, RUN_PAGE).catch(
+    refuse,
+  )
+  return runs.map((run) => ({ ...run, key: showKey(run.key), note: visible(run.note) }))
+}
+
+async function tree(meshView: MeshView, request: IncomingMessage): Promise<TreeRow[]> {
+  const { workflow, key } = await readBody<Omit<SteerRequest, 'act'>>(request, RUN, 'workflow', 'key')
+  const rows = await readRunTree(meshView, workflow, readKey(key, 'the key')).catch(refuse)
+  return rows.map((row) => ({
+    ...row,
+    name: visible(row.name),
+    workflow: row.workflow && visible(row.workflow),
+    key: row.key === undefined ? undefined : showKey(row.key),
+    error: row.error && visibleLines(row.error),
+    traceId: row.traceId && visible(row.traceId),
+  }))
+}
+
+async function steer(meshView: MeshView, request: IncomingMessage): Promise<{ message: string }> {
+  const types = { ...RUN, act: option.oneOf(['cancel', 'retry', 'kill']) }
+  const { act, workflow, key } = await readBody<SteerRequest>(request, types, 'act', 'workflow', 'key')
+  const refusal = await steerRun(meshView, act, { workflow, key: readKey(key, 'the key') }).catch(refuse)
+  if (refusal !== null) throw new HttpError(409, visible(`${workflow} ${key} was left as it is, because ${refusal}`))
+  return { message: visible(`${workflow} ${key} ${STEERED[act]}`) }
+}

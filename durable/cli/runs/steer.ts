@@ -1,0 +1,59 @@
+// The subcommands that change a run. Each returns the exit code.
+import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import { readTexts, readValue } from '../../../cli/input/read-input.ts'
+import { readKey } from '../../../cli/input/read-key.ts'
+import { type MeshCommandOptions, withMesh } from '../../../cli/mesh/with-mesh.ts'
+import { visible } from '../../../cli/output/text.ts'
+import { showKey } from '../../store/cli/show-stored.ts'
+import { STEERED } from '../messages.ts'
+import { requireWorkflow, steerRun } from './ask-runs.ts'
+import type { RunsOptions } from './declare.ts'
+
+export async function signal(
+  workflow: string,
+  key: string,
+  name: string,
+  json: string | undefined,
+  options: RunsOptions['signal'],
+): Promise<number> {
+  const [text] = await readTexts(json === undefined ? [] : [json])
+  return await steer(
+    'signal',
+    workflow,
+    key,
+    options,
+    name,
+    text === undefined ? undefined : readValue(text, 'the value'),
+  )
+}
+
+export async function cancel(workflow: string, key: string, options: RunsOptions['cancel']): Promise<number> {
+  return await steer('cancel', workflow, key, options)
+}
+
+export async function retry(workflow: string, key: string, options: RunsOptions['retry']): Promise<number> {
+  return await steer(options.fromStart === true ? 'restart' : 'retry', workflow, key, options)
+}
+
+export async function kill(workflow: string, key: string, options: RunsOptions['kill']): Promise<number> {
+  return await steer('kill', workflow, key, options)
+}
+
+async function steer(
+  act: keyof typeof STEERED,
+  workflow: string,
+  given: string,
+  options: MeshCommandOptions,
+  ...args: unknown[]
+): Promise<number> {
+  const key = readKey(given, 'the key')
+  const name = `${visible(workflow)} ${showKey(key)}`
+  return await withMesh(options, async (meshView, output) => {
+    await requireWorkflow(meshView, workflow)
+    const refusal = await steerRun(meshView, act, { workflow, key }, ...args)
+    if (refusal !== null)
+      throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)
+    if (output.json) await output.document({ workflow, key, act })
+    else await output.line(`${name} ${STEERED[act]}`)
+  })
+}

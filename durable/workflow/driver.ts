@@ -1,0 +1,285 @@
+// Runs the function of one run on this replica, without holding the run's key. So a cancel never waits for a step.
+import { areaLog } from '../../node/actor/log.ts'
+import { Condition } from '../../node/async/condition.ts'
+import type { Semaphore } from '../../node/async/semaphore.ts'
+import { Cancelled, describeError } from '../../node/errors/errors.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
+import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import type { Kind } from '../entity/kind.ts'
+import type { Emissions } from './emissions.ts'
+import { type Effects, type Ending, Execution, never } from './flow.ts'
+import { Journal } from './journal.ts'
+import type { LocalCalls, RunRef } from './local-calls.ts'
+import { joinId } from './names.ts'
+import {
+  type Fence,
+  type Finish,
+  type Operation,
+  refusalOf,
+  type StartOperation,
+  type StepOperation,
+} from './operations.ts'
+import { cancelOf, nurseryOf } from './run-row.ts'
+import { isSameReplica, type ReplicaId, type Run } from './run.ts'
+import { StepAttempt, type StepCode } from './step.ts'
+
+/** Starts of children that share a commit, and the size of their arguments. */
+const MAX_DEFERRED_STARTS = 256
+const MAX_DEFERRED_BYTES = 4 * 1024 * 1024
+const MAX_PROBLEM_LENGTH = 2_000
+/** Shared, because a stack for each would be much of a short run's cost. */
+const DRIVER_ENDED = new Cancelled('its workflow', 'the run has ended, or goes on elsewhere')
+
+/** What the drivers of one replica share. */
+export interface DriverContext {
+  /** The actor's. */
+  readonly scope: CancelScope
+  readonly calls: LocalCalls
+  readonly replica: () => ReplicaId
+  readonly now: () => number
+  readonly isDraining: () => boolean
+  /** Limits the drivers of a workflow that are at work. */
+  readonly permitsOf: (kind: Kind) => Semaphore
+  readonly onIdle: (driver: Driver, isIdle: boolean) => void
+  readonly onEnd: (kind: Kind, status: Finish['status']) => void
+  /** Warns if nobody serves a child's workflow. */
+  readonly checkServed: (workflow: string) => void
+}
+
+export class Driver implements Effects {
+  readonly ref: RunRef
+  readonly emissions: Emissions
+  /** The attempt that is running. */
+  attempt: StepAttempt | undefined
+  /** Set to move the run to its key's usual replica after the current operation. */
+  isMisplaced = false
+  /** Set if it could not even record why it has ended. A new driver would fail in the same way at once. */
+  hasFailed = false
+  readonly #context: DriverContext
+  readonly #scope: CancelScope
+  readonly #journal: Journal
+  readonly #changed = new Condition()
+  /** As this replica has last committed it. */
+  #run: Run
+  #fence: Fence
+  /** Starts that the code has gone past. They commit before any other effect, so a crash loses nothing. */
+  #deferred: StartOperation[] = []
+  #effect: Promise<unknown> | undefined
+  #hasPermit = false
+
+  constructor(context: DriverContext, ref: RunRef, run: Run, emissions: Emissions) {
+    this.ref = ref
+    this.emissions = emissions
+    this.#context = context
+    this.#scope = new CancelScope(context.scope)
+    this.#journal = new Journal(context.calls.loadTimer, ref.path)
+    this.#run = run
+    this.#fence = { id: run.id, progress: run.progress }
+  }
+
+  get fence(): Fence {
+    return this.#fence
+  }
+
+  /** Whether the run was still this replica's at the last commit. */
+  get isAssigned(): boolean {
+    return isSameReplica(this.#run.driver, this.#context.replica())
+  }
+
+  /** Resolves when the run has ended or cannot go on here, and no step of it is running. */
+  async drive(): Promise<void> {
+    const ended = new Promise((resolve) => this.#scope.onCancel(resolve))
+    void this.#scope.run(async () => {
+      await this.#guard(async () => await this.#load())
+      await new Execution(this.ref.kind, this.ref.key, this.#run, this.#journal, this).run()
+    })
+    await ended
+    await this.#effect
+    this.#releasePermit()
+    this.#scope.close()
+  }
+
+  end(): void {
+    this.#scope.cancel(DRIVER_ENDED)
+  }
+
+  /** Takes a row that this replica has just committed. */
+  noteCommit(run: Run): void {
+    this.#run = run
+    this.#changed.notify()
+    this.interrupt(run)
+  }
+
+  /** Passes a cancel on to the running step. @param run a row that is not older than that step */
+  interrupt(run: Run): void {
+    const { attempt } = this
+    if (attempt === undefined) return
+    if (run.id !== this.#fence.id || !isSameReplica(run.driver, this.#context.replica())) return this.end()
+    const cancel = cancelOf(run, attempt.operation.scopes, this.ref.kind.name)
+    if (cancel !== undefined) attempt.cancel(new Cancelled(cancel.by, cancel.why))
+  }
+
+  async perform(operation: Operation, blocks: readonly string[], step?: StepCode): Promise<Ending> {
+    return await this.#guard(async () => {
+      await this.#closeStrays(blocks)
+      if (operation.type === 'start' && (await this.#defer(operation))) return {}
+      return await this.#complete(operation, step)
+    })
+  }
+
+  async finish(finish: Finish): Promise<never> {
+    return await this.#guard(async () => {
+      await this.#closeStrays([])
+      await this.#untilAssigned()
+      await this.#commit(finish)
+      this.#reportEnd(finish)
+      return this.#stop()
+    })
+  }
+
+  async misfit(problem: string): Promise<never> {
+    return await this.#guard(async () => await this.#giveUp(problem))
+  }
+
+  /** Runs an effect. If it fails, the driver ends, and the workflow's code hears nothing. */
+  async #guard<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#scope.cancelled) return await never()
+    const effect = work()
+      .catch(async (error: unknown) => {
+        if (!this.#scope.cancelled) await this.#giveUp(`it cannot go on: ${describeError(error)}`)
+      })
+      .catch((error: unknown) => {
+        this.hasFailed = !this.#scope.cancelled
+        if (this.hasFailed) areaLog('store').warn(`${this.#name} is left to its next check: ${describeError(error)}`)
+        this.end()
+      })
+    this.#effect = effect
+    const value = await effect
+    return this.#scope.cancelled ? await never() : (value as T)
+  }
+
+  async #load(): Promise<void> {
+    await this.#untilAssigned()
+    await this.#catchUp()
+  }
+
+  /** Repeats an operation, with the run's waits in between, until the journal has its end. */
+  async #complete(operation: Operation, step?: StepCode): Promise<Ending> {
+    // A step's effects must follow the starts that the code has made before it.
+    if (step !== undefined && this.#deferred.length > 0) await this.#commitDeferred()
+    for (;;) {
+      await this.#untilAssigned()
+      const mayAttempt = operation.type === 'step' && this.#isDue(operation)
+      await this.#commit(mayAttempt ? await this.#attempt(operation, step!) : operation)
+      await this.#catchUp()
+      const entry = this.#journal.take(operation.id)
+      if (entry !== undefined) return entry
+    }
+  }
+
+  #isDue(operation: StepOperation): boolean {
+    const { wait } = this.#run
+    if (wait?.id === operation.id && wait.type === 'step' && wait.until > this.#context.now()) return false
+    return refusalOf(this.#run, operation, this.ref.kind.name) === undefined
+  }
+
+  async #attempt(operation: StepOperation, code: StepCode): Promise<StepOperation> {
+    const { kind, key } = this.ref
+    const context = { workflow: kind.name, key, run: this.#run, scope: this.#scope, now: this.#context.now }
+    this.attempt = new StepAttempt(operation, code, { ...context, emissions: this.emissions })
+    try {
+      return { ...operation, result: await this.attempt.run() }
+    } finally {
+      this.attempt = undefined
+    }
+  }
+
+  /** Returns false if the start may have to wait or to throw. */
+  async #defer(operation: StartOperation): Promise<boolean> {
+    this.#context.checkServed(operation.workflow)
+    const bytes = this.#deferred.reduce((sum, start) => sum + start.bytes, 0)
+    if (this.#deferred.length >= MAX_DEFERRED_STARTS || bytes > MAX_DEFERRED_BYTES) await this.#commitDeferred()
+    const { open, atOnce } = nurseryOf(this.#run, operation.nursery)!
+    if (open + this.#deferred.length >= atOnce || refusalOf(this.#run, operation, '') !== undefined) return false
+    this.#deferred.push({ ...operation, isDeferred: true })
+    return true
+  }
+
+  async #commitDeferred(): Promise<void> {
+    await this.#untilAssigned()
+    await this.#commit()
+  }
+
+  /** Cancels and awaits the children of nurseries that the code is not in, as after it has been changed. */
+  async #closeStrays(blocks: readonly string[]): Promise<void> {
+    const strays = this.#run.nurseries.filter(({ id }) => !blocks.includes(id))
+    for (const { id } of strays.toReversed())
+      await this.#complete({ type: 'join', id: joinId(id), scopes: [], nursery: id, hasFailed: true })
+  }
+
+  async #commit(...last: (Operation | Finish)[]): Promise<void> {
+    const { calls, scope, isDraining } = this.#context
+    const operations = [...this.#deferred, ...last]
+    const isLeaving = this.isMisplaced || isDraining() || scope.cancelled
+    const hasPassed = await calls.call(this.ref, '$advance', this.#fence, operations, isLeaving)
+    if (hasPassed !== true) this.#stop()
+    this.#deferred = []
+    this.isMisplaced = false
+    this.#fence = { id: this.#fence.id, progress: this.#fence.progress + 1 }
+  }
+
+  async #catchUp(): Promise<void> {
+    await this.#context.calls.retrying(this.#scope, async () => await this.#journal.catchUp(this.#run))
+  }
+
+  /** While the run waits, its function stays in memory for a while. That spares a replay if it goes on here soon. */
+  async #untilAssigned(): Promise<void> {
+    const { onIdle, permitsOf } = this.#context
+    while (!this.isAssigned || !this.#hasPermit) {
+      if (!this.isAssigned) {
+        this.#releasePermit()
+        onIdle(this, true)
+        await untilCancelled(
+          this.#scope,
+          this.#changed.until(() => this.isAssigned),
+        )
+        onIdle(this, false)
+      }
+      await permitsOf(this.ref.kind).acquire(this.#scope)
+      this.#hasPermit = true
+    }
+    const { id, progress } = this.#run
+    if (id !== this.#fence.id || progress !== this.#fence.progress) this.#stop()
+    this.#scope.throwIfCancelled()
+  }
+
+  #releasePermit(): void {
+    if (this.#hasPermit) this.#context.permitsOf(this.ref.kind).release()
+    this.#hasPermit = false
+  }
+
+  async #giveUp(problem: string): Promise<never> {
+    const text = withoutHiddenValues(problem).slice(0, MAX_PROBLEM_LENGTH).toWellFormed()
+    const isStuck = await this.#context.calls.call(this.ref, '$misfit', this.#fence, text)
+    if (isStuck === true) areaLog('store').warn(`${this.#name} is stuck, because ${text}`)
+    return this.#stop()
+  }
+
+  /** A child's error goes to its parent. Nobody need be waiting for that of a topmost run. */
+  #reportEnd({ status, outcome }: Finish): void {
+    const hasFailed = this.#run.status === 'failed'
+    this.#context.onEnd(this.ref.kind, hasFailed ? 'failed' : status)
+    if (!hasFailed || this.#run.parent !== undefined) return
+    areaLog('store').warn(`${this.#name} has failed: ${describeError((decode(outcome) as { error: unknown }).error)}`)
+  }
+
+  #stop(): never {
+    this.end()
+    throw this.#scope.reason!
+  }
+
+  get #name(): string {
+    return `the run ${JSON.stringify(this.ref.key)} of ${this.ref.kind.name}`
+  }
+}

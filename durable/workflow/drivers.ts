@@ -1,0 +1,238 @@
+// The drivers of one replica. Only a commit here starts one, so none ever begins from an outdated row.
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
+import type { BackgroundTask } from '../../node/async/background-task.ts'
+import { Condition } from '../../node/async/condition.ts'
+import { Semaphore } from '../../node/async/semaphore.ts'
+import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { isCrash } from '../../nursery/runtime/crash.ts'
+import { type Kind } from '../entity/kind.ts'
+import { RetryLog, storeTask } from '../replica/retry-log.ts'
+import { groupOfKind } from '../../discovery/records/overflow.ts'
+import { Driver, type DriverContext } from './driver.ts'
+import { Emissions } from './emissions.ts'
+import type { LocalCalls, RunRef } from './local-calls.ts'
+import type { Finish } from './operations.ts'
+import { isSameReplica, type ReplicaId, type Run } from './run.ts'
+
+/** Runs of one workflow that are at work in one replica. Others wait in its memory: give a long queue `limits`. @limit Workflows */
+const MAX_ACTIVE_RUNS = 10_000
+/** Waiting runs whose functions a replica keeps in memory, and for how long. @limit Workflows, with IDLE_RUN_MS */
+const MAX_IDLE_RUNS = 1_000
+const IDLE_RUN_MS = 10_000
+/** How often running steps are checked for a cancel of which no notice has come. */
+const STEP_POLL_MS = 500
+/** Runs of this replica's own keys that one poll checks. Their cancels are committed here, so the others can wait their turn. */
+const POLLED_OWN_RUNS = 250
+/** A run moves to its key's usual replica after this many polls. By then a probe has shown whether that one answers. */
+const MISPLACED_POLLS = 6
+
+export interface DriversOptions {
+  readonly runtime: ActorRuntime
+  readonly calls: LocalCalls
+  readonly replica: () => ReplicaId
+  readonly now: () => number
+  /** Whether a key's calls usually come to this replica. If not, it probes the one that they go to. */
+  readonly isOwn: (ref: RunRef) => boolean
+}
+
+export class Drivers {
+  /** By workflow, the runs that have ended here. */
+  readonly ended = new Map<string, Record<Finish['status'], number>>()
+  readonly #options: DriversOptions
+  readonly #context: DriverContext
+  readonly #log: RetryLog
+  /** By path. The first has been polled longest ago. */
+  readonly #drivers = new Map<string, Driver>()
+  /** Since when, by `performance.now()`. */
+  readonly #idle = new Map<Driver, number>()
+  readonly #misplacedPolls = new WeakMap<Driver, number>()
+  /** By path. */
+  readonly #emissions = new Map<string, Emissions>()
+  readonly #permits = new Map<string, Semaphore>()
+  readonly #changed = new Condition()
+  readonly #polls: BackgroundTask
+  #isPolling = false
+  #leaving = 0
+
+  constructor(options: DriversOptions) {
+    const { runtime, calls, replica, now } = options
+    const { scope, drain } = runtime
+    this.#options = options
+    this.#log = new RetryLog(scope)
+    this.#polls = storeTask(scope, 'checking the running steps', STEP_POLL_MS, async () => await this.#poll())
+    this.#context = {
+      scope,
+      calls,
+      replica,
+      now,
+      isDraining: () => drain.hasBegun,
+      permitsOf: (kind) => this.#permitsOf(kind),
+      onIdle: (driver, isIdle) => this.#noteIdle(driver, isIdle),
+      onEnd: (kind, status) => this.#countEnd(kind, status),
+      checkServed: (workflow) => this.#checkServed(workflow),
+    }
+  }
+
+  /** Whether a run's function is at work here. */
+  isActive(path: string): boolean {
+    const driver = this.#drivers.get(path)
+    return driver !== undefined && !this.#idle.has(driver)
+  }
+
+  countActive(workflow: string): number {
+    return this.#drivers
+      .values()
+      .filter(({ ref }) => ref.kind.name === workflow && this.isActive(ref.path))
+      .toArray().length
+  }
+
+  /** Resolves when every run here waits, has ended, or has been given up. */
+  async untilIdle(): Promise<void> {
+    await this.#changed.until(() => this.#drivers.size === this.#idle.size && this.#leaving === 0)
+  }
+
+  noteCommit(ref: RunRef, run: Run): void {
+    const driver = this.#drivers.get(ref.path)
+    if (driver === undefined) {
+      if (this.#isAssigned(run) && !this.#options.runtime.scope.cancelled) this.#start(ref, run)
+      return
+    }
+    driver.noteCommit(run)
+    // A new copy of the workflow's module replaces the old one's function.
+    if (this.#idle.has(driver) && (driver.ref.kind !== ref.kind || run.id !== driver.fence.id || run.outcome))
+      driver.end()
+  }
+
+  /** Reads a row that was changed elsewhere. @throws StoreFailed */
+  async refresh(ref: RunRef): Promise<void> {
+    const { calls } = this.#options
+    const driver = this.#drivers.get(ref.path)
+    const attempt = driver?.attempt
+    const run = await calls.load(ref.path)
+    if (attempt !== undefined && driver!.attempt === attempt) driver!.interrupt(run)
+    // The row may be outdated already. A commit gives a driver the newest.
+    else if (this.#isAssigned(run)) await calls.callOnce(ref, '$check')
+  }
+
+  /** Lends the emitted values of a run until the returned function is called. */
+  useEmissions(path: string): readonly [Emissions, () => void] {
+    const emissions = this.#emissions.get(path) ?? new Emissions()
+    this.#emissions.set(path, emissions)
+    emissions.users += 1
+    const release = (): void => {
+      emissions.users -= 1
+      if (emissions.users === 0) this.#emissions.delete(path)
+    }
+    return [emissions, release]
+  }
+
+  #start(ref: RunRef, run: Run): void {
+    const [emissions, release] = this.useEmissions(ref.path)
+    const driver = new Driver(this.#context, ref, run, emissions)
+    this.#drivers.set(ref.path, driver)
+    if (!this.#isPolling) this.#polls.runAfter(STEP_POLL_MS)
+    this.#isPolling = true
+    // Not within the commit, nor in the scope and trace of the call that has made it.
+    void outsideScopes(async () => await this.#context.scope.run(async () => await this.#drive(driver))).finally(
+      release,
+    )
+  }
+
+  async #drive(driver: Driver): Promise<void> {
+    await Promise.resolve()
+    await driver.drive()
+    this.#drivers.delete(driver.ref.path)
+    this.#idle.delete(driver)
+    this.#leaving += 1
+    try {
+      if (driver.isAssigned) await this.#passOn(driver)
+    } catch (error) {
+      // The run's timer checks it later.
+      this.#log.note(`passing on the run ${JSON.stringify(driver.ref.path)}`, error)
+    }
+    this.#leaving -= 1
+    this.#changed.notify()
+  }
+
+  /** A crash must count, because the run may have caused it. */
+  async #passOn({ ref, fence, hasFailed }: Driver): Promise<void> {
+    const { calls, runtime } = this.#options
+    const { reason } = runtime.scope
+    if (reason === undefined && !hasFailed) await calls.call(ref, '$check')
+    else if (reason !== undefined && !isCrash(reason)) await calls.callOnce(ref, '$leave', fence)
+  }
+
+  async #poll(): Promise<number | undefined> {
+    for (const [driver, since] of this.#idle) if (performance.now() - since > IDLE_RUN_MS) driver.end()
+    const active = this.#drivers.values().filter((driver) => !this.#idle.has(driver))
+    const { own = [], misplaced = [] } = Object.groupBy(active, (driver) => (this.#isOwn(driver) ? 'own' : 'misplaced'))
+    const polled = [...misplaced, ...own.slice(0, POLLED_OWN_RUNS)]
+    for (const driver of polled) {
+      this.#drivers.delete(driver.ref.path)
+      this.#drivers.set(driver.ref.path, driver)
+    }
+    await Promise.all(polled.map(async (driver) => await this.#checkStep(driver)))
+    this.#isPolling = this.#drivers.size > 0
+    return this.#isPolling ? STEP_POLL_MS : undefined
+  }
+
+  async #checkStep(driver: Driver): Promise<void> {
+    const { attempt, ref, fence } = driver
+    const { calls } = this.#options
+    if (attempt === undefined) return
+    const run = await calls.load(ref.path)
+    if (driver.attempt !== attempt) return
+    driver.interrupt(run)
+    attempt.polls += 1
+    if (attempt.polls > 1 && run.longStep === undefined) await calls.callOnce(ref, '$longStep', fence, attempt.summary)
+  }
+
+  /** A driver that commits step after step would keep the usual replica's commits from ever being the newest. */
+  #isOwn(driver: Driver): boolean {
+    const isOwn = this.#options.isOwn(driver.ref)
+    const polls = isOwn ? 0 : (this.#misplacedPolls.get(driver) ?? 0) + 1
+    this.#misplacedPolls.set(driver, polls)
+    driver.isMisplaced = polls >= MISPLACED_POLLS
+    return isOwn
+  }
+
+  #noteIdle(driver: Driver, isIdle: boolean): void {
+    if (isIdle) this.#idle.set(driver, performance.now())
+    else this.#idle.delete(driver)
+    if (this.#idle.size > MAX_IDLE_RUNS) this.#dropOldestIdle()
+    this.#changed.notify()
+  }
+
+  #dropOldestIdle(): void {
+    const [oldest] = this.#idle.keys()
+    this.#idle.delete(oldest!)
+    oldest!.end()
+  }
+
+  #isAssigned(run: Run): boolean {
+    return isSameReplica(run.driver, this.#options.replica())
+  }
+
+  #permitsOf({ name }: Kind): Semaphore {
+    const permits = this.#permits.get(name) ?? new Semaphore(MAX_ACTIVE_RUNS, Infinity, Error)
+    this.#permits.set(name, permits)
+    return permits
+  }
+
+  #countEnd({ name }: Kind, status: Finish['status']): void {
+    const counts = this.ended.get(name) ?? { done: 0, failed: 0, cancelled: 0 }
+    counts[status] += 1
+    this.ended.set(name, counts)
+  }
+
+  #checkServed(workflow: string): void {
+    const { discovery, drain } = this.#options.runtime
+    if (drain.hasBegun || discovery.directory.members(groupOfKind(workflow)).length > 0) return
+    warnRarely(
+      this,
+      'store',
+      `children wait, because no actor serves the workflow '${workflow}': add it to the modules of one`,
+    )
+  }
+}

@@ -1,0 +1,82 @@
+import { pause } from '../../node/async/wait-at-most.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { startRealTimer } from '../../node/scopes/clock.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import type { Kind } from '../entity/kind.ts'
+import { ENTITY_POLL_MS, isAnswer } from '../entity/protocol.ts'
+import { actorPauseMs } from '../entity/retry-policy.ts'
+import { Loads } from '../replica/batches.ts'
+import type { Calls } from '../replica/calls.ts'
+import { pathOf } from '../store/format.ts'
+import { type Store, StoreFailed } from '../store/store.ts'
+import type { FunctionName } from './function-names.ts'
+import type { LoadTimer } from './journal.ts'
+import { isRun, newRun, type Run } from './run.ts'
+
+export interface RunRef {
+  readonly kind: Kind
+  readonly key: string
+  readonly path: string
+}
+
+export function refOf(kind: Kind, key: string): RunRef {
+  return { kind, key, path: pathOf(kind.name, key) }
+}
+
+/** A row that is missing, or belongs to an entity, counts as a run that has not started. */
+export function decodeRun(state: Uint8Array | undefined): Run {
+  const decoded = state && decode(state)
+  return isRun(decoded) ? decoded : newRun()
+}
+
+/** A replica's own calls and loads for runs. They need no receipts, because a fence or the row's status shows a repeat. */
+export class LocalCalls {
+  readonly #actor: CancelScope
+  /** A stopping actor still commits a step that has finished. */
+  readonly #lasting: CancelScope
+  readonly #calls: Calls
+  /** Apart from those of calls, which must not wait for a long journal. */
+  readonly #loads: Loads
+
+  constructor(actor: CancelScope, calls: Calls, store: Store) {
+    this.#actor = actor
+    this.#lasting = CancelScope.beside(actor)
+    this.#calls = calls
+    this.#loads = new Loads(store)
+  }
+
+  readonly loadTimer: LoadTimer = async (timer) => await this.#loads.loadTimer(timer)
+
+  /** @throws StoreFailed */
+  async load(path: string): Promise<Run> {
+    return decodeRun((await this.#loads.load({ path })).state)
+  }
+
+  /** Repeats a call through any outage of the store, until the actor stops. @throws what the function throws, or Cancelled */
+  async call(ref: RunRef, name: FunctionName, ...args: unknown[]): Promise<unknown> {
+    return await this.retrying(this.#actor, async () => await this.callOnce(ref, name, ...args))
+  }
+
+  /** @throws StoreFailed, or what the function throws */
+  async callOnce({ kind, key, path }: RunRef, name: FunctionName, ...args: unknown[]): Promise<unknown> {
+    const call = { kind, key, path, name, args, callId: '', lastRun: 0, chain: [] }
+    for (let refusals = 0; ; refusals++) {
+      const reply = await this.#lasting.run(() => this.#calls.serve(call))
+      if (isAnswer(reply)) return reply[0]
+      if (reply.code !== 'STALE') throw new StoreFailed(reply.message)
+      if (refusals > 0) await pause(actorPauseMs(refusals), { timer: startRealTimer, scopes: [this.#actor] })
+    }
+  }
+
+  /** Repeats work while the store fails, which StoreHealth reports. */
+  async retrying<T>(scope: CancelScope, work: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await work()
+      } catch (error) {
+        if (!(error instanceof StoreFailed)) throw error
+        await pause(ENTITY_POLL_MS / 2, { timer: startRealTimer, scopes: [scope] })
+      }
+    }
+  }
+}

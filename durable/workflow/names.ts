@@ -1,0 +1,69 @@
+// The ids of operations, and the keys of children and queues. All are part of the stored format.
+//
+//   charge#1                 the first operation named 'charge'
+//   ship#1/p7                the start of the child 'p7' in that nursery
+//   ship#1/                  the end of that nursery
+//   17/order::ship#1/p7      the child's key, if its parent is the run '17' of 'order'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { storedText } from '../store/format.ts'
+
+/** The name of an operation, a signal or a child, in UTF-8. @limit Workflows */
+const MAX_NAME_BYTES = 200
+/** No prefix that a user erases selects such a key. */
+export const QUEUE_PREFIX = '\0queue/'
+const CHILD_PART = /\/[\w.-]+::/
+
+/** @throws InvalidArgument */
+export function checkName(name: unknown, what: string): string {
+  if (storedText(name, what, MAX_NAME_BYTES) === '') throw new InvalidArgument(`${what} is empty: give it one`)
+  return name as string
+}
+
+export function operationId(name: string, count: number): string {
+  return `${escapeName(name)}#${count}`
+}
+
+export function startId(nursery: string, child: string): string {
+  return `${nursery}/${escapeName(child)}`
+}
+
+export function joinId(nursery: string): string {
+  return `${nursery}/`
+}
+
+/** The name that the code has given. For a start or a join it is that of the nursery. */
+export function baseNameOf(id: string): string {
+  return decodeURIComponent(id.slice(0, id.indexOf('#')))
+}
+
+/** The name under which `changes` lists an operation. */
+export function nameOf(id: string): string {
+  const child = childNameOf(id)
+  return child === '' ? baseNameOf(id) : `${baseNameOf(id)}/${child}`
+}
+
+/** It is empty unless the id is that of a start. */
+export function childNameOf(id: string): string {
+  return decodeURIComponent(id.split('/')[1] ?? '')
+}
+
+/** The keys of all descendants of a run begin with this, whatever their workflows. */
+export function treePrefix(workflow: string, key: string): string {
+  return `${key}/${workflow}::`
+}
+
+export function isQueueKey(key: string): boolean {
+  return key.startsWith(QUEUE_PREFIX)
+}
+
+/** @throws InvalidArgument if a run with this key could collide with a child or a queue */
+export function checkRootKey(key: string): void {
+  if (!isQueueKey(key) && !CHILD_PART.test(key)) return
+  throw new InvalidArgument(
+    `the key ${JSON.stringify(key)} has the form of a child's, which only its parent starts: use a key without '/NAME::'`,
+  )
+}
+
+function escapeName(name: string): string {
+  return name.replace(/[%/#]/g, encodeURIComponent)
+}

@@ -1,0 +1,246 @@
+// What a driver commits. Each operation either ends, which the journal records, or makes the run wait.
+import { Cancelled, DeadlineExceeded, LimitExceeded } from '../../node/errors/errors.ts'
+import { hashText } from '../../patterns/service/balancer.ts'
+import type { OperationEntry } from './journal.ts'
+import { baseNameOf, childNameOf, treePrefix } from './names.ts'
+import { cancelOf, isReady, nurseryOf, type RunRow } from './run-row.ts'
+import { isSameReplica, type OpenNursery, type Parent, type Run, RUN_SCOPE, type Wait } from './run.ts'
+
+/**
+ * The entries of one run's journal, and their encoded size. An operation or signal takes one, and a child two. Clean-up in a
+ * shield may use a tenth more.
+ * @limit Workflows, with MAX_JOURNAL_BYTES
+ */
+const MAX_JOURNAL_ENTRIES = 250_000
+const MAX_JOURNAL_BYTES = 256 * 1024 * 1024
+const CLEAN_UP_ROOM = 1.1
+/** An operation is refused up to here. A run that goes on catching that becomes stuck. */
+const REFUSAL_ROOM = 1.2
+
+interface Named {
+  readonly id: string
+  /** The scopes whose cancel reaches it, the outermost first. */
+  readonly scopes: readonly string[]
+}
+
+/** How an attempt of a step has ended: with the step's encoded entry, or with a delay until the next attempt. */
+export type StepResult =
+  | { readonly entry: Uint8Array; readonly hasFailed: boolean }
+  | { readonly failed: NonNullable<Wait['failed']>; readonly since: number; readonly delayMs: number }
+
+export type StepOperation = Named & { readonly type: 'step'; readonly result?: StepResult | undefined }
+
+export type StartOperation = Named & {
+  readonly type: 'start'
+  readonly nursery: string
+  readonly workflow: string
+  readonly args: readonly unknown[]
+  readonly bytes: number
+  /** Set if the code has gone on already. A cancel then only keeps the child from starting. */
+  readonly isDeferred?: true
+}
+
+export type Operation =
+  | StepOperation
+  | StartOperation
+  | (Named & { readonly type: 'sleep'; readonly when: number | Date })
+  | (Named & { readonly type: 'receive'; readonly timeoutMs: number })
+  | (Named & {
+      readonly type: 'nursery'
+      readonly atOnce: number
+      readonly timeoutMs: number
+      readonly isRace: boolean
+    })
+  | (Named & { readonly type: 'join'; readonly nursery: string; readonly hasFailed: boolean })
+
+/** The function has returned or thrown. `outcome` is encoded. */
+export interface Finish {
+  readonly type: 'finish'
+  readonly status: 'done' | 'failed' | 'cancelled'
+  readonly outcome: Uint8Array
+}
+
+/** What a driver has last seen. If the row differs, another driver has been at work. */
+export type Fence = Pick<Run, 'id' | 'progress'>
+
+export function passesFence({ run, host }: RunRow, { id, progress }: Fence): boolean {
+  return run.id === id && run.progress === progress && isSameReplica(run.driver, host.replica)
+}
+
+/**
+ * Applies operations, of which only the last may wait. Returns false if the driver is fenced out.
+ *
+ * @param isLeaving whether the run should then move to its key's usual replica
+ */
+export function advance(
+  row: RunRow,
+  fence: Fence,
+  operations: readonly (Operation | Finish)[],
+  isLeaving: boolean,
+): boolean {
+  if (!passesFence(row, fence)) return false
+  const { run } = row
+  run.progress += 1
+  run.crashes = 0
+  run.stops = 0
+  run.longStep = undefined
+  for (const operation of operations) apply(row, operation)
+  if (run.status !== 'running') run.misfits = []
+  else if (isLeaving) row.drive(true)
+  return true
+}
+
+export function showLongStep(row: RunRow, fence: Fence, step: Run['longStep']): void {
+  if (passesFence(row, fence)) row.run.longStep = step
+}
+
+/** Why an operation must not begin, if it must not. */
+export function refusalOf(run: Run, { scopes }: Named, workflow: string): Error | undefined {
+  const cancel = cancelOf(run, scopes, workflow)
+  if (cancel !== undefined) return new Cancelled(cancel.by, cancel.why)
+  return fullJournal(run, scopes[0] === RUN_SCOPE ? 1 : CLEAN_UP_ROOM)
+}
+
+/** @throws LimitExceeded */
+export function checkJournalRoom(run: Run): void {
+  const error = fullJournal(run, 1)
+  if (error !== undefined) throw error
+}
+
+function fullJournal({ entries, bytes }: Run, room: number): Error | undefined {
+  const cure = 'do the work in children, or let a last step start a run with a new key'
+  if (entries >= room * MAX_JOURNAL_ENTRIES)
+    return new LimitExceeded('MAX_JOURNAL_ENTRIES', `this run has ${entries} operations, signals and children: ${cure}`)
+  if (bytes >= room * MAX_JOURNAL_BYTES)
+    return new LimitExceeded('MAX_JOURNAL_BYTES', `this run has stored ${bytes} bytes: ${cure}`)
+  return undefined
+}
+
+function apply(row: RunRow, operation: Operation | Finish): void {
+  if (operation.type === 'finish') return finish(row, operation)
+  if (operation.type === 'join') return join(row, operation)
+  if (operation.type === 'step' && operation.result !== undefined) return endAttempt(row, operation, operation.result)
+  if (operation.type === 'start' && operation.isDeferred === true) return startChild(row, operation)
+  const refusal = refusalOf(row.run, operation, row.kind.name)
+  if (refusal !== undefined) return refuse(row, operation, refusal)
+  switch (operation.type) {
+    case 'step':
+      return void isOver(row, operation, row.now)
+    case 'sleep':
+      return sleep(row, operation)
+    case 'receive':
+      return receive(row, operation)
+    case 'nursery':
+      return openNursery(row, operation)
+    case 'start':
+      if (isOver(row, operation, Infinity)) startChild(row, operation)
+  }
+}
+
+function refuse(row: RunRow, operation: Operation, error: Error): void {
+  const overflow = fullJournal(row.run, REFUSAL_ROOM)
+  if (overflow !== undefined) throw overflow
+  record(row, operation, { error })
+}
+
+function endAttempt(row: RunRow, operation: StepOperation, result: StepResult): void {
+  const { run } = row
+  const { id, scopes } = operation
+  if ('entry' in result) {
+    row.append(result.entry)
+    noteEnd(run, operation)
+    if (result.hasFailed) run.failedStep = id
+    else run.lastStep = baseNameOf(id)
+    return
+  }
+  const { failed, since, delayMs } = result
+  run.wait = { type: 'step', id, scopes, since, until: row.now + delayMs, failed }
+  isOver(row, operation, run.wait.until)
+}
+
+function sleep(row: RunRow, operation: Extract<Operation, { type: 'sleep' }>): void {
+  const { when } = operation
+  if (isOver(row, operation, typeof when === 'number' ? row.now + Math.ceil(when) : when.getTime()))
+    record(row, operation)
+}
+
+function receive(row: RunRow, operation: Extract<Operation, { type: 'receive' }>): void {
+  const { unread } = row.run
+  const { id, timeoutMs } = operation
+  if (!isOver(row, operation, row.now + Math.ceil(timeoutMs))) return
+  const name = baseNameOf(id)
+  const count = unread.get(name)
+  if (count === undefined)
+    return record(row, operation, { error: new DeadlineExceeded(timeoutMs, `waiting for the signal '${name}'`) })
+  if (count === 1) unread.delete(name)
+  else unread.set(name, count - 1)
+  record(row, operation)
+}
+
+function openNursery(row: RunRow, operation: Extract<Operation, { type: 'nursery' }>): void {
+  const { run, now } = row
+  const { id, scopes, atOnce, timeoutMs, isRace } = operation
+  const deadline = now + Math.ceil(timeoutMs)
+  const nursery: OpenNursery = { id, scopes: [...scopes, id], firstPage: run.pages, atOnce, deadline, isRace, open: 0 }
+  run.nurseries.push(nursery)
+  record(row, operation)
+}
+
+function startChild(row: RunRow, operation: StartOperation): void {
+  const { run, kind, self } = row
+  const { id, workflow, args } = operation
+  const nursery = nurseryOf(run, operation.nursery)!
+  if (cancelOf(run, nursery.scopes, kind.name) !== undefined) return record(row, operation)
+  const parent: Parent = { workflow: kind.name, key: self.key, id: run.id, nursery: nursery.id, child: childNameOf(id) }
+  row.send(workflow, treePrefix(kind.name, self.key) + id, '$begin', args, { user: run.user, trace: run.trace, parent })
+  nursery.open += 1
+  if (!run.workflows.includes(workflow)) run.workflows.push(workflow)
+  record(row, operation, { workflow })
+}
+
+function join(row: RunRow, operation: Extract<Operation, { type: 'join' }>): void {
+  const { run } = row
+  const nursery = nurseryOf(run, operation.nursery)!
+  if (operation.hasFailed) nursery.cause ??= 'body'
+  if (!isOver(row, operation, Infinity)) return
+  const cancel = cancelOf(run, nursery.scopes.slice(0, -1), row.kind.name)
+  run.nurseries = run.nurseries.filter((other) => other !== nursery)
+  record(row, operation, { cause: nursery.cause, cancel })
+}
+
+/** `Cancelled` from elsewhere, such as from another run's result, is a failure. */
+function finish(row: RunRow, { status, outcome }: Finish): void {
+  row.end(status === 'cancelled' && row.run.cancel === undefined ? 'failed' : status, outcome)
+}
+
+/** Returns whether an operation can end now. If not, the run waits. @param until applies if it has not waited before */
+function isOver(row: RunRow, operation: Exclude<Operation, { type: 'nursery' }>, until: number): boolean {
+  const { run, now } = row
+  const { type, id, scopes } = operation
+  const fresh: Wait = {
+    type,
+    id,
+    scopes,
+    since: now,
+    until,
+    ...('nursery' in operation && { nursery: operation.nursery }),
+  }
+  run.wait = run.wait?.id === id && run.wait.type === type ? { ...run.wait, scopes } : fresh
+  if (isReady(run, run.wait, now)) return true
+  row.halt('waiting')
+  return false
+}
+
+function record(row: RunRow, operation: Operation, fields: Partial<OperationEntry> = {}): void {
+  const { run, now } = row
+  const { type, id } = operation
+  const at = run.wait?.id === id ? run.wait.since : now
+  row.append({ type, id, at, ms: now - at, ...fields })
+  noteEnd(run, operation)
+}
+
+function noteEnd(run: Run, { id }: Operation): void {
+  run.wait = undefined
+  run.failedStep = undefined
+  if (id.endsWith('#1')) run.shape = hashText(`${run.shape} ${id}`)
+}

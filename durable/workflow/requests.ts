@@ -1,0 +1,250 @@
+// What callers, parents, children and operators ask of a run. Sends have no order, so each function also expects the others
+// to come first.
+import { hash } from 'node:crypto'
+import { Cancelled, GreenroomError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
+import { currentTracing } from '../../node/scopes/tracing.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { newId } from '../entity/turn.ts'
+import { pathOf } from '../store/format.ts'
+import { type ChildEntry, encodeValue, readEntries } from './journal.ts'
+import { checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from './names.ts'
+import { checkJournalRoom } from './operations.ts'
+import { cancelOf, nurseryOf, type RunRow } from './run-row.ts'
+import { hasEnded, type RunStatus } from './run-state.ts'
+import { type Cancel, isOpen, type OpenNursery, type Outcome, type Parent } from './run.ts'
+
+/** The signals of one run that it has not received, and their different names. @limit Workflows, with MAX_SIGNAL_NAMES */
+const MAX_UNREAD_SIGNALS = 10_000
+const MAX_SIGNAL_NAMES = 100
+/** A signal or cancel for a key that nobody has started is kept for `keepMs`, but at least this long. @limit Workflows */
+const EARLY_KEEP_MS = 24 * 60 * 60 * 1_000
+/** Children that one commit cancels. */
+const TOLD_AT_ONCE = 2_000
+
+/** What a run inherits from whoever starts it. */
+export interface Origin {
+  readonly user?: string | undefined
+  readonly trace?: string | undefined
+  readonly parent?: Parent
+}
+
+/** A call of `start`. Its caller gets any error. */
+export function start(row: RunRow, ...args: unknown[]): boolean {
+  checkRootKey(row.self.key)
+  if (row.run.status !== 'new') return false
+  const tenant = tenantOf(row, args)
+  open(row, { user: row.self.user, trace: currentTracing()?.trace })
+  admit(row, args, tenant)
+  return true
+}
+
+/** A send of a parent or an entity. Nobody could catch an error, so it fails the run. */
+export function begin(row: RunRow, args: readonly unknown[], origin: Origin): void {
+  if (origin.parent !== undefined && !adopt(row, origin.parent))
+    throw new GreenroomError('ENTITY_BUSY', 'a child of an earlier run with the same key has not ended yet')
+  if (row.run.status !== 'new') return
+  open(row, origin)
+  try {
+    admit(row, args, tenantOf(row, args))
+  } catch (error) {
+    row.end('failed', encodeValue({ error }, 'an error'))
+  }
+}
+
+export function signal(row: RunRow, name: unknown, value: unknown): boolean {
+  const { run } = row
+  const checked = checkName(name, "a signal's name")
+  if (hasEnded(run)) return false
+  checkSignalRoom(run.unread, checked)
+  checkJournalRoom(run)
+  row.append({ type: 'signal', name: checked, value, at: row.now }, `the signal '${checked}'`)
+  run.unread.set(checked, (run.unread.get(checked) ?? 0) + 1)
+  if (run.status === 'new') keepForStart(row)
+  return true
+}
+
+/** A call of `cancel`. */
+export function cancel(row: RunRow): boolean {
+  if (!isOpen(row.run)) return false
+  const by = row.self.user === undefined ? 'a caller' : `the user ${row.self.user}`
+  stop(row, 'cancel', { by, why: `the run ${JSON.stringify(row.self.key)} of ${row.kind.name} was cancelled` })
+  return true
+}
+
+/** Cancels a run, or kills it: then it ends at once, and none of its code runs. */
+export function stop(row: RunRow, how: 'cancel' | 'kill', reason: Cancel, parent?: Parent): void {
+  if (parent !== undefined && !adopt(row, parent)) return
+  const { run } = row
+  if (hasEnded(run)) return
+  run.cancel ??= reason
+  if (run.status === 'new') keepForStart(row)
+  else if (how === 'kill') kill(row, reason)
+  // It has done nothing, so it needs no slot for a clean-up.
+  else if (run.begunAt === undefined) row.endCancelled(reason)
+  else if (run.status === 'stuck') retryStuck(row)
+  else row.doubtDriver()
+}
+
+/** Passes a cancel or kill on to the children of a nursery, whose names only the journal has. */
+export async function tell(
+  row: RunRow,
+  runId: string,
+  nursery: OpenNursery,
+  how: 'cancel' | 'kill',
+  reason: Cancel,
+  skipped: number,
+): Promise<void> {
+  const { run, kind, self } = row
+  if (run.id !== runId) return
+  const children = new Map<string, { id: string; workflow: string; hasEnded: boolean }>()
+  for await (const entry of readEntries(row.host.loadTimer, pathOf(kind.name, self.key), run, nursery.firstPage)) {
+    if (entry.type === 'start' && entry.workflow !== undefined && entry.id.startsWith(`${nursery.id}/`))
+      children.set(childNameOf(entry.id), { id: entry.id, workflow: entry.workflow, hasEnded: false })
+    if (entry.type === 'child' && entry.nursery === nursery.id) children.get(entry.child)!.hasEnded = true
+  }
+  for (const [child, { id, workflow, hasEnded: isOver }] of children.entries().drop(skipped).take(TOLD_AT_ONCE)) {
+    const parent: Parent = { workflow: kind.name, key: self.key, id: runId, nursery: nursery.id, child }
+    if (!isOver) row.send(workflow, treePrefix(kind.name, self.key) + id, '$stop', how, reason, parent)
+  }
+  const told = skipped + TOLD_AT_ONCE
+  if (children.size > told) row.send(kind.name, self.key, '$tell', runId, nursery, how, reason, told)
+}
+
+export function childEnded(
+  row: RunRow,
+  { id, nursery: nurseryId, child }: Parent,
+  status: RunStatus,
+  encoded: Uint8Array,
+  workflows: readonly string[],
+): void {
+  const { run } = row
+  const nursery = nurseryOf(run, nurseryId)
+  if (run.id !== id || !isOpen(run) || nursery === undefined) return
+  const outcome = decode(encoded) as Outcome
+  const isExpected = status === 'cancelled' && cancelOf(run, nursery.scopes, '') !== undefined
+  const ending = isExpected ? {} : status === 'cancelled' ? cancelledAlone(child, outcome) : outcome
+  const entry: ChildEntry = { type: 'child', nursery: nurseryId, child, ...ending }
+  row.append(entry)
+  run.workflows = [...new Set([...run.workflows, ...workflows])]
+  nursery.open -= 1
+  if ('error' in entry) nursery.cause ??= 'failure'
+  else if (nursery.isRace && status === 'done') nursery.cause ??= 'winner'
+  if (nursery.cause !== undefined) row.doubtDriver()
+}
+
+/**
+ * An operator's retry. Returns why it cannot be done, if so.
+ *
+ * @param args given to begin again from the start
+ */
+export function retry(row: RunRow, args: readonly unknown[] | undefined): string | undefined {
+  const { run } = row
+  if (hasEnded(run) && run.parent !== undefined) return 'its parent has been told of its end: retry the topmost run'
+  if (args !== undefined) return hasEnded(run) ? restart(row, args) : 'it has not ended: cancel or kill it first'
+  if (run.status === 'failed' && run.failedStep !== undefined) return repeatFailedStep(row, run.failedStep)
+  if (hasEnded(run))
+    return 'it has not ended with the failure of its last step: use --from-start, which runs all steps again'
+  if (run.status === 'stuck') return retryStuck(row)
+  if (run.status !== 'waiting' || run.wait!.type !== 'step') return `it is ${run.status}, and nothing has failed`
+  run.wait!.until = row.now
+  return undefined
+}
+
+export function retryStuck(row: RunRow): undefined {
+  row.run.misfits = []
+  row.wake()
+}
+
+function restart(row: RunRow, args: readonly unknown[]): undefined {
+  const { user, trace } = row.run
+  row.self.delete()
+  begin(row, args, { user, trace })
+}
+
+function repeatFailedStep(row: RunRow, id: string): undefined {
+  const { run } = row
+  row.append({ type: 'retry', id })
+  run.failedStep = undefined
+  run.outcome = undefined
+  run.endedAt = undefined
+  run.progress += 1
+  row.wake()
+}
+
+function open(row: RunRow, { user, trace, parent }: Origin): void {
+  const { run, kind } = row
+  run.id = newId()
+  const attributes = { 'greenroom.workflow': kind.name, 'greenroom.run.id': run.id }
+  // No process lasts as long as a run. So its span marks only the start, and is the parent of its steps and children.
+  const span = currentTracing()?.start(`workflow ${kind.name}`, { kind: 'internal', attributes, from: trace ?? null })
+  span?.end('succeeded')
+  run.ticket = nextTicket(row.now)
+  run.user = user
+  run.trace = span?.trace ?? trace
+  run.parent = parent
+}
+
+function admit(row: RunRow, args: readonly unknown[], tenant: string | undefined): void {
+  const { run } = row
+  if (run.cancel !== undefined) return row.endCancelled(run.cancel)
+  row.append({ type: 'args', args }, `the arguments of ${row.kind.name}`)
+  run.tenant = tenant
+  row.wake()
+}
+
+function kill(row: RunRow, reason: Cancel): void {
+  const { run, kind, self, definition } = row
+  const withChildren = run.nurseries.filter((nursery) => nursery.open > 0)
+  for (const nursery of withChildren) row.send(kind.name, self.key, '$tell', run.id, nursery, 'kill', reason, 0)
+  // Those sends still need the journal.
+  row.endCancelled(reason, Math.max(definition.keepMs, withChildren.length > 0 ? EARLY_KEEP_MS : 0))
+}
+
+/** Clears what a child of an earlier parent with the same key has left. Returns false if that child is still open. */
+function adopt(row: RunRow, parent: Parent): boolean {
+  const isOther = row.run.parent !== undefined && row.run.parent.id !== parent.id
+  if (isOther && isOpen(row.run)) return false
+  if (isOther) row.self.delete()
+  row.run.parent = parent
+  return true
+}
+
+function keepForStart(row: RunRow): void {
+  row.run.checkAt = row.now + Math.max(row.definition.keepMs, EARLY_KEEP_MS)
+}
+
+/** The key of the queue for these arguments. It is a hash, so that it keeps no name after an erase. */
+function tenantOf({ definition: { limits }, kind }: RunRow, args: readonly unknown[]): string | undefined {
+  if (limits === undefined) return undefined
+  const tenant: unknown = limits.by === undefined ? '' : limits.by(...args)
+  if (typeof tenant !== 'string' && typeof tenant !== 'number')
+    throw new InvalidArgument(`limits.by of '${kind.name}' must return a string or a number, got ${showGiven(tenant)}`)
+  return QUEUE_PREFIX + hash('sha256', String(tenant), 'base64url').slice(0, 22)
+}
+
+function checkSignalRoom(unread: ReadonlyMap<string, number>, name: string): void {
+  const cure = 'let the run receive some, and check their names'
+  if (unread.values().reduce((sum, count) => sum + count, 0) >= MAX_UNREAD_SIGNALS)
+    throw new LimitExceeded('MAX_UNREAD_SIGNALS', `this run has ${MAX_UNREAD_SIGNALS} unread signals: ${cure}`)
+  if (unread.size >= MAX_SIGNAL_NAMES && !unread.has(name))
+    throw new LimitExceeded('MAX_SIGNAL_NAMES', `this run has unread signals of ${MAX_SIGNAL_NAMES} names: ${cure}`)
+}
+
+/** As `Cancelled`, it would pass for the parent's own cancel. */
+function cancelledAlone(child: string, outcome: Outcome): Outcome {
+  const cause = 'error' in outcome ? outcome.error : undefined
+  const why = cause instanceof Cancelled ? ` by ${cause.by}` : ''
+  return { error: new GreenroomError('CHILD_CANCELLED', `the child '${child}' was cancelled${why}`, { cause }) }
+}
+
+let lastTicket = 0
+
+/** Microseconds since 1970, which never repeat in one process. Milliseconds would not order quick starts on two replicas. */
+function nextTicket(now: number): number {
+  const precise = performance.timeOrigin + performance.now()
+  const ticket = Math.floor(1_000 * (Math.abs(precise - now) < 2 ? precise : now))
+  // A fake clock stands still, and the next test's begins earlier.
+  lastTicket = ticket <= lastTicket && lastTicket - ticket < 1_000_000 ? lastTicket + 1 : ticket
+  return lastTicket
+}

@@ -1,0 +1,90 @@
+// What callers see of a run. Pages use it too, so this file imports nothing.
+
+export const FOLLOW = '$follow'
+
+/**
+ * - `new`: it has not been started, or was deleted.
+ * - `queued`: it waits for its workflow's `limits`.
+ * - `waiting`: it waits for a time, a signal, its children or a step's next attempt.
+ * - `stuck`: no replica has code that fits it, or it keeps crashing its replica.
+ */
+export type RunStatus = 'new' | 'queued' | 'running' | 'waiting' | 'stuck' | 'done' | 'failed' | 'cancelled'
+
+export const STARTED_STATUSES = ['queued', 'running', 'waiting', 'stuck', 'done', 'failed', 'cancelled'] as const
+
+/** The state of a run. Fields that do not apply are left out. */
+export interface RunState<Result = unknown> {
+  readonly status: RunStatus
+  readonly startedAt?: Date
+  readonly endedAt?: Date
+  /** The user whose page has started it or its topmost parent. */
+  readonly user?: string
+  /** The name of its last finished step. */
+  readonly lastStep?: string
+  /** The name of the step that is running, once that has taken about a second. */
+  readonly runningStep?: string
+  /** What it is `waiting` for. For `retry`, `error` says why the step has failed. */
+  readonly waitingFor?: {
+    readonly type: 'sleep' | 'signal' | 'children' | 'retry'
+    readonly name: string
+    readonly until?: Date
+    readonly error?: string
+  }
+  /** Set from a cancel until the end of its clean-up. */
+  readonly isCancelling?: true
+  /** Why it is `stuck`, with the cure. */
+  readonly problem?: string
+  /** Set when it is `done`. */
+  readonly result?: Result
+  /** What it has thrown, when it has `failed` or is `cancelled`. */
+  readonly error?: unknown
+}
+
+/** The fields by which runs can be found. An index serves `status` with `startedAt`. */
+export interface RunFields {
+  readonly status: RunStatus
+  readonly startedAt: Date | null
+  readonly user: string | null
+}
+
+/** A value that a step has emitted. */
+export interface Emitted {
+  /** The step's name. */
+  readonly step: string
+  /** The step's `id`. */
+  readonly id: string
+  readonly attempt: number
+  /** From 0 in each attempt. It skips numbers if a follower is more than 100,000 values or 8 MiB behind. */
+  readonly index: number
+  readonly value: unknown
+}
+
+export function hasEnded({ status }: Pick<RunState, 'status'>): boolean {
+  return status === 'done' || status === 'failed' || status === 'cancelled'
+}
+
+/** Passes on the states of a watch, up to the run's last. */
+export async function* untilEnded<State>(states: AsyncIterable<State>): AsyncGenerator<State, void> {
+  for await (const state of states) {
+    yield state
+    // A user's view may be any value.
+    if (hasEnded(Object(state) as RunState)) return
+  }
+}
+
+/** The attempts that a follower remembers. A replica repeats only recent ones. */
+const KNOWN_ATTEMPTS = 100
+
+/** After a reconnect, a replica sends its last attempt's values from the start. This finds those that are new. */
+export class EmittedFilter {
+  /** The last index of each attempt. */
+  readonly #last = new Map<string, number>()
+
+  isNew({ id, attempt, index }: Emitted): boolean {
+    const key = `${attempt} ${id}`
+    if (index <= (this.#last.get(key) ?? -1)) return false
+    this.#last.set(key, index)
+    if (this.#last.size > KNOWN_ATTEMPTS) this.#last.delete(this.#last.keys().next().value!)
+    return true
+  }
+}

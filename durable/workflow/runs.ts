@@ -1,0 +1,199 @@
+// A replica's part in running workflows. Only an actor that serves one loads this.
+import type { BackgroundTask } from '../../node/async/background-task.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { choose } from '../../patterns/service/balancer.ts'
+import type { Member } from '../../patterns/service/member.ts'
+import type { EntityClient } from '../entity/client/client.ts'
+import type { Self } from '../entity/entity-types.ts'
+import { type Kind, kinds } from '../entity/kind.ts'
+import { ENTITY_POLL_MS, type Reply } from '../entity/protocol.ts'
+import type { FieldUpkeep } from '../fields/upkeep.ts'
+import type { Calls } from '../replica/calls.ts'
+import type { ChangeNotices } from '../replica/change-notices.ts'
+import { RetryLog, storeTask } from '../replica/retry-log.ts'
+import type { Watches } from '../replica/watches.ts'
+import { splitPath } from '../store/format.ts'
+import type { Store, StoreWrite } from '../store/store.ts'
+import type { Timers } from '../timers/timers.ts'
+import { readEnv } from '../../node/input/environment.ts'
+import { Drivers } from './drivers.ts'
+import { Follower } from './follower.ts'
+import type { FunctionName } from './function-names.ts'
+import { applyFunction } from './functions.ts'
+import type { LoadTimer } from './journal.ts'
+import { decodeRun, LocalCalls, refOf, type RunRef } from './local-calls.ts'
+import { isQueueKey } from './names.ts'
+import { TRIAL_VARIABLE } from './trial-variable.ts'
+import { type RunHost, RunRow } from './run-row.ts'
+import { RunFinder } from './run-finder.ts'
+import { RunStats } from './run-stats.ts'
+import { isSameReplica, type QueuedRun, type ReplicaId, type Run } from './run.ts'
+
+/** Runs that one search for lost drivers repairs at a time. */
+const CHECKS_AT_ONCE = 256
+
+export interface RunsOptions {
+  readonly runtime: ActorRuntime
+  readonly client: EntityClient
+  readonly store: Store
+  readonly calls: Calls
+  readonly timers: Timers
+  readonly watches: Watches
+  readonly notices: ChangeNotices
+  /** By workflow. */
+  readonly upkeeps: ReadonlyMap<string, FieldUpkeep>
+  readonly now: () => number
+}
+
+export class Runs implements RunHost {
+  readonly calls: LocalCalls
+  readonly finder: RunFinder
+  readonly drivers: Drivers
+  readonly stats: RunStats
+  readonly loadTimer: LoadTimer
+  readonly #options: RunsOptions
+  readonly #log: RetryLog
+  readonly #sweeps: BackgroundTask
+  /** The workflows whose replicas have changed since they were last searched. */
+  readonly #unswept = new Set<string>()
+
+  constructor(options: RunsOptions) {
+    const { runtime, store, upkeeps, timers, now } = options
+    const isOwn = (ref: RunRef): boolean => this.#isOwn(ref)
+    this.#options = options
+    this.#log = new RetryLog(runtime.scope)
+    this.calls = new LocalCalls(runtime.scope, options.calls, store)
+    this.loadTimer = this.calls.loadTimer
+    this.finder = new RunFinder(store, upkeeps)
+    this.drivers = new Drivers({ runtime, calls: this.calls, replica: () => this.replica, now, isOwn })
+    this.stats = new RunStats(this.finder, this.drivers, (ref) => timers.owners.isOwn(ref))
+    this.#sweeps = storeTask(runtime.scope, 'looking for runs without a replica', ENTITY_POLL_MS, () => this.#sweep())
+  }
+
+  get replica(): ReplicaId {
+    const { self, discovery } = this.#options.runtime
+    return { peerId: self.id, inc: discovery.state.registry.get(self.id)?.inc ?? 0 }
+  }
+
+  /** In a release that starts on trial, checks that the open runs fit its code. @throws GreenroomError `RUNS_DO_NOT_FIT` */
+  async checkOnTrial(): Promise<void> {
+    if (!(Date.now() < Number(readEnv(TRIAL_VARIABLE)))) return
+    const { checkOpenRuns } = await import('./trial.ts')
+    await checkOpenRuns(this)
+  }
+
+  /** Runs until the actor is cancelled. */
+  start(): void {
+    const { runtime, upkeeps } = this.#options
+    const unlisten = runtime.discovery.onEvent((event) => {
+      if ('record' in event) this.#sweepSoon(event.record?.modules ?? [])
+    })
+    runtime.atEnd(unlisten)
+    this.#sweepSoon([...upkeeps.keys()])
+  }
+
+  /** Runs a function of a workflow's kind. */
+  apply(kind: Kind, name: FunctionName, self: Self<unknown>, args: readonly unknown[]): unknown {
+    return applyFunction(new RunRow(kind, this, self), name, args)
+  }
+
+  /** Starts or informs the driver of a row that this replica has changed. */
+  noteCommit({ path, state }: StoreWrite): void {
+    const ref = this.#refOf(path)
+    if (ref === undefined) return
+    const run = decodeRun(state)
+    this.drivers.noteCommit(ref, run)
+    if (run.driver !== undefined && run.driver.peerId !== this.#options.runtime.self.id)
+      this.#options.notices.tellReplica(path, run.driver.peerId)
+  }
+
+  /** Takes the notice that a row was changed elsewhere. */
+  noteChange(path: string): void {
+    const ref = this.#refOf(path)
+    // A poll or the run's timer makes up for a failure.
+    if (ref !== undefined) this.drivers.refresh(ref).catch((error: unknown) => this.#log.note('reading a run', error))
+  }
+
+  /** Serves `$follow`. */
+  follow(ref: RunRef, user: string | undefined, isForwarded: boolean): AsyncGenerator<Reply, void> {
+    const { runtime, watches } = this.#options
+    return new Follower({ runtime, watches, drivers: this.drivers, ref, user, isForwarded }).follow()
+  }
+
+  chooseDriver(kind: Kind, key: string, misfits: readonly ReplicaId[], prefersOwner: boolean): ReplicaId | undefined {
+    const { scope, drain } = this.#options.runtime
+    const own = this.replica
+    const fits = (replica: ReplicaId): boolean => !misfits.some((misfit) => isSameReplica(misfit, replica))
+    const isAble = !scope.cancelled && !drain.hasBegun && fits(own)
+    if (isAble && !prefersOwner) return own
+    const able = this.#candidates(kind).filter(({ record }) => fits(record) && (isAble || record.peerId !== own.peerId))
+    const chosen = choose(able, key)?.record
+    return chosen === undefined ? (isAble ? own : undefined) : { peerId: chosen.peerId, inc: chosen.inc }
+  }
+
+  silenceOf(kind: Kind, replica: ReplicaId): number {
+    return this.#options.timers.claimants.silenceOf(kind.name, { ...replica, until: Infinity })
+  }
+
+  async *queued(kind: Kind, queue: string): AsyncGenerator<QueuedRun> {
+    for await (const { key, run } of this.finder.find(kind, { where: { group: queue }, orderBy: { ticket: 'asc' } }))
+      yield [key, run.slot!, run.ticket, run.begunAt === undefined]
+  }
+
+  #sweepSoon(modules: readonly string[]): void {
+    for (const name of modules) if (this.#options.upkeeps.has(name)) this.#unswept.add(name)
+    if (this.#unswept.size > 0) this.#sweeps.wake()
+  }
+
+  async #sweep(): Promise<void> {
+    for (const name of this.#unswept) {
+      this.#unswept.delete(name)
+      try {
+        if (this.#options.timers.owners.isActive(name) && this.finder.canFind)
+          await this.#sweepWorkflow(kinds.get(name)!)
+      } catch (error) {
+        this.#unswept.add(name)
+        throw error
+      }
+    }
+  }
+
+  /** Checks the runs of this replica's keys that may have lost their driver, or that a new replica may fit. */
+  async #sweepWorkflow(kind: Kind): Promise<void> {
+    let checks: RunRef[] = []
+    const checkAll = async (): Promise<void> => {
+      await Promise.all(checks.map(async (ref) => await this.calls.callOnce(ref, '$check')))
+      checks = []
+    }
+    for (const status of ['running', 'stuck']) {
+      for await (const { key, run } of this.finder.find(kind, { where: { status }, orderBy: { startedAt: 'asc' } })) {
+        const ref = refOf(kind, key)
+        if (this.#options.timers.owners.isOwn(ref) && this.#needsCheck(ref, run)) checks.push(ref)
+        if (checks.length === CHECKS_AT_ONCE) await checkAll()
+      }
+    }
+    await checkAll()
+  }
+
+  #needsCheck({ kind, path }: RunRef, { driver }: Run): boolean {
+    if (driver === undefined) return true
+    return isSameReplica(driver, this.replica) ? !this.drivers.isActive(path) : this.silenceOf(kind, driver) > 0
+  }
+
+  #isOwn({ kind, key }: RunRef): boolean {
+    const owner = choose(this.#candidates(kind), key)
+    if (owner === undefined || owner.record.peerId === this.#options.runtime.self.id)
+      return !this.#options.runtime.drain.hasBegun
+    this.#options.client.replicasOf(kind.name).probe(owner)
+    return false
+  }
+
+  #candidates(kind: Kind): readonly Member[] {
+    return this.#options.client.replicasOf(kind.name).candidates('')
+  }
+
+  #refOf(path: string): RunRef | undefined {
+    const { kind, key } = splitPath(path)
+    return this.#options.upkeeps.has(kind) && !isQueueKey(key) ? { kind: kinds.get(kind)!, key, path } : undefined
+  }
+}

@@ -1,0 +1,224 @@
+// One attempt of a step.
+import { hash } from 'node:crypto'
+import { areaLog } from '../../node/actor/log.ts'
+import { backoffMs, jitter } from '../../node/async/backoff.ts'
+import { Cancelled, describeCauses, describeError, InvalidArgument } from '../../node/errors/errors.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
+import { isError } from '../../node/errors/is-error.ts'
+import { placeInProgram } from '../../node/errors/stack-place.ts'
+import { readOptions, showGiven } from '../../node/input/read-options.ts'
+import { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { isClockFaked, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { currentTracing } from '../../node/scopes/tracing.ts'
+import { CallScope } from '../../rpc/caller/call-scope.ts'
+import { IDEMPOTENT_MS, MAX_DELAY_MS } from '../entity/protocol.ts'
+import { RETRY_TYPES } from '../entity/option-types.ts'
+import { Turn } from '../entity/turn.ts'
+import { ABANDON_AT_STOP_MS } from '../replica/function-run.ts'
+import type { Emissions } from './emissions.ts'
+import { encodeValue, type OperationEntry } from './journal.ts'
+import type { StepOperation, StepResult } from './operations.ts'
+import type { Outcome, Run } from './run.ts'
+import type { FlowStep, StepRetry } from './workflow-types.ts'
+
+/** The default `attempts` and `timeoutMs` of a step. @limit Workflows, with STEP_TIMEOUT_MS */
+const STEP_ATTEMPTS = 3
+const STEP_TIMEOUT_MS = 3_600_000
+const FIRST_DELAY_MS = 1_000
+const MAX_RETRY_DELAY_MS = 3_600_000
+/** A step that ignores its timeout or a kill is abandoned after this long. After a cancel, its run waits for it. @limit Workflows */
+const ABANDON_STEP_MS = 5_000
+const MAX_ERROR_LENGTH = 500
+/** Shared, because a stack for each would be much of a step's cost. */
+const STEP_ENDED = new Cancelled('its workflow', 'the step has ended')
+
+/** The checked arguments of `flow.step`. */
+export interface StepCode extends StepRetry {
+  readonly name: string
+  readonly fn: (step: FlowStep) => unknown
+}
+
+/** What an attempt needs of its driver. */
+export interface StepContext {
+  readonly workflow: string
+  readonly key: string
+  readonly run: Run
+  /** Cancelled if the run cannot go on here. */
+  readonly scope: CancelScope
+  readonly now: () => number
+  readonly emissions: Emissions
+}
+
+/** @throws InvalidArgument */
+export function readStep(name: string, fn: unknown, retry: unknown): StepCode {
+  if (typeof fn !== 'function')
+    throw new InvalidArgument(`flow.step takes a name and a function, as in () => charge(cart), got ${showGiven(fn)}`)
+  return {
+    name,
+    fn: fn as StepCode['fn'],
+    ...(retry !== undefined && readOptions<StepRetry>('flow.step', retry!, RETRY_TYPES)),
+  }
+}
+
+export class StepAttempt {
+  readonly operation: StepOperation
+  /** How many polls have found it running. */
+  polls = 0
+  readonly #code: StepCode
+  readonly #context: StepContext
+  readonly #id: string
+  readonly #number: number
+  /** The step's earlier failures, and when its first attempt began. */
+  readonly #failures: number
+  readonly #since: number
+  /** Cancelled by the timeout, or with the driver. Either ends the wait for a function that goes on. */
+  readonly #limit: CallScope
+  /** Each step has its own, so that equal calls of entities in two steps do not share a receipt. */
+  readonly #turn: Turn
+  #cancel: Cancelled | undefined
+
+  constructor(operation: StepOperation, code: StepCode, context: StepContext) {
+    const { run, scope, workflow, now } = context
+    const wait = run.wait?.id === operation.id ? run.wait : undefined
+    this.operation = operation
+    this.#code = code
+    this.#context = context
+    this.#id = idempotencyKey(run.id, operation.id)
+    this.#number = (wait?.failed?.attempt ?? 0) + run.crashes + run.stops + 1
+    this.#failures = wait?.failed?.count ?? 0
+    this.#since = wait?.since ?? now()
+    const limits = { signals: [], timeoutMs: code.timeoutMs ?? STEP_TIMEOUT_MS }
+    this.#limit = new CallScope(scope, new CancelScope(), limits, `running the step '${code.name}'`)
+    // It holds no key, so its path is none that a call could name.
+    const path = `${workflow}/\x01step`
+    this.#turn = new Turn(
+      this.#limit,
+      { path, name: code.name, callId: this.#id, lastRun: now() + IDEMPOTENT_MS, chain: [] },
+      undefined,
+    )
+  }
+
+  get summary(): Run['longStep'] {
+    return { id: this.operation.id, since: this.#since, attempt: this.#number }
+  }
+
+  /** Passes on the cancel of the run or a nursery. */
+  cancel(reason: Cancelled): void {
+    this.#cancel ??= reason
+    this.#turn.cancel(reason)
+  }
+
+  /** @throws Cancelled if the driver has ended, unless the step has succeeded all the same */
+  async run(): Promise<StepResult> {
+    const { workflow, run, scope } = this.#context
+    const attributes = { 'greenroom.workflow': workflow, 'greenroom.run.id': run.id, 'greenroom.attempt': this.#number }
+    const span = currentTracing()?.start(`step ${this.#code.name}`, {
+      kind: 'internal',
+      attributes,
+      from: run.trace ?? null,
+    })
+    const outcome = await (span === undefined ? this.#call() : span.run(() => this.#call()))
+    if ('value' in outcome) span?.end('succeeded')
+    else span?.end(this.#cancel === undefined && !scope.cancelled ? 'failed' : 'cancelled', outcome.error)
+    if ('value' in outcome) return this.#end(outcome)
+    scope.throwIfCancelled()
+    // Libraries report an abort with errors of their own.
+    return this.#cancel === undefined ? this.#afterFailure(outcome.error) : this.#end({ error: this.#cancel })
+  }
+
+  async #call(): Promise<Outcome> {
+    const turn = this.#turn
+    const abandoned = Promise.withResolvers<never>()
+    let timer: ReturnType<typeof startTimer> | undefined
+    this.#limit.onCancel((reason) => {
+      timer = startTimer(turn.top.cancelled ? ABANDON_AT_STOP_MS : ABANDON_STEP_MS, () => {
+        this.#warn('has ignored its cancel, and may still be running: pass currentSignal() to what it waits for')
+        abandoned.reject(reason)
+      })
+    })
+    try {
+      return { value: await Promise.race([turn.run(this.#code.fn, this.#step()), abandoned.promise]) }
+    } catch (error) {
+      return { error: this.#limit.explain(error) }
+    } finally {
+      stopTimer(timer)
+      turn.hasEnded = true
+      // Nothing that the step has left running outlives it.
+      turn.cancel(STEP_ENDED)
+      turn.close()
+      this.#limit.close()
+    }
+  }
+
+  #step(): FlowStep {
+    const [id, attempt, turn] = [this.#id, this.#number, this.#turn]
+    let index = 0
+    const emit = (value: unknown): void => {
+      // A late callback of an abandoned attempt must neither mix with the next attempt, nor end the process.
+      if (!turn.hasEnded) this.#context.emissions.add({ step: this.#code.name, id, attempt, index: index++, value })
+    }
+    return { id, attempt, emit }
+  }
+
+  #afterFailure(error: unknown): StepResult {
+    const count = this.#failures + 1
+    const delayMs = count < (this.#code.attempts ?? STEP_ATTEMPTS) && this.#delayAfter(error, count)
+    if (delayMs === false) return this.#end({ error })
+    const text = withoutHiddenValues(describeError(error) + describeCauses(error))
+      .slice(0, MAX_ERROR_LENGTH)
+      .toWellFormed()
+    this.#warn(`has failed in attempt ${this.#number}, and is tried again in ${delayMs} ms: ${text}`)
+    return { failed: { count, attempt: this.#number, error: text }, since: this.#since, delayMs }
+  }
+
+  /** A fault in `delayMs` must not hide the step's own error, so it then gets the default. */
+  #delayAfter(error: unknown, failures: number): number | false {
+    const { delayMs } = this.#code
+    try {
+      const chosen: unknown = (typeof delayMs === 'function' ? delayMs(error, failures) : delayMs) ?? undefined
+      if (chosen === false) return false
+      if (typeof chosen === 'number' && chosen <= MAX_DELAY_MS) return Math.max(0, Math.ceil(chosen))
+      if (chosen !== undefined)
+        this.#warn(`gets the default delay, because its delayMs has returned ${showGiven(chosen)}`)
+    } catch (fault) {
+      this.#warn(`gets the default delay, because its delayMs has thrown ${describeError(fault)}`)
+    }
+    const ms = backoffMs(failures - 1, FIRST_DELAY_MS, MAX_RETRY_DELAY_MS)
+    return isClockFaked() ? ms : Math.min(MAX_RETRY_DELAY_MS, Math.ceil(jitter(ms)))
+  }
+
+  #end(outcome: Outcome): StepResult {
+    const hasFailed = 'error' in outcome
+    const entry: OperationEntry = {
+      type: 'step',
+      id: this.operation.id,
+      at: this.#since,
+      ms: this.#context.now() - this.#since,
+      ...(this.#number > 1 && { attempt: this.#number }),
+      ...(hasFailed && isError(outcome.error) && { place: placeInProgram(outcome.error.stack) }),
+      ...outcome,
+    }
+    try {
+      return {
+        entry: encodeValue(entry, `the ${hasFailed ? 'error' : 'result'} of the step '${this.#code.name}'`),
+        hasFailed,
+      }
+    } catch (error) {
+      // Another attempt would repeat the step's effects, and end the same way.
+      return this.#end({ error })
+    }
+  }
+
+  #warn(text: string): void {
+    const { workflow, key, scope } = this.#context
+    scope.run(() =>
+      areaLog('store').warn(`the step '${this.#code.name}' of ${workflow} ${JSON.stringify(key)} ${text}`),
+    )
+  }
+}
+
+/** It must fit into a header, a file's name and the `id` of a call, whatever the step is called. */
+function idempotencyKey(runId: string, operationId: string): string {
+  if (/^[\w-]{1,32}#\d+$/.test(operationId)) return `${runId}-${operationId.replace('#', '-')}`
+  return `${runId}_${hash('sha256', operationId, 'base64url').slice(0, 22)}`
+}

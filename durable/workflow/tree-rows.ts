@@ -1,0 +1,34 @@
+// A run with its operations and descendants, as the rows of a tree. The dashboard's page uses this file, so it imports no Node code.
+import type { RunStatus } from './run-state.ts'
+
+/** Rows in the tree of a run, also those that stand for omitted ones. @limit Workflows */
+export const MAX_TREE_ROWS = 2_000
+
+export const ROW_TYPES = ['run', 'step', 'sleep', 'receive', 'nursery', 'omitted'] as const
+
+export interface TreeRow {
+  /** 0 for the run that was asked for. A row belongs to the last one before it with a lower depth. */
+  readonly depth: number
+  readonly type: (typeof ROW_TYPES)[number]
+  /** An operation's name, a child's name, or the key of the topmost run. For `omitted`, it says what was left out. */
+  readonly name: string
+  readonly status?: RunStatus | undefined
+  /** When it began, in milliseconds since 1970, and how long it took or has taken so far. */
+  readonly at?: number | undefined
+  readonly ms?: number | undefined
+  /** When its wait ends. */
+  readonly until?: number | undefined
+  /** The number of a step's last attempt, unless that is 1. */
+  readonly attempt?: number | undefined
+  /** Its error, or why a run is stuck. */
+  readonly error?: string | undefined
+  /** Set for a run. */
+  readonly workflow?: string | undefined
+  readonly key?: string | undefined
+  readonly isCancelling?: boolean | undefined
+  /** Set for the topmost run, if it has a trace. */
+  readonly traceId?: string | undefined
+}
+
+export const RUN_ACTS = ['retry', 'restart', 'kill'] as const
+export type RunAct = (typeof RUN_ACTS)[number]

@@ -1,0 +1,85 @@
+// Before a release on trial gets any call, it replays a sample of the open runs. A replay has no effects.
+import { areaLog } from '../../node/actor/log.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import type { Kind } from '../entity/kind.ts'
+import { pathOf } from '../store/format.ts'
+import { Execution, never } from './flow.ts'
+import { Journal, type LoadTimer, PageMissing } from './journal.ts'
+import type { FoundRun, RunFinder } from './run-finder.ts'
+import { fieldsOf } from './run.ts'
+
+/** A trial replays the oldest and the newest waiting run of each shape, and this many running and queued ones. @limit Workflows */
+const SAMPLED_RUNS = 20
+/** The time for those replays. If it is too short, the release warns and starts. @limit Workflows */
+const TRIAL_REPLAY_MS = 10_000
+const NAMED_MISFITS = 3
+
+interface RunSource {
+  readonly finder: RunFinder
+  readonly loadTimer: LoadTimer
+}
+
+/** @throws GreenroomError `RUNS_DO_NOT_FIT`, or StoreFailed */
+export async function checkOpenRuns(runs: RunSource): Promise<void> {
+  if (!runs.finder.canFind)
+    return areaLog('store').warn('open runs were not checked, because the store cannot run queries')
+  const scope = new CancelScope(currentScope())
+  const misfits = new Map<string, string>()
+  const replayAll = async (): Promise<true> => {
+    for (const kind of runs.finder.workflows)
+      for await (const found of sample(runs.finder, kind)) {
+        scope.throwIfCancelled()
+        const problem = await replay(runs, kind, found)
+        if (problem !== undefined) misfits.set(problem, `the run ${JSON.stringify(found.key)} of ${kind.name}`)
+      }
+    return true
+  }
+  try {
+    const isComplete = await waitAtMost(TRIAL_REPLAY_MS, scope.run(replayAll), { scopes: [scope] })
+    if (isComplete !== true) areaLog('store').warn(`only some open runs could be checked in ${TRIAL_REPLAY_MS} ms`)
+  } finally {
+    scope.cancel('the check of open runs is over')
+    scope.close()
+  }
+  if (misfits.size === 0) return
+  const lines = misfits.entries().map(([problem, run]) => `${run} would be stuck, because ${problem}`)
+  throw new GreenroomError('RUNS_DO_NOT_FIT', [...lines.take(NAMED_MISFITS)].join('\n'))
+}
+
+/** Runs that are stuck already are left out, so that they block no deploy. */
+async function* sample(finder: RunFinder, kind: Kind): AsyncGenerator<FoundRun, void> {
+  for (const status of ['running', 'queued'])
+    yield* finder.find(kind, { where: { status }, orderBy: { startedAt: 'asc' }, limit: SAMPLED_RUNS })
+  for (let group = 'shape'; ;) {
+    const where = { group: { gt: group, lt: 'shape!' } }
+    const [oldest] = await Array.fromAsync(
+      finder.find(kind, { where, orderBy: { group: 'asc', ticket: 'asc' }, limit: 1 }),
+    )
+    if (oldest === undefined) return
+    yield oldest
+    group = fieldsOf(oldest.run)['group'] as string
+    for await (const newest of finder.find(kind, { where: { group }, orderBy: { ticket: 'desc' }, limit: 1 }))
+      if (newest.key !== oldest.key) yield newest
+  }
+}
+
+/** Returns why this code does not fit a run, if it does not. */
+async function replay({ loadTimer }: RunSource, kind: Kind, { key, run }: FoundRun): Promise<string | undefined> {
+  const journal = new Journal(loadTimer, pathOf(kind.name, key))
+  try {
+    await journal.catchUp(run)
+  } catch (error) {
+    // It was deleted meanwhile.
+    if (error instanceof PageMissing) return undefined
+    throw error
+  }
+  const verdict = Promise.withResolvers<string | undefined>()
+  const stop = async (problem?: string): Promise<never> => {
+    verdict.resolve(problem)
+    return await never()
+  }
+  void new Execution(kind, key, run, journal, { perform: () => stop(), finish: () => stop(), misfit: stop }).run()
+  return await verdict.promise
+}

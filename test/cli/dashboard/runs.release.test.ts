@@ -1,0 +1,55 @@
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { serveDashboard } from '../../../cli/dashboard/server.ts'
+import { joinMesh } from '../../../index.ts'
+import { declare, hang, until } from '../../durable/workflow/support.ts'
+import { hasChromium, launchBrowser } from '../../support/browser.ts'
+import { deadline } from '../../support/headroom.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { openPage } from './support/open-page.ts'
+import { shows } from './support/read-page.ts'
+
+const MARKUP = '<i id="markup">Zoë</i>'
+const directory = useRuntimeDir()
+
+test.skipIf(!hasChromium)(
+  "draws a run's tree live, as text, and cancels it",
+  { timeout: deadline(120_000) },
+  async () => {
+    const ship = declare('ship', (flow) => flow.step('drive', () => hang()))
+    const order = declare('order', async (flow) => {
+      await flow.step('check', () => Promise.reject(new Error(MARKUP)), { attempts: 1 }).catch(() => {})
+      await flow.receive('approval')
+      await flow.nursery('parcels', (nursery) => Promise.all([MARKUP, 'p2'].map((name) => nursery.start(name, ship))))
+    })
+    await using browser = await launchBrowser()
+    const store = `sqlite:${join(directory.path, 'shop.db')}`
+    await using _shop = await joinMesh({
+      mesh: 'market',
+      name: 'shop',
+      store,
+      modules: [order, ship],
+      logLevel: 'error',
+    })
+    await using dashboard = await serveDashboard(':0', { mesh: 'market', act: true, intervalMs: 250 })
+    const run = order.get(MARKUP)
+    await run.start()
+    const page = await openPage(browser, dashboard.url)
+    await page.getByRole('link', { name: 'Runs' }).click()
+    await page.getByRole('link', { name: 'Zoë' }).click()
+    const tree = page.getByRole('region', { name: 'Run', exact: true })
+    const row = (text: string) => tree.getByRole('listitem').filter({ hasText: text }).first()
+    await shows(row('check'), `Error: ${MARKUP}`)
+    await shows(row('approval'), 'waiting')
+
+    await run.signal('approval')
+    await shows(row('drive'), 'running')
+    expect(await page.locator('#markup').count()).toBe(0)
+    await page.setViewportSize({ width: 375, height: 700 })
+    expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
+    await tree.getByRole('button', { name: 'Cancel' }).click()
+    await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click()
+    await until(run, 'cancelled')
+    await shows(row('drive'), 'cancelled')
+  },
+)

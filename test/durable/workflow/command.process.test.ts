@@ -1,0 +1,137 @@
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { currentActor, type Flow, joinMesh } from '../../../index.ts'
+import { greenroom } from '../../cli/support/greenroom.ts'
+import { eventually } from '../../support/eventually.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { declare, hang, range, until } from './support.ts'
+
+const folder = useRuntimeDir()
+const runs = (...args: string[]) => greenroom('runs', ...args, '--mesh', 'shop')
+
+function declareShop() {
+  const world = { isDown: false, ran: [] as string[] }
+  const step = (flow: Flow, name: string) =>
+    flow.step(
+      name,
+      () => {
+        if (world.isDown && name === 'mail') throw new Error('no route\u001B[2J')
+        world.ran.push(name)
+      },
+      { attempts: 1 },
+    )
+  const ship = declare('ship', async (flow, isSlow: boolean) => {
+    try {
+      if (isSlow) await flow.step('drive', () => hang(() => world.ran.push('aborted')))
+    } finally {
+      if (isSlow) await flow.shield(() => step(flow, 'return'))
+    }
+  })
+  const order = declare('order', async (flow, parcels: number) => {
+    await step(flow, 'charge')
+    const approval = await flow.receive('approval')
+    await flow.nursery('ship', (nursery) =>
+      Promise.all(range(parcels).map((i) => nursery.start(`p${i}`, ship, i === 0))),
+    )
+    await step(flow, 'mail')
+    return approval
+  })
+  const store = `sqlite:${join(folder.path, 'shop.db')}`
+  const open = () =>
+    joinMesh({ mesh: 'shop', name: 'shop', store, modules: [order, ship], metrics: ':0', logLevel: 'silent' })
+  return { world, order, ship, open, store }
+}
+
+test('the command lists runs, shows a tree, and signals, cancels and kills', async () => {
+  const { world, order, ship, open } = declareShop()
+  await using _ = await open()
+  for (const key of ['17', 'two\nlines']) await order.get(key).start(30)
+  await until(order.get('17'), 'waiting')
+  expect((await runs()).stdout).toMatch(/^WORKFLOW +QUEUED +RUNNING +WAITING.*\norder +0 +0 +2 .*\nship +0/)
+  expect((await runs('--status', 'waiting')).stdout).toMatch(
+    /order +"two\\nlines" +waiting .* signal approval\norder +17 /,
+  )
+
+  for (const key of ['17', '"two\\nlines"'])
+    expect(await runs('signal', 'order', key, 'approval', '{"by":"ada"}')).toMatchObject({ code: 0 })
+  const slow = ['17', 'two\nlines'].map((key) => ship.get(`${key}/order::ship#1/p0`))
+  for (const run of slow) await eventually('its step shows', async () => (await run.read()).runningStep === 'drive')
+  await eventually('the others are done', async () => (await ship.count({ where: { status: 'done' } })) === 58)
+  const tree = await eventually('their ends are known', async () => {
+    const { stdout } = await runs('show', 'order', '17')
+    return stdout.includes('more children: 10 done') && stdout
+  })
+  expect(
+    String(tree)
+      .split('\n')
+      .slice(1, 7)
+      .map((line) => line.replace(/ +\d\d:\d\d.*/, '').replace(/(?<=\w) +/g, ' ')),
+  ).toEqual([
+    'order 17 waiting',
+    '├─ step charge done',
+    '├─ receive approval done',
+    '└─ nursery ship running',
+    '   ├─ ship p0 running',
+    '   │  └─ step drive running',
+  ])
+
+  world.ran.length = 0
+  await runs('kill', 'order', '"two\\nlines"')
+  await until(slow[1]!, 'cancelled')
+  await eventually('its step has stopped', () => world.ran.length === 1)
+  await runs('cancel', 'order', '17')
+  await until(order.get('17'), 'cancelled')
+  expect(world.ran).toEqual(['aborted', 'aborted', 'return'])
+
+  expect(await runs('cancel', 'order', '17')).toMatchObject({ code: 1 })
+  expect(await runs('show', 'order', '18')).toMatchObject({ code: 4 })
+  expect(await runs('ordr')).toMatchObject({ code: 4, stderr: expect.stringContaining('order, ship') })
+  expect(await runs('signal', 'order', '17', 'approval', 'yes')).toMatchObject({ code: 2 })
+})
+
+test('a retry goes on from the failed step, and only --from-start repeats the others', async () => {
+  const { world, order, open, store } = declareShop()
+  await using _ = await open()
+  const run = order.get('1')
+  world.isDown = true
+  await run.signal('approval', 'yes')
+  await run.start(0)
+  await until(run, 'failed')
+  expect((await runs('show', 'order', '1')).stdout).toMatch(
+    /step mail +failed .*no route\\x1b\[2J \(.*command\.process\.test\.ts\S*:\d+/,
+  )
+  expect(JSON.parse((await runs('order', '--json')).stdout)).toMatchObject({ key: '1', status: 'failed' })
+
+  world.isDown = false
+  expect(await runs('retry', 'order', '1')).toMatchObject({ code: 0 })
+  expect([await run.result(), world.ran]).toEqual(['yes', ['charge', 'mail']])
+  expect(await runs('retry', 'order', '1')).toMatchObject({ code: 1, stderr: expect.stringContaining('--from-start') })
+  await runs('retry', 'order', '1', '--from-start')
+  await until(run, 'waiting')
+  expect(world.ran).toEqual(['charge', 'mail', 'charge'])
+
+  await run.signal('other', 'x'.repeat(5_000))
+  const shown = await greenroom('entities', 'show', 'order', '1', '--store', store, '--json')
+  expect(JSON.parse(shown.stdout)).toMatchObject({ timers: [], sends: [] })
+})
+
+test('a stuck run shows in doctor and the metrics', async () => {
+  const { order, open } = declareShop()
+  {
+    await using _ = await open()
+    await order.get('1').start(0)
+    await until(order.get('1'), 'waiting')
+  }
+  declare('order', (flow) => flow.receive('approval'))
+  await using _ = await open()
+  await order.get('1').signal('approval')
+  await until(order.get('1'), 'stuck')
+  const hasMetric = async () =>
+    /^greenroom_workflow_runs_stuck{.*"order"} 1$/m.test(await (await fetch(currentActor().metricsUrl!)).text())
+  await eventually('the metrics show it', hasMetric, 10_000)
+  expect((await greenroom('doctor', '--mesh', 'shop')).stdout).toMatch(
+    /problem +runs: 'order' has 1 stuck run.*removed: \['charge'\]/i,
+  )
+  await runs('kill', 'order', '1')
+  await until(order.get('1'), 'cancelled')
+})

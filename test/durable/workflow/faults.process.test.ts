@@ -1,0 +1,23 @@
+import { test } from 'vitest'
+import { deadline } from '../../support/headroom.ts'
+import { whyNoPostgres } from '../../support/postgres.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { fixedSeeds } from '../../support/seeds.ts'
+import { treesInMesh, treesInProcesses } from './fault-laws.ts'
+
+const folder = useRuntimeDir()
+const options = { timeout: deadline(240_000) }
+
+test.each(fixedSeeds(1))(
+  'random trees keep the laws on a store that loses commits, with seed %i',
+  options,
+  async (seed) => {
+    await treesInMesh(seed, 1)
+  },
+)
+
+test.skipIf(whyNoPostgres()).each(fixedSeeds(1))(
+  'random trees keep the laws under kills, freezes, drains, deploys and crashes of the store, with seed %i',
+  options,
+  async (seed) => await treesInProcesses(folder.path, seed, 1, 2_500),
+)

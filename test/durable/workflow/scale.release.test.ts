@@ -1,0 +1,89 @@
+import { expect, test } from 'vitest'
+import { readVitals, waitForActor } from '../../../index.ts'
+import { eventually } from '../../support/eventually.ts'
+import { deadline } from '../../support/headroom.ts'
+import { newFile } from '../store/support.ts'
+import { DAY, declare, gate, range, serve, until } from './support.ts'
+
+const options = { timeout: deadline(240_000) }
+
+test('a run of 12,000 steps is replayed at another replica', options, async () => {
+  let ran = 0
+  const long = declare('long', async (flow) => {
+    let sum = 0
+    for (const i of range(12_000))
+      sum += await flow.step('add', () => {
+        ran++
+        return i
+      })
+    return sum + (await flow.receive<number>('more'))
+  })
+  const { act, replicas, start } = await serve([long])
+  await act(async () => {
+    await long.get('1').start()
+    return await until(long.get('1'), 'waiting', 120_000)
+  })
+  await replicas[0]!.die()
+  await start('b')
+  await act(() => long.get('1').signal('more', 1))
+  expect([await act(() => long.get('1').result()), ran]).toEqual([6_000 * 11_999 + 1, 12_000])
+})
+
+test('12,000 children wait at once, and all clean up after a cancel', options, async () => {
+  const counts = { begun: 0, cleaned: 0 }
+  const child = declare('child', async (flow) => {
+    await flow.step('begin', () => void counts.begun++)
+    try {
+      await flow.sleep('long', DAY)
+    } finally {
+      await flow.shield(() => flow.step('clean', () => void counts.cleaned++))
+    }
+  })
+  const parent = declare('parent', (flow) =>
+    flow.nursery('all', async (nursery) => {
+      for (const i of range(12_000)) await nursery.start(`${i}`, child)
+    }),
+  )
+  const { act } = await serve([parent, child], { store: `sqlite:${newFile()}` })
+  await act(() => parent.get('1').start())
+  await eventually('all have begun', () => counts.begun === 12_000, 120_000)
+  await act(async () => {
+    await parent.get('1').cancel()
+    return await until(parent.get('1'), 'cancelled', 120_000)
+  })
+  expect(counts).toEqual({ begun: 12_000, cleaned: 12_000 })
+})
+
+test("one tenant's 20,000 queued jobs are not in memory, and another's job passes them", options, async () => {
+  const held = gate()
+  const job = declare('job', (flow, tenant: string) => flow.step('work', () => tenant === 'big' && held.pass()), {
+    limits: { by: (tenant) => tenant, atOnce: 2 },
+  })
+  const { act } = await serve([job], { store: `sqlite:${newFile()}` })
+  await act(async () => {
+    for (const batch of range(40)) await Promise.all(range(500).map((i) => job.get(`${batch}/${i}`).start('big')))
+    await job.get('small').start('small')
+    await job.get('small').result()
+    const stats = async () => (await readVitals(await waitForActor('a'))).entities![0]!
+    await eventually('no send waits', async () => (await stats()).waitingTimers === 0, 60_000)
+    expect([(await stats()).runs!.running, await job.count({ where: { status: 'queued' } })]).toEqual([2, 19_998])
+  })
+})
+
+test('a full journal refuses operations, and leaves room for the clean-up', options, async () => {
+  const big = new Uint8Array(1_000_000)
+  const endless = declare('endless', async (flow) => {
+    try {
+      for (;;) await flow.step('big', () => big)
+    } catch (error) {
+      return await flow.shield(() => flow.step('clean', () => (error as { limit: string }).limit))
+    }
+  })
+  const { act } = await serve([endless])
+  expect(
+    await act(async () => {
+      await endless.get('1').start()
+      return await endless.get('1').result()
+    }),
+  ).toBe('MAX_JOURNAL_BYTES')
+})

@@ -1,0 +1,166 @@
+import { expect, test } from 'vitest'
+import { entity, type Flow, groupMembers, readVitals, type Self, type Workflow } from '../../../index.ts'
+import { fromBytes } from '../../../durable/store/format.ts'
+import { fakeClock } from '../../../testing/index.ts'
+import { eventually } from '../../support/eventually.ts'
+import { failureOf } from '../../support/failure-of.ts'
+import { faults } from '../faulty-store.ts'
+import { newFile, opened } from '../store/support.ts'
+import { DAY, declare, gate, hang, range, serve, until } from './support.ts'
+
+const FAULTY = new URL('../faulty-store.ts', import.meta.url).href
+
+/** The rows and timers of workflows in a store, as text. */
+async function contentOf(url: string): Promise<string[]> {
+  const entries = (await Array.fromAsync((await opened(url)).dump())).flat()
+  return entries.flatMap((entry) =>
+    entry.type === 'receipt' || entry.path.startsWith('greenroom/')
+      ? []
+      : `${entry.path} ${fromBytes(entry.type === 'entity' ? entry.state : entry.body)}`,
+  )
+}
+
+function declareTree(onCancel = () => {}, options = {}) {
+  const padded = (flow: Flow, secret: string) => flow.step('big', () => secret.repeat(500))
+  const leaf = declare(
+    'leaf',
+    async (flow, secret: string, isLong: boolean) => {
+      await padded(flow, secret)
+      if (isLong) await flow.step('hang', () => hang(onCancel))
+    },
+    { ...options, limits: { atOnce: 2 } },
+  )
+  const above = (name: string, child: Workflow<[string, boolean]>) =>
+    declare(
+      name,
+      async (flow, secret: string, isLong: boolean) => {
+        await padded(flow, secret)
+        await flow.nursery('n', (nursery) =>
+          Promise.all(range(2).map((i) => nursery.start(`${i}`, child, secret, isLong))),
+        )
+      },
+      options,
+    )
+  const middle = above('middle', leaf)
+  return { leaf, middle, top: above('top', middle) }
+}
+
+test('erase removes open and finished runs with all their descendants, stops their steps, and leaves others', async () => {
+  const url = `sqlite:${newFile()}`
+  let stopped = 0
+  const { leaf, middle, top } = declareTree(() => stopped++)
+  const { act } = await serve([leaf, middle, top], { store: url, count: 2 })
+  await act(async () => {
+    for (const [key, secret] of [
+      ['acme/1', 'secret'],
+      ['other', 'public'],
+    ] as const) {
+      await top.get(key).start(secret, false)
+      await top.get(key).result()
+    }
+    await top.get('acme/2').start('secret', true)
+    await eventually('two leaves hang, and two wait', async () => {
+      const states = await Array.fromAsync(leaf.list({ prefix: 'acme/2' }))
+      return states.length === 4 && states.filter(({ state }) => state.lastStep === 'big').length === 2
+    })
+    expect(await top.erase({ prefix: 'acme/' })).toMatchObject({ entities: 14 })
+    expect([await top.count(), await middle.count(), await leaf.count()]).toEqual([1, 2, 4])
+    await leaf.get('next').start('public', false)
+    await leaf.get('next').result()
+  })
+  await eventually('the steps have stopped', () => stopped === 2)
+  expect((await contentOf(url)).filter((text) => /secret|acme/.test(text))).toEqual([])
+})
+
+test('erasing a child fails its parent, which does not wait for ever', async () => {
+  const { leaf, middle } = declareTree()
+  const { act } = await serve([leaf, middle])
+  await act(async () => {
+    await middle.get('1').start('x', true)
+    await until(leaf.get('1/middle::n#1/0'), 'running')
+    await leaf.erase({ key: '1/middle::n#1/0' })
+    expect(await failureOf(middle.get('1').result())).toMatchObject({ code: 'CHILD_CANCELLED' })
+  })
+})
+
+test('nothing of a tree, its journals or its queue is left after keepMs', async () => {
+  const url = `sqlite:${newFile()}`
+  const { leaf, middle, top } = declareTree(undefined, { keepMs: DAY })
+  const { act } = await serve([leaf, middle, top], { store: url })
+  await act(async () => {
+    await top.get('1').start('x', false)
+    return await top.get('1').result()
+  })
+  expect((await contentOf(url)).length).toBeGreaterThan(7)
+  using clock = fakeClock()
+  await eventually('all is gone', async () => {
+    await clock.advance(DAY)
+    return (await contentOf(url)).length === 0
+  })
+})
+
+test.each(['refuses', 'loses its answers'])('while the store %s, no step runs again and no catch runs', async (how) => {
+  const held = gate()
+  const events: string[] = []
+  const job = declare('job', async (flow) => {
+    try {
+      await flow.step('first', async () => {
+        await held.pass()
+        return events.push('first')
+      })
+      await flow.step('second', () => events.push('second'))
+    } catch {
+      events.push('catch')
+    }
+  })
+  const { act } = await serve([job], { store: FAULTY })
+  await act(() => job.get('1').start())
+  await held.untilArrived()
+  {
+    let failures = 0
+    using _ = faults(async (commit) => {
+      if (how !== 'refuses') await commit()
+      failures++
+      throw new Error('the disk is full')
+    })
+    held.open()
+    await eventually('two commits have failed', () => failures >= 2)
+  }
+  await act(() => job.get('1').result())
+  expect(events).toEqual(['first', 'second'])
+})
+
+test('a workflow does not touch the state of an entity that had its name, and says so', async () => {
+  const url = `sqlite:${newFile()}`
+  const put = (self: Self<string>): void => {
+    self.state = 'kept'
+  }
+  const orders = entity({ url: declare('order', () => {}).url }, 'order', { put }, { initial: () => '' })
+  const { act, replicas, start } = await serve([orders], { store: url })
+  await act(() => orders.get('1').run(put))
+  await replicas[0]!.leave()
+  const order = declare('order', () => {})
+  await start('b')
+  expect(((await failureOf(act(() => order.get('1').start()))) as Error).message).toContain('another name')
+  expect(await contentOf(url)).toEqual([expect.stringContaining('kept')])
+})
+
+test('one actor serves 100 kinds and workflows', async () => {
+  const read = (self: Self<number>) => self.state
+  const name = (i: number) => `a.rather.long.name.for.the.kind.with.the.number.${i}`
+  const kinds = range(80).map((i) => entity({ url: import.meta.url }, name(i), { read }, { initial: () => i }))
+  const workflows = range(20).map((i) => declare(name(80 + i), (flow) => flow.step('s', () => 80 + i)))
+  const { act, replicas } = await serve([...kinds, ...workflows])
+  const results = await act(() =>
+    Promise.all([
+      ...kinds.map((kind) => kind.get('k').run(read)),
+      ...workflows.map(async (one) => {
+        await one.get('k').start()
+        return await one.get('k').result()
+      }),
+    ]),
+  )
+  expect(results).toEqual(range(100))
+  expect(await act(() => groupMembers(`entity:${name(99)}`))).toHaveLength(1)
+  expect((await replicas[0]!.act(() => readVitals())).entities).toHaveLength(100)
+})

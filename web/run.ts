@@ -1,0 +1,125 @@
+import { awaitResult } from '../durable/workflow/await-result.ts'
+import { type Emitted, EmittedFilter, FOLLOW, type RunState, untilEnded } from '../durable/workflow/run-state.ts'
+import { Condition } from '../node/async/condition.ts'
+import { ActorDied, InvalidArgument } from '../node/errors/errors.ts'
+import * as option from '../node/input/option-types.ts'
+import { readOptions, showGiven } from '../node/input/read-options.ts'
+import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
+import { type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
+import { CallScope } from '../rpc/caller/call-scope.ts'
+import type { Directory } from './directory.ts'
+import { EntityAttempts } from './entity-attempts.ts'
+import { PageEntity } from './entity.ts'
+import { named } from './named.ts'
+import { PagePortal } from './portal.ts'
+import type { Session } from './session.ts'
+import type { WebEntityOptions, WebPortal, WebRun } from './types.ts'
+
+type Options = Pick<WebEntityOptions, 'signal'>
+
+/** A run's handle. A workflow is a kind of entity, so only `follow` needs more than that one's handle. */
+export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Result> {
+  readonly workflow: string
+  readonly key: string
+  readonly #session: Session
+  readonly #directory: Directory
+  readonly #options: Layered<Options>
+  readonly #row: PageEntity<RunState<Result>>
+
+  constructor(session: Session, directory: Directory, workflow: string, key: string, options = NO_OPTIONS) {
+    if (typeof workflow !== 'string' || !/^[\w.-]{1,64}$/.test(workflow) || typeof key !== 'string')
+      throw new InvalidArgument(
+        `mesh.workflow takes a name such as 'order' and a string as key, got ${showGiven(workflow)} and ${showGiven(key)}`,
+      )
+    this.workflow = workflow
+    this.key = key
+    this.#session = session
+    this.#directory = directory
+    this.#options = options
+    this.#row = new PageEntity(session, directory, workflow, key, options)
+  }
+
+  async start(...args: Args): Promise<boolean> {
+    return await this.#call('start', args)
+  }
+
+  async signal(name: string, value?: unknown): Promise<boolean> {
+    return await this.#call('signal', [name, value])
+  }
+
+  async cancel(): Promise<boolean> {
+    return await this.#call('cancel', [])
+  }
+
+  async result(): Promise<Result> {
+    return await awaitResult(this, (signal) => this.#row.with({ signal }).watch())
+  }
+
+  async read(): Promise<RunState<Result>> {
+    return await this.#row.read()
+  }
+
+  async *watch(): AsyncGenerator<RunState<Result>, void> {
+    yield* untilEnded(this.#row.watch())
+  }
+
+  async *follow(): AsyncGenerator<Emitted, void> {
+    const functionId = `${this.workflow}#${FOLLOW}`
+    const scope = new CallScope(this.#session.scope, new CancelScope(), this.#options, `following ${functionId}`)
+    const changed = new Condition()
+    const unread: (Emitted | null)[] = []
+    // The stream is not read ahead, so a slow reader holds nothing in the page.
+    const hand = async (item: Emitted | null): Promise<void> => {
+      unread.push(item)
+      changed.notify()
+      await untilCancelled(
+        scope,
+        changed.until(() => unread.length === 0),
+      )
+    }
+    let failure: { readonly error: unknown } | undefined
+    scope.translate(this.#readAll(functionId, scope, hand)).catch((error: unknown) => {
+      failure = { error }
+      changed.notify()
+    })
+    try {
+      for (;;) {
+        await changed.until(() => unread.length > 0 || failure !== undefined)
+        if (failure !== undefined && !this.#session.scope.cancelled) throw failure.error
+        const item = unread.pop() ?? null
+        changed.notify()
+        if (item === null) return
+        yield item
+      }
+    } finally {
+      scope.cancel('the page has stopped following')
+    }
+  }
+
+  with(options: Options): WebRun<Args, Result> {
+    const layered = layerOptions(this.#options, readOptions('run.with', options, { signal: option.signal }))
+    return new PageRun(this.#session, this.#directory, this.workflow, this.key, layered)
+  }
+
+  async #call(name: string, args: readonly unknown[]): Promise<boolean> {
+    return await this.#row.run<boolean>(named(`${this.workflow}#${name}`), ...args)
+  }
+
+  /** Hands on each value once, through reconnects, and then null. */
+  async #readAll(functionId: string, scope: CallScope, hand: (item: Emitted | null) => Promise<void>): Promise<void> {
+    const session = this.#session
+    const filter = new EmittedFilter()
+    const read = async (portal: WebPortal, onProgress: () => void): Promise<void> => {
+      for await (const item of portal.stream(functionId, this.key) as AsyncIterable<Emitted | null>) {
+        onProgress()
+        if (item === null) return await hand(null)
+        if (filter.isNew(item)) await hand(item)
+      }
+      throw new ActorDied({ name: portal.name, id: '' }, 'it is draining')
+    }
+    const attempts = new EntityAttempts(session, this.#directory, this.workflow)
+    const gateway = new PagePortal(session, undefined, { signals: [scope.signal] })
+    if (session.welcome.user === undefined) await attempts.atMembers(functionId, scope, read)
+    else await attempts.atGateway(scope, (onProgress) => read(gateway, onProgress))
+  }
+}
