@@ -400,8 +400,9 @@ export class Replica {
   }
 
   #noteCommit(write: StoreWrite): void {
-    this.#watches.noteCommit(write.path)
-    this.#runs?.noteCommit(write)
+    const isMinor = this.#runs?.noteCommit(write) === 'running'
+    if (isMinor) this.#watches.noteCommitSoon(write.path)
+    else this.#watches.noteCommit(write.path)
   }
 
   #followReplicas(): void {

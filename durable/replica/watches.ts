@@ -9,6 +9,9 @@ import type { ChangeNotices } from './change-notices.ts'
 import { refuseNewer, shownStateOf } from './transaction.ts'
 import { WatchPoll } from './watch-poll.ts'
 
+/** A watch shows the steps of a running run this much later. @limit Internal */
+const COALESCE_MS = 100
+
 /** Receives the committed rows of one key. */
 export interface RowListener {
   /** The first row is not older than the start of listening. */
@@ -26,6 +29,8 @@ class Watched {
   needsLoad = false
   isLoading = false
   hasEnded = false
+  /** Set while a load is put off. */
+  timer: NodeJS.Timeout | undefined
 }
 
 /** Streams committed states. They come only from the store, and from one load at a time, so they never go back. */
@@ -90,6 +95,8 @@ export class Watches {
   refresh(path: string): void {
     const watched = this.#watched.get(path)
     if (watched === undefined) return
+    clearTimeout(watched.timer)
+    watched.timer = undefined
     watched.needsLoad = true
     if (!watched.isLoading) void this.#keepLoading(path, watched)
   }
@@ -97,6 +104,13 @@ export class Watches {
   /** Shows a commit of this replica to the key's watchers, here and at its usual replica. */
   noteCommit(path: string): void {
     this.refresh(path)
+    this.#notices.tell(path)
+  }
+
+  /** Like {@link noteCommit}, for one of many commits in a row, such as a run's steps. Those of a moment share a load. */
+  noteCommitSoon(path: string): void {
+    const watched = this.#watched.get(path)
+    if (watched !== undefined) watched.timer ??= setTimeout(() => this.refresh(path), COALESCE_MS).unref()
     this.#notices.tell(path)
   }
 
@@ -138,6 +152,7 @@ export class Watches {
   #end(path: string, watched: Watched, refusal: Refusal | null): void {
     if (watched.hasEnded) return
     watched.hasEnded = true
+    clearTimeout(watched.timer)
     for (const listener of watched.listeners) listener.onEnd(refusal)
     watched.listeners.clear()
     this.#watched.delete(path)

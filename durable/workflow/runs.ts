@@ -26,6 +26,7 @@ import { isQueueKey } from './names.ts'
 import { TRIAL_VARIABLE } from './trial-variable.ts'
 import { type RunHost, RunRow } from './run-row.ts'
 import { RunFinder } from './run-finder.ts'
+import type { RunStatus } from './run-state.ts'
 import { RunStats } from './run-stats.ts'
 import { isSameReplica, type QueuedRun, type ReplicaId, type Run } from './run.ts'
 
@@ -97,14 +98,15 @@ export class Runs implements RunHost {
     return applyFunction(new RunRow(kind, this, self), name, args)
   }
 
-  /** Starts or informs the driver of a row that this replica has changed. */
-  noteCommit({ path, state }: StoreWrite): void {
+  /** Starts or informs the driver of a row that this replica has changed. Returns the run's status, if it is one. */
+  noteCommit({ path, state }: StoreWrite): RunStatus | undefined {
     const ref = this.#refOf(path)
-    if (ref === undefined) return
+    if (ref === undefined) return undefined
     const run = decodeRun(state)
     this.drivers.noteCommit(ref, run)
     if (run.driver !== undefined && run.driver.peerId !== this.#options.runtime.self.id)
       this.#options.notices.tellReplica(path, run.driver.peerId)
+    return run.status
   }
 
   /** Takes the notice that a row was changed elsewhere. */
