@@ -39,7 +39,9 @@ import type { Flow, RunRequest, Workflow, WorkflowOptions, WorkflowRun } from '.
  * await run(() => welcome.get('ada').start('ada@example.com'), { modules: [welcome] })
  * ```
  */
-export function workflow<Args extends unknown[], Result>(
+// With `unknown[]`, a `by` that names its parameter's type would be checked before `Args` is inferred.
+// oxlint-disable-next-line typescript/no-explicit-any
+export function workflow<Args extends any[], Result>(
   meta: { readonly url: string },
   name: string,
   fn: (flow: Flow, ...args: Args) => Result,

@@ -36,7 +36,8 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
   const inProfile = (pattern: string): string[] => globSync(join(wine.prefix, 'drive_c/users/*', pattern))
 
   test('runs two actors that call each other', async () => {
-    const output = await wine.run('scene.ts')
+    // On a busy machine, a child in Wine can outlast its grace time, which its parent then logs.
+    const output = (await wine.run('scene.ts')).replace(/\n\S+ WARN .* nursery: .*/g, '')
     // A run's progress shows only the start of a value that does not match.
     expect(output, `it wrote ${JSON.stringify(output)}`).toMatch(
       /^Alright.*\nHi my name is donny\nHi my name is gretchen\nCUTTTT.*$/,

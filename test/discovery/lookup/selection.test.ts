@@ -69,7 +69,7 @@ describe('an invalid selection is refused with its path', () => {
     ['a group', { where: { groups: [''] } }, "where.groups[0] must be a string of 1 to 128 bytes, got ''"],
     ['too many groups', { where: { groups: Array(17).fill('g') } }, 'where.groups has 17 entries, at most 16'],
     ['a module', { where: { modules: [{}] } }, 'where.modules[0] must be a result of expose()'],
-    ['too many modules', { where: { modules: Array(65).fill('m') } }, 'where.modules has 65 entries, at most 64'],
+    ['too many modules', { where: { modules: Array(257).fill('m') } }, 'where.modules has 257 entries, at most 256'],
     ['a version', { where: { version: 2 } }, 'where.version must be a string, got 2'],
     ['a root', { where: { root: {} } }, 'where.root must be a peer id'],
     ['a parent', { where: { parent: 7 } }, 'where.parent must be a peer id'],

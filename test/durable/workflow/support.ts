@@ -19,7 +19,8 @@ export const DAY = 86_400_000
 export const range = (length: number): number[] => Array.from({ length }, (_, i) => i)
 
 /** Declares a workflow anew, as a deploy does. */
-export function declare<Args extends unknown[], Result>(
+// oxlint-disable-next-line typescript/no-explicit-any
+export function declare<Args extends any[], Result>(
   name: string,
   fn: (flow: Flow, ...args: Args) => Result,
   options: NoInfer<WorkflowOptions<Args, Awaited<Result>>> = {},

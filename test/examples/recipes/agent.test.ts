@@ -5,13 +5,15 @@ import { fakeClock, openTestMesh } from '../../../testing/index.ts'
 import { collect } from '../../features/pages/support.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 
+const QUESTION = 'Where is my parcel?'
+
 test("an agent streams its tokens, shares three tools with its tenant's other agents, and asks first", async () => {
   using clock = fakeClock()
   using calls = vi.spyOn(console, 'log').mockImplementation(() => {})
   await using mesh = await openTestMesh({ modules: [agent, tool] })
   const [run, second] = [agent.get('ada/1'), agent.get('ada/2')]
   const tokens = await mesh.actAs('ada', () => collect(run.follow()))
-  await mesh.actAs('ada', () => Promise.all([run.start('Where?'), second.start('Where?')]))
+  await mesh.actAs('ada', () => Promise.all([run, second].map((one) => one.start(QUESTION))))
   await advanceUntil(clock, 'the tools begin', () => calls.mock.calls.length > 0)
   await clock.advance(500)
   expect(calls).toHaveBeenCalledTimes(3)

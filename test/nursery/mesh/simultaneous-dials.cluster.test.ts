@@ -19,7 +19,11 @@ test('roots that dial each other at once keep one connection per pair, and never
   const dials = crossed.map((line) => Number(line.replace('crossed ', '')))
   expect(dials.reduce((sum, count) => sum + count)).toBeGreaterThanOrEqual((ROOTS * (ROOTS - 1)) / 2)
   const one = `${ROOTS - 1} peers, ${ROOTS - 1} connections`
-  await eventually('each pair has one connection', () => roots.every(({ stdout }) => stdout.at(-1) === one), 20_000)
+  const hasSettled = (): boolean => {
+    if (roots.every(({ stdout }) => stdout.at(-1) === one)) return true
+    throw new Error(roots.map(({ stdout, stderr }) => [...stdout.slice(-4), ...stderr].join('\n')).join('\n\n'))
+  }
+  await eventually('each pair has one connection', hasSettled, 20_000)
   expect(roots.flatMap(({ stdout }) => stdout.filter((line) => line.startsWith('lost')))).toEqual([])
   for (const root of roots) root.kill('SIGTERM')
   for (const root of roots) expect(await root.waitForExit()).toEqual({ code: 143, signal: null })
