@@ -19,6 +19,8 @@ export const OBSERVED_ADDRESS_PROTOCOL = '/greenroom/seen/1'
 export const SETTLE_MS = 1_000
 /** Milliseconds that a peer has to answer a probe. Without an answer, both connections stay open. @limit Internal */
 const ANSWER_MS = 60_000
+/** Milliseconds before each further attempt to move the streams that are still on a duplicate. @limit Internal */
+const MOVE_AGAIN_MS = [3_000, 10_000, 30_000]
 
 /**
  * An open stream of this protocol marks a connection as retired. It is needed when one side dialled both connections,
@@ -98,7 +100,7 @@ export class DuplicateConnections {
   }
 
   async #settle(peer: PeerId): Promise<void> {
-    await delay(SETTLE_MS, undefined, { signal: this.#closing.signal, ref: false }).catch(() => {})
+    await this.#pause(SETTLE_MS)
     const connections = this.#node.getConnections(peer).filter((one) => !this.#retiring.has(one))
     await Promise.all(connections.map(async (connection) => await this.#retire(connection)))
   }
@@ -115,7 +117,8 @@ export class DuplicateConnections {
       // A probe also succeeds when its connection closes, so check again.
       if (this.#replacementFor(connection) !== preferred) continue
       const ended = untilClosed(preferred)
-      this.#move(connection, preferred)
+      this.#move(ownStreams(connection), preferred)
+      void this.#moveRest(connection, preferred)
       if (connection.direction === 'inbound') break
       // If the preferred connection closes, the long-lived streams move back and never finish.
       await Promise.race([Promise.all(inUse(connection).map(untilClosed)), ended])
@@ -139,10 +142,28 @@ export class DuplicateConnections {
     return bestOf(this.#node.getConnections(remotePeer).filter(isOpen), this.#node.peerId)
   }
 
-  #move({ streams }: Connection, to: Connection): void {
-    const own = streams.filter(({ direction }) => direction === 'outbound')
-    for (const move of new Set(own.map(({ protocol }) => this.#moves.get(protocol)))) move?.(to)
+  #move(streams: readonly Stream[], to: Connection): void {
+    for (const move of new Set(streams.map(({ protocol }) => this.#moves.get(protocol)))) move?.(to)
   }
+
+  /** On a busy machine, a move can time out, or miss a stream that was still opening. */
+  async #moveRest(connection: Connection, preferred: Connection): Promise<void> {
+    for (const ms of MOVE_AGAIN_MS) {
+      await this.#pause(ms)
+      if (this.#replacementFor(connection) !== preferred) return
+      const unmoved = ownStreams(connection).filter(({ writeStatus }) => writeStatus === 'writable')
+      this.#move(unmoved, preferred)
+    }
+  }
+
+  async #pause(ms: number): Promise<void> {
+    // It rejects only when the actor stops, and then no connection has a replacement.
+    await delay(ms, undefined, { signal: this.#closing.signal, ref: false }).catch(() => {})
+  }
+}
+
+function ownStreams({ streams }: Connection): Stream[] {
+  return streams.filter(({ direction }) => direction === 'outbound')
 }
 
 /** Excludes relayed connections, and the temporary ones that discover a port's public address. */

@@ -61,13 +61,20 @@ export async function gossipsBothWays({ lower, higher }: Pick<Pair, 'lower' | 'h
   return (await Promise.all(said)).every(({ recipients }) => recipients.length === 1)
 }
 
-/** Opens a stream that moves to the preferred connection. Returns a getter for the current stream. */
-export async function openLasting(from: Network, to: Network): Promise<() => Promise<Stream>> {
+/**
+ * Opens a stream that moves to the preferred connection. Returns a getter for the current stream.
+ *
+ * @param failures how many moves leave it where it is
+ */
+export async function openLasting(from: Network, to: Network, failures = 0): Promise<() => Promise<Stream>> {
   const protocol = `/lasting/${from.peerId}`
   await to.handle(protocol, (stream) => stream.addEventListener('remoteCloseWrite', () => void stream.close()))
   const open = async (connection: Connection): Promise<Stream> => await connection.newStream(protocol)
   let current = open(await from.connect(to.peerId, []))
+  let moves = 0
   from.duplicates.moveBy([protocol], (next) => {
+    moves += 1
+    if (moves <= failures) return
     const former = current
     current = open(next).finally(() => void former.then(async (stream) => await stream.close()))
   })
