@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest'
+import { issueGrant, waitForActor } from '../../../index.ts'
+import { openTestMesh } from '../../../testing/index.ts'
+import { refusalOf } from '../../features/grants/support/members.ts'
+import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { declare, until } from './support.ts'
+
+expectNothingLeft()
+
+// Security: Read a run's errors, or kill it, with the rights of its callers
+test('showing a run needs see, its errors logs, and a kill end', async () => {
+  const order = declare('order', async (flow) => {
+    await flow.step('charge', () => Promise.reject(new Error('card 4111')), { attempts: 1 }).catch(() => {})
+    await flow.receive('approval')
+  })
+  await using mesh = await openTestMesh({ mesh: 'shop', logLevel: 'silent' })
+  const replica = await mesh.startActor('replica', { modules: [order], grants: 'required' })
+  const visitor = await mesh.startActor('visitor')
+  const grant = (...can: string[]) =>
+    replica.act(async () => await issueGrant({ to: (await waitForActor('visitor')).id, can }))
+  const ask = (name: string, ...args: unknown[]) =>
+    visitor.act(async () => await (await waitForActor('replica')).call(`greenroom#${name}`, ...args))
+  const run = order.get('17')
+
+  expect(await refusalOf(visitor.act(() => run.start()))).toMatchObject({ right: 'call order#start' })
+  await grant('call order#*')
+  await visitor.act(() => run.start())
+  await visitor.act(() => until(run, 'waiting'))
+  expect(await refusalOf(ask('runTree', 'order', '17', false))).toMatchObject({ right: 'see' })
+  await grant('see')
+  const tree = JSON.stringify(await ask('runTree', 'order', '17', false))
+  expect([tree.includes('charge'), tree.includes('4111')]).toEqual([true, false])
+  expect(await refusalOf(ask('runTree', 'order', '17', true))).toMatchObject({ right: 'logs' })
+  await grant('logs')
+  expect(JSON.stringify(await ask('runTree', 'order', '17', true))).toContain('card 4111')
+  expect(await refusalOf(ask('runRepair', 'kill', 'order', '17'))).toMatchObject({ right: 'end' })
+  await grant('end')
+  expect(await ask('runRepair', 'kill', 'order', '17')).toBeNull()
+  await visitor.act(() => until(run, 'cancelled'))
+})
