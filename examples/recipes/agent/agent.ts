@@ -22,8 +22,8 @@ export const agent = workflow(
       if (calls.length === 0) return text
       messages.push({ role: 'assistant', text })
 
-      if (calls.some((call) => call.isRisky)) {
-        const isApproved = await flow.receive('approval', { timeoutMs: DAY })
+      for (const call of calls.filter(({ isRisky }) => isRisky)) {
+        const isApproved = await flow.receive(`${call.name} (${call.id})`, { timeoutMs: DAY })
         if (isApproved !== true) return 'I have changed nothing.'
       }
       const results = await flow.nursery<string>('tools', async (nursery) => {

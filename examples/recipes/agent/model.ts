@@ -19,7 +19,7 @@ const LOOK_UPS = ['orders', 'parcels', 'payments', 'tickets', 'mails'].map((name
 }))
 const TURNS: { text: string; calls: ToolCall[] }[] = [
   { text: 'Let me look that up in five places.', calls: LOOK_UPS },
-  { text: 'The parcel is lost. May I refund the order?', calls: [{ id: 'refund', name: 'refund', isRisky: true }] },
+  { text: 'The parcel is lost. May I refund the order?', calls: [{ id: 'call-6', name: 'refund', isRisky: true }] },
   { text: 'I have refunded the order.', calls: [] },
 ]
 

@@ -16,9 +16,10 @@ export const order = workflow(import.meta, 'order', async (flow, cart: Cart) => 
   const payment = { order: flow.key, cents: cart.cents }
   try {
     await flow.step('charge', ({ id }) => post('/charges', id, payment), RETRY)
-    await flow.receive('approval', { timeoutMs: DAY })
+    const isApproved = await flow.receive('approval', { timeoutMs: DAY })
+    if (isApproved !== true) throw new Error('the order was not approved')
     return await flow.nursery('ship', async (nursery) => {
-      for (const item of cart.items) await nursery.start(item, parcel, flow.key, item)
+      for (const [line, item] of cart.items.entries()) await nursery.start(`line ${line + 1}`, parcel, flow.key, item)
     })
   } catch (error) {
     await flow.shield(() => flow.step('refund', ({ id }) => post('/refunds', id, payment), { attempts: Infinity }))

@@ -6,6 +6,7 @@ import { collect } from '../../features/pages/support.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 
 const QUESTION = 'Where is my parcel?'
+const REFUND = 'refund (call-6)'
 
 test("an agent streams its tokens, shares three tools with its tenant's other agents, and asks first", async () => {
   using clock = fakeClock()
@@ -19,10 +20,10 @@ test("an agent streams its tokens, shares three tools with its tenant's other ag
   expect(calls).toHaveBeenCalledTimes(3)
 
   await mesh.actAs('ada', () => second.cancel())
-  await advanceUntil(clock, 'it asks', async () => (await mesh.act(() => run.read())).waitingFor?.name === 'approval')
+  await advanceUntil(clock, 'it asks', async () => (await mesh.act(() => run.read())).waitingFor?.name === REFUND)
   expect(await mesh.act(() => second.read())).toMatchObject({ status: 'cancelled' })
   expect(calls.mock.calls.join()).not.toContain('refund')
-  await mesh.actAs('ada', () => run.signal('approval', true))
+  await mesh.actAs('ada', () => run.signal(REFUND, true))
   await advanceUntil(clock, 'it ends', tokens.ended)
   expect(await mesh.act(() => run.result())).toBe('I have refunded the order.')
   expect(tokens.seen.map(({ index, value }) => `${index === 0 ? '|' : ''}${String(value)}`).join('')).toBe(

@@ -48,7 +48,7 @@ test.each([
   using clock = fakeClock()
   await using mesh = await openTestMesh({ modules, logLevel: 'silent' })
   const cart = { items: [item], cents: 250 }
-  await mesh.act(() => order.get(key).signal('approval'))
+  await mesh.act(() => order.get(key).signal('approval', true))
   await mesh.act(() => Promise.all([order.get(key).start(cart), order.get(key).start(cart)]))
   await untilStatus(mesh, clock, key, status)
   expect([ledger, charges]).toEqual([effects, requests])
@@ -64,6 +64,18 @@ test.each(['cancelled', 'failed'])('an order without an approval is refunded, an
   expect(ledger).toEqual(['charged 250', 'refunded 250'])
 })
 
+test.each([
+  { isApproved: true, status: 'done', effects: ['shipped tea', 'shipped tea'] },
+  { isApproved: false, status: 'failed', effects: ['refunded 500'] },
+])('an order for two of one item with the approval $isApproved is $status', async ({ isApproved, status, effects }) => {
+  using clock = fakeClock()
+  await using mesh = await openTestMesh({ modules, logLevel: 'silent' })
+  await mesh.act(() => order.get('17').start({ items: ['tea', 'tea'], cents: 500 }))
+  await mesh.act(() => order.get('17').signal('approval', isApproved))
+  await untilStatus(mesh, clock, '17', status)
+  expect(ledger).toEqual(['charged 500', ...effects])
+})
+
 test('a replica that dies between the charge and its commit does not charge twice', async () => {
   using clock = fakeClock()
   await using mesh = await openTestMesh({ logLevel: 'silent' })
@@ -72,7 +84,7 @@ test('a replica that dies between the charge and its commit does not charge twic
   provider.prependOnceListener('request', (_: IncomingMessage, response: ServerResponse) => {
     response.end = () => response
   })
-  await mesh.act(() => order.get('17').signal('approval'))
+  await mesh.act(() => order.get('17').signal('approval', true))
   await mesh.act(() => order.get('17').start({ items: ['tea'], cents: 250 }))
   await eventually('the card is charged', () => ledger.length === 1)
   await first.die()
