@@ -121,7 +121,9 @@ export class Program {
 
   #explainStart(error: unknown): string {
     const { cwd } = this.#options
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') return describeError(error)
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'EACCES') return 'it may not be run (EACCES): give it the right with chmod +x, or name its interpreter'
+    if (code !== 'ENOENT') return describeError(error)
     if (cwd !== undefined && !existsSync(cwd)) return `the directory ${String(cwd)} does not exist: correct 'cwd'`
     if (/\s/.test(this.#command))
       return "it was not found. There is no shell, so list the arguments, as in ('ls', ['-l'])"

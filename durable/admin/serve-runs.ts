@@ -1,4 +1,5 @@
 // The handlers of the built-ins for runs. The caller's rights have been checked.
+import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
@@ -26,7 +27,9 @@ export async function serveTree(
   key: string,
   withErrors: boolean,
 ): Promise<TreeRow[]> {
-  const options = { calls: callsOf(runtime, workflow), now: Math.floor(wallTime()), withErrors }
+  const isServed = (name: string): boolean =>
+    name === workflow || runtime.discovery.directory.members(groupOfKind(name)).length > 0
+  const options = { calls: callsOf(runtime, workflow), now: Math.floor(wallTime()), withErrors, isServed }
   return await untilCancelled(currentScope(), readTree(options, workflow, key))
 }
 

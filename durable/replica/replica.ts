@@ -391,6 +391,7 @@ export class Replica {
       notices: this.#notices,
       upkeeps: new Map(workflows.map(({ name }) => [name, this.#upkeeps.get(name)!])),
       now: () => this.#replicaStore.clock.now(),
+      hasStore: () => this.#replicaStore.problem === undefined,
     })
     await this.#runs.checkOnTrial()
   }

@@ -92,6 +92,13 @@ export class Drivers {
     await this.#changed.until(() => this.#drivers.size === this.#idle.size && this.#leaving === 0)
   }
 
+  /** Gives up the runs of a workflow that are in a step. Returns their number. */
+  abortSteps(workflow: string): number {
+    const inSteps = [...this.#drivers.values()].filter(({ ref, attempt }) => ref.kind.name === workflow && attempt)
+    for (const driver of inSteps) driver.end()
+    return inSteps.length
+  }
+
   noteCommit(ref: RunRef, run: Run): void {
     const driver = this.#drivers.get(ref.path)
     if (driver === undefined) {

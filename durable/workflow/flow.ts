@@ -9,6 +9,7 @@ import { checkBody } from '../../node/scopes/timeouts.ts'
 import type { Kind } from '../entity/kind.ts'
 import { MAX_DELAY_MS } from '../entity/protocol.ts'
 import { count } from '../entity/option-types.ts'
+import { Turn } from '../entity/turn.ts'
 import { longDelay } from './definition.ts'
 import { encodeValue, type Journal, type OperationEntry } from './journal.ts'
 import { checkName, joinId, operationId } from './names.ts'
@@ -242,6 +243,10 @@ function handled<T>(promise: Promise<T>): Promise<T> {
 }
 
 function overlap(name: string, other: string): Error {
+  if (Turn.current() !== undefined)
+    return new InvalidArgument(
+      `'${name}' is inside the step '${other}', where flow cannot be used: move it out of that step, or use plain code there`,
+    )
   return new InvalidArgument(
     `'${name}' overlaps '${other}', but a run does one operation at a time: await each, and do concurrent work in the children of flow.nursery, or inside one step`,
   )

@@ -13,6 +13,7 @@ import { MAX_TREE_ROWS, type TreeRow } from './tree-rows.ts'
 const SHOWN_OPERATIONS = 200
 const SHOWN_CHILDREN = 20
 const MAX_ERROR_LENGTH = 2_000
+const NOT_SERVED = 'no actor serves its workflow: add that to the modules of one'
 const NEEDS_LOGS = "reading its error needs the right 'logs'"
 
 interface Child {
@@ -34,6 +35,7 @@ export interface TreeOptions {
   readonly calls: LocalCalls
   readonly now: number
   readonly withErrors: boolean
+  readonly isServed: (workflow: string) => boolean
 }
 
 /** @throws StoreFailed */
@@ -64,7 +66,8 @@ class TreeReader {
     const path = pathOf(workflow, key)
     const run = await this.#options.calls.load(path)
     const row = { depth, type: 'run', name, workflow, key } as const
-    if (run.status === 'new') return void this.rows.push({ ...row, status: end ?? 'new' })
+    const error = end === undefined && !this.#options.isServed(workflow) ? NOT_SERVED : undefined
+    if (run.status === 'new') return void this.rows.push({ ...row, status: end ?? 'new', error })
     this.rows.push({ ...row, ...this.#describeRun(run), ...(depth === 0 && { traceId: run.trace?.split('-')[1] }) })
 
     const history = await this.#readHistory(path, run)
@@ -75,6 +78,8 @@ class TreeReader {
       else await this.#addNursery(depth + 1, entry, history, { run, prefix: treePrefix(workflow, key) })
     }
     this.rows.push(...this.#currentRows(depth + 1, run))
+    for (const signal of run.unread.keys())
+      this.rows.push({ depth: depth + 1, type: 'signal', name: signal, status: 'queued' })
   }
 
   async #addNursery(

@@ -16,6 +16,7 @@ import { splitPath } from '../store/format.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
 import type { Timers } from '../timers/timers.ts'
 import { readEnv } from '../../node/input/environment.ts'
+import { abortStepsWhenCutOff } from './cut-off.ts'
 import { Drivers } from './drivers.ts'
 import { Follower } from './follower.ts'
 import type { FunctionName } from './function-names.ts'
@@ -44,6 +45,7 @@ export interface RunsOptions {
   /** By workflow. */
   readonly upkeeps: ReadonlyMap<string, FieldUpkeep>
   readonly now: () => number
+  readonly hasStore: () => boolean
 }
 
 export class Runs implements RunHost {
@@ -85,12 +87,14 @@ export class Runs implements RunHost {
 
   /** Runs until the actor is cancelled. */
   start(): void {
-    const { runtime, upkeeps } = this.#options
+    const { runtime, client, timers, upkeeps, hasStore } = this.#options
+    const workflows = [...upkeeps.keys()]
     const unlisten = runtime.discovery.onEvent((event) => {
       if ('record' in event) this.#sweepSoon(event.record?.modules ?? [])
     })
     runtime.atEnd(unlisten)
-    this.#sweepSoon([...upkeeps.keys()])
+    this.#sweepSoon(workflows)
+    abortStepsWhenCutOff({ runtime, client, claimants: timers.claimants, drivers: this.drivers, workflows, hasStore })
   }
 
   /** Runs a function of a workflow's kind. */

@@ -4,13 +4,13 @@ import type { RunStatus } from './run-state.ts'
 /** Rows in the tree of a run, also those that stand for omitted ones. @limit Workflows */
 export const MAX_TREE_ROWS = 2_000
 
-export const ROW_TYPES = ['run', 'step', 'sleep', 'receive', 'nursery', 'omitted'] as const
+export const ROW_TYPES = ['run', 'step', 'sleep', 'receive', 'signal', 'nursery', 'omitted'] as const
 
 export interface TreeRow {
   /** 0 for the run that was asked for. A row belongs to the last one before it with a lower depth. */
   readonly depth: number
   readonly type: (typeof ROW_TYPES)[number]
-  /** An operation's name, a child's name, or the key of the topmost run. For `omitted`, it says what was left out. */
+  /** An operation's name, a child's name, or the key of the topmost run. For `omitted`, it says what was left out. A `signal` is one that the run has not received. */
   readonly name: string
   readonly status?: RunStatus | undefined
   /** When it began, in milliseconds since 1970, and how long it took or has taken so far. */

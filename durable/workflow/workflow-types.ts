@@ -16,7 +16,8 @@ export interface Flow {
   readonly user: string | undefined
   /**
    * Runs a function in a cancel scope, stores its result, and returns a copy of that. A finished step never runs again. An
-   * unfinished one can, so give its `id` to the outside world as an idempotency key.
+   * unfinished one can, so give its `id` to the outside world as an idempotency key. Its `currentSignal()` also aborts when it has
+   * succeeded, so that nothing outlives it.
    *
    * @throws the error of its last attempt, with its class if `registerError` knows that
    * @throws LimitExceeded if the result has over 1,000,000 bytes

@@ -37,6 +37,7 @@ const TREE: shape.Shape<TreeRow[]> = shape.list(
   MAX_TREE_ROWS,
   1,
 )
+const LISTED = shape.object({ key: shape.string, state: shape.object({ status: STATUS }) })
 const FOUND = shape.object({
   key: shape.string,
   state: shape.object({
@@ -137,6 +138,22 @@ export async function steerRun(
   }
   // After any other failure, the act may have taken effect.
   return await askReplica(meshView, workflow, steer, (error) => isTooOld(error) || missingRight(error) !== undefined)
+}
+
+/** Whether a key has no run. It is false if the caller lacks the right to know. */
+export async function isUnstarted(meshView: MeshView, workflow: string, key: string): Promise<boolean> {
+  const find = async (portal: Portal): Promise<boolean> => {
+    // No key with this prefix comes before the key itself.
+    const [item] = await Array.fromAsync(portal.stream(`${workflow}#${LIST}`, { prefix: key, limit: 1 }))
+    const first = item === undefined ? undefined : read(LISTED, item, portal)
+    return first?.key !== key || first.state.status === 'new'
+  }
+  try {
+    return await askReplica(meshView, workflow, find)
+  } catch (error) {
+    if (missingRight(error) === undefined) throw error
+    return false
+  }
 }
 
 function summaryOf(workflow: string, { key, state }: shape.Infer<typeof FOUND>): RunSummary {

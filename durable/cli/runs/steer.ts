@@ -6,8 +6,10 @@ import { type MeshCommandOptions, withMesh } from '../../../cli/mesh/with-mesh.t
 import { visible } from '../../../cli/output/text.ts'
 import { showKey } from '../../store/cli/show-stored.ts'
 import { STEERED } from '../messages.ts'
-import { requireWorkflow, steerRun } from './ask-runs.ts'
+import { isUnstarted, requireWorkflow, steerRun } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
+
+const KEPT_FOR_START = 'has not been started: the signal is kept for a run that starts with this key'
 
 export async function signal(
   workflow: string,
@@ -50,10 +52,11 @@ async function steer(
   const name = `${visible(workflow)} ${showKey(key)}`
   return await withMesh(options, async (meshView, output) => {
     await requireWorkflow(meshView, workflow)
+    const isEarly = act === 'signal' && (await isUnstarted(meshView, workflow, key))
     const refusal = await steerRun(meshView, act, { workflow, key }, ...args)
     if (refusal !== null)
       throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)
-    if (output.json) await output.document({ workflow, key, act })
-    else await output.line(`${name} ${STEERED[act]}`)
+    if (output.json) await output.document({ workflow, key, act, ...(isEarly && { isEarly }) })
+    else await output.line(`${name} ${isEarly ? KEPT_FOR_START : STEERED[act]}`)
   })
 }

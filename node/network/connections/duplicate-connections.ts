@@ -19,7 +19,7 @@ export const OBSERVED_ADDRESS_PROTOCOL = '/greenroom/seen/1'
 export const SETTLE_MS = 1_000
 /** Milliseconds that a peer has to answer a probe. Without an answer, both connections stay open. @limit Internal */
 const ANSWER_MS = 60_000
-/** Milliseconds before each further attempt to move the streams that are still on a duplicate. @limit Internal */
+/** Milliseconds before each further attempt to move the streams that are still on a duplicate. */
 const MOVE_AGAIN_MS = [3_000, 10_000, 30_000]
 
 /**

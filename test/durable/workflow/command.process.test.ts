@@ -42,6 +42,22 @@ function declareShop() {
   return { world, order, ship, open, store }
 }
 
+test('the command tells of signals that nobody has received, and of a child that nobody serves', async () => {
+  const absent = declare('absent', () => {})
+  const parent = declare('parent', (flow) => flow.nursery('all', (nursery) => nursery.start('one', absent)))
+  await using _ = await joinMesh({ mesh: 'shop', store: 'memory:', modules: [parent], logLevel: 'silent' })
+  const isEarly = async () => JSON.parse((await runs('signal', 'parent', '1', 'aproval', '--json')).stdout).isEarly
+  await parent.get('10').start()
+  expect([await isEarly(), await isEarly()]).toEqual([true, true])
+  await parent.get('1').start()
+  await until(parent.get('1'), 'waiting')
+  expect(await isEarly()).toBeUndefined()
+  expect(JSON.parse((await runs('show', 'parent', '1', '--json')).stdout).slice(2)).toMatchObject([
+    { workflow: 'absent', status: 'new', error: expect.stringContaining('modules') },
+    { type: 'signal', name: 'aproval' },
+  ])
+})
+
 test('the command lists runs, shows a tree, and signals, cancels and kills', async () => {
   const { world, order, ship, open } = declareShop()
   await using _ = await open()

@@ -303,7 +303,12 @@ test.each<[string, (flow: Flow, effect: () => void) => unknown, RegExp, number]>
     0,
   ],
   ['a race of waits', (flow) => Promise.race([flow.receive('a'), flow.sleep('b', DAY)]), /overlaps/, 0],
-  ['a step in a step', (flow, effect) => flow.step('a', () => flow.step('b', effect), { attempts: 1 }), /overlaps/, 0],
+  [
+    'a step in a step',
+    (flow, effect) => flow.step('a', () => flow.step('b', effect), { attempts: 1 }),
+    /inside the step 'a'/,
+    0,
+  ],
   ['a forgotten await', (flow, effect) => void flow.step('a', effect), /await/, 1],
   ['a promise for a function', (flow) => flow.step('a', Promise.resolve() as never), /function/, 0],
   ['a sleep without a name', (flow) => flow.sleep(5 as never, undefined as never), /name/, 0],
