@@ -84,6 +84,10 @@ function readableSource(stream: ReadableStream<unknown>, index: number): StreamS
   }
 }
 
+function isPrematureClose(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException | null)?.code === 'ERR_STREAM_PREMATURE_CLOSE'
+}
+
 type Items = AsyncIterator<unknown, unknown>
 
 /** Active sources, keyed by iterator. A Readable is its own key, because it returns a new iterator each time. */
@@ -128,6 +132,8 @@ class SharedSource {
       if (result.done === true && this.#failure !== undefined) throw this.#failure.error
       return result
     } catch (error) {
+      // `leave` has destroyed the Readable under this read, which is no fault of the source.
+      if (this.#key instanceof Readable && isPrematureClose(error)) this.scope.throwIfCancelled()
       if (this.scope.cancelled) this.#cleanUpFailure ??= { error }
       else this.#failure ??= { error }
       throw error

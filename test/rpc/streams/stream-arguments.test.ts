@@ -291,6 +291,13 @@ describe('a consumer that', () => {
     await expect(within('the call', call)).rejects.toMatchObject({ name: 'AbortError' })
   })
 
+  test('returns while a Readable waits for data gives its value, and closes the Readable', async () => {
+    const readable = new Readable({ objectMode: true, read: () => {} })
+    readable.push(1)
+    expect(await within('the call', a.portalTo(b).run(take, readable, 1))).toEqual([1])
+    expect(readable.destroyed).toBe(true)
+  })
+
   test('never reads does not hold up the end of the call', async () => {
     expect(await within('the call', a.portalTo(b).run(ignore, oneThenWait()))).toBe('ignored')
     expect(await within('the call', a.portalTo(b).run(ignore, new Readable({ read: () => {} })))).toBe('ignored')
