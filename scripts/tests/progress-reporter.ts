@@ -1,10 +1,13 @@
 import { relative } from 'node:path'
+import type { TestError } from 'vitest'
 import type { Reporter, TestModule } from 'vitest/node'
 import { Journal } from './journal.ts'
 import { type Tier, tierOf } from './tiers.ts'
 
 /** How many of the slowest files are listed at the end. */
 const SLOWEST = 10
+/** Characters that are shown of a failure's message, and of its diff. */
+const MAX_ERROR_TEXT = 3_000
 /** Milliseconds that the tests of one quick file may take, while three files share two cores. */
 const QUICK_BUDGET_MS = 10_000
 
@@ -52,10 +55,17 @@ function printFile(file: TestModule, count: string): void {
   console.log(`${file.ok() ? 'ok    ' : 'FAILED'} ${count.padStart(7)} ${showFile(file)}`)
   for (const test of file.children.allTests()) {
     const result = test.result()
-    if (result.state === 'failed')
-      console.log(`       failed: ${test.fullName}: ${result.errors[0]?.message.slice(0, 500)}`)
+    if (result.state === 'failed') console.log(`       failed: ${test.fullName}: ${showError(result.errors[0])}`)
     if (result.state === 'skipped') console.log(`       skipped: ${test.fullName} ${result.note ?? ''}`)
   }
+}
+
+/** A run that is interrupted prints no other report, so this must be enough to find the cause. */
+function showError(error: TestError | undefined): string {
+  const place = error?.stacks?.find(({ file }) => file.includes('.test.'))
+  const parts = [error?.message, error?.diff, place && `at ${relative('.', place.file)}:${place.line}`]
+  const shown = parts.filter((part) => part !== undefined).map((part) => part.slice(0, MAX_ERROR_TEXT))
+  return shown.join('\n').replaceAll('\n', '\n         ')
 }
 
 function printList(title: string, files: readonly TestModule[]): void {

@@ -21,9 +21,9 @@ const FILES = {
   'site/elsewhere.js': `${SERVER}server.listen(3001)`,
   'site/crashes.js': `${LISTENING}setTimeout(() => process.exit(1), 4_000)`,
   'no-pg.ts': `import { run } from 'greenroom'
-import { orders } from './order.ts'
-await run(() => {}, { modules: [orders], store: 'postgres://shop@127.0.0.1/shop' })`,
-  'no-actor.ts': "import { orders } from './order.ts'\nawait orders.get('1').read()",
+import { reports } from './nightly.ts'
+await run(() => {}, { modules: [reports], store: 'postgres://shop@127.0.0.1/shop' })`,
+  'no-actor.ts': "import { reports } from './nightly.ts'\nawait reports.get('1').read()",
   'no-replica.ts': `import { run } from 'greenroom'
 import { reports } from './nightly.ts'
 await run(() => reports.get('1').with({ timeoutMs: 500 }).read())`,
