@@ -107,6 +107,15 @@ export class FolderFiles {
     return this.#chainOf(path)?.some((each) => this.#ignored.has(each)) ?? (await this.#context.git.isIgnored(path))
   }
 
+  /** The folders with a build's name that git ignores, or whose files it does, and that are not sent. */
+  unsentBuilds(): string[] {
+    const ignored = [...this.#reasons].filter(([, why]) => why === 'ignored').map(([path]) => path)
+    const builds = new Set(ignored.flatMap((path) => this.#chainOf(path)?.findLast(hasBuildName) ?? []))
+    return [...builds].filter(
+      (path) => !this.isOutput(path) && !isNextBuild(path) && statOf(path)?.isDirectory() === true,
+    )
+  }
+
   /** What stays behind. Of a folder that is sent in part, it has the other parts. */
   leftOut(): Reasons {
     const parents = new Set([...this.files.keys(), ...this.links.keys()].map((path) => dirname(path)))

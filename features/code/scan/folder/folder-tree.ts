@@ -9,6 +9,7 @@ import { relativePath } from '../globs.ts'
 import {
   UNREADABLE,
   ancestorsOf,
+  fieldOf,
   isAbsoluteSpecifier,
   isFile,
   isInside,
@@ -23,10 +24,19 @@ import {
 } from '../resolver.ts'
 import { realPathsOf } from '../secrets.ts'
 import { namedPackagesOf, readSettings } from '../settings.ts'
+import type { Pinned } from '../snapshot.ts'
 import { referencesOf, type ScanContext } from '../sources.ts'
-import { hasBuildName, isNextBuild, isSelfContained, isStandalone } from './build-output.ts'
+import {
+  hasBuildName,
+  isNextBuild,
+  isSelfContained,
+  isStandalone,
+  outputWithPackagesOf,
+  SERVED_FOLDERS,
+} from './build-output.ts'
 import { compilerNeedsOf } from './compiler-needs.ts'
 import { FolderFiles } from './folder-files.ts'
+import { filesWithOwnPath, foldersNamedIn, packagesNamedIn } from './named-in-code.ts'
 import { configFilesOf, startNeedsOf, type StartNeeds } from './start-needs.ts'
 import { Tsconfig } from './tsconfig.ts'
 import { workspacesOf } from './workspaces.ts'
@@ -34,10 +44,17 @@ import { workspacesOf } from './workspaces.ts'
 /** Tests, declarations and the settings of tools. Their imports count only if other code imports them. */
 const NOT_RUN = /(^|\/)(tests?|__tests__|e2e|\.\w[^/]*)(\/|$)|[.-](test|spec|stories|d)\.\w+$|^[^/]+\.config\.\w+$/
 
+/** The files that a warning names. It counts the rest. @limit Internal */
+const MAX_NAMED_FILES = 3
+
 /** How a folder is started. */
 export interface FolderStart {
   /** The unquoted words of each simple command that the start runs. */
   readonly commands: readonly (readonly string[])[]
+  /** The same for the release command, which also begins in the folder. */
+  readonly releaseCommands?: readonly (readonly string[])[] | undefined
+  /** Folders that are sent even if git ignores them, relative to the folder. */
+  readonly assets?: readonly string[] | undefined
   /** The paths that outlast a version, relative to the folder. Ignored files in them are never build output. */
   readonly persist: readonly string[]
   /** Absolute paths of files that are never sent. */
@@ -67,12 +84,23 @@ class FolderScan {
   readonly #hostPackages = new Set<string>()
   /** The files and links that have been followed. */
   readonly #followed = new Set<string>()
+  readonly #assets: readonly string[]
+  /** Set if the server starts from build output that has its own packages. */
+  readonly #output: string | undefined
+  /** The packages that made that output. They are often listed as dependencies, and often very large. */
+  readonly #builders: ReadonlySet<string>
 
-  constructor(root: string, { commands, persist, secrets = [] }: FolderStart, context: ScanContext) {
+  constructor(root: string, start: FolderStart, context: ScanContext) {
+    const { commands, releaseCommands = [], assets = [], persist, secrets = [] } = start
     this.#root = root
     this.#context = context
     this.#resolver = context.resolver
-    this.#start = startNeedsOf(root, commands, context.resolver)
+    this.#start = startNeedsOf(root, [commands, releaseCommands], context.resolver)
+    this.#assets = assets.map((path) => resolve(root, path)).filter((path) => statOf(path) !== undefined)
+    this.#output = this.#start.paths
+      .map(outputWithPackagesOf)
+      .find((folder) => folder !== undefined && isInside(dirname(folder), root))
+    this.#builders = new Set(this.#output === undefined ? [] : this.#unusedBuilders())
     const persisted = persist.map((path) => resolve(root, path))
     this.#own = new FolderFiles(context, realPathsOf(secrets), persisted)
   }
@@ -83,7 +111,11 @@ class FolderScan {
     await this.#addStartedFiles()
     await this.#addTools()
     await this.#addNextBuilds()
+    await this.#follow(this.#start.paths, 'production')
+    await this.#addNamedBuilds()
     await this.#followAll()
+    await this.#addNamedDependencies()
+    await this.#warnOfOwnPath()
     return {
       isFolder: true,
       entries: [join(this.#root, 'package.json')],
@@ -113,10 +145,12 @@ class FolderScan {
     for (const name of settings.hostPackages) this.#hostPackages.add(name)
     for (const dependency of namedPackagesOf(folder, settings, this.#resolver)) await this.#addDependency(dependency)
 
-    const isWanted = (name: string): boolean => !settings.exclusions.excludes(`node_modules/${name}`)
+    const isWanted = (name: string): boolean =>
+      !settings.exclusions.excludes(`node_modules/${name}`) && !(folder === this.#root && this.#builders.has(name))
     const optional = listedIn(json, 'optionalDependencies')
     const required = listedIn(json, 'dependencies').filter((name) => !optional.includes(name))
     this.#checkInstalled(required.filter(isWanted), folder)
+    if (folder === this.#root && this.#runsOnlyOutput()) return
     await this.#addInstalled(required.filter(isWanted), folder)
     await this.#addInstalled([...optional, ...listedIn(json, 'peerDependencies')].filter(isWanted), folder, true)
   }
@@ -161,7 +195,8 @@ class FolderScan {
 
   async #addStartedFiles(): Promise<void> {
     const { paths, setupFiles, folders } = this.#start
-    for (const path of [...paths, ...setupFiles]) await this.#own.addNeeded(path)
+    for (const path of [...paths, ...setupFiles, ...this.#assets.map((one) => realpathSync.native(one))])
+      await this.#own.addNeeded(path)
     // As in `node server/index.js`, where that folder has packages of its own.
     const scopes = [...folders, ...paths.filter(isCode)].flatMap((path) => this.#resolver.scopesOf(path))
     for (const scope of scopes)
@@ -205,9 +240,62 @@ class FolderScan {
     }
   }
 
+  /** A server reads a built page by its path, so no import leads there. */
+  async #addNamedBuilds(): Promise<void> {
+    const code = this.#runCode().filter(([file]) => !this.#own.isOutput(file) || this.#followed.has(file))
+    for (const folder of await foldersNamedIn(code, this.#own.unsentBuilds(), this.#context.snapshot))
+      await this.#own.addNeeded(folder)
+  }
+
+  /** The packages whose commands the `build` script runs, unless the start runs them too. */
+  #unusedBuilders(): string[] {
+    const { build } = fieldOf(this.#jsonOf(this.#root), 'scripts')
+    const commands = typeof build === 'string' ? build.split('&&').map((command) => command.trim().split(/\s+/)) : []
+    const builders = startNeedsOf(this.#root, [commands], this.#resolver).tools.map(({ name }) => name)
+    const servers = builders.filter((name) => name === 'next' || SERVED_FOLDERS.has(name))
+    return servers.filter((name) => !this.#start.tools.some((tool) => tool.name === name))
+  }
+
+  #runsOnlyOutput(): boolean {
+    const { paths, tools } = this.#start
+    return this.#output !== undefined && tools.length === 0 && paths.every((path) => isInside(path, this.#output!))
+  }
+
+  /** Such output lacks only the packages that its code loads by name, which its builder could not see. */
+  async #addNamedDependencies(): Promise<void> {
+    if (!this.#runsOnlyOutput()) return
+    const named = await packagesNamedIn(this.#runCode(), this.#context.snapshot)
+    const isInOutput = (name: string): boolean =>
+      this.#start.paths.some((path) => isInside(this.#resolver.lookUp(name, dirname(path))?.path ?? '', this.#output!))
+    const listed = listedIn(this.#jsonOf(this.#root), 'dependencies', 'optionalDependencies')
+    const lacking = listed.filter((name) => named.has(name) && !isInOutput(name) && !this.#builders.has(name))
+    await this.#addInstalled(lacking, this.#root, true)
+  }
+
+  /** Next.js writes the path into its build too, but does not use it. */
+  async #warnOfOwnPath(): Promise<void> {
+    const code = this.#runCode().filter(
+      ([file]) => !ancestorsOf(dirname(file)).some((above) => basename(above) === '.next'),
+    )
+    const found = await filesWithOwnPath(code, this.#root, this.#context.snapshot)
+    if (found.length === 0) return
+    const names = found.slice(0, MAX_NAMED_FILES).map((file) => relativePath(this.#root, file))
+    const more = found.length > names.length ? ` and ${found.length - names.length} more` : ''
+    const cure = 'Configure the build with a relative path, or build in the start script'
+    this.#context.warn(
+      `the path ${this.#root} is written in ${names.join(', ')}${more}. A host has the project elsewhere, so code that opens that path fails there. ${cure}`,
+    )
+  }
+
+  /** The own files that may run on a host. */
+  #runCode(): [string, Pinned][] {
+    const mayRun = (file: string): boolean =>
+      this.#followed.has(file) || this.#own.isOutput(file) || !NOT_RUN.test(relativePath(this.#memberOf(file), file))
+    return [...this.#own.files].filter(([file]) => isCode(file) && !isInstalled(file) && mayRun(file))
+  }
+
   /** Follows imports and links, until they add nothing. */
   async #followAll(): Promise<void> {
-    await this.#follow(this.#start.paths, 'production')
     let count: number
     do {
       count = this.#followed.size
@@ -246,6 +334,7 @@ class FolderScan {
         const { file: imported, dependency } = this.#resolve(found, file)
         if (dependency !== undefined) {
           if (packages === 'production' && development.has(dependency.name)) continue
+          if (this.#builders.has(dependency.name)) continue
           await this.#addDependency({ ...dependency, isOptional: true })
         }
         if (imported === undefined) continue

@@ -38,20 +38,30 @@ export interface StartNeeds {
   readonly tools: Tool[]
 }
 
-export function startNeedsOf(root: string, commands: readonly (readonly string[])[], resolver: Resolver): StartNeeds {
+/** The words of each simple command in a script. */
+type Script = readonly (readonly string[])[]
+
+/** @param scripts each begins in the root */
+export function startNeedsOf(root: string, scripts: readonly Script[], resolver: Resolver): StartNeeds {
   const needs: StartNeeds = { folders: [root], paths: [], setupFiles: [], tools: [] }
+  for (const script of scripts) readScript(script, root, resolver, needs)
+  return needs
+}
+
+function readScript(commands: Script, root: string, resolver: Resolver, needs: StartNeeds): void {
+  let cwd = root
   for (const command of commands) {
     const [program = '', first = ''] = command
-    const cwd = needs.folders.at(-1)!
     if (program === 'cd') {
-      if (!isAbsolute(first)) needs.folders.push(...existing([resolve(cwd, first)]))
+      const entered = isAbsolute(first) ? [] : existing([resolve(cwd, first)])
+      needs.folders.push(...entered)
+      cwd = entered[0] ?? cwd
     } else if (!INERT_PROGRAMS.has(program)) {
       // A word may hold others, as in `--import=tsx`, `NODE_OPTIONS='-r x'` and `concurrently 'tsc -w'`.
       const words = command.flatMap((word) => (isFile(resolve(cwd, word)) ? [word] : word.split(/[\s='"]+/)))
       readWords(words, cwd, resolver, needs)
     }
   }
-  return needs
 }
 
 function readWords(words: readonly string[], cwd: string, resolver: Resolver, needs: StartNeeds): void {

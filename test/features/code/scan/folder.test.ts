@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { ownPlatform } from '../../../../features/code/format/platform.ts'
 import { showLeftOut } from '../../../../features/code/progress.ts'
@@ -189,6 +190,62 @@ describe('ignored build output', () => {
       'dist/routes/a.js',
       'dist/z.html',
     ])
+  })
+
+  test.each([
+    ["express.static('dist')", ['dist/index.html']],
+    ["new URL('../dist/index.html', import.meta.url)", ['dist/index.html']],
+    ["join(__dirname, '..', 'client', 'build')", ['client/build/index.html']],
+    ['`${root}/dist`', ['dist/index.html']],
+    ["const way = 'out', distance = 'distance'", []],
+  ])('is sent if the server names it, as in %s', async (code, built) => {
+    const layout = layoutOf({
+      '.gitignore': 'dist\nbuild\nout',
+      'src/main.js': code,
+      'vite.config.js': "export default { outDir: 'dist' }",
+      ...empty('dist/index.html', 'client/build/index.html', 'out/report.csv'),
+    })
+    expect(sentOf(await scan(layout, { script: 'node src/main.js' }))).toEqual([
+      ...built,
+      'src/main.js',
+      'vite.config.js',
+    ])
+  })
+
+  test("gets a warning that names each file with the project's own path", async () => {
+    const layout = layoutOf({ '.gitignore': 'dist' })
+    layout.write({
+      'dist/main.js': `open(${JSON.stringify(join(layout.folder, 'sessions'))})`,
+      'dist/url.js': `new URL('${pathToFileURL(layout.folder).href}/client/')`,
+      'dist/other.js': `open(${JSON.stringify(`${layout.folder}-other/a`)})`,
+    })
+    await scan(layout, { script: 'node dist/main.js' })
+    expect(layout.warnings).toEqual([expect.stringContaining('in dist/main.js, dist/url.js. ')])
+  })
+
+  test('that has its own packages gets only those that its code or a script loads, and never its builder', async () => {
+    const layout = layoutOf({
+      'package.json': {
+        scripts: { build: 'nuxt build' },
+        dependencies: listing('nuxt', 'vue', 'icons', 'pretty', 'pg'),
+      },
+      '.gitignore': '.output',
+      '.output/server/index.mjs': "import 'vue'; log({ name: 'nuxt', transport: 'pretty' })",
+      'scripts/seed.js': "require('pg'); require('nuxt')",
+      ...packageAt('.output/server/node_modules/vue', '1'),
+      ...packageAt('node_modules/nuxt', '1', { bin: { nuxt: 'index.js' } }),
+      ...Object.assign({}, ...['vue', 'icons', 'pretty', 'pg'].map((name) => packageAt(`node_modules/${name}`, '1'))),
+    })
+    const sent = async (script: string): Promise<string[]> =>
+      (await scan(layout, { script })).packages.map(({ name }) => name).toSorted()
+    expect(await sent('node .output/server/index.mjs')).toEqual(['pg', 'pretty'])
+    expect(await sent('node scripts/seed.js && node .output/server/index.mjs')).toEqual([
+      'icons',
+      'pg',
+      'pretty',
+      'vue',
+    ])
+    expect(await sent('nuxt start')).toContain('nuxt')
   })
 
   const next = {
