@@ -48,7 +48,7 @@ export type Command =
     }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
   | { readonly type: 'pages'; readonly what: 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }
-  | { readonly type: 'deploy'; readonly windowMs: number }
+  | { readonly type: 'deploy'; readonly windowMs: number; readonly logsRequests: boolean }
   | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }
   | { readonly type: 'roots'; readonly what: 'pairs' | 'many' }

@@ -8,7 +8,7 @@ import { TOPIC_MEASURES } from './topic/topic-measures.ts'
 import type { Measure, RowPlan, Target } from './runner/measure.ts'
 import { SERVICE_MEASURES } from './service/service-measures.ts'
 import type { Lifetime, MeshEvent } from './subject.ts'
-import { DEPLOY_MEASURE } from './deploy/deploy-measures.ts'
+import { DEPLOY_LOGGING_MEASURE, DEPLOY_MEASURE } from './deploy/deploy-measures.ts'
 import { SHIP_MEASURES } from './ship/ship-measures.ts'
 import { START_MEASURES } from './start/start-measures.ts'
 
@@ -149,6 +149,7 @@ export const MEASURES: readonly Measure[] = [
   ...HOSTS_MEASURES,
   ...SHIP_MEASURES,
   DEPLOY_MEASURE,
+  DEPLOY_LOGGING_MEASURE,
   ...START_MEASURES,
   ...ENTITY_MEASURES,
   ...PAGE_MEASURES,

@@ -4,10 +4,12 @@ import type {
   DeploymentStatus,
   DeployOrder,
   DeployOutcome,
+  DeployProgress,
   SentRelease,
   UndeployOrder,
   Variables,
 } from './records/deployment.ts'
+import type { ExecEvent, ExecRequest } from './records/exec-request.ts'
 import type { Plan, Verdict } from './policy/plan.ts'
 
 /** A root's deployment records, each with the state of its instances. Empty without `allowCode`. */
@@ -32,6 +34,55 @@ export const DEPLOY_RELEASE = defineBuiltin({
     ['as?', unchecked<string>()],
   ],
   result: returns<DeployOutcome>(),
+})
+
+/**
+ * Like `deployRelease`, but it first runs the release's command, and streams its output. If that fails, nothing changes.
+ *
+ * @needs `deploy` and `code`
+ */
+export const DEPLOY_WITH_COMMAND = defineBuiltin({
+  name: 'deployWithCommand',
+  kind: 'stream',
+  needs: () => ['deploy', 'code'],
+  args: [
+    ['order', unchecked<DeployOrder>()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<DeployProgress>(),
+})
+
+/**
+ * Replaces a deployment's instances by new ones of the same release. Returns notes for the user. Without a name it only
+ * shows that the root is of 0.5.0 or later.
+ */
+export const RESTART_DEPLOYMENT = defineBuiltin({
+  name: 'restartDeployment',
+  needs: 'deploy',
+  args: [
+    ['name?', orElse(option.string(512))],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<readonly string[]>(),
+})
+
+/**
+ * Runs a command in a deployment's current release, until it exits or the call ends. Each of the `interrupts` is a SIGINT.
+ *
+ * @needs `deploy` and `code`
+ */
+export const EXEC_IN_DEPLOYMENT = defineBuiltin({
+  name: 'execInDeployment',
+  kind: 'stream',
+  needs: () => ['deploy', 'code'],
+  args: [
+    ['name', option.string(512)],
+    ['request', unchecked<ExecRequest>()],
+    ['input', unchecked<AsyncIterable<Uint8Array>>()],
+    ['interrupts', unchecked<AsyncIterable<true>>()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<ExecEvent>(),
 })
 
 /**
@@ -125,6 +176,14 @@ export const CATCH_UP = defineBuiltin({
     ['name', option.string(512)],
     ['release?', orElse(option.string(512))],
   ],
+  result: returns<void>(),
+})
+
+/** Makes a deployed actor free its garbage, before its root judges its memory. */
+export const COLLECT_GARBAGE = defineBuiltin({
+  name: 'collectGarbage',
+  needs: 'own tree',
+  args: [],
   result: returns<void>(),
 })
 

@@ -8,11 +8,15 @@ import { acceptsCode } from '../features/code/feature.ts'
 import {
   CATCH_UP,
   CHECK_TRIAL,
+  COLLECT_GARBAGE,
   DEPLOY,
   DEPLOY_RELEASE,
+  DEPLOY_WITH_COMMAND,
   DEPLOYMENT_VARIABLES,
   DEPLOYMENTS,
+  EXEC_IN_DEPLOYMENT,
   MERGE_PLANS,
+  RESTART_DEPLOYMENT,
   SEND_PLANS,
   SEND_RELEASE,
   SET_UP_DEPLOYED,
@@ -29,6 +33,13 @@ export const deploy: Feature = {
     serve(DEPLOYMENTS, (runtime: ActorRuntime, _peer, name) => keepers.of(runtime)?.list(name) ?? []),
     serveWith(keeperOf, DEPLOY_RELEASE, ({ orders }, ...call) => orders.deploy(...call)),
     serveWith(keeperOf, DEPLOY, async ({ orders }, ...call) => (await orders.deploy(...call)).hasStarted),
+    serve(DEPLOY_WITH_COMMAND, (runtime: ActorRuntime, ...call) => keeperOf(runtime).orders.deployWithCommand(...call)),
+    serveWith(keeperOf, RESTART_DEPLOYMENT, ({ orders }, ...call) => orders.restart(...call)),
+    serve(EXEC_IN_DEPLOYMENT, async function* (runtime: ActorRuntime, ...call) {
+      const { exec } = await import('./keeper/exec.ts')
+      yield* exec(keeperOf(runtime).deployer, ...call)
+    }),
+    serve(COLLECT_GARBAGE, async () => await (await import('./preload/collect-garbage.ts')).collectGarbage()),
     serveWith(keeperOf, DEPLOYMENT_VARIABLES, ({ deployer }, _peer, name, id) => deployer.variables(name, id)),
     serveWith(keeperOf, UNDEPLOY, ({ orders }, ...call) => orders.undeploy(...call)),
     serveWith(keeperOf, CHECK_TRIAL, ({ trials }, _peer, ...call) => trials.check(...call)),

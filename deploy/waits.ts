@@ -21,8 +21,11 @@ export const DEPLOYED_DRAIN_MS = 30_000
 /** In a drain, an HTTP connection without a request is closed after this much silence. @limit Deployments */
 // Closing races with the client's next request. This is the time for which Node's servers promise to keep a connection.
 export const DRAIN_IDLE_MS = 5_000
-/** A deployed folder gets SIGKILL this long after SIGTERM. @limit Deployments */
+/** A deployed folder has its `--drain` from SIGTERM to SIGKILL, and at least this long. @limit Deployments */
 export const SCRIPT_GRACE_MS = 10_000
+
+/** If the successor of an instance over `--memory` does not start, the next one is tried after this long. @limit Deployments */
+export const REPLACE_RETRY_MS = 30_000
 
 // Health
 

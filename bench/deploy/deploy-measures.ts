@@ -5,7 +5,7 @@ export const DEPLOY_MEASURE: Measure = {
   id: 'deploy',
   pairs: ['deploy'],
   whyNot: () => (spawnSync('wrk', ['--version']).error === undefined ? undefined : 'it needs wrk'),
-  command: (windowMs) => ({ type: 'deploy', windowMs }),
+  command: (windowMs) => ({ type: 'deploy', windowMs, logsRequests: false }),
   rows: [
     row('rate', 'deployed HTTP server', 'req/s', 'rate'),
     row('rate-plain', '  node server.js', 'req/s', 'plainRate'),
@@ -14,6 +14,17 @@ export const DEPLOY_MEASURE: Measure = {
     row('memory-plain', '  node server.js', 'MB', 'plainMb'),
     row('memory-more', '  more than that', 'MB', 'moreMb', { of: 'value', atMost: 15 }),
     row('memory-root', "  the host's root, which deployments share", 'MB', 'rootMb'),
+  ],
+}
+
+export const DEPLOY_LOGGING_MEASURE: Measure = {
+  ...DEPLOY_MEASURE,
+  id: 'deploy-logging',
+  command: (windowMs) => ({ type: 'deploy', windowMs, logsRequests: true }),
+  rows: [
+    row('logging', 'deployed server that logs each request', 'req/s', 'rate'),
+    row('logging-plain', '  node server.js', 'req/s', 'plainRate'),
+    row('logging-over', '  over that', '×', 'over', { of: 'value', atLeast: 0.95 }),
   ],
 }
 

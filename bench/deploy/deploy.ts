@@ -1,8 +1,9 @@
 // Measures an HTTP server that the installed package has deployed, beside the same server under plain Node.
 import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { open } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { unusedPort, WebHost } from '../../test/package/support/web-host.ts'
+import { eventually } from '../../test/support/eventually.ts'
 import { underWrk } from '../../test/support/wrk.ts'
 import { type Command, type Reading, serve } from '../driver.ts'
 import { percentile } from '../timing/statistics.ts'
@@ -22,16 +23,17 @@ await serve(measure, new Promise(() => {}))
 async function measure(command: Command): Promise<Reading> {
   if (command.type !== 'deploy') throw new Error('this pair measures only a deployed server')
   rounds += 1
-  await host.deploy(`edition ${rounds}`, deployedPort)
+  await host.deploy(`edition ${rounds}`, deployedPort, { logsRequests: command.logsRequests })
   const plainPort = await unusedPort()
+  await using log = await open(host.logFile('plain'), 'w')
   using plain = spawn(process.execPath, ['server.js'], {
     cwd: host.project,
     env: { ...process.env, PORT: String(plainPort) },
-    stdio: ['ignore', 'pipe', 'inherit'],
+    stdio: ['ignore', log.fd, 'inherit'],
     // Linux may share the CPU by session, and the deployed server has its own.
     detached: true,
   })
-  await once(plain.stdout, 'data')
+  await eventually('the plain server listens', async () => (await log.stat()).size > 0)
   const rates = await compareRates(plainPort, command.windowMs)
   return { ...rates, ...compareMemory(plain.pid!) }
 }

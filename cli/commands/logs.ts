@@ -21,6 +21,9 @@ import type { ControlOptions } from '../declare/control.ts'
 /** Default number of past lines. */
 export const RECENT_LINES = 100
 
+/** The areas of the lines that a program itself writes. */
+const PROGRAM_AREAS = new Set(['stdout', 'stderr', 'actor'])
+
 /** Prints the logs of all actors, or of the given ones. Returns the exit code. */
 export async function logs(given: readonly string[], options: InspectOptions['logs']): Promise<number> {
   return await withMesh(options, async (meshView, output) => {
@@ -33,7 +36,9 @@ export async function logs(given: readonly string[], options: InspectOptions['lo
       if ('text' in line) hasLines = true
       else if (line.type === 'silent' && line.refused === true) isRefused = true
       if (output.json) await output.item(line)
-      else await output.line('text' in line ? showLine(line) : `${showTime(line.at)} ${showGap(line)}`)
+      else if (options.raw !== true) await output.line(showItem(line))
+      else if ('text' in line && PROGRAM_AREAS.has(line.area)) await output.line(showRaw(line))
+      else output.note(showItem(line))
     }
     if (isSilent && !output.json)
       output.note("no log line matches; what an actor prints is kept if it is deployed, or started with stdio: 'log'")
@@ -123,6 +128,15 @@ async function readDeployed(meshView: MeshView): Promise<DeployedOutput[]> {
 }
 
 const COLOURS = { trace: 'gray', debug: 'cyan', info: 'green', warn: 'yellow', error: 'red' } as const
+
+function showItem(item: LogLine | Gap): string {
+  return 'text' in item ? showLine(item) : `${showTime(item.at)} ${showGap(item)}`
+}
+
+/** Only a terminal would act on control characters. */
+function showRaw({ text }: LogLine): string {
+  return currentIo().stdout.isTTY === true ? text.replaceAll(/[^\t\n]+/g, visible) : text
+}
 
 function showLine({ at, level, actor, area, text, call }: LogLine): string {
   const word = styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: currentIo().stdout })

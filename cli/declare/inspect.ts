@@ -59,6 +59,7 @@ function declare(declaration: Declaration) {
       'greenroom logs',
       'greenroom logs gretchen --follow --level debug',
       'greenroom logs shop --where root=berlin',
+      'greenroom logs shop --raw --follow | pino-pretty',
       'greenroom logs --json --recent 1000 | jq \'select(.level == "error")\'',
     ])
       .argument('[actor...]', 'actor names, ids or id suffixes; a name also matches actors that start later')
@@ -71,6 +72,9 @@ function declare(declaration: Declaration) {
         ).choices(LEVELS),
       )
       .option('-n, --recent <number>', 'number of past lines, at most 1000; default 100', readRecent)
+      .addOption(
+        new Option('--raw', "prints the program's lines as it wrote them, and all others on stderr").conflicts('json'),
+      )
       .option(...TIMEOUT),
     events: look(
       'events',

@@ -3,13 +3,19 @@ import { chooseMesh, type MeshChoice } from './choose-mesh.ts'
 import { watchForClosedPipe } from '../output/closed-pipe.ts'
 import { type MeshView, openMeshView } from './mesh-view.ts'
 import { openOutput, type Output } from '../output/output.ts'
-import { currentIo } from '../io.ts'
+import { currentIo, type Io } from '../io.ts'
 
 /** Milliseconds that a subcommand has to clean up after a signal. */
 const SIGNAL_GRACE_MS = 1_800
 
 const EXIT_CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const
 type EndingSignal = keyof typeof EXIT_CODES
+
+/** A subcommand that passes Ctrl-C on ends at the third within this time. @limit Internal */
+// npx repeats each signal.
+const IMPATIENCE_MS = 2_000
+
+const diversions = new WeakMap<Io, () => boolean>()
 
 export interface MeshCommandOptions extends MeshChoice {
   readonly json?: boolean
@@ -67,11 +73,28 @@ export async function within<T>(timeoutMs: number | undefined, body: () => Promi
   return timeoutMs === undefined ? await body() : await failAfter(timeoutMs, body)
 }
 
+/**
+ * Passes Ctrl-C on until the result is disposed, instead of ending the subcommand.
+ *
+ * @param pass returns false if there is nothing to pass it to
+ */
+export function divertInterrupts(pass: () => boolean): Disposable {
+  const io = currentIo()
+  let times: number[] = []
+  diversions.set(io, () => {
+    const now = performance.now()
+    times = [...times.filter((at) => now - at < IMPATIENCE_MS), now]
+    return times.length < 3 && pass()
+  })
+  return { [Symbol.dispose]: () => void diversions.delete(io) }
+}
+
 function onSignal(end: (signal: EndingSignal) => void): () => void {
   const io = currentIo()
   let timer: NodeJS.Timeout | undefined
   const listener = (signal: NodeJS.Signals): void => {
     const known = signal as EndingSignal
+    if (known === 'SIGINT' && diversions.get(io)?.() === true) return
     if (timer !== undefined) io.exit(EXIT_CODES[known])
     timer = setTimeout(() => io.exit(EXIT_CODES[known]), SIGNAL_GRACE_MS)
     end(known)

@@ -53,6 +53,8 @@ const ACTS = new Map([
   ['drain', 'drained'],
   ['kill', 'killed'],
   ['call', 'called'],
+  ['restart', 'restarted'],
+  ['exec', 'ran a command in'],
   ['logLevel', 'set the log level of'],
   ['fault', 'injected a fault into'],
 ])

@@ -22,6 +22,11 @@ export function chooseSettings(options: Options, source: Source, latest?: Releas
   const before = latest?.settings ?? {}
   if (isFolder && options.main) throw badOption('--main is for a file: a folder runs its start script, or --command')
   if (!isFolder && options.command) throw badOption('--command is for a folder, as in: greenroom deploy . --command …')
+  if (!isFolder && (options.releaseCommand || options.assets))
+    throw badOption('--release-command and --assets are for a folder, as in: greenroom deploy . --assets dist/assets')
+  const text = (script: string): string => script.trim()
+  const assets =
+    options.assets === false ? [] : change(before.assets, options.assets, (paths) => readPaths('--assets', paths, root))
   return {
     groups: change(latest?.groups, options.group, (groups) => METADATA_OPTIONS.groups(groups, '--group')) ?? [],
     main: isFolder ? undefined : change(latest?.main, options.main, unquote) || undefined,
@@ -30,13 +35,16 @@ export function chooseSettings(options: Options, source: Source, latest?: Releas
       scaled(DEPLOYED_DRAIN_MS),
     stopFirst: options.stopFirst ?? latest?.stopFirst ?? false,
     settings: {
-      command: isFolder ? change(before.command, options.command, (text) => text.trim()) || undefined : undefined,
+      command: isFolder ? change(before.command, options.command, text) || undefined : undefined,
+      releaseCommand: isFolder ? change(before.releaseCommand, options.releaseCommand, text) || undefined : undefined,
+      assets: isFolder ? assets : undefined,
       port: change(before.port, options.port, (port) => option.integer(1, 65_535)(port, '--port')),
       health: change(before.health, options.health, readHealthPath),
+      healthOrigin: change(before.healthOrigin, options.health, readHealthOrigin),
       instances: change(before.instances, options.instances, readInstances),
       memoryMb: change(before.memoryMb, options.memory, readMemory),
       startMs: change(before.startMs, options.startTimeout, (ms) => option.milliseconds(1)(ms, '--start-timeout')),
-      persist: change(before.persist, options.persist, (paths) => readPersisted(paths, root)),
+      persist: change(before.persist, options.persist, (paths) => readPaths('--persist', paths, root)),
       envFiles: change(before.envFiles, options.envFile, (files) => files.map((file) => relative(root, resolve(file)))),
     },
   }
@@ -64,6 +72,13 @@ function readHealthPath(text: string): string {
   return url.pathname + url.search
 }
 
+/** The scheme and host of a whole URL, unless they name this machine. */
+function readHealthOrigin(text: string): string | undefined {
+  const url = URL.parse(unquote(text))
+  if (url === null || !/^https?:$/.test(url.protocol)) return undefined
+  return url.protocol === 'http:' && /^(localhost|127\.0\.0\.1|\[::1\])$/.test(url.hostname) ? undefined : url.origin
+}
+
 /** Returns MiB. As in Docker and PM2, `M` and `MB` mean that too. */
 function readMemory(text: string): number {
   const [, amount, unit = 'm'] = /^(\d{1,7}(?:\.\d+)?) *(?:([mg])i?b?)?$/.exec(unquote(text).toLowerCase()) ?? []
@@ -73,15 +88,16 @@ function readMemory(text: string): number {
 }
 
 /** Returns the paths below the project's root, without those that another covers. */
-function readPersisted(given: readonly string[], root: string): string[] {
+function readPaths(flag: '--persist' | '--assets', given: readonly string[], root: string): string[] {
   const paths = given.map((written) => {
     const below = isAbsolute(written) ? relative(root, written) : written
     const path = posix.normalize(below.replaceAll('\\', '/')).replace(/\/$/, '')
     if (isInnerPath(path)) return path
-    throw badOption(`--persist ${written} is not inside ${root}: give a path such as uploads`)
+    throw badOption(
+      `${flag} ${written} is not inside ${root}: give a path such as ${flag === '--assets' ? 'dist/assets' : 'uploads'}`,
+    )
   })
   const topmost = outermost(paths)
-  if (topmost.length > MAX_PERSISTED)
-    throw badOption(`--persist takes ${MAX_PERSISTED} paths: give a folder above them`)
+  if (topmost.length > MAX_PERSISTED) throw badOption(`${flag} takes ${MAX_PERSISTED} paths: give a folder above them`)
   return topmost
 }

@@ -9,6 +9,8 @@ export const deployCommands = commandGroup('Manage deployments:', declare, {
   deploy: async () => (await import('./deploy.ts')).deploy,
   deployments: async () => (await import('./deployments.ts')).deployments,
   releases: async () => (await import('./releases.ts')).releases,
+  restart: async () => (await import('./restart.ts')).restart,
+  exec: async () => (await import('./exec.ts')).exec,
   undeploy: async () => (await import('./undeploy.ts')).undeploy,
 })
 
@@ -23,6 +25,7 @@ function declare(declaration: Declaration) {
         'greenroom deploy . --dry-run',
         'greenroom deploy . --on tag=web --keep all --trial 1m',
         'greenroom deploy . --instances 2 --env-file prod.env --persist uploads',
+        "greenroom deploy . --release-command 'npx knex migrate:latest' --assets dist/assets",
         'greenroom deploy shop.ts --on alpha beta --group shops',
         'greenroom deploy web.ts --on tag=edge --main serve --port 8080',
         'greenroom deploy shop --rollback',
@@ -43,9 +46,23 @@ function declare(declaration: Declaration) {
       .option('--dry-run', 'lists what would be sent and what stays behind, or what a rollback would return to')
       .option('--command <script>', "runs in place of a folder's start script; default as before")
       .option('--no-command', 'runs the start script again')
+      .option(
+        '--release-command <script>',
+        'runs once for each new release, on one host, before any instance changes; default as before',
+      )
+      .option('--no-release-command', 'runs no such command any longer')
+      .option(
+        '--assets <folders>',
+        'public folders that also hold the files of the kept releases, for open pages; default as before',
+        (text, before?: string[]) => readWords(text, before || []),
+      )
+      .option('--no-assets', 'keeps no such files, and does not warn of that')
       .option('--port <port>', 'sets PORT, and keeps that port open through rollouts; default as before', readPort)
       .option('--no-port', 'has no port any longer')
-      .option('--health <path>', 'must answer 2xx, before an instance gets requests and afterwards; default as before')
+      .option(
+        '--health <path>',
+        'must answer 2xx, before an instance gets requests and afterwards; a whole URL also sets Host; default as before',
+      )
       .option('--no-health', 'checks no path any longer')
       .option('--instances <count>', 'processes on each host; default as before, or 1', readCount)
       .option('--env-file <file>', 'replaces all its variables by those of a .env file', collect)
@@ -57,7 +74,7 @@ function declare(declaration: Declaration) {
         (text, before?: string[]) => readWords(text, before || []),
       )
       .option('--no-persist', 'keeps no folder any longer')
-      .option('--memory <size>', 'restarts an instance that uses more, such as 512M; default as before, or no limit')
+      .option('--memory <size>', 'replaces an instance that uses more, such as 512M; default as before, or no limit')
       .option('--no-memory', 'has no memory limit any longer')
       .option('--start-timeout <time>', 'how long it may take to be ready; default as before, or 60s', readDuration)
       .option('--group <groups>', 'groups that the actors join; default as before', readWords)
@@ -66,7 +83,7 @@ function declare(declaration: Declaration) {
       .option('--no-main', 'runs no task any longer')
       .option(
         '--drain <time>',
-        'time for requests and calls when this version stops; the version that it replaces keeps its own; default as before, or 30s',
+        'time for requests, calls and other work when this version stops; the version that it replaces keeps its own; default as before, or 30s',
         readDuration,
       )
       .option(
@@ -84,6 +101,23 @@ function declare(declaration: Declaration) {
         'greenroom releases shop',
       ])
       .argument('[name]', "the deployment's name; default all"),
+    restart: declaration
+      .ofMesh('restart', 'replaces the instances of a deployment as a rollout does, with the same release', [
+        'greenroom restart shop',
+        'greenroom restart shop --on beta --trial 0',
+      ])
+      .argument('<name>', "the deployment's name")
+      .option('--on <hosts...>', on)
+      .option('--trial <time>', 'how long it must run without a fault; default as in its deploys', readDuration),
+    exec: declaration
+      .screenOf('exec', "runs a command in a deployment's current release, with its variables", [
+        'greenroom exec shop -- node scripts/make-admin.js ada',
+        'greenroom exec shop -- node',
+        "greenroom exec shop --on tag=web -- 'du -sh uploads/*'",
+      ])
+      .argument('<name>', "the deployment's name")
+      .argument('<command...>', 'after --: a program and its arguments, or one word that is a script for sh')
+      .option('--on <hosts...>', 'names of hosts, or conditions such as tag=eu; default one host that runs it'),
     undeploy: declaration
       .ofMesh('undeploy', 'drains a deployment and removes it from its hosts', [
         'greenroom undeploy shop',

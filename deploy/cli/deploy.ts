@@ -6,14 +6,14 @@ import { visible } from '../../cli/output/text.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { printVersion } from '../../features/code/cli/print-version.ts'
 import { ownPlatform } from '../../features/code/format/platform.ts'
-import { hasSettings } from '../records/deployment.ts'
+import { hasSettings, type Settings } from '../records/deployment.ts'
 import { type Deployment, deploymentOf } from '../status/merged-deployment.ts'
-import { findHost } from '../policy/placement.ts'
+import { findHost, selects } from '../policy/placement.ts'
 import { assignmentsOf } from '../policy/plan.ts'
 import { readDeploymentName } from '../records/shapes.ts'
-import { chooseRollout } from '../rollout/choose-rollout.ts'
+import { type ChosenRollout, chooseRollout } from '../rollout/choose-rollout.ts'
 import { DeployedCode } from '../rollout/deployed-code.ts'
-import { type Hosts, requireUpgraded } from '../rollout/hosts.ts'
+import { type Hosts, requireRecent, requireUpgraded } from '../rollout/hosts.ts'
 import { releaseSender } from '../rollout/send-release.ts'
 import { findSource, type Source } from '../rollout/source.ts'
 import { chooseSettings } from './choose-settings.ts'
@@ -77,6 +77,7 @@ async function dryRun({ name, source, options, variables, output, printer }: Req
     await code.close()
   }
   const start = code.start(ownPlatform())
+  if (start?.release !== undefined) printer.tell(`one host would run the release command: ${start.release}`)
   if (start?.before !== undefined) printer.tell(`each host would first run: ${start.before}`)
   if (start !== undefined) printer.tell(`each instance of ${name} would run: ${start.run}`)
   if (start?.isSimple === false) warn('that script cannot share its port, so each rollout would stop it first')
@@ -99,6 +100,7 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
   const variables = await chooseVariables(request.variables, deployment, meshView, warn)
   const settings = { ...chosen.settings, variables: variables.listed }
   if (source.isFolder || hasSettings(settings)) await requireUpgraded(meshView, hosts, rollout.placement.targets)
+  await requireRecentSettings(settings, rollout, hosts, meshView)
 
   const code = new DeployedCode(source, settings, warn)
   const releaseFor = releaseSender({ ...chosen, settings, code }, rollout, deployment, printer.onEvent)
@@ -112,6 +114,20 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
   } finally {
     await code.close()
   }
+}
+
+/** A host of 0.4.0 would drop these settings, also when it takes the release from a peer. */
+async function requireRecentSettings(
+  settings: Settings,
+  { placement }: ChosenRollout,
+  hosts: Hosts,
+  meshView: MeshView,
+): Promise<void> {
+  const { releaseCommand, assets = [] } = settings
+  if (releaseCommand === undefined && assets.length === 0) return
+  const { targets, keep } = placement
+  const spares = hosts.members.filter((host) => keep !== undefined && selects(keep.on, host))
+  await requireRecent(meshView, hosts, [...targets, ...spares], assets.length > 0 ? '--assets' : '--release-command')
 }
 
 /** Another command may have reached only those hosts, and this one would then undo its changes. */

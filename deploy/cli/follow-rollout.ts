@@ -24,7 +24,7 @@ export async function followRollout(
 }
 
 /** Asks the hosts what they run now, and prints it. */
-async function printVersions(name: string, meshView: MeshView, output: Output): Promise<void> {
+export async function printVersions(name: string, meshView: MeshView, output: Output): Promise<void> {
   const rows = await rowsNow(meshView, name)
   if (output.json) await output.document(rows)
   else if (rows.length > 0) await printRows(output, rows.map(withoutKnownErrors))

@@ -1,5 +1,5 @@
 // Reads --env and --env-file. No message here quotes what might be a value.
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readSync } from 'node:fs'
 import { parseEnv } from 'node:util'
 import { badOption } from '../../cli/command-error.ts'
 import { currentIo } from '../../cli/io.ts'
@@ -8,9 +8,14 @@ import { decodeText } from '../../node/input/decode-text.ts'
 import type { Variables } from '../records/deployment.ts'
 import { VARIABLE_NAME } from '../records/shapes.ts'
 
+/** A file of `--env-file`, with its comments. A larger one is refused. @limit Deployments */
+const MAX_ENV_FILE_BYTES = 2 * 2 ** 20
+
 /** One line, or several if a value in quotes spans them. */
 const ENTRY = /^[^\n=#]*=[ \t]*(["'`])[^]*?\1.*$|^.+$/gm
-const ASSIGNMENT = /^(?:export\s+)?([^=]*?)\s*=[ \t]*([^]*)$/
+const ASSIGNMENT = /^([^=]*)=[ \t]*([^]*)$/
+/** A `#` that begins a comment for dotenv, although it looks like a part of the value. */
+const CUTTING_HASH = /^(?!["'`])(?:[^#]*[^\s#]#|#\S)/
 
 /** The variables of some `--env` flags. One without a value takes that of this process. */
 export function readEnvFlags(flags: readonly string[]): Variables {
@@ -29,13 +34,18 @@ export function readEnvFile(path: string, warn: (message: string) => void): Vari
   // Node reads any --env-file on its command line, also a script's, so a pipe arrives empty.
   if (entries.length === 0)
     throw badOption(`${path} has no variables, or is a pipe: give a file with lines such as NAME=value, or --no-env`)
+  let line = 1
+  let counted = 0
   return entries.map(({ 0: entry, index }) => {
-    const place = `line ${text.slice(0, index).split('\n').length} of ${path}`
-    const [, name = '', written = ''] = ASSIGNMENT.exec(entry.trim()) ?? []
+    line += text.slice(counted, index).split('\n').length - 1
+    counted = index
+    const place = `line ${line} of ${path}`
+    const [, left = '', written = ''] = ASSIGNMENT.exec(entry.trim()) ?? []
+    const name = left.trimEnd().replace(/^export\s+/, '')
     if (!VARIABLE_NAME.test(name)) throw badOption(`${place} is not NAME=value: correct it, or begin it with #`)
     if (!hasWholeQuotes(written))
       throw badOption(`${place}: the quotes of ${name} do not enclose its value; use a kind that it does not contain`)
-    if (/^(?!["'`])[^#]*[^\s#]#/.test(written)) warn(`${place}: ${name} ends at its #, unless you put it in quotes`)
+    if (CUTTING_HASH.test(written)) warn(`${place}: ${name} ends at its #, unless you put it in quotes`)
     return [name, parseEnv(`VALUE=${written}\n`)['VALUE'] ?? '']
   })
 }
@@ -48,9 +58,29 @@ function hasWholeQuotes(written: string): boolean {
 }
 
 function readBytes(path: string): Uint8Array {
+  const cure = 'give a file with lines such as NAME=value'
+  let bytes: Uint8Array
   try {
-    return readFileSync(path)
+    bytes = readAtMost(path, MAX_ENV_FILE_BYTES + 1)
   } catch (error) {
-    throw badOption(`--env-file ${path} cannot be read (${codeOf(error)}): give a file with lines such as NAME=value`)
+    throw badOption(`--env-file ${path} cannot be read (${codeOf(error)}): ${cure}`)
+  }
+  if (bytes.length > MAX_ENV_FILE_BYTES)
+    throw badOption(`--env-file ${path} has over ${MAX_ENV_FILE_BYTES} bytes: ${cure}`)
+  return bytes
+}
+
+/** A pipe or a device does not tell its size. */
+function readAtMost(path: string, maxBytes: number): Uint8Array {
+  const bytes = Buffer.alloc(maxBytes)
+  const fd = openSync(path, 'r')
+  try {
+    for (let length = 0; ;) {
+      const read = readSync(fd, bytes, { offset: length })
+      length += read
+      if (read === 0 || length === maxBytes) return bytes.subarray(0, length)
+    }
+  } finally {
+    closeSync(fd)
   }
 }

@@ -24,6 +24,8 @@ const NOT_IN_ROLLBACK = [
   'main',
   'drain',
   'command',
+  'releaseCommand',
+  'assets',
   'port',
   'health',
   'instances',

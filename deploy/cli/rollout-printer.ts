@@ -1,3 +1,4 @@
+import { stripVTControlCharacters } from 'node:util'
 import type { Output } from '../../cli/output/output.ts'
 import { visible } from '../../cli/output/text.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
@@ -31,6 +32,10 @@ export class RolloutPrinter {
         return this.#uploaded(event)
       case 'changing':
         return this.#changing(event)
+      case 'output':
+        return this.#commandOutput(event)
+      case 'restarted':
+        return this.#restarted(event)
       case 'slow':
         return this.#slow(event)
       case 'changed':
@@ -89,9 +94,23 @@ export class RolloutPrinter {
     this.tell(`deploying ${showVersion(event.release)} to ${event.host.name}`)
   }
 
+  #commandOutput({ host, lines, skipped }: EventOf<'output'>): void {
+    if (skipped > 0) this.#output.note(`  (${skipped} lines are left out, because they came too fast)`)
+    const shown = lines.map((line) =>
+      visible(`  ${host.name}: ${stripVTControlCharacters(line).replaceAll('\t', '  ').trimEnd()}`),
+    )
+    this.#output.note(shown.join('\n'))
+  }
+
+  #restarted({ host, notes }: EventOf<'restarted'>): void {
+    for (const note of notes) this.#output.note(visible(`${host.name}: ${note}`))
+    if (!this.#output.json) void this.#output.line(visible(`${host.name}: ${this.#name} was restarted`))
+  }
+
   #slow({ host, startMs, drainMs }: EventOf<'slow'>): void {
     const waits = [`${startMs / 1_000} s for a new instance to be ready (--start-timeout)`]
-    if (drainMs !== undefined) waits.push(`${drainMs / 1_000} s for the old version's requests and calls (--drain)`)
+    if (drainMs !== undefined)
+      waits.push(`${drainMs / 1_000} s for the old version's requests, calls and other work (--drain)`)
     this.tell(`${host.name} has not finished yet: it waits up to ${waits.join(', and up to ')}`)
   }
 

@@ -8,6 +8,9 @@ import { healthStatus } from './health-request.ts'
 /** A request for `--health` that takes longer has failed. @limit Deployments */
 const HEALTH_TIMEOUT_MS = 5_000
 
+/** How servers answer a request for a host or a scheme that is not theirs. */
+const REFUSALS_OF_HOST = new Set([301, 302, 307, 308, 400, 403, 421])
+
 export interface FailedCheck {
   readonly symptom: Symptom
   readonly why: string
@@ -28,9 +31,11 @@ export async function checkHealth(
 
   async function request(timeout: AbortSignal): Promise<FailedCheck | undefined> {
     try {
-      const status = await healthStatus(listener, port, path, timeout)
+      const status = await healthStatus(listener, release.settings!, timeout)
       if (status >= 200 && status < 300) return undefined
-      return { symptom: 'status', why: `${path} answers with status ${status}, and --health needs 2xx` }
+      const mayCheckHost = REFUSALS_OF_HOST.has(status) && release.settings!.healthOrigin === undefined
+      const cure = mayCheckHost ? `. If it serves only its own domain, give --health https://DOMAIN${path}` : ''
+      return { symptom: 'status', why: `${path} answers with status ${status}, and --health needs 2xx${cure}` }
     } catch (error) {
       signal.throwIfAborted()
       if (!timeout.aborted) return { symptom: 'silent', why: `${path} has not answered (${describeError(error)})` }

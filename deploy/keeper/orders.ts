@@ -1,14 +1,26 @@
 import type { Operator } from '../../node/actor/actor-events.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
 import type { Deployer } from '../runtime/deployer.ts'
-import type { Activity, DeployOrder, DeployOutcome, Release, StoredRecord } from '../records/deployment.ts'
+import type {
+  Activity,
+  DeployOrder,
+  DeployOutcome,
+  DeployProgress,
+  Release,
+  StoredRecord,
+} from '../records/deployment.ts'
 import { acceptOrder, requireNewerSerial } from '../policy/accept-order.ts'
 import { assignChange } from '../policy/changes.ts'
 import { bringsCode, variablesIn, withoutReleases, withPlan } from '../policy/next-record.ts'
-import { upgradeRelease, upgradeUndeploy } from '../policy/older-release.ts'
+import { upgradeRelease, upgradeUndeploy, withRecordedSettings } from '../policy/older-release.ts'
+import { runReleaseCommand } from '../process/release-command.ts'
+import type { ReleaseContext } from '../process/release-context.ts'
+import { recordAct } from '../runtime/record-act.ts'
 import type { RunningRelease } from '../runtime/running-release.ts'
 import { readDeployOrder, readUndeployOrder } from '../records/shapes.ts'
+import { CommandProgress } from './command-progress.ts'
 import { ownHost, requireRight } from './peers.ts'
 import { recordChange } from './record-change.ts'
 import type { Trials } from './trials.ts'
@@ -31,7 +43,8 @@ export class Orders {
     return this.#activities.get(name)
   }
 
-  async deploy(peer: string, given: unknown, as: unknown): Promise<DeployOutcome> {
+  /** @param progress set if the release's command is to run */
+  async deploy(peer: string, given: unknown, as: unknown, progress?: CommandProgress): Promise<DeployOutcome> {
     const order = readDeployOrder(given)
     const by = requesterOf(this.#deployer.runtime.discovery, peer, as)
     this.onOrder(order.name)
@@ -40,13 +53,36 @@ export class Orders {
       const { version, rollout } = order.release
       this.#activities.set(order.name, { type: 'deploying', version, rollout, hosts: order.hosts })
       try {
-        hasStarted = await this.#deploy(order, by, caller)
+        hasStarted = await this.#deploy(order, by, caller, progress)
       } finally {
         this.#activities.delete(order.name)
         this.#trials.renew(order.name)
       }
     })
     return { hasStarted, notes }
+  }
+
+  async *deployWithCommand(peer: string, given: unknown, as: unknown): AsyncGenerator<DeployProgress> {
+    const progress = new CommandProgress()
+    yield* progress.report(this.deploy(peer, given, as, progress))
+  }
+
+  async restart(peer: string, name: string | undefined, as: unknown): Promise<string[]> {
+    if (name === undefined) return []
+    const deployer = this.#deployer
+    const by = requesterOf(deployer.runtime.discovery, peer, as)
+    return await deployer.change(name, async (caller) => {
+      const { variables } = deployer.requireRunning(name).context
+      const release = deployer.records.get(name)!.current!
+      if (release.rollout?.outcome === 'on trial')
+        throw new GreenroomError(
+          'DEPLOY_CONFLICT',
+          `a release of ${name} is on trial: try again when its deploy has ended`,
+        )
+      const commit = async (running: RunningRelease): Promise<void> =>
+        recordAct(deployer.runtime, { act: 'restart', subject: deployer.subject(name, running), by })
+      await deployer.run(name, { release, variables, stopFirst: release.stopFirst, caller, commit, isRestart: true })
+    })
   }
 
   async undeploy(peer: string, given: unknown, as: unknown): Promise<string[]> {
@@ -71,7 +107,7 @@ export class Orders {
   }
 
   /** Returns whether anything was started. */
-  async #deploy(order: DeployOrder, by: Operator, caller: CancelScope): Promise<boolean> {
+  async #deploy(order: DeployOrder, by: Operator, caller: CancelScope, progress?: CommandProgress): Promise<boolean> {
     const deployer = this.#deployer
     const { runtime, records } = deployer
     const { name } = order
@@ -96,12 +132,19 @@ export class Orders {
         recordChange(runtime, { type: 'deployed', subject: deployer.subject(name, running), by, from, to })
       isNew = hasStarted
     }
-    await deployer.run(name, { release, variables, stopFirst: release.stopFirst, caller, commit })
+    const beforeStart = async (context: ReleaseContext): Promise<void> => {
+      if (progress === undefined) return
+      await runReleaseCommand(context, caller, progress.write)
+      progress.markRan()
+    }
+    await deployer.run(name, { release, variables, stopFirst: release.stopFirst, caller, commit, beforeStart })
     return isNew
   }
 }
 
 function releaseOf(order: DeployOrder, by: Operator, before: StoredRecord): Release {
   const release = { ...order.release, by: by.name, at: Date.now() }
-  return release.rollout === undefined ? upgradeRelease(release, order.serial, before) : release
+  return release.rollout === undefined
+    ? upgradeRelease(release, order.serial, before)
+    : withRecordedSettings(release, before)
 }

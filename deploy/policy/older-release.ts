@@ -1,4 +1,4 @@
-// Release 0.3.0 has no plans. These functions make them from its records and orders.
+// Completes the records and orders of older releases. Above all, release 0.3.0 has no plans.
 import { type Change, type DeploymentRecord, readyReleasesOf, type Release, releasesOf } from '../records/deployment.ts'
 import { assignChange, undeployChange } from './changes.ts'
 import { findHost } from './placement.ts'
@@ -29,6 +29,14 @@ export function upgradeRelease(release: Release, serial: number, before: Deploym
   const candidates = readyReleasesOf(before).filter(({ version }) => version === release.version)
   const same = releasesOf(before).find(({ id, version }) => id === release.id && version === release.version)
   return { ...(same ?? candidates.at(-1)), ...release, rollout }
+}
+
+/** Completes a rollback by the command of 0.4.0, which drops the later fields of a release's start and settings. */
+export function withRecordedSettings(release: Release, before: DeploymentRecord): Release {
+  const same = releasesOf(before).find(({ id, version }) => id === release.id && version === release.version)
+  return release.origin === undefined || same === undefined
+    ? release
+    : { ...release, start: same.start, settings: same.settings }
 }
 
 /** What an undeploy by that command adds to the plan. It lists the hosts that remain. */

@@ -1,20 +1,22 @@
 import { subscribe } from 'node:diagnostics_channel'
 import type { ServerResponse } from 'node:http'
-import type { Http2Session } from 'node:http2'
+import type { ServerHttp2Session } from 'node:http2'
 import type { Server, Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { Http2Sessions } from './http2-sessions.ts'
 import { makeLast } from './last-response.ts'
 import type { CutRequests } from './messages.ts'
 
 const CHECK_MS = 25
 /** Of the requests that a drain cuts off, so many are named. @limit Internal */
 const MAX_NAMED_REQUESTS = 3
+const EVENT_STREAM_HEADER = /^content-type:\s*text\/event-stream/im
 
-/** The connections of the shared servers, also of closed ones. It does no work for a request until the drain begins. */
+/** The connections of the shared servers, also of closed ones. It does no work for an HTTP/1 request until the drain begins. */
 export class Connections {
   readonly #servers = new WeakSet<Server>()
   readonly #sockets = new Set<Socket>()
-  readonly #sessions = new Set<Http2Session>()
+  readonly #sessions = new Http2Sessions()
   /** The TCP connections of TLS servers, which include those that are in their handshake. */
   readonly #encrypted = new Set<Socket>()
   readonly #activity = new WeakMap<Socket, { readonly bytesRead: number; readonly at: number }>()
@@ -25,7 +27,7 @@ export class Connections {
     const isTls = 'setSecureContext' in server
     server.on('connection', (socket) => track(isTls ? this.#encrypted : this.#sockets, socket))
     server.on('secureConnection', (socket: Socket) => track(this.#sockets, socket))
-    server.on('session', (session: Http2Session) => track(this.#sessions, session))
+    server.on('session', (session: ServerHttp2Session) => this.#sessions.add(session))
   }
 
   /** Ends each connection after its next response, or `idleMs` of silence. Returns those that are still busy after `ms`. */
@@ -36,20 +38,28 @@ export class Connections {
       if (this.#servers.has(server)) makeLast(response)
     })
     while (this.#hasWork() && performance.now() < deadline) {
-      for (const session of this.#sessions) session.close()
+      this.#sessions.closeAll(idleMs)
       for (const socket of this.#sockets) this.#windDown(socket, idleMs)
       await delay(CHECK_MS)
     }
-    const busy = [...this.#sockets].filter((socket) => stateOf(socket) === 'busy')
+    const busy = this.#awaited().filter((socket) => stateOf(socket) === 'busy')
     const names = new Set(busy.flatMap((socket) => responseOf(socket) ?? []).map(nameRequest))
     return { count: busy.length, names: [...names].slice(0, MAX_NAMED_REQUESTS) }
   }
 
-  /** A WebSocket has no end to wait for. The program can close it on SIGTERM. */
+  closeAll(): void {
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
   #hasWork(): boolean {
-    const sockets = [...this.#sockets]
-    const hasHandshake = this.#encrypted.size > sockets.filter((socket) => 'encrypted' in socket).length
-    return hasHandshake || sockets.some((socket) => stateOf(socket) !== 'upgraded')
+    const hasHandshake = this.#encrypted.size > [...this.#sockets].filter((socket) => 'encrypted' in socket).length
+    return hasHandshake || this.#awaited().length > 0
+  }
+
+  /** A WebSocket or an event stream has no end to wait for. The program can close it on SIGTERM. */
+  #awaited(): Socket[] {
+    const hasOnlyEventStreams = this.#sessions.withOnlyEventStreams()
+    return [...this.#sockets].filter((socket) => stateOf(socket) !== 'endless' && !hasOnlyEventStreams(socket))
   }
 
   /** Node's `closeIdleConnections` would not wait for silence, and cuts a response that a slow client still reads. */
@@ -64,7 +74,7 @@ export class Connections {
   }
 }
 
-function track<T extends NodeJS.EventEmitter>(all: Set<T>, one: T): void {
+function track(all: Set<Socket>, one: Socket): void {
   all.add(one)
   one.on('close', () => all.delete(one))
 }
@@ -77,10 +87,19 @@ function nameRequest({ req: request }: ServerResponse): string {
 }
 
 /** A connection that is not HTTP/1 counts as busy until it closes. */
-function stateOf(socket: Socket): 'busy' | 'idle' | 'upgraded' {
+function stateOf(socket: Socket): 'busy' | 'idle' | 'endless' {
   const parser: unknown = Reflect.get(socket, 'parser')
-  if (parser === null) return 'upgraded'
-  return parser === undefined || responseOf(socket) !== undefined ? 'busy' : 'idle'
+  if (parser === null) return 'endless'
+  const response = responseOf(socket)
+  if (response !== undefined) return isEventStream(response) ? 'endless' : 'busy'
+  return parser === undefined ? 'busy' : 'idle'
+}
+
+/** An `EventSource` reconnects by itself. The streamed answer to a POST is a request like any other. */
+function isEventStream(response: ServerResponse): boolean {
+  if (response.req.method !== 'GET' || response.writableEnded) return false
+  // `getHeader` does not know those that were given to `writeHead`.
+  return EVENT_STREAM_HEADER.test(String(Reflect.get(response, '_header')))
 }
 
 /** The response that has not been written in full yet. Counting responses instead would slow every request. */

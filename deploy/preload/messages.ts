@@ -13,16 +13,27 @@ export interface PreloadSettings {
   /** Whether the process is an actor, which uses the IPC channel too. */
   readonly isActor: boolean
   /** The addresses of the sockets that the root holds, by key. */
-  readonly held: Record<string, AddressInfo>
+  readonly held: Record<string, Address>
+}
+
+/** That of a TCP socket, or the absolute path of a Unix socket. */
+export type Address = AddressInfo | string
+
+/** The file of a kept release, which `--assets` has added to the running one. */
+export interface KeptAsset {
+  /** Below its folder of `--assets`. */
+  readonly path: string
+  /** Absolute. */
+  readonly file: string
 }
 
 /** A server that has asked for a shared socket. */
 export interface Listener {
-  /** The host and port, as the program gave them. */
+  /** The host and port, as the program gave them, or the absolute path. */
   readonly key: string
-  readonly address: AddressInfo
-  /** A port on 127.0.0.1 that reaches only this server. */
-  readonly privatePort: number
+  readonly address: Address
+  /** A port on 127.0.0.1 that reaches only this server. A server on a Unix socket has none. */
+  readonly privatePort: number | undefined
   readonly isTls: boolean
   readonly isHttp2: boolean
 }
@@ -50,13 +61,18 @@ export type PreloadMessage =
   | { readonly type: 'preload:drained'; readonly cut: CutRequests }
   | { readonly type: 'preload:left' }
   | { readonly type: 'preload:pong' }
+  | { readonly type: 'preload:collected' }
 
 export type RootMessage =
   /** Comes with the socket, if the root holds it. */
   | { readonly type: 'preload:accept'; readonly key: string }
   | { readonly type: 'preload:drain'; readonly ms: number; readonly idleMs: number }
   | { readonly type: 'preload:leave'; readonly why: string }
+  /** Closes the connections that are left. */
+  | { readonly type: 'preload:cut' }
   | { readonly type: 'preload:ping' }
+  | { readonly type: 'preload:collect' }
+  | { readonly type: 'preload:assets'; readonly assets: readonly KeptAsset[] }
 
 /** The diagnostics channel on which the preload asks the application's own copy of greenroom to finish its calls. */
 export const LEAVE_CHANNEL = 'greenroom:deployment:leave'

@@ -5,6 +5,7 @@ import { channel } from 'node:diagnostics_channel'
 import { Server } from 'node:net'
 import { Connections } from './connections.ts'
 import {
+  type Address,
   LEAVE_CHANNEL,
   type LeaveRequest,
   PRELOAD_VARIABLE,
@@ -13,7 +14,9 @@ import {
   type RootMessage,
   type SocketHandle,
 } from './messages.ts'
-import { readListenArguments, SharedServer } from './shared-server.ts'
+import { refuseOwnAddresses } from './own-address.ts'
+import { handleOf, readListenArguments, SharedServer, type Wanted } from './shared-server.ts'
+import { sparingSuccessor } from './socket-files.ts'
 
 class Preload {
   readonly #settings: PreloadSettings
@@ -22,6 +25,7 @@ class Preload {
   readonly #servers = new Map<string, SharedServer>()
   readonly #connections = new Connections()
   #isAttached = false
+  #hasAccepted = false
 
   constructor(settings: PreloadSettings) {
     this.#settings = settings
@@ -30,12 +34,11 @@ class Preload {
   install(): void {
     this.#hideFromSubprocesses()
     this.#interceptListen()
+    if (Object.keys(this.#settings.held).length > 0) refuseOwnAddresses(() => this.#unopenedAddresses())
     // A listener would take an actor's boot message, so an actor attaches with its first server.
     if (this.#settings.isActor) return
     this.#attach()
-    // As under `npm start`, the program finds no channel, and ends when it has nothing to do.
-    process.channel?.unref()
-    delete process.send
+    hideChannel()
   }
 
   #hideFromSubprocesses(): void {
@@ -50,17 +53,26 @@ class Preload {
     const { listen } = Server.prototype
     const share = this.#share.bind(this)
     Server.prototype.listen = function (this: Server, ...args: unknown[]): Server {
-      return share(this, args) ? this : (Reflect.apply(listen, this, args) as Server)
+      const wanted = this.listening ? undefined : readListenArguments(args)
+      if (wanted !== undefined && share(this, wanted)) return this
+      Reflect.apply(listen, this, args)
+      if (wanted?.path !== undefined && this.listening) spareSuccessorsFile(this, wanted.path)
+      return this
     }
   }
 
+  /** Those that a predecessor serves, and on which this process has yet to listen. */
+  #unopenedAddresses(): Address[] {
+    if (this.#hasAccepted) return []
+    const unopened = Object.entries(this.#settings.held).filter(([key]) => this.#servers.get(key)?.isOpen !== true)
+    return unopened.map(([, address]) => address)
+  }
+
   /** Returns false if the server is to listen as usual. */
-  #share(server: Server, args: readonly unknown[]): boolean {
-    const wanted = readListenArguments(args)
-    if (wanted === undefined || server.listening) return false
-    // Another kind of server on another port may only test that the port is free for a helper.
-    const isHttp = 'closeIdleConnections' in server
-    if (wanted.port !== this.#settings.port && !isHttp) return false
+  #share(server: Server, wanted: Wanted): boolean {
+    // Another kind of server on another address may only test that it is free for a helper.
+    const isOnPort = wanted.port !== undefined && wanted.port === this.#settings.port
+    if (!isOnPort && !SharedServer.speaksHttp(server)) return false
     // The connections of a cluster are in its workers, where nothing drains them.
     if (isClusterPrimary()) return false
     // Node then reports that the address is in use.
@@ -83,14 +95,22 @@ class Preload {
   async #obey(message: RootMessage, handle: SocketHandle | undefined): Promise<void> {
     switch (message.type) {
       case 'preload:accept':
+        this.#hasAccepted = true
         return this.#servers.get(message.key)!.accept(handle)
       case 'preload:ping':
         return this.#tell({ type: 'preload:pong' })
+      case 'preload:assets':
+        return (await import('./kept-assets.ts')).serveKeptAssets(message.assets)
+      case 'preload:collect':
+        await (await import('./collect-garbage.ts')).collectGarbage()
+        return this.#tell({ type: 'preload:collected' })
       case 'preload:drain': {
         for (const server of this.#servers.values()) server.stopAccepting()
         const cut = await this.#connections.drain(message.ms, message.idleMs)
         return this.#tell({ type: 'preload:drained', cut })
       }
+      case 'preload:cut':
+        return this.#connections.closeAll()
       case 'preload:leave': {
         const work: Promise<unknown>[] = []
         const request: LeaveRequest = { why: message.why, waitFor: (one) => void work.push(one) }
@@ -102,9 +122,27 @@ class Preload {
   }
 
   readonly #tell = (message: PreloadMessage, handle?: SocketHandle): void => {
+    const { connected } = process
+    // Node reads this, although it is hidden from a folder's program.
+    if (!this.#settings.isActor) Object.assign(process, { connected: process.channel !== null })
     // A send fails only if the root has died, and then this process is ended too.
     this.#send(message, handle as never, undefined, () => {})
+    Object.assign(process, { connected })
   }
+}
+
+/** As under `npm start`, the program finds no parent to talk to, and ends when it has nothing to do. */
+function hideChannel(): void {
+  process.channel?.unref()
+  delete process.send
+  // Node calls the last two by itself, and would close the channel of a process that is not `connected`.
+  Object.assign(process, { connected: undefined, disconnect: () => {}, _disconnect: () => {} })
+}
+
+function spareSuccessorsFile(server: Server, path: string): void {
+  const handle = handleOf(server)
+  const close = handle.close.bind(handle)
+  handle.close = sparingSuccessor(path, close)
 }
 
 function isClusterPrimary(): boolean {

@@ -1,10 +1,15 @@
+import { rmSync } from 'node:fs'
 import { type AddressInfo, type ListenOptions, Server } from 'node:net'
-import type { Listener, PreloadMessage, SocketHandle } from './messages.ts'
+import { resolve } from 'node:path'
+import type { Address, Listener, PreloadMessage, SocketHandle } from './messages.ts'
+import { hasFile, nameBeside, publishSocketFile, removeSocketFile, restoreSocketFile } from './socket-files.ts'
 
-/** A call of `listen` with a fixed TCP port. */
-interface Wanted {
+/** A call of `listen` with a fixed TCP port, or with the file of a Unix socket. */
+export interface Wanted {
   readonly key: string
-  readonly port: number
+  readonly port?: number
+  /** Absolute. */
+  readonly path?: string
   readonly options: ListenOptions
   readonly onListening: (() => void) | undefined
 }
@@ -15,19 +20,27 @@ type Tell = (message: PreloadMessage, handle?: SocketHandle) => void
 // oxlint-disable-next-line unbound-method -- It is called with a server.
 const listen = Server.prototype.listen as (this: Server, where: ListenOptions | SocketHandle, backlog?: number) => void
 
-/** Reads every form of `listen`. Returns undefined for a path, a handle, a free port or a mistake. */
+/** Reads every form of `listen`. Returns undefined for a handle, a free port, a socket without a file, or a mistake. */
 export function readListenArguments(args: readonly unknown[]): Wanted | undefined {
   const [first, ...rest] = args
   const positional = {
-    port: first,
+    [typeof first === 'string' && Number.isNaN(Number(first)) ? 'path' : 'port']: first,
     host: rest.find((one) => typeof one === 'string'),
     backlog: rest.find((one) => typeof one === 'number'),
   }
   const options = (typeof first === 'object' && first !== null ? first : positional) as ListenOptions
+  const onListening = rest.find((one): one is () => void => typeof one === 'function')
+  if (options.port === undefined && isSocketFile(options.path))
+    return { key: resolve(options.path), path: resolve(options.path), options, onListening }
   const port = Number(options.port)
   if (!Number.isInteger(port) || port < 1 || port > 65_535) return undefined
-  const onListening = rest.find((one): one is () => void => typeof one === 'function')
   return { key: `${options.host ?? ''}:${port}`, port, options, onListening }
+}
+
+function isSocketFile(path: unknown): path is string {
+  return (
+    typeof path === 'string' && process.platform !== 'win32' && /^[^\0]/.test(path) && nameBeside(path) !== undefined
+  )
 }
 
 /**
@@ -42,12 +55,18 @@ export class SharedServer {
   readonly #server: Server
   readonly #acceptor = new Server().unref()
   readonly #wanted: Wanted
-  readonly #held: Record<string, AddressInfo>
+  readonly #held: Record<string, Address>
   readonly #tell: Tell
   #listener: Listener | undefined
+  /** Whether it has made a socket file that the root does not hold yet. */
+  #ownsFile = false
+
+  static speaksHttp(server: Server): boolean {
+    return 'closeIdleConnections' in server || 'updateSettings' in server
+  }
 
   /** @param held the addresses of the root's sockets, by key; this server adds its own */
-  constructor(server: Server, wanted: Wanted, held: Record<string, AddressInfo>, tell: Tell) {
+  constructor(server: Server, wanted: Wanted, held: Record<string, Address>, tell: Tell) {
     this.#server = server
     this.#wanted = wanted
     this.#held = held
@@ -61,21 +80,23 @@ export class SharedServer {
 
   /** Stands for the program's `listen`. The first instance binds the socket, so it gets Node's own errors. */
   listen(): void {
-    const { key, options, onListening } = this.#wanted
+    const { key, onListening } = this.#wanted
     if (onListening !== undefined) this.#server.once('listening', onListening)
     this.#overrideMethods()
-    if (key in this.#held) return this.#listenPrivately()
+    if (key in this.#held || this.#mayTestHeldPort()) return this.#listenPrivately()
     this.#acceptor.once('listening', () => this.#listenPrivately())
-    listen.call(this.#acceptor, options)
+    this.#bind()
   }
 
   /** Begins to accept on the root's socket. If the root has none, it gets this server's. */
   accept(handle: SocketHandle | undefined): void {
-    const { options } = this.#wanted
     const report = (): void => {
       const listener = this.#listener!
+      // Of two instances that have each bound a file, the later one has it.
+      const sendsSocket = handle === undefined || this.#ownsFile
+      this.#ownsFile = false
       this.#held[listener.key] = listener.address
-      this.#tell({ type: 'preload:accepting', listener }, handle ? undefined : handleOf(this.#acceptor))
+      this.#tell({ type: 'preload:accepting', listener }, sendsSocket ? handleOf(this.#acceptor) : undefined)
     }
     if (!this.isOpen || this.#listener === undefined) return handle?.close()
     if (this.#acceptor.listening) {
@@ -83,7 +104,8 @@ export class SharedServer {
       return report()
     }
     this.#acceptor.once('listening', report)
-    listen.call(this.#acceptor, handle ?? options, options.backlog)
+    if (handle === undefined) this.#bind()
+    else this.#listenOn(handle)
   }
 
   /** Leaves new connections to other instances. */
@@ -91,21 +113,55 @@ export class SharedServer {
     this.#acceptor.close()
   }
 
+  /** Tools that look for a free port listen on it at several addresses. A server that stays gets its error at `accept`. */
+  #mayTestHeldPort(): boolean {
+    const isHeld = (address: Address): boolean => typeof address !== 'string' && address.port === this.#wanted.port
+    return !SharedServer.speaksHttp(this.#server) && Object.values(this.#held).some(isHeld)
+  }
+
+  #bind(): void {
+    const { path, options } = this.#wanted
+    const aside = path === undefined || hasFile(path) ? undefined : nameBeside(options.path!)
+    if (aside === undefined) return listen.call(this.#acceptor, options)
+    listen.call(this.#acceptor, { ...options, path: aside })
+    if (!this.#acceptor.listening) return
+    publishSocketFile(aside, path!)
+    this.#ownsFile = true
+  }
+
+  #listenOn(handle: SocketHandle): void {
+    const { path, options } = this.#wanted
+    if (path === undefined) return listen.call(this.#acceptor, handle, options.backlog)
+    // `listen` takes only TCP handles. This is how `node:cluster` passes that of a Unix socket.
+    Reflect.set(this.#acceptor, '_handle', handle)
+    Reflect.apply(Reflect.get(this.#acceptor, '_listen2') as () => void, this.#acceptor, [
+      null,
+      -1,
+      -1,
+      options.backlog,
+    ])
+  }
+
   #listenPrivately(): void {
     const server = this.#server
-    const { key, options } = this.#wanted
+    const { key, path, options } = this.#wanted
     server.prependOnceListener('listening', () => {
-      const { port: privatePort } = Server.prototype.address.call(server) as AddressInfo
+      const privatePort = path === undefined ? (Server.prototype.address.call(server) as AddressInfo).port : undefined
       this.#listener = {
         key,
-        address: this.#address()!,
+        address: path ?? this.#address()!,
         privatePort,
         isTls: 'setSecureContext' in server,
         isHttp2: 'updateSettings' in server,
       }
       this.#tell({ type: 'preload:listening', listener: this.#listener })
     })
-    listen.call(server, { host: '127.0.0.1', port: 0, signal: options.signal })
+    if (path === undefined) return listen.call(server, { host: '127.0.0.1', port: 0, signal: options.signal })
+    // A port would let in the users that the file's mode keeps out.
+    const aside = nameBeside(options.path!)!
+    listen.call(server, { path: aside, signal: options.signal })
+    rmSync(aside, { force: true })
+    restoreSocketFile(path)
   }
 
   /** As in `node:cluster`, the server makes the sockets itself, so that its options, counts and limits apply. */
@@ -113,8 +169,12 @@ export class SharedServer {
     handleOf(this.#acceptor).onconnection = (status, client) => handleOf(this.#server).onconnection(status, client)
   }
 
-  #address(): AddressInfo | null {
-    return this.#held[this.#wanted.key] ?? (this.#acceptor.address() as AddressInfo | null)
+  #address(): Address | null {
+    const { key, port, path, options } = this.#wanted
+    if (path !== undefined) return options.path!
+    const address = options.host ?? '::'
+    const unbound = { address, family: address.includes(':') ? 'IPv6' : 'IPv4', port: port! }
+    return this.#held[key] ?? this.#acceptor.address() ?? (this.#mayTestHeldPort() ? unbound : null)
   }
 
   #overrideMethods(): void {
@@ -136,11 +196,12 @@ export class SharedServer {
     if (!this.isOpen) return
     this.isOpen = false
     this.#acceptor.close()
+    if (this.#ownsFile) removeSocketFile(this.#wanted.path!)
     this.#tell({ type: 'preload:closed', key: this.#wanted.key })
   }
 }
 
 /** Node has no public way to hold a listening socket without accepting on it. */
-function handleOf(server: Server): SocketHandle {
+export function handleOf(server: Server): SocketHandle {
   return Reflect.get(server, '_handle') as SocketHandle
 }

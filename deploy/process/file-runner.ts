@@ -2,33 +2,38 @@ import type { ChildProcess, SpawnOptions } from 'node:child_process'
 import { join } from 'node:path'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { isHeld } from '../../node/scopes/holds.ts'
-import type { ChildRecorder } from '../../nursery/events/report.ts'
+import { hasSignals } from '../../node/system/platform.ts'
 import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
 import { registerCaller } from '../../nursery/runtime/drain.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import { childSettings } from '../../nursery/runtime/feature.ts'
 import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
 import type { ChildExit } from '../../nursery/supervision/supervisor.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { COLLECT_GARBAGE } from '../builtins.ts'
 import { specOf } from './deployed-spec.ts'
 import { instanceVariables } from './instance-environment.ts'
+import { limitMemory, MEMORY_KILL_FACTOR } from './memory-limit.ts'
+import { spawnWithPipes } from './output-pipes.ts'
 import type { PreloadLink } from './preload-link.ts'
-import { spawnGroup } from './process-group.ts'
 import type { ReleaseContext } from './release-context.ts'
-import type { Runner } from './runner.ts'
+import type { RunInstance, Runner } from './runner.ts'
 
 /** Runs a deployed file as a child actor of the root. */
 export class FileRunner implements Runner {
   readonly #context: ReleaseContext
+  readonly #instance: RunInstance
   readonly #variables: NodeJS.ProcessEnv
   readonly #actor: SupervisedActor
   #link: PreloadLink | undefined
   /** The end of the latest process and its helpers. */
   #ended = Promise.resolve()
 
-  constructor(context: ReleaseContext, index: number, recorder: ChildRecorder) {
+  constructor(context: ReleaseContext, instance: RunInstance) {
     this.#context = context
-    this.#variables = instanceVariables(context, index)
-    this.#actor = new SupervisedActor(context.runtime, this.#spec(), 'permanent', recorder, () => {})
+    this.#instance = instance
+    this.#variables = instanceVariables(context, instance.index)
+    this.#actor = new SupervisedActor(context.runtime, this.#spec(), 'permanent', instance.recorder, () => {})
   }
 
   get id(): string {
@@ -53,6 +58,9 @@ export class FileRunner implements Runner {
   async finishCalls(): Promise<void> {
     await this.#actor.drain()
   }
+
+  /** An actor's SIGTERM handlers are a part of its stop. */
+  async finishWork(): Promise<void> {}
 
   async stop(reason: Cancelled): Promise<void> {
     try {
@@ -96,7 +104,8 @@ export class FileRunner implements Runner {
     const store = childSettings(runtime, { store: this.#variables['GREENROOM_STORE'] })
     return {
       ...spec,
-      limits: memoryMb === undefined ? {} : { memoryMb },
+      // The actor's own limit kills it. On Windows it is the only one, because the root cannot measure a process there.
+      limits: memoryMb === undefined ? {} : { memoryMb: hasSignals ? MEMORY_KILL_FACTOR * memoryMb : memoryMb },
       settings: { ...spec.settings, ...store, shipped },
       onOutput: output.write,
       launcher: { spawn: (...args) => this.#spawn(...args), filterOutput: filter },
@@ -109,9 +118,28 @@ export class FileRunner implements Runner {
     // Without `--port`, a file's servers listen as they always have.
     if (this.#context.release.settings?.port !== undefined)
       Object.assign(env, link.variables(), { NODE_OPTIONS: `${link.nodeOption} ${env['NODE_OPTIONS'] ?? ''}` })
-    const { child, ended } = spawnGroup(command, args, { ...options, env })
+    const { child, ended } = spawnWithPipes(command, args, { ...options, env })
     this.#ended = ended
     link.connect(child)
+    this.#limitMemory(child)
     return child
+  }
+
+  #limitMemory(child: ChildProcess): void {
+    const { runtime, release } = this.#context
+    const { memoryMb } = release.settings ?? {}
+    if (memoryMb === undefined || child.pid === undefined || !hasSignals) return
+    const collectGarbage = async (): Promise<void> => {
+      const { name, id, addresses } = this.#actor
+      await ask(runtime.rpc.portal({ name, id, addresses }), COLLECT_GARBAGE)
+    }
+    const limited = {
+      pid: child.pid,
+      measured: 'process',
+      collectGarbage,
+      onExceeded: this.#instance.onOverMemory,
+      kill: (why: string) => this.kill(why),
+    } as const
+    child.once('exit', limitMemory(limited, memoryMb))
   }
 }

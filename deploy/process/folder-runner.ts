@@ -1,18 +1,16 @@
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
-import { onAbort } from '../../node/scopes/on-abort.ts'
 import { hasSignals } from '../../node/system/platform.ts'
-import type { ChildRecorder } from '../../nursery/events/report.ts'
 import type { ChildExit } from '../../nursery/supervision/supervisor.ts'
 import { shellQuote } from '../../node/system/shell-quote.ts'
 import { currentDebugHooks } from '../../rpc/debug-hooks.ts'
 import type { Start } from '../records/deployment.ts'
 import { scaled, SCRIPT_GRACE_MS } from '../waits.ts'
 import { scriptEnvironment } from './instance-environment.ts'
-import { watchMemory } from './memory-limit.ts'
+import { limitMemory, MEMORY_KILL_FACTOR } from './memory-limit.ts'
 import type { PreloadLink } from './preload-link.ts'
 import type { ReleaseContext } from './release-context.ts'
-import type { Runner } from './runner.ts'
+import type { RunInstance, Runner } from './runner.ts'
 import { ScriptProcess } from './script-process.ts'
 
 /** A failed instance. Its last output is apart from the message, because the log has those lines already. */
@@ -30,14 +28,12 @@ export class FolderRunner implements Runner {
   readonly id = undefined
   readonly graceMs = scaled(SCRIPT_GRACE_MS)
   readonly #context: ReleaseContext
-  readonly #index: number
-  readonly #recorder: ChildRecorder
+  readonly #instance: RunInstance
   #running: { readonly script: ScriptProcess; readonly link: PreloadLink; stopping?: Promise<void> } | undefined
 
-  constructor(context: ReleaseContext, index: number, recorder: ChildRecorder) {
+  constructor(context: ReleaseContext, instance: RunInstance) {
     this.#context = context
-    this.#index = index
-    this.#recorder = recorder
+    this.#instance = instance
   }
 
   /** An instance that joins the mesh has the deployment's name. Its id is not known here, so any such actor counts. */
@@ -53,8 +49,8 @@ export class FolderRunner implements Runner {
     this.#running = { script, link }
     const running = this.#running
     link.connect(script.child)
-    this.#limitMemory(script)
-    this.#recorder.up()
+    this.#limitMemory(script, link)
+    this.#instance.recorder.up()
     void script.ended.then((how) => {
       if (running.stopping !== undefined) return
       onExit({ kind: 'abnormal', error: new InstanceFailed(how, script.lastOutput.show()) })
@@ -65,10 +61,22 @@ export class FolderRunner implements Runner {
     await this.#running?.link.finishCalls(why)
   }
 
+  /** `stop` adds the last part of the drain time, which a cancel does not cut short. */
+  async finishWork(): Promise<void> {
+    const running = this.#running
+    if (running === undefined) return
+    const { script, link } = running
+    script.terminate(whoGetsSignal(link))
+    // A handler with `server.close()` waits for connections that never end, and their clients must not wait for the kill.
+    const cutting = setTimeout(() => link.cutConnections(), this.graceMs).unref()
+    script.child.once('exit', () => clearTimeout(cutting))
+    await waitAtMost(Math.max(0, this.#context.release.drainMs - this.graceMs), script.ended)
+  }
+
   async stop(): Promise<void> {
     const running = this.#running
     if (running === undefined) return
-    running.stopping ??= running.script.stop(running.link.isAttached ? 'program' : 'all')
+    running.stopping ??= running.script.stop(whoGetsSignal(running.link))
     await running.stopping
   }
 
@@ -83,36 +91,34 @@ export class FolderRunner implements Runner {
   #spawn(link: PreloadLink): ScriptProcess {
     const context = this.#context
     const { start, settings: { memoryMb } = {} } = context.release
-    const env = scriptEnvironment(context, this.#index)
-    // V8 would otherwise let garbage grow beyond the limit.
-    if (memoryMb !== undefined) env['NODE_OPTIONS'] = `--max-old-space-size=${memoryMb} ${env['NODE_OPTIONS'] ?? ''}`
-    if (!start!.isSimple) return new ScriptProcess(context, plainScript(start!), env, false)
-    return new ScriptProcess(context, preloadingScript(start!, link), { ...env, ...link.variables() }, true)
+    const env = scriptEnvironment(context, this.#instance.index)
+    if (memoryMb !== undefined) {
+      // V8 lets garbage grow towards this size. Only a process with the preload can be asked to free it earlier.
+      const heapMb = start!.isSimple ? MEMORY_KILL_FACTOR * memoryMb : memoryMb
+      env['NODE_OPTIONS'] = `--max-old-space-size=${heapMb} ${env['NODE_OPTIONS'] ?? ''}`
+    }
+    if (!start!.isSimple) return new ScriptProcess(context, plainScript(start!), env)
+    const variables = { ...env, ...link.variables() }
+    return new ScriptProcess(context, preloadingScript(start!, link), variables, { hasChannel: true })
   }
 
-  #limitMemory(script: ScriptProcess): void {
+  #limitMemory(script: ScriptProcess, link: PreloadLink): void {
     const { memoryMb } = this.#context.release.settings ?? {}
     const { child } = script
     if (memoryMb === undefined || child.pid === undefined) return
-    const stop = watchMemory(child.pid, memoryMb, (usedMb) =>
-      script.kill(`it used ${Math.ceil(usedMb)} MiB of memory, and --memory allows ${memoryMb} MiB`),
-    )
-    child.once('exit', stop)
+    const limited = {
+      pid: child.pid,
+      measured: 'with descendants',
+      collectGarbage: async () => await link.collectGarbage(),
+      onExceeded: this.#instance.onOverMemory,
+      kill: (why: string) => script.kill(why),
+    } as const
+    child.once('exit', limitMemory(limited, memoryMb))
   }
 }
 
-/** Runs what precedes the server in a start script, such as a migration. @throws InstanceFailed, or the signal's reason */
-export async function runBefore(context: ReleaseContext, before: string, signal: AbortSignal): Promise<void> {
-  signal.throwIfAborted()
-  const script = new ScriptProcess(context, before, scriptEnvironment(context, 0), false)
-  const unlisten = onAbort([signal], () => void script.stop('all'))
-  const how = await waitAtMost(context.startMs, script.ended)
-  unlisten()
-  if (how === undefined) await script.stop('all')
-  signal.throwIfAborted()
-  if (how !== undefined && script.child.exitCode === 0) return
-  const why = how ?? `it has not ended within the ${context.startMs} ms of --start-timeout`
-  throw new InstanceFailed(`'${before}' has failed: ${why}`, script.lastOutput.show())
+function whoGetsSignal({ isAttached }: PreloadLink): 'program' | 'all' {
+  return isAttached ? 'program' : 'all'
 }
 
 /** With `exec`, the program is the root's direct child, as the preload requires. The script may set `NODE_OPTIONS` itself. */

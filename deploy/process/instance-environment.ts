@@ -1,24 +1,20 @@
-import { readFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
-import { decodeLoosely } from '../../node/input/decode-text.ts'
 import { environment } from '../../nursery/process/environment.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
+import { parseObject } from '../../features/code/scan/resolver.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { DEFAULTS_VARIABLE, type DeployedDefaults, HIDDEN_VARIABLE } from '../actor/deployed-defaults.ts'
 import { TRIAL_VARIABLE } from '../../durable/workflow/trial-variable.ts'
+import { packageVariables } from '../start/npm-variables.ts'
+import { readText } from '../start/project-files.ts'
 import { hiddenVariables } from './hidden-variables.ts'
 import type { ReleaseContext } from './release-context.ts'
 
 /** What an instance of either form gets on top of the root's variables. @param index from 0 */
 export function instanceVariables(context: ReleaseContext, index: number): NodeJS.ProcessEnv {
-  const { release, variables, startMs } = context
-  const { port } = release.settings ?? {}
-  const hidden = hiddenVariables(release, variables).map(([name]) => name)
   return {
-    ...Object.fromEntries(variables),
-    ...(hidden.length === 0 ? {} : { [HIDDEN_VARIABLE]: hidden.join() }),
-    ...(port === undefined ? {} : { PORT: String(port) }),
-    ...(context.isStartingOnTrial() ? { [TRIAL_VARIABLE]: String(Date.now() + startMs) } : {}),
+    ...releaseVariables(context),
+    ...(context.isStartingOnTrial() ? { [TRIAL_VARIABLE]: String(Date.now() + context.startMs) } : {}),
     GREENROOM_INSTANCE_INDEX: String(index),
   }
 }
@@ -28,41 +24,63 @@ export function projectFolder({ shipped, release }: ReleaseContext): string {
   return join(shipped.copy, release.root ?? '')
 }
 
-/** All variables of a folder's scripts. */
+/** All variables of a folder's start script. */
 export function scriptEnvironment(context: ReleaseContext, index: number): NodeJS.ProcessEnv {
+  const { name, release } = context
+  const script = { npm_command: 'start', npm_lifecycle_event: 'start', npm_lifecycle_script: release.start?.script }
+  const mesh = meshVariables(context, name, release.groups)
+  return environmentWith(context, { ...script, ...mesh, ...instanceVariables(context, index) })
+}
+
+/** All variables of `exec` and `--release-command`. If such a command joins the mesh, it must not take a service's calls. */
+export function commandEnvironment(context: ReleaseContext): NodeJS.ProcessEnv {
+  const mesh = meshVariables(context, `${context.name}-command`, [])
+  return environmentWith(context, { ...mesh, ...releaseVariables(context) })
+}
+
+function environmentWith(context: ReleaseContext, own: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   // A root that npm has started has these for its own package.
   const inherited = Object.entries(environment()).filter(([name]) => !/^npm_(package|lifecycle)_/.test(name))
-  const own = instanceVariables(context, index)
   return {
     ...Object.fromEntries(inherited),
     ...npmVariables(projectFolder(context)),
-    ...meshVariables(context),
     ...own,
     PATH: [...commandFolders(context), own['PATH'] ?? process.env['PATH'] ?? '/usr/bin:/bin'].join(delimiter),
   }
 }
 
-/** Those of `npm start` that programs read. */
+function releaseVariables({ release, variables }: ReleaseContext): NodeJS.ProcessEnv {
+  const { port } = release.settings ?? {}
+  const hidden = hiddenVariables(release, variables).map(([name]) => name)
+  return {
+    ...Object.fromEntries(variables),
+    ...(hidden.length === 0 ? {} : { [HIDDEN_VARIABLE]: hidden.join() }),
+    ...(port === undefined ? {} : { PORT: String(port) }),
+  }
+}
+
+/** Those that npm sets for each script of a package, except the ones that describe npm itself. */
 function npmVariables(folder: string): NodeJS.ProcessEnv {
   const file = join(folder, 'package.json')
-  const json = JSON.parse(decodeLoosely(readFileSync(file))) as { name?: string; version?: string; config?: object }
-  const config = Object.entries(json.config ?? {}).map(([key, value]) => [`npm_package_config_${key}`, `${value}`])
   return {
     PWD: folder,
     INIT_CWD: folder,
-    npm_lifecycle_event: 'start',
+    NODE: process.execPath,
+    npm_node_execpath: process.execPath,
     npm_package_json: file,
-    npm_package_name: json.name,
-    npm_package_version: json.version,
-    ...(Object.fromEntries(config) as NodeJS.ProcessEnv),
+    ...Object.fromEntries(packageVariables(parseObject(readText(file)) ?? {})),
   }
 }
 
 /** They put the application's `joinMesh()` into the host's mesh. Earlier releases of greenroom read the first three. */
-function meshVariables({ runtime, name, release }: ReleaseContext): NodeJS.ProcessEnv {
+function meshVariables(
+  { runtime, release }: ReleaseContext,
+  name: string,
+  groups: readonly string[],
+): NodeJS.ProcessEnv {
   const { mesh, profile } = runtime.options
   const { store } = runtime.options as { store?: string }
-  const { groups, drainMs, version } = release
+  const { drainMs, version } = release
   const grants = grantsOfActor(runtime).isRequired ? 'required' : 'open'
   const defaults: DeployedDefaults = {
     host: { name: runtime.self.name, id: runtime.self.id },

@@ -18,10 +18,12 @@ export class LastOutput {
   }
 
   write(fd: 1 | 2, lines: readonly string[]): void {
-    for (const line of lines) {
-      const text = truncate(line, MAX_LAST_LINE)
-      if (!FOREIGN_FRAME.test(text) && !NOISE.test(text)) this.#lines[fd].push(text)
+    const last: string[] = []
+    for (let at = lines.length - 1; at >= 0 && last.length < LAST_LINES[fd]; at--) {
+      const text = truncate(lines[at]!, MAX_LAST_LINE)
+      if (!FOREIGN_FRAME.test(text) && !NOISE.test(text)) last.unshift(text)
     }
+    for (const text of last) this.#lines[fd].push(text)
   }
 
   /** Each line indented, and after a line break. */

@@ -8,13 +8,17 @@ const LIST_PROCESSES_MS = 5_000
 
 type Relations = Pick<ProcessStat, 'pid' | 'parent' | 'group'>
 
+/** Whose memory counts. */
+export type Measured = 'process' | 'with descendants'
+
 /**
- * Returns a function that measures the resident memory of a process and its descendants, in KiB.
+ * Returns a function that measures the resident memory of a process, in KiB.
  *
  * @param exactAboveKb a result up to this size may count shared pages several times, which is far cheaper
  */
-export function memoryMeter(pid: number, exactAboveKb: number): () => Promise<number> {
-  if (!hasProcFiles()) return async () => await measureByPs(pid)
+export function memoryMeter(pid: number, measured: Measured, exactAboveKb: number): () => Promise<number> {
+  if (!hasProcFiles()) return async () => await measureByPs(pid, measured)
+  if (measured === 'process') return async () => residentKb(pid)
   let known = new Map<number, Relations>()
   return async () => {
     // Only new processes are read. So a helper also keeps counting after its parent has exited.
@@ -44,12 +48,12 @@ async function proportionalKb(pid: number): Promise<number> {
   return Number(/^Pss:\s+(\d+)/m.exec(text)?.[1] ?? residentKb(pid))
 }
 
-async function measureByPs(pid: number): Promise<number> {
+async function measureByPs(pid: number, measured: Measured): Promise<number> {
   if (process.platform === 'win32') throw new Error('Windows has neither /proc nor ps')
   const columns = ['pid', 'ppid', 'pgid', 'rss'].flatMap((name) => ['-o', `${name}=`])
   const { stdout } = await promisify(execFile)('/bin/ps', ['-A', ...columns], { timeout: LIST_PROCESSES_MS })
   const all = stdout.trim().split('\n').map(parsePsLine)
-  const tree = treeOf(pid, all)
+  const tree = treeOf(pid, measured === 'process' ? [] : all)
   return sum(all.filter((one) => tree.has(one.pid)).map(({ sizeKb }) => sizeKb))
 }
 

@@ -36,5 +36,6 @@ function reasonFor(path: string, why: string): string {
   if (why === 'ignored') return ', because git ignores it: add it to greenroom.include, or for data use --persist'
   if (why === 'secret') return ' as a secret: if the program needs the file itself, name it in greenroom.include'
   if (why === 'development') return ' as a development package: move it to dependencies'
+  if (why === 'not imported') return `, because the build does not name it: add ${path} to greenroom.include`
   return why === 'excluded' ? ", because a '!' pattern in greenroom.include matches it" : ''
 }

@@ -16,6 +16,7 @@ import {
 } from '../preload/messages.ts'
 import { DRAIN_IDLE_MS, scaled } from '../waits.ts'
 import type { ReleaseContext } from './release-context.ts'
+import { portOf } from './shared-sockets.ts'
 
 /** How long after its drain time an instance may answer. Then it counts as blocked. @limit Internal */
 const DRAIN_ANSWER_MS = 1_000
@@ -37,6 +38,7 @@ export class PreloadLink {
   readonly #accepting = new Set<string>()
   readonly #drained = Promise.withResolvers<CutRequests>()
   readonly #left = Promise.withResolvers<void>()
+  #collected: PromiseWithResolvers<void> | undefined
   #phase: 'starting' | 'serving' | 'draining' = 'starting'
   #hasExited = false
   #child: ChildProcess | undefined
@@ -57,7 +59,8 @@ export class PreloadLink {
 
   /** The server on `--port`, if it is open and shares that port. */
   get mainListener(): Listener | undefined {
-    return this.listeners.values().find(({ address }) => address.port === this.#context.release.settings?.port)
+    const { port } = this.#context.release.settings ?? {}
+    return port === undefined ? undefined : this.listeners.values().find(({ address }) => portOf(address) === port)
   }
 
   /** The variables that the preload reads. */
@@ -96,6 +99,14 @@ export class PreloadLink {
     this.#send({ type: 'preload:ping' })
   }
 
+  /** Resolves when the process has freed its garbage. It never does if the process is blocked. */
+  async collectGarbage(): Promise<void> {
+    if (!this.isAttached) return
+    if (this.#collected === undefined) this.#send({ type: 'preload:collect' })
+    this.#collected ??= Promise.withResolvers()
+    await this.#collected.promise
+  }
+
   /** Stops accepting, and waits for the requests in flight. Reports those that the drain time does not cover. */
   async finishRequests(): Promise<void> {
     const { name, release, note } = this.#context
@@ -107,6 +118,11 @@ export class PreloadLink {
     if (cut?.count === 0) return
     const what = cut === undefined ? 'its event loop blocked' : showRequests(cut)
     note(`an instance of ${name} was stopped with ${what}, after the ${release.drainMs} ms of --drain`)
+  }
+
+  /** Closes its WebSockets and event streams, so that their clients move to another instance. */
+  cutConnections(): void {
+    if (this.isAttached) this.#send({ type: 'preload:cut' })
   }
 
   /** Lets an application that has joined the mesh finish its calls. Its own drain warns of those that it cuts. */
@@ -124,7 +140,10 @@ export class PreloadLink {
     if (message === null) return
     switch (message.type) {
       case 'preload:attached':
-        this.isAttached = true
+        return this.#onAttached()
+      case 'preload:collected':
+        this.#collected?.resolve()
+        this.#collected = undefined
         return
       case 'preload:listening':
         this.listeners.set(message.listener.key, message.listener)
@@ -144,6 +163,12 @@ export class PreloadLink {
       case 'preload:left':
         return this.#left.resolve()
     }
+  }
+
+  #onAttached(): void {
+    const { keptAssets: assets } = this.#context
+    this.isAttached = true
+    if (assets.length > 0) this.#send({ type: 'preload:assets', assets })
   }
 
   #onAccepting(listener: Listener, handle: SocketHandle | undefined): void {

@@ -13,6 +13,8 @@ export interface ProcessGroup {
   readonly signalAll: (signal: NodeJS.Signals) => void
   /** Resolves when the child has exited or has failed to start, and its helpers are gone. Never rejects. */
   readonly ended: Promise<void>
+  /** Once it has ended: whether a helper had to be signalled, because it did not exit with the child. */
+  readonly hasEndedHelpers?: () => boolean
 }
 
 /**
@@ -39,7 +41,11 @@ export function spawnGroup(command: string, args: readonly string[], options: Sp
   const startedAt = startTimeOf(child.pid)
   const tree = new ProcessTree(child.pid, startedAt, marker)
   void watcher.guard(child.pid, startedAt)
-  return { child, signalAll: (signal) => void tree.signal(signal), ended: endAfterExit(child, tree, watcher) }
+  let hasEndedHelpers = false
+  const ended = endAfterExit(child, tree, watcher).then((hadToSignal) => {
+    hasEndedHelpers = hadToSignal
+  })
+  return { child, signalAll: (signal) => void tree.signal(signal), ended, hasEndedHelpers: () => hasEndedHelpers }
 }
 
 /**
@@ -52,11 +58,13 @@ function spawnInJob(command: string, args: readonly string[], options: SpawnOpti
   return { child, signalAll: (signal) => void child.kill(signal), ended: exitOf(child) }
 }
 
-async function endAfterExit(child: ChildProcess, tree: ProcessTree, watcher: RootWatcher): Promise<void> {
+/** Returns whether a helper had to be signalled. */
+async function endAfterExit(child: ChildProcess, tree: ProcessTree, watcher: RootWatcher): Promise<boolean> {
   await exitOf(child)
-  const isGone = await tree.end()
-  if (!isGone) areaLog('deploy').warn(`a helper of process ${child.pid} has not ended after SIGKILL`)
+  const helpers = await tree.end()
+  if (helpers === 'stuck') areaLog('deploy').warn(`a helper of process ${child.pid} has not ended after SIGKILL`)
   await watcher.stop()
+  return helpers !== 'exited'
 }
 
 async function exitOf(child: ChildProcess): Promise<void> {

@@ -43,12 +43,12 @@ export class ProcessTree {
     return reached.length > 0
   }
 
-  /** Ends all members, and resolves as soon as none is left. Returns false if one has survived SIGKILL. */
-  async end(): Promise<boolean> {
-    if (await this.#signalUntilGone(0, HELPER_EXIT_MS)) return true
+  /** Ends all members, and resolves as soon as none is left. `stuck`: one has survived SIGKILL. */
+  async end(): Promise<'exited' | 'signalled' | 'stuck'> {
+    if (await this.#signalUntilGone(0, HELPER_EXIT_MS)) return 'exited'
     this.signal('SIGTERM')
-    if (await this.#signalUntilGone(0, HELPER_GRACE_MS)) return true
-    return await this.#signalUntilGone('SIGKILL', HELPER_KILL_MS)
+    if (await this.#signalUntilGone(0, HELPER_GRACE_MS)) return 'signalled'
+    return (await this.#signalUntilGone('SIGKILL', HELPER_KILL_MS)) ? 'signalled' : 'stuck'
   }
 
   async #signalUntilGone(signal: 'SIGKILL' | 0, timeoutMs: number): Promise<boolean> {

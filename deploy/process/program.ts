@@ -40,16 +40,23 @@ export class Program {
   readonly #command: string
   readonly #args: readonly string[]
   readonly #options: RunProcessOptions
+  readonly #spawn: typeof spawnGroup
   /** The first failure of its input or output. */
   #failure: { readonly error: unknown } | undefined
 
   /** @throws InvalidArgument */
-  constructor(command: string, args: readonly unknown[], options: RunProcessOptions) {
+  constructor(
+    command: string,
+    args: readonly unknown[],
+    options: RunProcessOptions,
+    spawn: typeof spawnGroup = spawnGroup,
+  ) {
     if (typeof command !== 'string' || command === '')
       throw new InvalidArgument(`runProcess takes a program such as 'ffmpeg', got ${showGiven(command)}`)
     if (!Array.isArray(args) || !args.every((arg) => typeof arg === 'string' || Number.isFinite(arg)))
       throw new InvalidArgument(`runProcess takes a list of strings after the program, got ${showGiven(args)}`)
     this.#command = command
+    this.#spawn = spawn
     this.#args = args.map(String)
     this.#options = readOptions('runProcess', options, OPTIONS)
   }
@@ -98,7 +105,7 @@ export class Program {
     const { cwd, env } = this.#options
     let group: ProcessGroup | undefined
     try {
-      group = spawnGroup(this.#command, this.#args, { cwd, env: { ...environment(), ...env }, stdio: 'pipe' })
+      group = this.#spawn(this.#command, this.#args, { cwd, env: { ...environment(), ...env }, stdio: 'pipe' })
       const { child } = group
       await new Promise((resolve, reject) => child.once('spawn', resolve).on('error', reject))
       return group

@@ -5,6 +5,7 @@ import { checkHealth } from '../health/check-health.ts'
 import { scaled, SETTLE_MS } from '../waits.ts'
 import type { PreloadLink } from './preload-link.ts'
 import type { ReleaseContext } from './release-context.ts'
+import { portOf, showAddress } from './shared-sockets.ts'
 
 /** Time between two looks at a starting instance. @limit Internal */
 const READY_POLL_MS = 50
@@ -60,10 +61,10 @@ export class Readiness {
   /** Without `--port`, the successor of a server must still listen before that server stops. */
   async #untilSettled(settleMs: number): Promise<void> {
     if (settleMs === 0) return
-    const [port] = this.#context.sockets.ports()
+    const [address] = Object.values(this.#context.sockets.addresses())
     await this.#pause(settleMs)
-    if (port === undefined) return
-    this.lack = `it does not listen on port ${port} like its predecessor; if it should not, add --stop-first`
+    if (address === undefined) return
+    this.lack = `it does not listen on ${showAddress(address)} like its predecessor; if it should not, add --stop-first`
     while (this.#link.listeners.size === 0) await this.#pause(READY_POLL_MS)
   }
 
@@ -81,9 +82,12 @@ export class Readiness {
     if (this.#context.release.start?.isSimple === false)
       return `it does not listen on port ${port} of localhost, as a script that cannot share its port must`
     const [other] = this.#link.listeners.values()
-    if (other === undefined) return `it does not listen on port ${port}`
-    const cure = `listen on process.env.PORT, or give --port ${other.address.port}`
-    return `it listens on port ${other.address.port}, and not on ${port}: ${cure}`
+    const isHeld = this.#context.sockets.ports().includes(port)
+    const ifTested = isHeld ? '. If it avoids a port that is in use, add --stop-first' : ''
+    if (other === undefined) return `it does not listen on port ${port}${ifTested}`
+    const otherPort = portOf(other.address)
+    const cure = `listen on process.env.PORT, or give ${otherPort === undefined ? '--no-port' : `--port ${otherPort}`}`
+    return `it listens on ${showAddress(other.address)}, and not on ${port}: ${cure}${ifTested}`
   }
 
   async #untilHealthy(path: string): Promise<void> {

@@ -1,6 +1,7 @@
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import type { Shipped } from '../../features/code/shipped.ts'
+import type { KeptAsset } from '../preload/messages.ts'
 import type { Release, Variables } from '../records/deployment.ts'
 import type { SharedSockets } from './shared-sockets.ts'
 
@@ -16,6 +17,10 @@ export interface ReleaseContext {
   readonly startMs: number
   /** Whether its first start must pass `--health`. */
   readonly mustStartHealthy: boolean
+  /** Whether it has run before, here or on another host. */
+  readonly hasServed: boolean
+  /** What `--assets` has added to its working copy. It is filled before the first instance starts. */
+  keptAssets: readonly KeptAsset[]
   /** Whether it is making its first start, and has a trial to pass. */
   readonly isStartingOnTrial: () => boolean
   readonly output: KeptOutput

@@ -1,6 +1,16 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
+import type { ChildRecorder } from '../../nursery/events/report.ts'
 import type { ChildExit } from '../../nursery/supervision/supervisor.ts'
 import type { PreloadLink } from './preload-link.ts'
+
+/** What a runner needs of its instance. */
+export interface RunInstance {
+  /** From 0. */
+  readonly index: number
+  readonly recorder: ChildRecorder
+  /** Called again and again while the process uses more than `--memory`. */
+  readonly onOverMemory: (why: string) => void
+}
 
 /** Starts and stops the process of one instance, any number of times. There is one for files and one for folders. */
 export interface Runner {
@@ -14,6 +24,8 @@ export interface Runner {
   start(link: PreloadLink, onExit: (exit: ChildExit) => void): Promise<void>
   /** Lets it finish the calls that it serves in the mesh. @param why for the history of a folder's root */
   finishCalls(why: string): Promise<void>
+  /** Lets it finish the work that only its SIGTERM handlers know of, such as a queue's job. */
+  finishWork(): Promise<void>
   /** Resolves when the process and its helpers have ended. */
   stop(reason: Cancelled): Promise<void>
   /** Sends SIGKILL. */

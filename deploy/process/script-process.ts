@@ -9,11 +9,20 @@ import { closeWhenIdle } from '../../nursery/process/process-carrier.ts'
 import { scaled, SCRIPT_GRACE_MS } from '../waits.ts'
 import { projectFolder } from './instance-environment.ts'
 import { LastOutput } from './last-output.ts'
-import { spawnGroup } from './process-group.ts'
+import { spawnWithPipes } from './output-pipes.ts'
+import type { ProcessGroup } from './process-group.ts'
 import type { ReleaseContext } from './release-context.ts'
+import { shellFor } from './script-shell.ts'
 
 /** Scripts use the descriptors up to 9 as they like. Text on the channel would be an uncaught error in the root. */
 const CHANNEL_FD = 23
+
+interface ScriptOptions {
+  /** Whether it gets an IPC channel, for the preload. */
+  readonly hasChannel?: boolean
+  /** Gets a copy of its output. */
+  readonly onLines?: (lines: readonly string[]) => void
+}
 
 /** A shell that runs a script of a deployed folder, and all that it starts. */
 export class ScriptProcess {
@@ -22,20 +31,28 @@ export class ScriptProcess {
   /** Says how it ended, once its helpers are gone and its output is read. Never rejects. */
   readonly ended: Promise<string>
   readonly #context: ReleaseContext
-  readonly #group: ReturnType<typeof spawnGroup>
+  readonly #group: ProcessGroup
+  readonly #onLines: ScriptOptions['onLines']
   #whyKilled: string | undefined
+  /** When it got SIGTERM, by `performance.now()`. */
+  #terminatedAt: number | undefined
 
-  /** @param hasChannel whether it gets an IPC channel, for the preload */
-  constructor(context: ReleaseContext, script: string, env: NodeJS.ProcessEnv, hasChannel: boolean) {
+  constructor(context: ReleaseContext, script: string, env: NodeJS.ProcessEnv, options: ScriptOptions = {}) {
     this.#context = context
-    this.#group = spawnGroup(script, [], {
-      shell: true,
+    this.#onLines = options.onLines
+    this.#group = spawnWithPipes(script, [], {
+      ...shellFor(context.variables),
       cwd: projectFolder(context),
       env,
-      stdio: stdioOf(hasChannel),
+      stdio: stdioOf(options.hasChannel === true),
     })
     this.child = this.#group.child
     this.ended = this.#untilEnded()
+  }
+
+  /** Whether it has left a process behind, which was then ended. */
+  get hasEndedHelpers(): boolean {
+    return this.#group.hasEndedHelpers?.() === true
   }
 
   kill(why: string): void {
@@ -43,14 +60,26 @@ export class ScriptProcess {
     this.#group.signalAll('SIGKILL')
   }
 
-  /** @param whom who gets SIGTERM. A program stops its own helpers, but a shell passes no signal to its commands. */
-  async stop(whom: 'program' | 'all'): Promise<void> {
+  /**
+   * Sends SIGTERM, unless that was done before.
+   *
+   * @param whom a program stops its own helpers, but a shell passes no signal to its commands
+   */
+  terminate(whom: 'program' | 'all'): void {
+    if (this.#terminatedAt !== undefined) return
+    this.#terminatedAt = performance.now()
     if (whom === 'program' && hasSignals) this.child.kill('SIGTERM')
     else this.#group.signalAll('SIGTERM')
-    const graceMs = scaled(SCRIPT_GRACE_MS)
-    if ((await waitAtMost(graceMs, this.ended)) !== undefined) return
+  }
+
+  /** Terminates it, and kills it if it has not exited {@link SCRIPT_GRACE_MS} from now. */
+  async stop(whom: 'program' | 'all'): Promise<void> {
+    this.terminate(whom)
+    if ((await waitAtMost(scaled(SCRIPT_GRACE_MS), this.ended)) !== undefined) return
     const { name, note } = this.#context
-    note(`a process of ${name} was killed, because it had not exited ${graceMs} ms after SIGTERM`)
+    const seconds = Math.round((performance.now() - this.#terminatedAt!) / 1_000)
+    const cure = 'exit when its work is done, or give a longer --drain'
+    note(`a process of ${name} was killed, because it had not exited ${seconds} s after SIGTERM: ${cure}`)
     this.#group.signalAll('SIGKILL')
     await this.ended
   }
@@ -71,6 +100,7 @@ export class ScriptProcess {
     const keep = (fd: 1 | 2, lines: readonly string[]): void => {
       output.write(fd, lines)
       this.lastOutput.write(fd, lines)
+      this.#onLines?.(lines)
     }
     await passOutput(name, 'prefix', this.child.stdout!, this.child.stderr!, keep, filter)
   }

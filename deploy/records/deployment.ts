@@ -5,6 +5,9 @@ import type { HostRef, Plan, Rollout } from '../policy/plan.ts'
 /** Default `--start-timeout`. @limit Option */
 export const DEPLOYED_START_MS = 60_000
 
+/** `--release-command` is ended after this long, which fails the deploy. @limit Deployments */
+export const RELEASE_COMMAND_MS = 3_600_000
+
 /** Environment variables. Their values are secret, so they are kept apart from a release. */
 export type Variables = readonly (readonly [name: string, value: string])[]
 
@@ -13,6 +16,12 @@ export interface Settings {
   readonly command?: string | undefined
   readonly port?: number | undefined
   readonly health?: string | undefined
+  /** The scheme and host, if `--health` was a whole URL. */
+  readonly healthOrigin?: string | undefined
+  /** As the user wrote it. */
+  readonly releaseCommand?: string | undefined
+  /** Folders below the project's root. It is empty after `--no-assets`. */
+  readonly assets?: readonly string[] | undefined
   readonly instances?: number | undefined
   readonly memoryMb?: number | undefined
   readonly startMs?: number | undefined
@@ -30,6 +39,10 @@ export interface Start {
   readonly script: string
   /** Runs once on a host, before the instances. */
   readonly before?: string | undefined
+  /** The same, but it goes on after a command has failed. Only set if there are several. */
+  readonly lenientBefore?: string | undefined
+  /** Runs once for the release, on the first host. */
+  readonly release?: string | undefined
   /** Sets each instance's variables and working directory. */
   readonly setup?: string | undefined
   readonly run: string
@@ -99,6 +112,14 @@ export interface DeployOutcome {
   readonly notes: readonly string[]
 }
 
+/** What a host reports of an order with a release command. */
+export type DeployProgress =
+  /** The command's output. The lines that were `skipped` came before these, and faster than they could be sent. */
+  | { readonly type: 'output'; readonly lines: readonly string[]; readonly skipped: number }
+  /** The command has succeeded, and the instances start. */
+  | { readonly type: 'ran' }
+  | ({ readonly type: 'done' } & DeployOutcome)
+
 export interface UndeployOrder extends Change {
   /** `update` changes only the list of hosts. With `remove`, a host of 0.3.0 does not even keep the serial. */
   readonly action: 'remove' | 'remember' | 'update'
@@ -165,7 +186,7 @@ export function runsAlike(a: DeployOrder['release'], b: DeployOrder['release']):
   return runKey(a) === runKey(b)
 }
 
-/** Equal for releases that run alike. */
+/** Equal for releases that run alike. It is part of a working copy's name, so that of a stored release must not change. */
 export function runKey({
   version,
   entry,
@@ -176,6 +197,12 @@ export function runKey({
   settings = {},
 }: DeployOrder['release']): string {
   const { port, health, instances, memoryMb, startMs, persist, variables } = settings
+  const since050 = [
+    settings.releaseCommand,
+    settings.assets?.join() || undefined,
+    settings.healthOrigin,
+    start?.lenientBefore,
+  ]
   const code = [version, entry, main, start?.before, start?.setup, start?.run]
   return JSON.stringify([
     code,
@@ -188,6 +215,7 @@ export function runKey({
     startMs,
     persist,
     variables?.id,
+    ...(since050.some((one) => one !== undefined) ? since050 : []),
   ])
 }
 

@@ -10,6 +10,7 @@ import {
   type DeploymentStatus,
   type DeployOrder,
   type DeployOutcome,
+  type DeployProgress,
   HOST_STATES,
   type SentRelease,
   type UndeployOrder,
@@ -28,7 +29,7 @@ const MAX_DEPLOYMENT_NAME_BYTES = 64
 
 /** Highest `--instances`. @limit Deployments */
 export const MAX_INSTANCES = 256
-/** Paths of one deployment's `--persist`. More are refused. @limit Deployments */
+/** Paths of one deployment's `--persist`, and of its `--assets`. More are refused. @limit Deployments */
 export const MAX_PERSISTED = 64
 /** The paths that stayed behind which a release lists. Errors about others are not explained. @limit Internal */
 export const MAX_LEFT_OUT = 200
@@ -53,6 +54,9 @@ const settings = shape.object({
   command: shape.optional(script),
   port: shape.optional(shape.integer(1, 65_535)),
   health: shape.optional(shape.pattern("a URL's path", /^\/[!-~]{0,8192}$/)),
+  healthOrigin: shape.optional(shape.pattern("a URL's origin", /^https?:\/\/[!-~]{1,512}$/)),
+  releaseCommand: shape.optional(script),
+  assets: shape.optional(shape.list(innerPath, MAX_PERSISTED)),
   instances: shape.optional(shape.integer(1, MAX_INSTANCES)),
   memoryMb: shape.optional(shape.integer(1)),
   startMs: shape.optional(shape.between(1, MAX_TIMEOUT_MS)),
@@ -63,6 +67,8 @@ const settings = shape.object({
 const start = shape.object({
   script,
   before: shape.optional(script),
+  lenientBefore: shape.optional(script),
+  release: shape.optional(script),
   setup: shape.optional(script),
   run: script,
   isSimple: shape.boolean,
@@ -103,6 +109,11 @@ export const STORED_RECORD = shape.object({
 })
 const DEPLOY_ORDER = shape.object({ ...change, release: ordered, variables: shape.optional(variables) })
 const OUTCOME = shape.object({ hasStarted: shape.boolean, notes })
+const PROGRESS = shape.variant('type', [
+  shape.object({ type: shape.oneOf('output'), lines: notes, skipped: shape.count }),
+  shape.object({ type: shape.oneOf('ran') }),
+  shape.object({ type: shape.oneOf('done'), ...OUTCOME.fields }),
+])
 const UNDEPLOY_ORDER = shape.object({ ...change, action: shape.oneOf('remove', 'remember', 'update') })
 const SENT_RELEASE = shape.optional(shape.object({ release, variables }))
 const ACTIVITY = shape.object({
@@ -138,7 +149,12 @@ export function readOutcome(answer: unknown): DeployOutcome {
   return shape.read(OUTCOME, answer, malformedAnswer)
 }
 
-/** Checks a host's answer to `undeploy`. Release 0.3.0 gives none. @throws ProtocolError */
+/** @throws ProtocolError */
+export function readProgress(item: unknown): DeployProgress {
+  return shape.read(PROGRESS, item, malformedAnswer)
+}
+
+/** Checks a host's answer to `undeploy` or `restartDeployment`. Release 0.3.0 gives none. @throws ProtocolError */
 export function readNotes(answer: unknown): string[] {
   return shape.read(notes, answer ?? [], malformedAnswer)
 }

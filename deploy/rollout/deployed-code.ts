@@ -7,7 +7,8 @@ import type { Release, Settings, Start } from '../records/deployment.ts'
 import { isInnerPath, MAX_LEFT_OUT } from '../records/shapes.ts'
 import type { Source } from './source.ts'
 import { scriptOf } from '../start/project-files.ts'
-import { planStart } from '../start/start-script.ts'
+import { planCommand, planStart } from '../start/start-script.ts'
+import { checkAssets } from './check-assets.ts'
 
 type CodeFields = Pick<Release, 'version' | 'entry' | 'source' | 'project' | 'sentWith' | 'root' | 'start' | 'leftOut'>
 
@@ -17,31 +18,52 @@ export class DeployedCode {
   readonly #settings: Settings
   readonly #project: Project
   readonly #plan: ReturnType<typeof planStart> | undefined
+  readonly #releaseCommand: ReturnType<typeof planCommand> | undefined
+  readonly #warn: (message: string) => void
 
   /** @throws InvalidArgument if a folder has nothing to start */
   constructor(source: Source, settings: Settings, warn: (message: string) => void) {
     this.#source = source
     this.#settings = settings
     this.#plan = source.isFolder ? planStart(source.root, settings.command) : undefined
-    for (const note of this.#plan?.notes ?? []) warn(note)
+    this.#releaseCommand =
+      settings.releaseCommand === undefined ? undefined : planCommand(source.root, settings.releaseCommand)
+    this.#warn = warn
+    for (const note of [this.#plan, this.#releaseCommand].flatMap((plan) => plan?.notes ?? [])) warn(note)
     this.#project = new Project({ warn })
   }
 
   async version(platform: Platform): Promise<ProjectVersion> {
     const { path, root } = this.#source
-    const { persist = [], envFiles = [] } = this.#settings
+    const { persist = [], envFiles = [], assets = [] } = this.#settings
     const secrets = envFiles.map((file) => resolve(root, file))
     if (this.#plan === undefined) return await this.#project.version([path], platform, secrets)
-    return await this.#project.folderVersion(root, { commands: this.#plan.commands, persist, secrets }, platform)
+    const start = {
+      commands: this.#plan.commands,
+      releaseCommands: this.#releaseCommand?.commands,
+      persist,
+      secrets,
+      assets,
+    }
+    const version = await this.#project.folderVersion(root, start, platform)
+    for (const note of checkAssets(assets, root, this.#plan, version)) this.#warn(note)
+    return version
   }
 
   /** How a folder starts. Windows has no `sh`, so there the script runs as it is written. */
   start({ os }: Platform): Start | undefined {
     if (this.#plan === undefined) return undefined
-    const { script, before, setup, run, isSimple } = this.#plan
-    if (os !== 'win32') return { script, before, setup, run, isSimple }
+    const { script, before, lenientBefore, setup, run, isSimple } = this.#plan
+    if (os !== 'win32')
+      return { script, before, lenientBefore, release: this.#releaseCommand?.run, setup, run, isSimple }
     const prestart = this.#settings.command === undefined ? scriptOf(this.#source.root, 'prestart') : undefined
-    return { script, before: prestart || undefined, run: script, isSimple: false }
+    return {
+      script,
+      before: prestart || undefined,
+      release: this.#settings.releaseCommand,
+      run: script,
+      isSimple: false,
+    }
   }
 
   /** What a release says of its code. */

@@ -1,4 +1,4 @@
-// What a deploy or a rollback reports while it runs. This folder prints nothing.
+// What a deploy, a rollback or a restart reports while it runs. This folder prints nothing.
 import type { ProjectVersion } from '../../features/code/scan/project.ts'
 import type { Uploaded } from '../../features/code/transfer/upload.ts'
 import type { HostRef } from '../policy/plan.ts'
@@ -14,6 +14,9 @@ export type RolloutEvent =
   | { readonly type: 'uploaded'; readonly host: HostRef; readonly sent: Uploaded<ProjectVersion> }
   /** The host is told to run the release. */
   | { readonly type: 'changing'; readonly host: HostRef; readonly release: Ordered }
+  /** What the release command has printed, after some lines that were `skipped`. */
+  | { readonly type: 'output'; readonly host: HostRef; readonly lines: readonly string[]; readonly skipped: number }
+  | { readonly type: 'restarted'; readonly host: HostRef; readonly notes: readonly string[] }
   /** The change takes long. It may wait `startMs` for a new instance, and `drainMs` for the old release, if any. */
   | { readonly type: 'slow'; readonly host: HostRef; readonly startMs: number; readonly drainMs: number | undefined }
   | { readonly type: 'changed'; readonly host: HostRef; readonly release: Ordered; readonly outcome: DeployOutcome }

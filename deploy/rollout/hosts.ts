@@ -8,7 +8,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { CODE_GROUP } from '../../features/code/code-host.ts'
 import { askAll, unanswered, type Unanswered } from '../../nursery/inspect/ask-all.ts'
-import { DEPLOYMENT_VARIABLES, DEPLOYMENTS } from '../builtins.ts'
+import { DEPLOYMENT_VARIABLES, DEPLOYMENTS, RESTART_DEPLOYMENT } from '../builtins.ts'
 import { DEPLOYED_START_MS, type Release, type Variables } from '../records/deployment.ts'
 import { type DeploymentRow, deploymentRows } from '../status/deployment-rows.ts'
 import type { HostDeployments } from '../status/merged-deployment.ts'
@@ -74,13 +74,34 @@ export async function askVariables(mesh: MeshAccess, host: HostRef, name: string
 
 /** Makes sure, before any host is changed, that all can run folders and apply settings. @throws RolloutError */
 export async function requireUpgraded(mesh: MeshAccess, hosts: Hosts, targets: readonly HostRef[]): Promise<void> {
+  const cure = 'upgrade it there, or deploy a file with no settings but --group, --main, --drain and --stop-first'
+  await requireBuiltin(mesh, hosts, targets, DEPLOYMENT_VARIABLES, cure)
+}
+
+/** The same for what release 0.4.0 lacks. @param feature such as `--assets` @throws RolloutError */
+export async function requireRecent(
+  mesh: MeshAccess,
+  hosts: Hosts,
+  targets: readonly HostRef[],
+  feature: string,
+): Promise<void> {
+  await requireBuiltin(mesh, hosts, targets, RESTART_DEPLOYMENT, `upgrade it there, as ${feature} needs 0.5.0`)
+}
+
+/** @param builtin one that does nothing without arguments */
+async function requireBuiltin(
+  mesh: MeshAccess,
+  hosts: Hosts,
+  targets: readonly HostRef[],
+  builtin: typeof DEPLOYMENT_VARIABLES | typeof RESTART_DEPLOYMENT,
+  cure: string,
+): Promise<void> {
   const asked = hosts.members.filter((member) => targets.some(({ id }) => id === member.id))
-  const answers = await askAll(asked, async (one) => await ask(mesh.portal(one), DEPLOYMENT_VARIABLES), LIST_MS)
-  // The rollout reports every other failure.
+  const answers = await askAll(asked, async (one) => await ask(mesh.portal(one), builtin), LIST_MS)
+  // The caller's next step reports every other failure.
   const old = unanswered(answers).filter(({ error }) => lacksBuiltin(error))
   if (old.length === 0) return
   const names = old.map(({ actor }) => showName(actor)).join(', ')
-  const cure = 'upgrade it there, or deploy a file with no settings but --group, --main, --drain and --stop-first'
   throw new RolloutError('DEPLOY_FAILED', `nothing was changed, because greenroom is too old on ${names}: ${cure}`)
 }
 
@@ -101,7 +122,7 @@ export function changeTimeout(...releases: (Pick<Release, 'drainMs' | 'settings'
 } {
   let ms = CHANGE_MS
   for (const { drainMs, settings } of releases.filter((release) => release !== undefined)) {
-    // A drain has parts for requests, calls, children and clean-up. A start has a script or import, a set-up and a check.
+    // A drain has parts for requests, calls, children or other work, and clean-up. A start has a script or import, a set-up and a check.
     ms += 4 * drainMs + 3 * (settings?.startMs ?? DEPLOYED_START_MS) * (settings?.instances ?? 1)
   }
   return { timeoutMs: Math.min(MAX_TIMEOUT_MS, ms) }

@@ -1,31 +1,23 @@
-import { operatorName } from '../../node/actor/operator-name.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
 import { showName } from '../../node/actor/show-name.ts'
 import { RemoteActorError } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
 import { reasonOf } from '../../nursery/inspect/ask-all.ts'
-import { DEPLOY, DEPLOY_RELEASE } from '../builtins.ts'
-import {
-  DEPLOYED_START_MS,
-  type DeployOrder,
-  type DeployOutcome,
-  isPlain,
-  type Variables,
-} from '../records/deployment.ts'
+import { DEPLOYED_START_MS, type DeployOrder, RELEASE_COMMAND_MS, type Variables } from '../records/deployment.ts'
 import { type Deployment, statusOn } from '../status/merged-deployment.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
 import { earlyChange } from '../policy/place-rollout.ts'
 import { distinctHosts } from '../policy/placement.ts'
 import { type HostRef, isGood, MAX_FAULT_TEXT, type Rollout, type Verdict } from '../policy/plan.ts'
 import { isFailedStart } from '../records/leaving.ts'
-import { readOutcome } from '../records/shapes.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
 import { endRollout } from './end-rollout.ts'
 import type { OnEvent, Ordered } from './events.ts'
-import { changeTimeout, type Hosts, lacksBuiltin, type MeshAccess, portalTo, whyAbsent } from './hosts.ts'
+import { changeTimeout, type Hosts, type MeshAccess, portalTo, whyAbsent } from './hosts.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
+import { type Outcome, sendOrder, sendOrderWithCommand } from './send-order.ts'
 import { readStateVersions } from './state-versions.ts'
 import { TrialWatch } from './trial-watch.ts'
 
@@ -152,15 +144,43 @@ class RunningRollout {
     this.#rollout ??= { ...draft, release: target.id, version: target.version }
     this.#ordered.set(host, release.version)
     this.#onEvent({ type: 'changing', host, release })
-    const sending = sendOrder(portal.with(changeTimeout(deployment.latest, release)), this.#orderOf(release))
-    const waits = { startMs: release.settings?.startMs ?? DEPLOYED_START_MS, drainMs: before?.current?.drainMs }
-    const slowTimer = setTimeout(() => this.#onEvent({ type: 'slow', host, ...waits }), SLOW_CHANGE_MS)
-    const outcome = await sending.finally(() => clearTimeout(slowTimer))
+    const outcome = await this.#send(host, portal, release)
     this.#onEvent({ type: 'changed', host, release, outcome })
     const restarts = outcome.hasStarted ? 0 : (before?.restarts ?? 0)
     await this.#watch.add({ host, portal, older: outcome.isOlder ? { restarts } : undefined })
     const earlier = before?.current?.rollout
     return outcome.hasStarted || earlier === undefined || !isGood(earlier)
+  }
+
+  async #send(host: HostRef, portal: Portal, release: Ordered): Promise<Outcome> {
+    const { deployment, draft } = this.#request
+    const { timeoutMs } = changeTimeout(deployment.latest, release)
+    const waits = {
+      startMs: release.settings?.startMs ?? DEPLOYED_START_MS,
+      drainMs: statusOn(deployment, host)?.current?.drainMs,
+    }
+    let slowTimer: NodeJS.Timeout | undefined
+    const expectStart = (): void => {
+      slowTimer ??= setTimeout(() => this.#onEvent({ type: 'slow', host, ...waits }), SLOW_CHANGE_MS)
+    }
+    // A release that was deployed before has kept its id, and has had its command.
+    const runsCommand = release.start?.release !== undefined && release.id === draft.id && this.#ordered.size === 1
+    try {
+      if (!runsCommand) {
+        expectStart()
+        return await sendOrder(portal.with({ timeoutMs }), this.#orderOf(release))
+      }
+      this.#onEvent({
+        type: 'note',
+        text: `running the release command on ${host.name}: ${release.settings?.releaseCommand}`,
+      })
+      const patient = portal.with({ timeoutMs: Math.min(MAX_TIMEOUT_MS, timeoutMs + RELEASE_COMMAND_MS) })
+      return await sendOrderWithCommand(patient, this.#orderOf(release), (progress) =>
+        progress.type === 'ran' ? expectStart() : this.#onEvent({ ...progress, host }),
+      )
+    } finally {
+      clearTimeout(slowTimer)
+    }
   }
 
   #orderOf(release: Ordered): DeployOrder {
@@ -200,14 +220,5 @@ class RunningRollout {
       warn: (text) => this.#onEvent({ type: 'warning', text }),
       skip: (host, why) => this.#skip(host, why),
     })
-  }
-}
-
-async function sendOrder(portal: Portal, order: DeployOrder): Promise<DeployOutcome & { readonly isOlder: boolean }> {
-  try {
-    return { ...readOutcome(await ask(portal, DEPLOY_RELEASE, order, operatorName())), isOlder: false }
-  } catch (error) {
-    if (!lacksBuiltin(error) || !isPlain(order.release)) throw error
-    return { hasStarted: await ask(portal, DEPLOY, order, operatorName()), notes: [], isOlder: true }
   }
 }

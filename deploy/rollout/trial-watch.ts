@@ -6,17 +6,20 @@ import { ask } from '../../rpc/functions/define-builtin.ts'
 import { askWithin, reasonOf } from '../../nursery/inspect/ask-all.ts'
 import { CHECK_TRIAL, DEPLOYMENTS, type TrialCheck } from '../builtins.ts'
 import type { HostRef, Verdict } from '../policy/plan.ts'
+import type { InstanceStatus } from '../records/instance-status.ts'
 import { readDeployments, readVerdict } from '../records/shapes.ts'
 import { scaled, TRIAL_POLL_MS } from '../waits.ts'
 
 /** During a trial, a host that does not answer a check within this time interrupts the rollout. @limit Deployments */
 const TRIAL_ANSWER_MS = 30_000
 
+const isUnhealthy = ({ state }: InstanceStatus): boolean => state === 'unhealthy'
+
 /** A host that runs the new release. */
 export interface ChangedHost {
   readonly host: HostRef
   readonly portal: Portal
-  /** Set for a host of 0.3.0, which knows no trials: the restarts that do not count. */
+  /** Set if the host knows of no trial, because it is of 0.3.0 or this is a restart: the restarts that do not count. */
   readonly older: { readonly restarts: number } | undefined
 }
 
@@ -88,7 +91,7 @@ export class TrialWatch {
     const status = readDeployments(await ask(portal, DEPLOYMENTS)).find(({ name }) => name === this.#name)
     if (status?.current === undefined)
       return { outcome: 'interrupted', fault: { host: host.name, why: 'it was undeployed' } }
-    const isSound = status.state === 'running' && status.restarts <= older.restarts
+    const isSound = status.state === 'running' && status.restarts <= older.restarts && !status.health?.some(isUnhealthy)
     if (isSound || status.problem === undefined) return { outcome: 'on trial' }
     return { outcome: 'failed', fault: { host: host.name, why: status.problem } }
   }

@@ -8,10 +8,11 @@ import { type DeploymentStatus, runsAlike, type SentRelease, type Variables } fr
 import { DeploymentRecords } from '../records/deployment-records.ts'
 import { leavingError } from '../records/leaving.ts'
 import { MAX_PROBLEM_TEXT } from './explain-boot-failure.ts'
-import { HostedDeployment } from './hosted-deployment.ts'
+import { type CopyUser, HostedDeployment } from './hosted-deployment.ts'
 import { KeyedQueue } from '../records/keyed-queue.ts'
 import { variablesIn } from '../policy/next-record.ts'
 import { changesOf } from '../policy/plan.ts'
+import type { ReleaseContext } from '../process/release-context.ts'
 import type { RunningRelease } from './running-release.ts'
 import { MAX_DEPLOYMENTS } from '../records/shapes.ts'
 
@@ -25,6 +26,10 @@ interface Takeover extends SentRelease {
   readonly caller: CancelScope
   /** Writes the record. @param hasStarted false if the same release ran already */
   readonly commit: (running: RunningRelease, hasStarted: boolean) => Promise<void>
+  /** Whether new instances start even if the same release runs. */
+  readonly isRestart?: boolean
+  /** Runs before any instance changes. */
+  readonly beforeStart?: ((context: ReleaseContext) => Promise<void>) | undefined
 }
 
 /** Starts and stops the deployments of one root. Commands and the root's own keeper decide which. */
@@ -77,6 +82,23 @@ export class Deployer {
     return this.#hosted.get(name)?.running
   }
 
+  /** @throws GreenroomError `DEPLOY_CONFLICT` if the deployment is not here, or has not begun to start */
+  requireRunning(name: string): RunningRelease {
+    this.#refuseWhileLeaving()
+    const running = this.running(name)
+    if (running !== undefined && this.records.get(name)?.current !== undefined) return running
+    throw new GreenroomError('DEPLOY_CONFLICT', `it does not run ${name} now: 'greenroom deployments' shows its state`)
+  }
+
+  /** Keeps the files of a running release until their user has ended, also if another release takes over. */
+  keepCopyFor({ name, release }: ReleaseContext, user: CopyUser): void {
+    const hosted = this.#open(name)
+    void hosted.keepCopyFor(release, user).then(async () => {
+      const isReplaced = hosted.running !== undefined && hosted.running.release.id !== release.id
+      if (isReplaced && !this.isLeaving) await this.#inTurn(name, async () => await hosted.cleanUp())
+    })
+  }
+
   /** A deployment in the history. A folder has no peer id. */
   subject(name: string, running = this.running(name)): ActorRef {
     return { name, id: running?.status().actor ?? '' }
@@ -104,7 +126,7 @@ export class Deployer {
       try {
         await apply(caller)
       } finally {
-        await this.#cleanUp(name, hosted)
+        await this.#cleanUp(hosted)
       }
       return [...notes]
     })
@@ -116,7 +138,7 @@ export class Deployer {
     const hosted = this.#open(name)
     const recorded = this.records.get(name)?.current
     if (recorded === undefined) this.#requireRoom()
-    else if (runsAlike(recorded, takeover.release) && isSound(hosted.running))
+    else if (takeover.isRestart !== true && runsAlike(recorded, takeover.release) && isSound(hosted.running))
       return await takeover.commit(hosted.running!, false)
     const commit = async (next: RunningRelease): Promise<void> => {
       this.#refuseWhileLeaving()
@@ -176,13 +198,14 @@ export class Deployer {
   }
 
   #open(name: string): HostedDeployment {
-    const hosted = this.#hosted.get(name) ?? new HostedDeployment(this.runtime, this.store, name)
+    const hosted =
+      this.#hosted.get(name) ?? new HostedDeployment(this.runtime, this.store, name, () => this.records.get(name))
     this.#hosted.set(name, hosted)
     return hosted
   }
 
-  async #cleanUp(name: string, hosted: HostedDeployment): Promise<void> {
-    await hosted.cleanUp(this.records.get(name))
+  async #cleanUp(hosted: HostedDeployment): Promise<void> {
+    await hosted.cleanUp()
     hosted.endChange()
     const failed = [...this.#hosted].filter(([, { running, state }]) => running === undefined && state === 'idle')
     for (const [oldest] of failed.slice(0, -MAX_FAILED_OUTPUTS)) this.#close(oldest)

@@ -1,11 +1,12 @@
 import { areaLog } from '../../node/actor/log.ts'
+import { join } from 'node:path'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import { hasHiddenFolder } from '../../features/code/copies/copies-folder.ts'
-import type { CopySpec } from '../../features/code/copies/copy-spec.ts'
+import { type CopySpec, isWithin } from '../../features/code/copies/copy-spec.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import type { CodeStore } from '../../features/code/cache/code-store.ts'
 import {
@@ -13,12 +14,16 @@ import {
   type DeploymentRecord,
   type Release,
   readyReleasesOf,
+  releasesOf,
   runKey,
   type Variables,
 } from '../records/deployment.ts'
+import { isFailedStart } from '../records/leaving.ts'
+import { projectFolder } from '../process/instance-environment.ts'
 import { outputFilter } from '../process/output-filter.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import { SharedSockets } from '../process/shared-sockets.ts'
+import { checkHost } from './check-host.ts'
 import { RunningRelease, whyNotShared } from './running-release.ts'
 
 /** A release that is to take over. */
@@ -32,6 +37,15 @@ interface Replacement {
   readonly caller: CancelScope
   /** Makes the change last. After an earlier failure, or one of this function, the old release runs. */
   readonly commit: (next: RunningRelease) => Promise<void>
+  /** Runs when the working copy is there, and before any instance changes. Its error ends the change. */
+  readonly beforeStart?: ((context: ReleaseContext) => Promise<void>) | undefined
+}
+
+/** A command of `exec`, which runs in the working copy of a release. */
+export interface CopyUser {
+  /** Never rejects. */
+  readonly ended: Promise<unknown>
+  cancel(why: string): void
 }
 
 /** One deployment on this host: its running release, and the output and sockets that outlast a release. */
@@ -45,8 +59,13 @@ export class HostedDeployment {
   readonly #name: string
   readonly #output: KeptOutput
   readonly #sockets = new SharedSockets()
+  readonly #record: () => DeploymentRecord | undefined
+  /** The calls of peers bound their number. */
+  readonly #copyUsers = new Map<CopyUser, Release>()
 
-  constructor(runtime: ActorRuntime, store: CodeStore, name: string) {
+  /** @param record returns the deployment's record as it is at the time */
+  constructor(runtime: ActorRuntime, store: CodeStore, name: string, record: () => DeploymentRecord | undefined) {
+    this.#record = record
     this.#runtime = runtime
     this.#store = store
     this.#name = name
@@ -72,21 +91,24 @@ export class HostedDeployment {
   /** Starts a recorded release, and keeps trying. Resolves after the first attempt. */
   async restore(release: Release, variables: Variables): Promise<void> {
     if (this.#runtime.scope.cancelled || this.#runtime.drain.hasBegun) return
-    this.running = this.#newRelease(release, variables, false)
+    this.running = this.#newRelease(this.#contextOf(release, variables, false))
     // Many sick instances must not hold up the deploy that cures them.
     await waitAtMost(this.running.context.startMs, this.running.startWithRetries())
   }
 
   /** Starts a release, commits it, and drains the one that ran before. */
-  async replace({ release, variables, recorded, stopFirst, caller, commit }: Replacement): Promise<void> {
+  async replace({ release, variables, recorded, stopFirst, caller, commit, beforeStart }: Replacement): Promise<void> {
     const old = this.running
-    const why = `it is replaced by version ${shortVersion(release.version)}`
-    const stopsFirst = old !== undefined && (stopFirst || !canOverlap(old, release))
+    const why = release === recorded ? 'it is restarted' : `it is replaced by version ${shortVersion(release.version)}`
+    const stopsFirst = old !== undefined && (stopFirst || !old.canOverlap(release))
     const interrupts = stopsFirst && old?.state === 'running'
 
     await this.#prepareCode(release, recorded)
     caller.throwIfCancelled()
-    const next = this.#newRelease(release, variables, needsHealth(release, old))
+    const context = this.#contextOf(release, variables, needsHealth(release, old))
+    for (const note of await checkHost(context)) this.#note(note)
+    await beforeStart?.(context).catch((error: unknown) => this.#rethrowWithNotes(error))
+    const next = this.#newRelease(context)
     try {
       if (stopsFirst) await this.#stopRunning(why)
       await untilCancelled(caller, next.startOnce())
@@ -94,25 +116,39 @@ export class HostedDeployment {
     } catch (error) {
       await next.retire('its deployment has failed')
       if (stopsFirst) await this.#restart(old)
-      throw old === undefined || stopsFirst ? error : adviseStopFirst(error, release)
+      this.#rethrowWithNotes(old === undefined || stopsFirst ? error : adviseStopFirst(error, release))
     }
 
     this.running = next
     if (!stopFirst) this.#noteDowntime(next, interrupts)
     if (recorded === undefined) this.#noteHiddenFolder(next)
     await old?.retire(why)
-    if (recorded !== undefined) await this.#noteLeftBehind(recorded, release)
+    if (recorded === undefined) return
+    await this.#noteVanishingAssets(recorded, release)
+    await this.#noteLeftBehind(recorded, release)
   }
 
   async undeploy(why: string): Promise<void> {
+    const users = [...this.#copyUsers.keys()]
+    for (const user of users) user.cancel(why)
     await this.#stopRunning(why)
+    await Promise.all(users.map(async ({ ended }) => await ended))
     this.running = undefined
   }
 
+  /** Keeps a release's working copy through later rollouts, until its user has ended. An undeploy cancels that user. */
+  async keepCopyFor(release: Release, user: CopyUser): Promise<void> {
+    this.#copyUsers.set(user, release)
+    await user.ended
+    this.#copyUsers.delete(user)
+  }
+
   /** Frees the sockets and working copies that a change has left unused. */
-  async cleanUp(record: DeploymentRecord | undefined): Promise<void> {
+  async cleanUp(): Promise<void> {
     this.#sockets.closeExcept(this.running?.context.usedSockets)
-    const kept = readyReleasesOf(record).map((release) => this.#copyOf(release))
+    const kept = [...readyReleasesOf(this.#record()), ...this.#copyUsers.values()].map((release) =>
+      this.#copyOf(release),
+    )
     await this.#noteAll('its old files could not be removed', this.#store.copies.keepOnly(this.#name, kept))
   }
 
@@ -139,7 +175,16 @@ export class HostedDeployment {
     await this.restore(release, context.variables)
   }
 
-  #newRelease(release: Release, variables: Variables, mustStartHealthy: boolean): RunningRelease {
+  #newRelease(context: ReleaseContext): RunningRelease {
+    return new RunningRelease(context, {
+      prepareCode: async () => await this.#store.copies.prepare(this.#copyOf(context.release)),
+      keepAssets: async () =>
+        await this.#noteAll('the assets of its other releases could not be kept', this.#keepAssets(context)),
+      onOutage: () => this.#refuseConnections(),
+    })
+  }
+
+  #contextOf(release: Release, variables: Variables, mustStartHealthy: boolean): ReleaseContext {
     const { folder, copies } = this.#store
     const { version, project, sentWith, settings } = release
     const copy = this.#copyOf(release)
@@ -152,6 +197,8 @@ export class HostedDeployment {
       shipped,
       startMs: settings?.startMs ?? DEPLOYED_START_MS,
       mustStartHealthy,
+      hasServed: releasesOf(this.#record()).some(({ id }) => id === release.id),
+      keptAssets: [],
       isStartingOnTrial: () => this.running?.context !== context && hasTrial(release),
       output: this.#output,
       sockets: this.#sockets,
@@ -159,10 +206,20 @@ export class HostedDeployment {
       filter: outputFilter(release, variables, shipped),
       note: (text) => this.#note(text),
     }
-    return new RunningRelease(context, {
-      prepareCode: async () => await copies.prepare(copy),
-      onOutage: () => this.#refuseConnections(),
-    })
+    return context
+  }
+
+  async #keepAssets(context: ReleaseContext): Promise<string[]> {
+    const { release } = context
+    const { assets: folders = [] } = release.settings ?? {}
+    if (folders.length === 0) return []
+    const others = releasesOf(this.#record()).map((other) => this.#copyOf(other))
+    const paths = await this.#store.copies.keepAssets(this.#copyOf(release), folders, others)
+    context.keptAssets = paths.map((path) => ({
+      path: path.slice(folders.find((folder) => isWithin(path, [folder]))!.length + 1),
+      file: join(projectFolder(context), path),
+    }))
+    return []
   }
 
   /** A proxy then tries another host. The next instance that starts binds the port again. */
@@ -190,7 +247,21 @@ export class HostedDeployment {
     this.#note(`${this.#name} runs in ${shipped.copy}, and ${fault}`)
   }
 
+  async #noteVanishingAssets(old: Release, next: Release): Promise<void> {
+    const { port, assets } = next.settings ?? {}
+    if (next.start === undefined || port === undefined || assets !== undefined || old.version === next.version) return
+    const advise = (folders: readonly string[]): string[] => {
+      const risk = 'pages that are open can no longer load the hashed files of the old version'
+      const cure = `deploy with --assets ${folders.join()} to keep them, or with --no-assets if no page loads them`
+      return folders.length === 0 ? [] : [`${risk}: ${cure}`]
+    }
+    const finding = this.#store.copies.vanishingAssets(this.#copyOf(old), this.#copyOf(next))
+    await this.#noteAll('the files of its versions could not be compared', finding.then(advise))
+  }
+
+  /** It also retires the old working copy, unless a command still runs there. */
   async #noteLeftBehind(old: Release, next: Release): Promise<void> {
+    if (this.#copyUsers.values().some(({ id }) => id === old.id)) return
     const listing = this.#store.copies.leftBehind(this.#copyOf(old), this.#copyOf(next))
     await this.#noteAll('the files that its old version wrote could not be listed', listing)
   }
@@ -199,6 +270,12 @@ export class HostedDeployment {
   async #noteAll(failure: string, work: Promise<readonly string[]>): Promise<void> {
     const notes = await work.catch((error: unknown) => [`${this.#name}: ${failure}: ${describeError(error)}`])
     for (const note of notes) this.#note(note)
+  }
+
+  /** A failed change has no answer that could carry its notes, and one of them may be the cause. */
+  #rethrowWithNotes(error: unknown): never {
+    if (!isFailedStart(error) || this.#notes.size === 0) throw error
+    throw new GreenroomError('DEPLOY_FAILED', [(error as Error).message, ...this.#notes].join('\n'))
   }
 
   #note(text: string): void {
@@ -215,10 +292,6 @@ function needsHealth({ rollout }: Release, old: RunningRelease | undefined): boo
 
 function hasTrial({ rollout }: Release): boolean {
   return rollout?.outcome === 'on trial' && rollout.isProven !== true && rollout.trialMs !== 0
-}
-
-function canOverlap(old: RunningRelease, next: Release): boolean {
-  return !old.ownsPort && [old.release, next].every(({ start }) => start?.isSimple !== false)
 }
 
 /** For the error of a release that started beside the old one. */

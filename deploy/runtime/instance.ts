@@ -47,6 +47,8 @@ interface Owner {
   onFailure(problem: Problem): void
   onProblem: ((problem: string) => void) | undefined
   hasHealthyInstance(): boolean
+  /** Called again and again while a running instance uses more than `--memory`. */
+  onOverMemory(instance: Instance, why: string): void
 }
 
 /** One process of a release, under a supervisor of its own. It ends with the root, and never fails it. */
@@ -56,7 +58,8 @@ export class Instance implements Supervised {
   readonly recorder: ChildRecorder
   state: 'starting' | 'running' | 'restarting' | 'stopping' = 'starting'
   readonly #owner: Owner
-  readonly #index: number
+  readonly index: number
+  readonly #restartsBefore: number
   readonly #context: ReleaseContext
   readonly #nursery: NurseryRecorder
   readonly #runner: Runner
@@ -67,27 +70,32 @@ export class Instance implements Supervised {
   #attempt: { readonly abort: AbortController; readonly done: Promise<unknown> } | undefined
   /** Set at the first start, with `--health`. */
   #monitor: HealthMonitor | undefined
-  /** Reports the end of the running process. A restart for its health takes it, to give the real reason. */
+  /** Reports the end of the running process. A planned restart takes it, to give the real reason. */
   #onExit: ((exit: ChildExit) => void) | undefined
   /** How long its latest healthy start took. */
   #warmUpMs = Infinity
   #lastRanAt = -Infinity
   #retriesFirstStart = false
+  /** Whether a process is there that has yet to become ready. */
+  #isWarmingUp = false
   #endedFor: Cancelled | undefined
   #ended: Promise<unknown> | undefined
+  #retiring: Promise<void> | undefined
 
-  /** @param index from 0 */
-  constructor(owner: Owner, index: number) {
+  /** @param index from 0 @param restartsBefore those of the instance that it replaces, with that replacement */
+  constructor(owner: Owner, index: number, restartsBefore = 0) {
     const { context } = owner
     const { runtime, name, release, filter } = context
     const isFile = release.start === undefined
     this.name = name
     this.#owner = owner
-    this.#index = index
+    this.index = index
+    this.#restartsBefore = restartsBefore
     this.#context = context
     this.#nursery = new NurseryRecorder(runtime.self.name, (fact) => runtime.events.emit(fact))
     this.recorder = this.#nursery.open(isFile ? 'actor' : 'task', name)
-    this.#runner = new (isFile ? FileRunner : FolderRunner)(context, index, this.recorder)
+    const onOverMemory = (why: string): void => this.#onOverMemory(why)
+    this.#runner = new (isFile ? FileRunner : FolderRunner)(context, { index, recorder: this.recorder, onOverMemory })
     this.#supervisor = new Supervisor({
       actor: runtime.self.name,
       settings: RESTARTS,
@@ -108,7 +116,7 @@ export class Instance implements Supervised {
 
   status(): InstanceStatus {
     const problem = this.#monitor?.problem
-    const restarts = this.recorder.restartCount
+    const restarts = this.#restartsBefore + this.recorder.restartCount
     // Released builds refuse a status with a state that they do not know.
     if (this.state === 'stopping') return { state: 'restarting', restarts, problem }
     return { state: this.state === 'running' && problem !== undefined ? 'unhealthy' : this.state, restarts, problem }
@@ -146,15 +154,28 @@ export class Instance implements Supervised {
     await this.#link?.finishRequests()
   }
 
-  /** Lets it finish its requests and then its calls, which those may need. Then stops it, and waits for its exit. */
-  async retire(reason: Cancelled): Promise<void> {
+  /** Lets it finish its requests, then its calls, which those may need, and then its other work. Then stops it, and waits for its exit. */
+  retire(reason: Cancelled): Promise<void> {
+    this.#retiring ??= this.#retire(reason)
+    return this.#retiring
+  }
+
+  async #retire(reason: Cancelled): Promise<void> {
     this.#endedFor ??= reason
     const wasRunning = this.state === 'running'
     this.state = 'stopping'
     if (this.#link?.isServing === true) await this.finishRequests()
-    if (wasRunning) await this.#runner.finishCalls(reason.why)
+    if (wasRunning) await this.#finishCallsAndWork(reason.why)
     this.cancel(reason)
     await this.#ended
+  }
+
+  /** Drains the running process as `retire` does, and then starts another. */
+  async restartInPlace(reason: string): Promise<void> {
+    await this.#restart(reason, async () => {
+      await this.finishRequests()
+      await this.#finishCallsAndWork(reason)
+    })
   }
 
   async start(onExit: (exit: ChildExit) => void): Promise<void> {
@@ -191,6 +212,17 @@ export class Instance implements Supervised {
     else this.recorder.end('failed', this.#context.filter(describeDeath(error, this.name)))
   }
 
+  async #finishCallsAndWork(why: string): Promise<void> {
+    await this.#runner.finishCalls(why)
+    await this.#runner.finishWork()
+  }
+
+  /** A process that needs too much to start has nothing to finish. One that drains may do so. */
+  #onOverMemory(why: string): void {
+    if (this.#isWarmingUp) this.#runner.kill(why)
+    else if (this.state === 'running') this.#owner.onOverMemory(this, why)
+  }
+
   #markRestarting(): void {
     if (this.state === 'running') this.#lastRanAt = performance.now()
     if (this.state !== 'stopping') this.state = 'restarting'
@@ -203,6 +235,7 @@ export class Instance implements Supervised {
     let isReady = false
     const link = new PreloadLink(this.#context)
     const readiness = new Readiness(this.#context, link, abort.signal)
+    this.#isWarmingUp = true
     try {
       await this.#startProcess(link, readiness, (exit) => {
         if (isReady) return this.#onExit?.(exit)
@@ -223,6 +256,8 @@ export class Instance implements Supervised {
       await this.#runner.stop(reason).catch(() => {})
       this.#link = undefined
       return earlyExit ?? { kind: 'abnormal', error }
+    } finally {
+      this.#isWarmingUp = false
     }
   }
 
@@ -238,7 +273,7 @@ export class Instance implements Supervised {
   async #untilReady(readiness: Readiness, abort: AbortController): Promise<void> {
     const { startMs, release } = this.#context
     // Clients wait for a restart. And once the first instance has stayed up, a health check is enough for the others.
-    const isProven = this.state !== 'starting' || (this.#index > 0 && release.settings?.health !== undefined)
+    const isProven = this.state !== 'starting' || (this.index > 0 && release.settings?.health !== undefined)
     const timer = new LoopTimer(startMs, () => {
       const why = `it was not ready within the ${startMs} ms of --start-timeout: ${readiness.lack}`
       abort.abort(new InstanceFailed(why, this.#runner.lastOutput()))
@@ -266,7 +301,7 @@ export class Instance implements Supervised {
   async #newMonitor(): Promise<HealthMonitor> {
     const { HealthMonitor } = await import('../health/health-monitor.ts')
     return new HealthMonitor(this.#context, {
-      index: this.#index,
+      index: this.index,
       isPaused: () => this.#runner.isPaused,
       hasHealthySibling: () => this.#owner.hasHealthyInstance(),
       onUnhealthy: (problem) => this.#owner.onProblem?.(problem),
@@ -275,15 +310,20 @@ export class Instance implements Supervised {
   }
 
   async #restartUnhealthy({ symptom, why }: FailedCheck): Promise<void> {
-    const { runtime, filter } = this.#context
-    const reason = filter(`instance ${this.#index} was restarted, because ${why}`)
+    const reason = this.#context.filter(`instance ${this.index} was restarted, because ${why}`)
+    await this.#restart(reason, async () => {
+      if (symptom === 'blocked') this.#runner.kill(reason)
+      else await this.#drainBriefly(reason)
+    })
+  }
+
+  async #restart(reason: string, drain: () => Promise<void>): Promise<void> {
     const onExit = this.#onExit!
     this.#onExit = undefined
     this.#markRestarting()
-    if (symptom === 'blocked') this.#runner.kill(reason)
-    else await this.#drainBriefly(reason)
-    // The stop repeats a kill or a crash, and the failed check is the cause to report.
-    await this.#runner.stop(new Cancelled(runtime.self.name, reason)).catch(() => {})
+    await drain()
+    // The stop repeats a kill or a crash, and the reason is the cause to report.
+    await this.#runner.stop(new Cancelled(this.#context.runtime.self.name, reason)).catch(() => {})
     // The drain must not use up the time for which connections wait.
     this.#lastRanAt = performance.now()
     onExit({ kind: 'abnormal', error: new InstanceFailed(reason, '') })

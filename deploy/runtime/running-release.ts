@@ -1,9 +1,13 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { areaLog } from '../../node/actor/log.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
-import { Cancelled, GreenroomError } from '../../node/errors/errors.ts'
+import { Cancelled, describeError, GreenroomError } from '../../node/errors/errors.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import type { DeploymentStatus, Release } from '../records/deployment.ts'
 import { Instance, type Problem } from './instance.ts'
-import { runBefore } from '../process/folder-runner.ts'
+import { FirstPart } from '../process/first-part.ts'
+import { recordAct } from './record-act.ts'
+import { REPLACE_RETRY_MS, scaled } from '../waits.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 
 /** Instances of one release that start at a time. @limit Internal */
@@ -13,6 +17,8 @@ const MAX_INSTANCE_BOOTS = 4
 interface Owner {
   /** Makes sure that the working copy is there. */
   prepareCode(): Promise<void>
+  /** Adds the files of `--assets` to it. Never rejects. */
+  keepAssets(): Promise<void>
   /** Called at each failed start while all instances are down. */
   onOutage(): void
 }
@@ -26,11 +32,16 @@ export class RunningRelease {
   /** Why an instance last failed. It stays after a restart. */
   #problem: Problem | undefined
   readonly #owner: Owner
-  readonly #instances: readonly Instance[]
+  readonly #instances: Instance[]
+  /** The successors that start, and the replaced instances that drain. */
+  readonly #overlapping = new Set<Instance>()
+  /** The indexes at which an instance is being replaced. */
+  readonly #replacing = new Set<number>()
+  readonly #firstPart: FirstPart
   readonly #stopping = new AbortController()
   readonly #participant: DrainParticipant
   readonly #unlink: () => void
-  #ranBefore: Promise<void> | undefined
+  #assetsKept: Promise<void> | undefined
   #retiring: Promise<void> | undefined
 
   /** It must be retired, unless the root stops first. */
@@ -39,6 +50,7 @@ export class RunningRelease {
     this.context = context
     this.release = release
     this.#owner = owner
+    this.#firstPart = new FirstPart(context, this.#stopping.signal)
     this.#instances = Array.from({ length: release.settings?.instances ?? 1 }, (_, index) => new Instance(this, index))
     this.#participant = { drainMs: release.drainMs, onBegin: async () => await this.#drainWithRoot() }
     runtime.drain.participants.add(this.#participant)
@@ -56,6 +68,11 @@ export class RunningRelease {
   get ownsPort(): boolean {
     const { port } = this.release.settings ?? {}
     return port !== undefined && !this.context.sockets.ports().includes(port)
+  }
+
+  /** Whether other instances can start while these still run. */
+  canOverlap(next: Release): boolean {
+    return !this.ownsPort && [this.release, next].every(({ start }) => start?.isSimple !== false)
   }
 
   status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem' | 'health'> {
@@ -97,24 +114,34 @@ export class RunningRelease {
     if (this.state !== 'running' || (this.context.mustStartHealthy && !isHealthy)) throw this.#failure()
   }
 
-  /** Runs before every start of an instance. The script's first part runs once for all, and again only if it failed. */
+  /** Runs before every start of an instance. The assets come last, because a build in the script may clear their folder. */
   async prepare(): Promise<void> {
     await this.#owner.prepareCode()
-    const before = this.release.start?.before
-    if (before === undefined) return
-    this.#ranBefore ??= runBefore(this.context, before, this.#stopping.signal)
-    try {
-      await this.#ranBefore
-    } catch (error) {
-      this.#ranBefore = undefined
-      throw error
-    }
+    await this.#firstPart.runOnce()
+    this.#assetsKept ??= this.#owner.keepAssets()
+    await this.#assetsKept
   }
 
   onFailure(problem: Problem): void {
+    this.#firstPart.forgetFailure()
     this.#problem = problem
     this.onProblem?.(problem.text)
     if (this.#instances.every(({ isDown }) => isDown)) this.#owner.onOutage()
+  }
+
+  onOverMemory(instance: Instance, why: string): void {
+    const { index } = instance
+    const { name, runtime } = this.context
+    if (this.#replacing.has(index) || this.#stopping.signal.aborted || runtime.drain.hasBegun) return
+    const reason = `instance ${index} is replaced, because ${why}`
+    const mayOverlap = this.canOverlap(this.release) && !this.release.stopFirst
+    this.#replacing.add(index)
+    const replacing = mayOverlap ? this.#replace(instance, reason) : instance.restartInPlace(reason)
+    void replacing
+      .catch((error: unknown) =>
+        areaLog('deploy').warn(`an instance of ${name} was not replaced: ${describeError(error)}`),
+      )
+      .finally(() => this.#replacing.delete(index))
   }
 
   /** Drains and stops all instances, and waits for their exits. Later calls wait for the first one. */
@@ -125,9 +152,38 @@ export class RunningRelease {
 
   async #retire(reason: Cancelled): Promise<void> {
     this.#stopping.abort(reason)
-    await Promise.all(this.#instances.map(async (instance) => await instance.retire(reason)))
+    await Promise.all(this.#allInstances().map(async (instance) => await instance.retire(reason)))
     this.context.runtime.drain.participants.delete(this.#participant)
     this.#unlink()
+  }
+
+  /** As in a rollout, the old instance serves until its successor is ready, and also if that fails. */
+  async #replace(old: Instance, why: string): Promise<void> {
+    const { runtime, name, output } = this.context
+    const next = new Instance(this, old.index, old.status().restarts + 1)
+    output.writeError(why)
+    recordAct(runtime, { act: 'restart', subject: { name, id: old.id ?? '' }, why })
+    this.onFailure({ text: why })
+    this.#overlapping.add(next)
+    await next.run(false)
+
+    const hasTakenOver = next.state === 'running'
+    const spent = hasTakenOver ? old : next
+    this.#overlapping.delete(next)
+    this.#overlapping.add(spent)
+    if (hasTakenOver) this.#instances[old.index] = next
+    await spent.retire(new Cancelled(runtime.self.name, why))
+    this.#overlapping.delete(spent)
+    if (!hasTakenOver) await this.#pauseWhileRunning(scaled(REPLACE_RETRY_MS))
+  }
+
+  async #pauseWhileRunning(ms: number): Promise<void> {
+    // Only the release's stop rejects it.
+    await delay(ms, undefined, { signal: this.#stopping.signal, ref: false }).catch(() => {})
+  }
+
+  #allInstances(): Instance[] {
+    return [...this.#instances, ...this.#overlapping]
   }
 
   /** The first instance goes alone, because it may have to bind the sockets that the others share. */
@@ -142,12 +198,12 @@ export class RunningRelease {
     this.context.sockets.closeExcept()
     if (this.release.start !== undefined) return await this.retire('its host is stopping')
     // The root goes on to drain and stop its child actors.
-    await Promise.all(this.#instances.map(async (instance) => await instance.finishRequests()))
+    await Promise.all(this.#allInstances().map(async (instance) => await instance.finishRequests()))
   }
 
   #cancel(reason: Cancelled): void {
     this.#stopping.abort(reason)
-    for (const instance of this.#instances) instance.cancel(reason)
+    for (const instance of this.#allInstances()) instance.cancel(reason)
   }
 
   /** A check that fails now, or else the last failure. */

@@ -21,18 +21,15 @@ const PATH_FLAG =
  * @throws InvalidArgument if they are missing, and no earlier step could make them.
  */
 export function checkBuild(root: string, server: Step, earlier: readonly Step[]): string[] {
-  const { folder, commands } = server
-  if (folder === undefined || BUILD_COMMAND.test(joinSteps(earlier))) return []
-  const entry = entryOf(commands[0]!, folder)
-  if (entry === undefined || isAbsolute(entry)) return []
-  const path = resolve(folder, entry)
+  const path = entryOf(server)
+  if (path === undefined || BUILD_COMMAND.test(joinSteps(earlier))) return []
   const shown = relative(root, path)
   const [top = ''] = shown.split(sep)
   const build = scriptOf(root, 'build') ? "run 'npm run build'" : 'build the project'
 
   if (!exists(path)) {
     if (earlier.length > 0) return [`${shown} does not exist: unless the start makes it, ${build} first`]
-    if (entry === NEXT_BUILD) throw new InvalidArgument(`.next has no production build: ${build} first`)
+    if (path.endsWith(NEXT_BUILD)) throw new InvalidArgument(`.next has no production build: ${build} first`)
     const isBuilt = BUILD_FOLDERS.has(top) && statOf(join(root, top)) !== undefined
     const cure = isBuilt
       ? `correct the path, or ${build} if ${top} is out of date`
@@ -47,8 +44,13 @@ export function checkBuild(root: string, server: Step, earlier: readonly Step[])
   return [`${source.file} is newer than ${top}: to deploy that change, ${build} first`]
 }
 
-/** The file that a command needs. Undefined unless that is certain. */
-function entryOf([program, ...args]: readonly Word[], folder: string): string | undefined {
+/** The absolute path in the project that a step needs. Undefined unless that is certain. */
+export function entryOf({ folder, commands }: Step): string | undefined {
+  const entry = folder === undefined ? undefined : namedEntryOf(commands[0]!, folder)
+  return entry === undefined || isAbsolute(entry) ? undefined : resolve(folder!, entry)
+}
+
+function namedEntryOf([program, ...args]: readonly Word[], folder: string): string | undefined {
   const name = basename(program!.text)
   if (name === 'next') return usesDefaultNextBuild(args, folder) ? NEXT_BUILD : undefined
   let entry: Word | undefined

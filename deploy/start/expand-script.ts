@@ -3,9 +3,11 @@ import { basename, join, relative, resolve, sep } from 'node:path'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { ancestorsOf, isFile } from '../../features/code/scan/resolver.ts'
 import { isLauncher, withOptionalEnvFiles, withoutNest, withoutTsx } from './launchers.ts'
+import { packageVariables } from './npm-variables.ts'
 import { PACKAGE_MANAGERS, readRunRequest, type RunRequest } from './package-managers.ts'
 import { hasCommand, readPackage, readText, scriptOf, setting } from './project-files.ts'
 import { type Command, isLiteral, quote, splitScript, type Word, wordOf } from './split-script.ts'
+import { findWorkspace } from './workspaces.ts'
 
 /** One of the commands that `&&` joins. */
 export interface Step {
@@ -32,7 +34,8 @@ export interface Context {
 }
 
 const ASSIGNMENT = /^[A-Za-z_]\w*=/
-const SETUP_COMMANDS = new Set(['cd', 'export', 'unset', '.', 'set', 'umask', 'ulimit', 'eval'])
+/** The commands of `sh` that change the shell itself. */
+const SETUP_COMMANDS = new Set('cd export unset readonly read getopts . : eval set umask ulimit'.split(' '))
 const SHELLS = new Set(['sh', 'bash', 'dash', 'zsh'])
 
 export function expandScript(script: string, context: Context): Step[] {
@@ -53,8 +56,20 @@ export function expandScript(script: string, context: Context): Step[] {
 export function expandWithHooks(name: string, script: string, context: Context): Step[] {
   const hook = (prefix: string): Step[] =>
     isolate(expandScript(scriptOf(context.scope, prefix + name) ?? '', { ...context, isLast: false }))
-  if (context.isLast) return [...hook('pre'), ...expandScript(script, context)]
+  if (context.isLast) return [...hook('pre'), ...nameScript(name, context), ...expandScript(script, context)]
   return [...hook('pre'), ...isolate(expandScript(script, context)), ...hook('post')]
+}
+
+/** Tells the server which script runs it. The host does that for the outermost one. */
+function nameScript(name: string, { callers, scope }: Context): Step[] {
+  if (callers.length === 0) return []
+  const script = scriptOf(scope, name) ?? startScriptOf(scope)!
+  return [
+    exporting([
+      ['npm_lifecycle_event', name],
+      ['npm_lifecycle_script', script],
+    ]),
+  ]
 }
 
 /** The start script of a package, or what stands in for it. */
@@ -112,7 +127,9 @@ function asSetup(words: readonly Word[]): Step | undefined {
     const isBare = !file.text.includes('/') && isLiteral(file)
     return stepOf('setup', [wordOf('.'), isBare ? wordOf(`./${file.source}`) : file, ...args])
   }
-  const isSetup = SETUP_COMMANDS.has(program?.text ?? '') || words.every(({ source }) => ASSIGNMENT.test(source))
+  // Without a command, `exec` only redirects the shell's own descriptors.
+  const changesShell = SETUP_COMMANDS.has(program?.text ?? '') || (program?.text === 'exec' && file === undefined)
+  const isSetup = changesShell || words.every(({ source }) => ASSIGNMENT.test(source))
   return isSetup ? stepOf('setup', words) : undefined
 }
 
@@ -150,8 +167,7 @@ function expandLauncher(program: string, args: readonly Word[], context: Context
 /** Undefined if the request is left to the package manager. */
 function expandRequest(request: RunRequest, context: Context): Step[] | undefined {
   const { kind, name, args } = request
-  const move = request.folder === undefined ? [] : [wordOf('cd'), request.folder]
-  const folder = folderAfter(move, context.folder)
+  const folder = folderOf(request, context)
   if (folder === undefined || !isLiteral(name)) return undefined
   const scope = ancestorsOf(folder).find((each) => isFile(join(each, 'package.json'))) ?? folder
   const script = name.text === 'start' ? startScriptOf(scope) : scriptOf(scope, name.text)
@@ -171,13 +187,20 @@ function expandRequest(request: RunRequest, context: Context): Step[] | undefine
   return [...enter(inner, context), ...expandWords([name, ...args], inner)]
 }
 
+/** Where a package manager runs a request. Undefined if only it can tell. */
+function folderOf({ folder, workspace }: RunRequest, context: Context): string | undefined {
+  const start = folderAfter(folder === undefined ? [] : [wordOf('cd'), folder], context.folder)
+  if (workspace === undefined || start === undefined) return start
+  return isLiteral(workspace) ? findWorkspace(start, workspace.text) : undefined
+}
+
 function missingScript(name: string, scope: string): InvalidArgument {
   const names = Object.keys(readPackage(scope)['scripts'] ?? {})
   const cure = names.length === 0 ? 'add it' : `add it, or run one of ${names.join(', ')}`
   return new InvalidArgument(`${join(scope, 'package.json')} has no script "${name}": ${cure}`)
 }
 
-/** Changes the working directory and PATH as a package manager does for another package. */
+/** Changes the working directory, PATH and the package's variables as a package manager does for another package. */
 function enter(to: Context, from: Context): Step[] {
   const path = (start: string, end: string): string => quote(relative(start, end).replaceAll(sep, '/'))
   const steps: Step[] = []
@@ -185,8 +208,17 @@ function enter(to: Context, from: Context): Step[] {
   if (to.scope !== from.scope) {
     const commands = path(to.folder!, join(to.scope, 'node_modules', '.bin'))
     steps.push({ kind: 'setup', source: `export PATH="$PWD"/${commands}:"$PATH"`, commands: [] })
+    const json = path(to.folder!, join(to.scope, 'package.json'))
+    const { source } = exporting(isFile(join(to.scope, 'package.json')) ? packageVariables(readPackage(to.scope)) : [])
+    steps.push({ kind: 'setup', source: `${source} npm_package_json="$PWD"/${json}`, commands: [] })
   }
   return steps
+}
+
+/** `sh` has no variable with a dash in its name, also under npm. */
+function exporting(variables: readonly (readonly [name: string, value: string])[]): Step {
+  const words = variables.filter(([name]) => /^\w+$/.test(name)).map(([name, value]) => `${name}=${quote(value)}`)
+  return { kind: 'setup', source: ['export', ...words].join(' '), commands: [] }
 }
 
 /** A file of shell commands runs unchanged. It becomes the server only if it ends with `exec`. */

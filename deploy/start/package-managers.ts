@@ -9,6 +9,8 @@ export interface RunRequest {
   readonly args: readonly Word[]
   /** The value of `--prefix` or the like. */
   readonly folder?: Word | undefined
+  /** The value of `--workspace` or the like. */
+  readonly workspace?: Word | undefined
   /** Whether a missing script is no error. */
   readonly isOptional?: boolean
   /** Whether the `pre` and `post` scripts run too. */
@@ -19,6 +21,12 @@ export const PACKAGE_MANAGERS = new Set(['npm', 'npx', 'pnpm', 'yarn'])
 
 const HARMLESS_FLAG = /^(-[sqy]|--(silent|quiet|yes|no|no-install|loglevel=\w+))$/
 const FOLDER_FLAG = /^(-C|--prefix|--dir|--cwd)(=|$)/
+const WORKSPACE_FLAGS: Readonly<Record<string, RegExp>> = {
+  npm: /^(-w|--workspace)(=|$)/,
+  npx: /^(-w|--workspace)(=|$)/,
+  pnpm: /^(-F|--filter)(=|$)/,
+  yarn: /^workspace$/,
+}
 const VERBS = new Set(['run', 'run-script', 'exec'])
 
 /** Undefined for any other command, and for one with a flag that only the package manager can follow. */
@@ -29,6 +37,7 @@ export function readRunRequest([program, ...words]: readonly Word[]): RunRequest
 
   let verb = manager === 'npx' ? 'exec' : undefined
   let folder: Word | undefined
+  let workspace: Word | undefined
   let isOptional = false
   const operands: Word[] = []
   // Only npm also reads the flags after the name.
@@ -38,6 +47,7 @@ export function readRunRequest([program, ...words]: readonly Word[]): RunRequest
     if (HARMLESS_FLAG.test(word.text)) continue
     if (word.text === '--if-present') isOptional = true
     else if (FOLDER_FLAG.test(word.text)) folder = takeValue(word, words)
+    else if (workspace === undefined && WORKSPACE_FLAGS[manager]!.test(word.text)) workspace = takeValue(word, words)
     else if (word.text.startsWith('-')) return undefined
     else if (verb === undefined && operands.length === 0 && VERBS.has(word.text)) verb = word.text
     else operands.push(word)
@@ -45,7 +55,7 @@ export function readRunRequest([program, ...words]: readonly Word[]): RunRequest
   const [name, ...args] = [...operands, ...(manager === 'yarn' ? withoutDashes(words) : words)]
   if (name === undefined) return undefined
   const kind = kindOf(manager, verb, name.text)
-  return kind && { kind, name, args, folder, isOptional, hasHooks: true }
+  return kind && { kind, name, args, folder, workspace, isOptional, hasHooks: true }
 }
 
 function kindOf(manager: string, verb: string | undefined, name: string): RunRequest['kind'] | undefined {

@@ -4,9 +4,11 @@ import { spawnSync } from 'node:child_process'
 import { join, resolve } from 'node:path'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { unquote } from '../../node/input/unquote.ts'
-import { checkBuild } from './check-build.ts'
+import { checkBuild, entryOf } from './check-build.ts'
 import { type Context, expandScript, expandWithHooks, joinSteps, startScriptOf, type Step } from './expand-script.ts'
 import { readPackage, scriptOf } from './project-files.ts'
+
+const RUNS_COMMAND = /\$\((?!\()|`|\$\$/
 
 /** `before`, `setup` and `run` are `sh` text for the project's root. */
 export interface StartPlan {
@@ -14,11 +16,15 @@ export interface StartPlan {
   readonly script: string
   /** Runs once, before the instances start. */
   readonly before?: string
+  /** The same, but it goes on after a command has failed. Only set if there are several. */
+  readonly lenientBefore?: string
   /** Sets the variables and the working directory in the shell of each instance. */
   readonly setup?: string
   readonly run: string
   /** Whether `exec` can start `run`, and that process is the server. */
   readonly isSimple: boolean
+  /** The absolute path that the server starts from, if that is certain. */
+  readonly entry?: string | undefined
   /** The unquoted words of each simple command. */
   readonly commands: string[][]
   /** For the user. They quote the project's text unescaped. */
@@ -46,12 +52,56 @@ export function planStart(folder: string, command: string | undefined): StartPla
   return {
     script,
     ...(before.length === 0 ? {} : { before: joinSteps(before) }),
+    ...(earlier.length < 2 ? {} : { lenientBefore: joinLeniently(before) }),
     ...(setup.length === 0 ? {} : { setup: joinSteps(setup) }),
     run: server.source,
     isSimple: server.kind === 'simple',
-    commands: steps.flatMap(({ commands }) => commands.map((words) => words.map(({ text }) => text))),
-    notes: [...context.notes, ...checkBuild(root, server, earlier), ...adviseOnNest(root, script, earlier)],
+    entry: entryOf(server),
+    commands: wordsOf(steps),
+    notes: [
+      ...context.notes,
+      ...checkBuild(root, server, earlier),
+      ...noteRepeatedSetup(before),
+      ...adviseOnNest(root, script, earlier),
+    ],
   }
+}
+
+/**
+ * Plans a command that runs to its end, so that it needs no package manager on a host.
+ * @throws InvalidArgument if it is empty, or names a script that the project lacks
+ */
+export function planCommand(folder: string, command: string): Pick<StartPlan, 'run' | 'commands' | 'notes'> {
+  const root = resolve(folder)
+  const context: Context = { folder: root, scope: root, isLast: false, callers: [], notes: new Set() }
+  const steps = expandScript(unquote(command), context)
+  if (steps.length === 0)
+    throw new InvalidArgument(`'${command}' runs nothing: give a command such as 'node migrate.js'`)
+  checkSyntax(command, steps)
+  return { run: joinSteps(steps), commands: wordsOf(steps), notes: [...context.notes] }
+}
+
+function wordsOf(steps: readonly Step[]): string[][] {
+  return steps.flatMap(({ commands }) => commands.map((words) => words.map(({ text }) => text)))
+}
+
+/** A build must still run after a migration that has failed. Nothing may run after a failed `cd`. */
+function joinLeniently(steps: readonly Step[]): string {
+  const lines = steps.map(({ kind, source }) => `${source} || ${kind === 'setup' ? 'exit' : 'greenroom_status=$?'}`)
+  return [...lines, 'exit ${greenroom_status-0}'].join('\n')
+}
+
+/** npm runs a script in one shell. A host has one for the first part, and one for each instance. */
+function noteRepeatedSetup(before: readonly Step[]): string[] {
+  const repeated = before.filter(({ kind, source }) => kind === 'setup' && RUNS_COMMAND.test(withoutLiterals(source)))
+  const cure = 'If all need the same value, give it with --env, or write it to a file first'
+  return repeated.map(
+    ({ source }) => `'${source}' runs for the first part of the script, and again for each instance. ${cure}`,
+  )
+}
+
+function withoutLiterals(source: string): string {
+  return source.replaceAll(/(?<=^|[\s=])'[^']*'/g, '')
 }
 
 function chooseScript(root: string, command: string | undefined): string {

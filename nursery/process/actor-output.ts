@@ -66,7 +66,8 @@ function each(write: (line: string) => void): Pass {
   return async (lines) => lines.forEach(write)
 }
 
-async function passLines(stream: Readable, pass: Pass): Promise<void> {
+/** Reads a stream to its end, and waits for `pass` after each batch of lines. */
+export async function passLines(stream: Readable, pass: Pass): Promise<void> {
   let rest = ''
   stream.setEncoding('utf8')
   try {

@@ -139,10 +139,10 @@ test('a past crash is one line in doctor, and no part of a failed deploy', async
   expect(stdout).not.toContain('long ago')
 })
 
-test('an instance over --memory is restarted, and its helper ends with it and with a killed root', async () => {
+test('an instance far over --memory is killed, and its helper ends with it and with a killed root', async () => {
   await using alpha = await up()
   const top = "const helper = require('child_process').spawn('sleep', ['100']), kept = []"
-  const routes = 'helper: () => helper.pid, grow: () => void setTimeout(() => kept.push(Buffer.alloc(300e6, 1)), 50)'
+  const routes = 'helper: () => helper.pid, grow: () => void setTimeout(() => kept.push(Buffer.alloc(450e6, 1)), 50)'
   await deploy(0, site.write('one', { top, routes }), ...site.flags, '--memory', '200M')
   const first = Number(await site.get('/helper'))
   await site.get('/grow')

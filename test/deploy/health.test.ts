@@ -40,6 +40,6 @@ test.for([1, 4_000_000])('a check closes a response that goes on after %i bytes'
   await using server = createServer((_, response) => response.on('close', closed.resolve).write(Buffer.alloc(bytes)))
   await once(server.listen(0, 'localhost'), 'listening')
   const { port } = server.address() as AddressInfo
-  expect(await healthStatus(undefined, port, '/', new AbortController().signal)).toBe(200)
+  expect(await healthStatus(undefined, { port, health: '/' }, new AbortController().signal)).toBe(200)
   await closed.promise
 })

@@ -5,6 +5,7 @@ import { expect, test, vi } from 'vitest'
 import {
   DEPLOY,
   DEPLOY_RELEASE,
+  DEPLOY_WITH_COMMAND,
   DEPLOYMENT_VARIABLES,
   DEPLOYMENTS,
   SET_UP_DEPLOYED,
@@ -12,12 +13,12 @@ import {
 } from '../../deploy/builtins.ts'
 import type { DeploymentRecord } from '../../deploy/records/deployment.ts'
 import { waitForActor } from '../../index.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
+import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
 import { eventually } from '../support/eventually.ts'
 import { Machine } from '../support/machine.ts'
 import { freePort, Site } from './site.ts'
 import { Host, useStudio } from './studio.ts'
-import { command, NEVER_LOADS, price, rows } from './support.ts'
+import { command, NEVER_LOADS, price, rows, startCommand } from './support.ts'
 
 const studio = useStudio()
 vi.setConfig({ testTimeout: 300_000 })
@@ -43,13 +44,21 @@ test('deploying needs its right, and a deployment outlasts the grant', async () 
   await grant('all', 'code')
   expect((await deploy(1, studio.project.write('one'), '--on', 'alpha')).stderr).toContain("'deploy'")
   await alpha.machine.run('deploy', studio.project.file, '--on', 'alpha', '--trial', '0')
-  expect((await command(1, 'undeploy', 'shop')).stderr).toContain("'deploy'")
+  for (const args of [
+    ['undeploy', 'shop'],
+    ['restart', 'shop'],
+    ['exec', 'shop', '--', 'true'],
+  ])
+    expect((await command(1, ...args)).stderr).toContain("'deploy'")
   await grant('deploy')
   await deploy(0, studio.project.write('two'))
   const [before] = await rows()
   const starting = deploy(1, studio.project.write('three', { top: NEVER_LOADS }))
   await alpha.program.waitForLine('loading', 30_000)
+  const executing = startCommand('exec', 'shop', '--', 'echo running; sleep 100')
+  await executing.waitForLine('running', 30_000)
   await alpha.machine.run('revoke', holder)
+  expect((await executing.waitForExit(30_000)).code).toBe(1)
   expect((await starting).stderr).toContain('was revoked')
   expect(JSON.parse(await alpha.machine.run('deployments', '--json'))).toEqual([before])
 })
@@ -96,12 +105,17 @@ test('without the right to ship code, a member can roll a folder back, but neith
   const variable = { ...current, settings: { ...current.settings, variables: { id: 'new', names: ['A'] } } }
   const later = { ...current.rollout!, id: 'later', serial: 9, stamp: Date.now() }
   // The command of 0.3.0 sends no rollout.
-  const releases = [script, variable].flatMap((one) => [later, undefined].map((rollout) => ({ ...one, rollout })))
+  const fallback = { ...current, start: { ...current.start!, lenientBefore: 'node -e 0' } }
+  const releases = [script, variable, fallback].flatMap((one) =>
+    [later, undefined].map((rollout) => ({ ...one, rollout })),
+  )
   for (const release of releases) {
     const order = { ...status!, serial: 9, release, variables: [['A', '2']] as const }
     await expect(ask(portal, DEPLOY_RELEASE, order)).rejects.toThrow("'code'")
     await expect(ask(portal, DEPLOY, order)).rejects.toThrow("'code'")
+    await expect(Array.fromAsync(askStream(portal, DEPLOY_WITH_COMMAND, order))).rejects.toThrow("'code'")
   }
+  expect((await command(1, 'exec', 'site', '--', 'true')).stderr).toContain("'code'")
   await expect(ask(portal, DEPLOYMENT_VARIABLES, 'site', current.settings!.variables!.id)).rejects.toThrow("'code'")
   await expect((await waitForActor('site')).run(price)).rejects.toThrow("'call shop#price'")
   await deploy(0, 'site', '--rollback')

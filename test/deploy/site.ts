@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { Agent, get, type IncomingMessage } from 'node:http'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -75,6 +75,13 @@ export class Site {
   async open(path: string, agent: Agent | false = false): Promise<IncomingMessage> {
     const [response] = await once(get({ host: '127.0.0.1', port: this.port, path, agent }), 'response')
     return response as IncomingMessage
+  }
+
+  /** A connection that sends nothing. A drain closes it. */
+  async openIdle(): Promise<Socket> {
+    const socket = connect(this.port, '127.0.0.1').resume()
+    await once(socket, 'connect')
+    return socket
   }
 
   async get(path = '/', agent: Agent | false = false): Promise<string> {

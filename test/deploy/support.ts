@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import type { DeploymentRow } from '../../deploy/status/deployment-rows.ts'
 import { expose } from '../../index.ts'
-import { startInProcess, type Ran } from '../cli/support/greenroom.ts'
+import { type Command, startInProcess, type Ran } from '../cli/support/greenroom.ts'
 
 /** Stands for the deployed function in calls. */
 export async function price(_waitMs?: number): Promise<string> {
@@ -53,10 +53,17 @@ export class ShopProject {
   }
 }
 
+/** Starts the command for mesh `studio` in this process. */
+export function startCommand(...args: string[]): Command {
+  return startInProcess(
+    ...args.toSpliced(args.includes('--') ? args.indexOf('--') : args.length, 0, '--mesh', 'studio'),
+  )
+}
+
 /** Runs the command for mesh `studio` in this process, and expects an exit code. A deploy has no trial time by default. */
 export async function command(code: number, ...args: string[]): Promise<Ran> {
   const isQuick = args[0] === 'deploy' && !args.includes('--trial') && !args.includes('--rollback')
-  const running = startInProcess(...args, ...(isQuick ? ['--trial', '0'] : []), '--mesh', 'studio')
+  const running = startCommand(...args, ...(isQuick ? ['--trial', '0'] : []))
   const exit = await running.waitForExit(60_000)
   const ran = { code: exit.code, stdout: running.stdout.join('\n'), stderr: running.stderr.join('\n') }
   expect(ran).toEqual({ ...ran, code })

@@ -97,3 +97,38 @@ describe.each(releasesSince('0.4.0'))('a folder with settings, and release %s', 
     expect(await answersOf(site)).toEqual({ edition: 'one', variable: '1' })
   })
 })
+
+describe('with release 0.4.0, which has no release command, assets, exec or restart', { timeout: INSTALL_MS }, () => {
+  test('a host of that release is named, and nothing runs there', async () => {
+    const laptop = machine('laptop', GREENROOM_VERSION)
+    const host = machine('alpha', '0.4.0')
+    await using root = await host.up('alpha')
+    await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
+    const site = new Site(runtime.path, await freePort())
+    site.put('assets/a.js', '')
+    await laptop.greenroom('deploy', site.write('one'), ...site.flags, '--trial', '0', '--no-assets')
+    for (const args of [
+      ['deploy', site.write('two'), '--release-command', 'true'],
+      ['deploy', site.folder, '--assets', 'assets'],
+      ['restart', 'site'],
+      ['exec', 'site', '--', 'true'],
+    ])
+      await expect(laptop.greenroom(...args)).rejects.toThrow('too old on alpha')
+    expect(await site.get()).toBe('one')
+  })
+
+  test("that release's command rolls back to a release with its assets", async () => {
+    const laptop = machine('laptop', '0.4.0')
+    const host = machine('alpha', GREENROOM_VERSION)
+    await using root = await host.up('alpha')
+    await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
+    const site = new Site(runtime.path, await freePort())
+    const routes = "assets: () => fs.readdirSync('assets')"
+    site.put('assets/a.js', '')
+    await host.greenroom('deploy', site.write('one', { routes }), ...site.flags, '--trial', '0', '--assets', 'assets')
+    site.put('assets/b.js', '')
+    await host.greenroom('deploy', site.folder)
+    await laptop.greenroom('deploy', 'site', '--rollback')
+    expect(await site.get('/assets')).toBe('a.js,b.js')
+  })
+})

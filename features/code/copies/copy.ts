@@ -16,6 +16,8 @@ export interface CopyRecord {
   readonly adopted: readonly string[]
   /** The modification times of untouched files, in whole seconds. The first is the copy's own; the rest came with reused files. */
   readonly times: readonly number[]
+  /** The files that `--assets` has added from other versions. Unlike the paths above, they are relative to the top. */
+  readonly keptAssets?: readonly string[] | undefined
 }
 
 export interface ShippedFile extends FileEntry {
@@ -30,6 +32,7 @@ const recordShape: v.Shape<CopyRecord> = v.object({
   persist: v.list(anyText),
   adopted: v.list(anyText),
   times: v.list(v.count),
+  keptAssets: v.optional(v.list(anyText)),
 })
 
 /** A working copy on the disk, or the leftovers of one. Paths are relative to its top, unless they are in its record. */
@@ -39,6 +42,7 @@ export class Copy {
   record: CopyRecord
   #trees: EncodedManifest[] | undefined
   #files: Map<string, ShippedFile> | undefined
+  #keptAssets: Set<string> | undefined
 
   constructor(place: StorePlace, folder: string, record: CopyRecord = readRecord(folder)) {
     this.place = place
@@ -67,6 +71,11 @@ export class Copy {
     return this.#files
   }
 
+  get keptAssets(): ReadonlySet<string> {
+    this.#keptAssets ??= new Set(this.record.keptAssets)
+    return this.#keptAssets
+  }
+
   get persisted(): string[] {
     return this.record.persist.map((path) => this.fromRoot(path))
   }
@@ -84,16 +93,18 @@ export class Copy {
     return join(this.folder, this.record.root, path)
   }
 
-  /** The modification time of a shipped file, if the application has not touched it. */
+  /** The modification time of a shipped file or a kept asset, if the application has not touched it. */
   untouchedTime(path: string): number | undefined {
     const file = this.shipped.get(path)
-    const stat = file && statOf(join(this.folder, path))
-    if (stat?.isFile() !== true || stat.size !== file?.size) return undefined
+    if (file === undefined && !this.keptAssets.has(path)) return undefined
+    const stat = statOf(join(this.folder, path))
+    if (stat?.isFile() !== true || stat.size !== (file ?? stat).size) return undefined
     return this.record.times.find((time) => time * 1_000 === stat.mtimeMs)
   }
 
   save(changes: Partial<CopyRecord> = {}): void {
     this.record = { ...this.record, ...changes }
+    this.#keptAssets = undefined
     replaceFile(`${this.folder}.json`, (file) => fs.writeFileSync(file, JSON.stringify(this.record)))
     flush(dirname(this.folder))
   }

@@ -8,6 +8,7 @@ import { copyFolder, type CopySpec, folderName, isWithin, outermost } from './co
 import { Copy, type CopyRecord } from './copy.ts'
 import { databaseOf, exists, flush, listFiles, remove } from './files.ts'
 import { copyAddedFiles, fillCopy, refillCopy, restoreLeftovers } from './fill-copy.ts'
+import { foldersOfVanishingAssets, keepAssets } from './kept-assets.ts'
 import * as notes from './notes.ts'
 import { PersistedData } from './persisted-data.ts'
 import { haveSameContent, isOwnCache, isRemade } from './remade-files.ts'
@@ -77,6 +78,14 @@ export class DeploymentCopies {
 
   discard(aside: string): void {
     remove(aside)
+  }
+
+  keepAssets(spec: CopySpec, folders: readonly string[], others: readonly CopySpec[]): string[] {
+    return keepAssets(this.#open(spec), folders, others)
+  }
+
+  vanishingAssets(old: CopySpec, next: CopySpec): string[] {
+    return foldersOfVanishingAssets(this.#open(old), this.#open(next))
   }
 
   leftBehind(oldSpec: CopySpec, nextSpec: CopySpec): string[] {

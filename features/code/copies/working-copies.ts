@@ -47,6 +47,17 @@ export class WorkingCopies {
     await this.#preparing.get(folder)
   }
 
+  /** Adds the files that other versions have in some folders of the project. Returns their paths, relative to its root. */
+  async keepAssets(spec: CopySpec, folders: readonly string[], others: readonly CopySpec[]): Promise<string[]> {
+    return await this.#run(spec.name, 'keepAssets', spec, folders, others)
+  }
+
+  /** The folders of the project whose hashed scripts or styles the next version lacks. Both copies must be there. */
+  async vanishingAssets(old: CopySpec, next: CopySpec): Promise<string[]> {
+    const folders = await this.#run(old.name, 'vanishingAssets', old, next)
+    return folders.map(visible)
+  }
+
   /** Retires the copy of a release that has stopped. Returns sentences about the files that it wrote. */
   async leftBehind(old: CopySpec, next: CopySpec): Promise<string[]> {
     const sentences = await this.#run(old.name, 'leftBehind', old, next)

@@ -23,6 +23,25 @@ test.each([
   expect(warnings).toEqual([expect.stringMatching(/line 10 .*G ends at its #/)])
 })
 
+test.each([
+  ['A=#k9Tq', 1],
+  ['A= # none yet', 0],
+  ['A="#k9Tq"', 0],
+])('the line %j of an env file gets %i warnings', (line, count) => {
+  const warnings: string[] = []
+  readEnvFile(new Site(directory.path, 1).put('prod.env', line), (text) => warnings.push(text))
+  expect(warnings).toHaveLength(count)
+})
+
+test.each([
+  ['many variables', Array.from({ length: 150_000 }, (_, index) => `V${index}=1`).join('\n'), 'together'],
+  ['one long line', `A${' '.repeat(2e6)}B`, 'line 1 of'],
+])('a huge env file with %s is refused within the time of a test', async (_what, text, message) => {
+  const site = new Site(directory.path, 1)
+  const { stderr } = await command(2, 'deploy', site.write('one'), '--env-file', site.put('prod.env', text))
+  expect(stderr).toContain(message)
+})
+
 test.each(['hunter2', 'KEY: hunter2', 'KEY="hunter2', 'KEY="hunter2\nB="2"', 'KEY="{"a":"hunter2"}"'])(
   'the line %j of an env file is refused by its number, and not quoted',
   async (line) => {
@@ -37,6 +56,11 @@ test.each([
   ['--env hunter2', 'names no variable'],
   ['--env-file nowhere.env', 'cannot be read'],
   ['--env-file /dev/null', 'has no variables, or is a pipe'],
+  ['--env-file /dev/zero', 'has over'],
+  ['--assets ..', 'is not inside'],
+  ['--assets absent --dry-run', 'has no file that is sent'],
+  ['--assets server.js --dry-run', 'holds the server too'],
+  ['--rollback --release-command x', 'leave out --release-command'],
   ['--memory 12', 'at least 64M'],
   ['--persist ../uploads', 'is not inside'],
   ['--port 0', '--port'],

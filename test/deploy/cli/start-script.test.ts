@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtemp, rm, utimes } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,14 +16,17 @@ const SCRIPTS = {
   'start:prod': 'node dist/main',
 }
 
-async function project(files: Record<string, string> = {}, manifest: object = { scripts: SCRIPTS }): Promise<string> {
+async function project(
+  files: Record<string, string> = {},
+  manifest: object = { scripts: SCRIPTS, workspaces: ['api'] },
+): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'greenroom start-'))
   onTestFinished(() => rm(folder, { recursive: true }))
   await writeFiles(folder, {
     'package.json': JSON.stringify(manifest),
     'app.js': '',
     'src/app.ts': '',
-    'api/package.json': '{ "scripts": { "start": "listen" } }',
+    'api/package.json': '{ "name": "@shop/back", "scripts": { "start": "listen" } }',
     'node_modules/.bin/listen': '',
     'exec.sh': '#!/bin/sh\nmigrate\nexec node app.js\n',
     'child.sh': 'node app.js\n',
@@ -33,7 +36,13 @@ async function project(files: Record<string, string> = {}, manifest: object = { 
 }
 
 const CHECK = '( export A=1 && check )'
-const IN_API = 'cd api && export PATH="$PWD"/node_modules/.bin:"$PATH"'
+const SERVE = "export npm_lifecycle_event=serve npm_lifecycle_script='node app.js'"
+const IN_API = [
+  'cd api',
+  'export PATH="$PWD"/node_modules/.bin:"$PATH"',
+  'export npm_package_name=@shop/back npm_package_json="$PWD"/package.json',
+  'export npm_lifecycle_event=start npm_lifecycle_script=listen',
+].join(' && ')
 
 describe('planStart', () => {
   test.each<[string, Partial<StartPlan>]>([
@@ -48,15 +57,21 @@ describe('planStart', () => {
     ['A=1 check && node app.js', { before: CHECK }],
     ['set -a && source vars && node app.js', { setup: 'set -a && . ./vars' }],
     ['cd api && a && umask 77 && b', { before: 'cd api && a', setup: 'cd api && umask 77', run: 'b' }],
-    ['npm run -s serve -- -p $PORT', { before: CHECK, run: 'node app.js -p $PORT' }],
-    ['pnpm serve -p 1', { before: CHECK, run: 'node app.js -p 1' }],
-    ['yarn run serve', { before: CHECK }],
+    ['npm run -s serve -- -p $PORT', { before: CHECK, setup: SERVE, run: 'node app.js -p $PORT' }],
+    ['pnpm serve -p 1', { before: CHECK, setup: SERVE, run: 'node app.js -p 1' }],
+    ['yarn run serve', { before: CHECK, setup: SERVE }],
     ['node --run serve -- -p 1', { run: 'node app.js -p 1' }],
     ['npm run serve && b', { before: `${CHECK} && node app.js && tidy`, run: 'b' }],
     ['npm run either && node app.js', { before: '( a || b )' }],
     ['npm run absent --if-present && node app.js', {}],
     ['cd api && npm start', { setup: IN_API, run: 'listen' }],
     ['npm start --prefix=api', { setup: IN_API, run: 'listen' }],
+    ['npm start -w api', { setup: IN_API, run: 'listen' }],
+    ['npm run start --workspace=@shop/back', { setup: IN_API, run: 'listen' }],
+    ['pnpm --filter back start', { setup: IN_API, run: 'listen' }],
+    ['pnpm -F ./api run start', { setup: IN_API, run: 'listen' }],
+    ['yarn workspace @shop/back start', { setup: IN_API, run: 'listen' }],
+    ['read A < file && exec 2>&1 && node app.js', { setup: 'read A < file && exec 2>&1' }],
     ['npx -y listen -s', { run: 'listen -s' }],
     ['pnpm exec listen', { run: 'listen' }],
     ['yarn listen', { run: 'listen' }],
@@ -94,7 +109,8 @@ describe('planStart', () => {
     ['tsx watch src/app.ts', 'tsx watch src/app.ts'],
     ['nest start --watch', 'nest start --watch'],
     ['nodemon app.js', 'nodemon app.js'],
-    ['npm start -w api', 'npm start -w api'],
+    ['npm start -w api -w web', 'npm start -w api -w web'],
+    ['pnpm --filter back... start', 'pnpm --filter back... start'],
   ])('finds the commands of %j, whose server is a child process', async (command, expected) => {
     const { isSimple, commands } = planStart(await project(), command)
     expect(isSimple).toBe(false)
@@ -161,6 +177,15 @@ describe('planStart', () => {
     expect(() => planStart(folder, command)).toThrow(message)
   })
 
+  test('has a first part that goes on after a failed command, but not after a failed cd', async () => {
+    const cwd = await project()
+    const lenient = (command: string) =>
+      spawnSync('sh', ['-c', planStart(cwd, command).lenientBefore!], { cwd, encoding: 'utf8' })
+    expect(lenient('false && cd api && ls && node app.js')).toMatchObject({ status: 1, stdout: 'package.json\n' })
+    expect(lenient('true && cd absent && ls && node $ENTRY').stdout).toBe('')
+    expect(lenient('true && true && node app.js').status).toBe(0)
+  })
+
   test('refuses a missing or broken package.json', async () => {
     const folder = await project({ 'package.json': '{ "main": ' })
     expect(() => planStart(folder, 'a')).toThrow('is not a JSON object')
@@ -175,6 +200,8 @@ describe('planStart', () => {
     ],
     ['node dist/main', ["src/app.ts is newer than dist: to deploy that change, run 'npm run build' first"]],
     ['node build/main', []],
+    ['export A=$(date) && node app.js', []],
+    ['export A=$(date) && a && node app.js', [expect.stringContaining('again for each instance')]],
     ['npx absent', ['each host needs npx, to run: npx absent']],
   ])('notes only what %j may lack', async (command, notes) => {
     const folder = await project({ 'dist/main.js': '', 'build/main.js': '', 'build/rebuilt.js': '' })

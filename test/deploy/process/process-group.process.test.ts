@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { describe, expect, test } from 'vitest'
-import { watchMemory } from '../../../deploy/process/memory-limit.ts'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { limitMemory } from '../../../deploy/process/memory-limit.ts'
 import { type ProcessGroup, spawnGroup } from '../../../deploy/process/process-group.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -71,13 +71,21 @@ describe.skipIf(!hasTools('setsid'))('a process group', () => {
 test('a memory limit counts descendants, and no other process', async () => {
   const large = startShell(`"${process.execPath}" -e 'kept = Buffer.alloc(1e8, 1); setTimeout(() => {}, 60000)' & wait`)
   const small = startShell('sleep 60')
-  let isSmallOver = false
-  const stop = watchMemory(small.child.pid!, 100, () => {
-    isSmallOver = true
-  })
-  const usedMb = await new Promise<number>((resolve) => watchMemory(large.child.pid!, 100, resolve))
-  stop()
+  const exceeded = (pid: number): Promise<string> =>
+    new Promise((onExceeded) => {
+      const limited = {
+        pid,
+        measured: 'with descendants',
+        collectGarbage: async () => {},
+        onExceeded,
+        kill: onExceeded,
+      } as const
+      onTestFinished(limitMemory(limited, 100))
+    })
+  const first = await Promise.race(
+    [small, large].map(async (group) => ({ group, why: await exceeded(group.child.pid!) })),
+  )
   for (const group of [large, small]) group.signalAll('SIGKILL')
-  expect(usedMb).toBeGreaterThan(100)
-  expect(isSmallOver).toBe(false)
+  expect(first.group).toBe(large)
+  expect(first.why).toContain('--memory allows 100 MiB')
 })

@@ -1,11 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { hideFolder } from '../../hosts/support/hide-folder.ts'
 import { whyNoNetwork } from '../../hosts/support/network.ts'
+import { eventually } from '../../support/eventually.ts'
 import { execute, newProject, shellEnvironment } from '../../support/installed.ts'
 
 const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
@@ -22,7 +23,7 @@ export class WebHost implements AsyncDisposable {
 
   static async start(): Promise<WebHost> {
     const host = new WebHost(await newProject())
-    const isUp = await Promise.race([once(host.#root.stdout!, 'data').then(() => true), host.#exited.then(() => false)])
+    const isUp = await host.#untilUp()
     if (isUp) return host
     await host[Symbol.asyncDispose]()
     throw new Error('the host did not start')
@@ -36,8 +37,22 @@ export class WebHost implements AsyncDisposable {
     const up = [process.execPath, COMMAND, 'up', '--name', 'alpha', '--listen', '127.0.0.1:0', '--allow-code']
     const [command = '', ...args] = [...prefix, ...up]
     const env = { ...shellEnvironment(), ...this.#env }
-    this.#root = spawn(command, args, { cwd: installed, env, stdio: ['ignore', 'pipe', 'inherit'] })
+    const log = openSync(this.logFile('root'), 'a')
+    this.#root = spawn(command, args, { cwd: installed, env, stdio: ['ignore', log, 'inherit'] })
+    closeSync(log)
     this.#exited = once(this.#root, 'exit')
+  }
+
+  /** A file for a program's output, which is removed with the host. */
+  logFile(name: string): string {
+    return join(this.#home, `${name}.log`)
+  }
+
+  /** Returns false if the root has exited. */
+  async #untilUp(): Promise<boolean> {
+    const hasExited = (): boolean => (this.#root.exitCode ?? this.#root.signalCode) !== null
+    await eventually('the host prints', () => statSync(this.logFile('root')).size > 0 || hasExited(), 30_000)
+    return !hasExited()
   }
 
   get pid(): number {
@@ -45,9 +60,14 @@ export class WebHost implements AsyncDisposable {
   }
 
   /** Deploys a server that answers each request with `edition`. It knows nothing of signals or of greenroom. */
-  async deploy(edition: string, port: number): Promise<void> {
+  async deploy(edition: string, port: number, { logsRequests = false } = {}): Promise<void> {
+    const log =
+      'console.log(JSON.stringify({ time: Date.now(), method: request.method, url: request.url, status: 200 }))'
     const source = `require('node:http')
-  .createServer((request, response) => response.end('${edition}'))
+  .createServer((request, response) => {
+    ${logsRequests ? log : ''}
+    response.end('${edition}')
+  })
   .listen(process.env.PORT, () => console.log('listening'))
 `
     writeFileSync(join(this.project, 'server.js'), source)

@@ -57,6 +57,42 @@ function write(spec: CopySpec, path: string, text = 'written'): void {
   fs.writeFileSync(at(spec, path), text)
 }
 
+describe('assets', () => {
+  test("come from the other versions, never replace the version's own, and are not left behind", async () => {
+    const oldest = await send(
+      { 'web/assets/a.js': 'a', 'web/assets/same.js': 'oldest', 'web/secret.js': '' },
+      [],
+      'web',
+    )
+    const old = await start({ 'assets/deep/b.js': 'b', 'assets/same.js': 'old', 'assets/own.js': 'old' })
+    const next = await send({ 'assets/own.js': 'next' })
+    await rollOut(old, next)
+    for (let time = 0; time < 2; time++) {
+      const kept = await host.store.copies.keepAssets(next, ['assets'], [next, old, oldest])
+      expect(kept.toSorted()).toEqual(['assets/a.js', 'assets/deep/b.js', 'assets/same.js'])
+    }
+    expect(['a', 'deep/b', 'same', 'own'].map((one) => read(next, `assets/${one}.js`))).toEqual([
+      'a',
+      'b',
+      'old',
+      'next',
+    ])
+    expect(await rollOut(next, await send())).toBe('')
+  })
+
+  test.each([
+    [['dist/index.html', 'dist/assets/index-BqXfKkza.js'], ['dist/assets']],
+    [
+      ['b/_app/version.json', 'b/_app/immutable/chunks/c8x7k2q9.js', 'b/_app/immutable/entry/app.D4x_a-1b.js'],
+      ['b/_app/immutable'],
+    ],
+    [['build/server/chunks/0-Bx12kq9Z.js', 'src/UserList.js', 'src/database.js', 'migrations/20240101_users.js'], []],
+  ])('that vanish with %j are found in %j', async (paths, folders) => {
+    const old = await start(Object.fromEntries(paths.map((path) => [path, ''])))
+    expect(await host.store.copies.vanishingAssets(old, await start())).toEqual(folders)
+  })
+})
+
 describe('a working copy', () => {
   test('takes any write without harm to the store, and keeps it over a restart', async () => {
     const spec = await send()

@@ -1,0 +1,115 @@
+import { PassThrough } from 'node:stream'
+import { CommandError, EXIT } from '../../cli/command-error.ts'
+import { currentIo } from '../../cli/io.ts'
+import { divertInterrupts } from '../../cli/mesh/with-mesh.ts'
+import type { Output } from '../../cli/output/output.ts'
+import { visible } from '../../cli/output/text.ts'
+import { passLines } from '../../nursery/process/actor-output.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import type { HostRef } from '../policy/plan.ts'
+import { readExecRequest, type Terminal } from '../records/exec-request.ts'
+import { portalTo, requireRecent } from '../rollout/hosts.ts'
+import { type Deployment, deploymentOf, isSameRelease, statusOn } from '../status/merged-deployment.ts'
+import type { DeployOptions } from './declare.ts'
+import { findName } from './find-typed.ts'
+import { RemoteCommand, write } from './remote-command.ts'
+import { runningHosts } from './running-hosts.ts'
+import { withHosts } from './with-hosts.ts'
+
+interface Target {
+  readonly host: HostRef
+  readonly portal: Portal
+}
+
+/** Runs a command in a deployment's current release. Returns the command's exit code. */
+export async function exec(given: string, words: readonly string[], options: DeployOptions['exec']): Promise<number> {
+  readExecRequest({ words })
+  return await withHosts(options, async (hosts, meshView, output) => {
+    const deployment = deploymentOf(findName(given, hosts), hosts.answers)
+    const { running, missed } = runningHosts(options.on, deployment, hosts)
+    if (options.on !== undefined && missed.length > 0)
+      throw new CommandError(
+        'NO_SUCH_HOST',
+        EXIT.noActor,
+        `the command has run nowhere, because ${missed.join(', and ')}`,
+      )
+    const chosen = options.on === undefined ? [bestHost(running, deployment)] : running
+    await requireRecent(meshView, hosts, chosen, 'exec')
+
+    const targets = chosen.map((host) => ({ host, portal: portalTo(meshView, hosts, host)! }))
+    if (targets.length > 1) return await runOnSeveral(targets, deployment.name, words, output)
+    if (running.length > 1) output.note(visible(`running on ${chosen[0]!.name}; --on chooses the hosts`))
+    return await runOnOne(targets[0]!, deployment.name, words, output)
+  })
+}
+
+function bestHost(running: readonly HostRef[], deployment: Deployment): HostRef {
+  return running.find((host) => isSameRelease(statusOn(deployment, host)?.current, deployment.latest)) ?? running[0]!
+}
+
+/** The bytes pass unchanged. If the user sits at a terminal, the command gets one too. */
+async function runOnOne(
+  { host, portal }: Target,
+  name: string,
+  words: readonly string[],
+  output: Output,
+): Promise<number> {
+  const { stdin, stdout, stderr } = currentIo()
+  const terminal = ownTerminal()
+  const command = new RemoteCommand(host, portal)
+  const setRawMode = (isRaw: boolean): void => void (terminal && (stdin as NodeJS.ReadStream).setRawMode(isRaw))
+  const onStart = (hasTerminal: boolean): void => {
+    if (hasTerminal) setRawMode(true)
+    else if (terminal !== undefined)
+      output.note(visible(`the command has no terminal, because ${host.name} lacks util-linux's script: try 'node -i'`))
+  }
+  using _interrupts = divertInterrupts(() => command.interrupt())
+  try {
+    return await command.run(name, { words, terminal }, { stdin, stdout, stderr, onStart })
+  } finally {
+    setRawMode(false)
+  }
+}
+
+/** All run at once, and each gets the input. Returns the first exit code that is not 0. */
+async function runOnSeveral(
+  targets: readonly Target[],
+  name: string,
+  words: readonly string[],
+  output: Output,
+): Promise<number> {
+  const io = currentIo()
+  const commands = targets.map(({ host, portal }) => new RemoteCommand(host, portal))
+  using _interrupts = divertInterrupts(() => commands.map((command) => command.interrupt()).includes(true))
+  // Each command listens to it.
+  io.stdin.setMaxListeners(0)
+
+  async function runWithPrefix(command: RemoteCommand): Promise<number> {
+    const label = visible(command.host.name)
+    const [stdout, stderr] = [new PassThrough(), new PassThrough()]
+    const prefixed = (lines: readonly string[]): string => lines.map((line) => `${label}: ${line}\n`).join('')
+    const printing = Promise.all([
+      passLines(stdout, async (lines) => await write(io.stdout, prefixed(lines))),
+      passLines(stderr, async (lines) => await write(io.stderr, prefixed(lines))),
+    ])
+    const [result] = await Promise.allSettled([command.run(name, { words }, { stdin: io.stdin, stdout, stderr })])
+    for (const stream of [stdout, stderr]) stream.end()
+    await printing
+    if (result.status === 'rejected') {
+      output.note(visible((result.reason as Error).message))
+      return EXIT.failed
+    }
+    if (result.value !== 0) output.note(`${label}: the command has exited with code ${result.value}`)
+    return result.value
+  }
+
+  const codes = await Promise.all(commands.map(runWithPrefix))
+  return codes.find((code) => code !== 0) ?? EXIT.done
+}
+
+function ownTerminal(): Terminal | undefined {
+  const { stdin, stdout, env } = currentIo()
+  if (stdin.isTTY !== true || stdout.isTTY !== true) return undefined
+  const { columns, rows } = stdout as NodeJS.WriteStream
+  return { columns: columns || 80, rows: rows || 24, type: env['TERM'] ?? 'xterm' }
+}

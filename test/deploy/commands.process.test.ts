@@ -1,0 +1,43 @@
+// The release command, `exec` and `restart` on one host. The release tier has their faults, and several hosts.
+import { expect, test } from 'vitest'
+import { joinMesh } from '../../index.ts'
+import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { useScaledWaits } from '../support/scaled-waits.ts'
+import { freePort, Site } from './site.ts'
+import { command, startCommand } from './support.ts'
+
+const directory = useRuntimeDir()
+useScaledWaits()
+expectNothingLeft()
+
+test('a release command runs once for a release, and exec and restart use that release', async () => {
+  await using _alpha = await joinMesh({ mesh: 'studio', name: 'alpha', allowCode: true })
+  const site = new Site(directory.path, await freePort())
+  const migrate = ['--release-command', 'echo "with $TOKEN" && echo ran >> data/runs', '--persist', 'data']
+  const top = "fs.appendFileSync('/dev/stdout', '{\"up\":\\ttrue}\\n')"
+  const first = await command(
+    0,
+    'deploy',
+    site.write('one', { top }),
+    ...site.flags,
+    ...migrate,
+    '--env',
+    'TOKEN=hunter2',
+  )
+  expect(first.stderr).toContain('alpha: with [TOKEN]')
+  await command(0, 'deploy', site.folder)
+  const failed = await command(1, 'deploy', site.write('two'), '--release-command', 'echo no such column >&2; exit 3')
+  expect(failed.stderr).toMatch(/no such column[^]*code 3/)
+
+  const pid = await site.get('/pid')
+  expect(await site.underLoad(() => command(0, 'restart', 'site'))).toEqual(['one'])
+  expect(await site.get('/pid')).not.toBe(pid)
+  expect((await command(0, 'logs', 'site', '--raw')).stdout.split('\n')).toContain('{"up":\ttrue}')
+
+  const running = startCommand('exec', 'site', '--', 'sh', '-c', 'cat data/runs /dev/stdin; echo "$TOKEN" >&2; exit 7')
+  running.type('typed')
+  running.endInput()
+  expect((await running.waitForExit(30_000)).code).toBe(7)
+  expect([running.stdout, running.stderr]).toEqual([['ran', 'typed'], ['hunter2']])
+}, 120_000)
