@@ -53,8 +53,6 @@ const ACTS = new Map([
   ['drain', 'drained'],
   ['kill', 'killed'],
   ['call', 'called'],
-  ['restart', 'restarted'],
-  ['exec', 'ran a command in'],
   ['logLevel', 'set the log level of'],
   ['fault', 'injected a fault into'],
 ])
@@ -104,6 +102,8 @@ function summaryOf(entry: HistoryEntry): string {
     case 'error':
       return `${subject} raised an error`
     case 'act':
+      if (entry.act === 'exec') return `${by} ran a command in ${subject} on ${actor} (${what})`
+      if (entry.act === 'restart') return `${by} restarted ${subject} on ${actor}`
       return `${by} ${ACTS.get(entry.act ?? '') ?? `used ${visible(entry.act ?? '')} on`} ${subject}${what && ` (${what})`}`
     case 'up':
       return `${actor} saw that ${subject} is up`

@@ -94,7 +94,7 @@ function readPaths(flag: '--persist' | '--assets', given: readonly string[], roo
     const path = posix.normalize(below.replaceAll('\\', '/')).replace(/\/$/, '')
     if (isInnerPath(path)) return path
     throw badOption(
-      `${flag} ${written} is not inside ${root}: give a path such as ${flag === '--assets' ? 'dist/assets' : 'uploads'}`,
+      `${flag} ${written} is not below ${root}: give a path such as ${flag === '--assets' ? 'dist/assets' : 'uploads'}`,
     )
   })
   const topmost = outermost(paths)

@@ -117,7 +117,10 @@ function declare(declaration: Declaration) {
       ])
       .argument('<name>', "the deployment's name")
       .argument('<command...>', 'after --: a program and its arguments, or one word that is a script for sh')
-      .option('--on <hosts...>', 'names of hosts, or conditions such as tag=eu; default one host that runs it'),
+      .option('--on <hosts...>', 'names of hosts, or conditions such as tag=eu; default one host that runs it')
+      .showHelpAfterError(
+        '(the order is name, options, -- and command, as in: greenroom exec shop --on beta -- node -v)',
+      ),
     undeploy: declaration
       .ofMesh('undeploy', 'drains a deployment and removes it from its hosts', [
         'greenroom undeploy shop',

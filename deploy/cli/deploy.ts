@@ -111,6 +111,14 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
       printer,
       output,
     )
+  } catch (error) {
+    // The next deploy would otherwise start the new code without its migration.
+    if (
+      settings.releaseCommand !== undefined &&
+      settings.releaseCommand !== deployment.latest?.settings?.releaseCommand
+    )
+      warn('the hosts may not remember the flags of a deploy that has failed: give --release-command again next time')
+    throw error
   } finally {
     await code.close()
   }

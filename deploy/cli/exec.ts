@@ -1,9 +1,11 @@
 import { PassThrough } from 'node:stream'
-import { CommandError, EXIT } from '../../cli/command-error.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { badOption, CommandError, EXIT } from '../../cli/command-error.ts'
 import { currentIo } from '../../cli/io.ts'
 import { divertInterrupts } from '../../cli/mesh/with-mesh.ts'
 import type { Output } from '../../cli/output/output.ts'
 import { visible } from '../../cli/output/text.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { passLines } from '../../nursery/process/actor-output.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import type { HostRef } from '../policy/plan.ts'
@@ -24,6 +26,7 @@ interface Target {
 /** Runs a command in a deployment's current release. Returns the command's exit code. */
 export async function exec(given: string, words: readonly string[], options: DeployOptions['exec']): Promise<number> {
   readExecRequest({ words })
+  requireWholeCommand(words)
   return await withHosts(options, async (hosts, meshView, output) => {
     const deployment = deploymentOf(findName(given, hosts), hosts.answers)
     const { running, missed } = runningHosts(options.on, deployment, hosts)
@@ -41,6 +44,14 @@ export async function exec(given: string, words: readonly string[], options: Dep
     if (running.length > 1) output.note(visible(`running on ${chosen[0]!.name}; --on chooses the hosts`))
     return await runOnOne(targets[0]!, deployment.name, words, output)
   })
+}
+
+/** Without `--`, greenroom takes a flag such as `-c` for its own, and the command would run without it. */
+function requireWholeCommand(words: readonly string[]): void {
+  if (isDeepStrictEqual(currentIo().argv.slice(-words.length), words)) return
+  throw badOption(
+    'put -- before the command, and the options of exec before that, as in: greenroom exec shop -- node -v',
+  )
 }
 
 function bestHost(running: readonly HostRef[], deployment: Deployment): HostRef {
@@ -96,6 +107,7 @@ async function runOnSeveral(
     for (const stream of [stdout, stderr]) stream.end()
     await printing
     if (result.status === 'rejected') {
+      if (currentScope().cancelled) return EXIT.done
       output.note(visible((result.reason as Error).message))
       return EXIT.failed
     }

@@ -18,6 +18,8 @@ export class RolloutPrinter {
   /** By the host's id. */
   readonly #uploads = new Map<string, ReturnType<typeof progressOf>>()
   readonly #changes = new Map<string, EventOf<'changing' | 'changed'>>()
+  /** Set while the release command runs. */
+  #commandHost: HostRef | undefined
 
   constructor(name: string, output: Output) {
     this.#name = name
@@ -32,6 +34,12 @@ export class RolloutPrinter {
         return this.#uploaded(event)
       case 'changing':
         return this.#changing(event)
+      case 'running command':
+        this.#commandHost = event.host
+        return this.tell(`running the release command on ${event.host.name}: ${event.command}`)
+      case 'ran command':
+        this.#commandHost = undefined
+        return
       case 'output':
         return this.#commandOutput(event)
       case 'restarted':
@@ -62,6 +70,8 @@ export class RolloutPrinter {
 
   /** Asks no host, because they may not answer in time: npx repeats the signal, which ends the process. */
   interrupted(request: RolloutRequest): void {
+    if (this.#commandHost !== undefined)
+      this.#warn(`the release command is cut off on ${this.#commandHost.name}, so check what it has done so far`)
     const versions = request.placement.targets.map((host) => `${host.name}: ${this.#versionOn(host, request)}`)
     this.tell(`interrupted, with ${this.#name} on ${versions.join('; ')}`)
   }
@@ -96,9 +106,7 @@ export class RolloutPrinter {
 
   #commandOutput({ host, lines, skipped }: EventOf<'output'>): void {
     if (skipped > 0) this.#output.note(`  (${skipped} lines are left out, because they came too fast)`)
-    const shown = lines.map((line) =>
-      visible(`  ${host.name}: ${stripVTControlCharacters(line).replaceAll('\t', '  ').trimEnd()}`),
-    )
+    const shown = lines.map((line) => visible(`  ${host.name}: ${lastStateOf(line)}`))
     this.#output.note(shown.join('\n'))
   }
 
@@ -131,6 +139,12 @@ export class RolloutPrinter {
   #warn(text: string): void {
     for (const line of text.split('\n')) this.#output.note(visible(line))
   }
+}
+
+/** A progress bar redraws its line. */
+function lastStateOf(line: string): string {
+  const text = stripVTControlCharacters(line).trimEnd()
+  return text.slice(text.lastIndexOf('\r') + 1).replaceAll('\t', '  ')
 }
 
 function showVersion(release: Ordered | undefined): string {

@@ -25,7 +25,10 @@ export async function runReleaseCommand(
   try {
     how = await waitAtMost(RELEASE_COMMAND_MS, script.ended, { scopes: [caller] })
   } finally {
-    if (how === undefined) await script.stop('all')
+    if (how === undefined) {
+      await script.stop('all')
+      context.output.writeError('the release command was cut off, so check what it has done so far')
+    }
   }
   if (how !== undefined && script.child.exitCode === 0) return
   const why = how ?? `it has not ended within ${RELEASE_COMMAND_MS} ms`

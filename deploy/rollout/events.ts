@@ -14,6 +14,8 @@ export type RolloutEvent =
   | { readonly type: 'uploaded'; readonly host: HostRef; readonly sent: Uploaded<ProjectVersion> }
   /** The host is told to run the release. */
   | { readonly type: 'changing'; readonly host: HostRef; readonly release: Ordered }
+  | { readonly type: 'running command'; readonly host: HostRef; readonly command: string }
+  | { readonly type: 'ran command' }
   /** What the release command has printed, after some lines that were `skipped`. */
   | { readonly type: 'output'; readonly host: HostRef; readonly lines: readonly string[]; readonly skipped: number }
   | { readonly type: 'restarted'; readonly host: HostRef; readonly notes: readonly string[] }

@@ -170,14 +170,13 @@ class RunningRollout {
         expectStart()
         return await sendOrder(portal.with({ timeoutMs }), this.#orderOf(release))
       }
-      this.#onEvent({
-        type: 'note',
-        text: `running the release command on ${host.name}: ${release.settings?.releaseCommand}`,
-      })
+      this.#onEvent({ type: 'running command', host, command: release.settings!.releaseCommand! })
       const patient = portal.with({ timeoutMs: Math.min(MAX_TIMEOUT_MS, timeoutMs + RELEASE_COMMAND_MS) })
-      return await sendOrderWithCommand(patient, this.#orderOf(release), (progress) =>
-        progress.type === 'ran' ? expectStart() : this.#onEvent({ ...progress, host }),
-      )
+      return await sendOrderWithCommand(patient, this.#orderOf(release), (progress) => {
+        if (progress.type === 'output') return this.#onEvent({ ...progress, host })
+        this.#onEvent({ type: 'ran command' })
+        expectStart()
+      })
     } finally {
       clearTimeout(slowTimer)
     }

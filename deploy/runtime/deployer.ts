@@ -8,11 +8,12 @@ import { type DeploymentStatus, runsAlike, type SentRelease, type Variables } fr
 import { DeploymentRecords } from '../records/deployment-records.ts'
 import { leavingError } from '../records/leaving.ts'
 import { MAX_PROBLEM_TEXT } from './explain-boot-failure.ts'
-import { type CopyUser, HostedDeployment } from './hosted-deployment.ts'
+import { HostedDeployment } from './hosted-deployment.ts'
 import { KeyedQueue } from '../records/keyed-queue.ts'
 import { variablesIn } from '../policy/next-record.ts'
 import { changesOf } from '../policy/plan.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
+import { type CopyUser, ReleaseFiles } from './release-files.ts'
 import type { RunningRelease } from './running-release.ts'
 import { MAX_DEPLOYMENTS } from '../records/shapes.ts'
 
@@ -93,7 +94,7 @@ export class Deployer {
   /** Keeps the files of a running release until their user has ended, also if another release takes over. */
   keepCopyFor({ name, release }: ReleaseContext, user: CopyUser): void {
     const hosted = this.#open(name)
-    void hosted.keepCopyFor(release, user).then(async () => {
+    void hosted.files.keepFor(release, user).then(async () => {
       const isReplaced = hosted.running !== undefined && hosted.running.release.id !== release.id
       if (isReplaced && !this.isLeaving) await this.#inTurn(name, async () => await hosted.cleanUp())
     })
@@ -199,7 +200,8 @@ export class Deployer {
 
   #open(name: string): HostedDeployment {
     const hosted =
-      this.#hosted.get(name) ?? new HostedDeployment(this.runtime, this.store, name, () => this.records.get(name))
+      this.#hosted.get(name) ??
+      new HostedDeployment(this.runtime, name, new ReleaseFiles(this.store, name, () => this.records.get(name)))
     this.#hosted.set(name, hosted)
     return hosted
   }

@@ -1,29 +1,18 @@
 import { areaLog } from '../../node/actor/log.ts'
-import { join } from 'node:path'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { KeptOutput } from '../../nursery/runtime/kept-output.ts'
 import { hasHiddenFolder } from '../../features/code/copies/copies-folder.ts'
-import { type CopySpec, isWithin } from '../../features/code/copies/copy-spec.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
-import type { CodeStore } from '../../features/code/cache/code-store.ts'
-import {
-  DEPLOYED_START_MS,
-  type DeploymentRecord,
-  type Release,
-  readyReleasesOf,
-  releasesOf,
-  runKey,
-  type Variables,
-} from '../records/deployment.ts'
+import { DEPLOYED_START_MS, type Release, type Variables } from '../records/deployment.ts'
 import { isFailedStart } from '../records/leaving.ts'
-import { projectFolder } from '../process/instance-environment.ts'
 import { outputFilter } from '../process/output-filter.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import { SharedSockets } from '../process/shared-sockets.ts'
 import { checkHost } from './check-host.ts'
+import type { ReleaseFiles } from './release-files.ts'
 import { RunningRelease, whyNotShared } from './running-release.ts'
 
 /** A release that is to take over. */
@@ -41,33 +30,21 @@ interface Replacement {
   readonly beforeStart?: ((context: ReleaseContext) => Promise<void>) | undefined
 }
 
-/** A command of `exec`, which runs in the working copy of a release. */
-export interface CopyUser {
-  /** Never rejects. */
-  readonly ended: Promise<unknown>
-  cancel(why: string): void
-}
-
 /** One deployment on this host: its running release, and the output and sockets that outlast a release. */
 export class HostedDeployment {
+  readonly files: ReleaseFiles
   running: RunningRelease | undefined
   #state: 'idle' | 'changing' = 'idle'
   /** What the latest change has to tell the user. */
   #notes = new Set<string>()
   readonly #runtime: ActorRuntime
-  readonly #store: CodeStore
   readonly #name: string
   readonly #output: KeptOutput
   readonly #sockets = new SharedSockets()
-  readonly #record: () => DeploymentRecord | undefined
-  /** The calls of peers bound their number. */
-  readonly #copyUsers = new Map<CopyUser, Release>()
 
-  /** @param record returns the deployment's record as it is at the time */
-  constructor(runtime: ActorRuntime, store: CodeStore, name: string, record: () => DeploymentRecord | undefined) {
-    this.#record = record
+  constructor(runtime: ActorRuntime, name: string, files: ReleaseFiles) {
     this.#runtime = runtime
-    this.#store = store
+    this.files = files
     this.#name = name
     this.#output = new KeptOutput(runtime, name, runtime.self.id, 'always')
   }
@@ -103,7 +80,7 @@ export class HostedDeployment {
     const stopsFirst = old !== undefined && (stopFirst || !old.canOverlap(release))
     const interrupts = stopsFirst && old?.state === 'running'
 
-    await this.#prepareCode(release, recorded)
+    await this.files.prepareTakeover(release, recorded)
     caller.throwIfCancelled()
     const context = this.#contextOf(release, variables, needsHealth(release, old))
     for (const note of await checkHost(context)) this.#note(note)
@@ -124,44 +101,27 @@ export class HostedDeployment {
     if (recorded === undefined) this.#noteHiddenFolder(next)
     await old?.retire(why)
     if (recorded === undefined) return
-    await this.#noteVanishingAssets(recorded, release)
-    await this.#noteLeftBehind(recorded, release)
+    await this.#noteAll('its versions could not be compared', this.files.warnOfVanishingAssets(recorded, release))
+    await this.#noteAll(
+      'the files that its old version wrote could not be listed',
+      this.files.retire(recorded, release),
+    )
   }
 
   async undeploy(why: string): Promise<void> {
-    const users = [...this.#copyUsers.keys()]
-    for (const user of users) user.cancel(why)
-    await this.#stopRunning(why)
-    await Promise.all(users.map(async ({ ended }) => await ended))
+    await Promise.all([this.files.endUsers(why), this.#stopRunning(why)])
     this.running = undefined
-  }
-
-  /** Keeps a release's working copy through later rollouts, until its user has ended. An undeploy cancels that user. */
-  async keepCopyFor(release: Release, user: CopyUser): Promise<void> {
-    this.#copyUsers.set(user, release)
-    await user.ended
-    this.#copyUsers.delete(user)
   }
 
   /** Frees the sockets and working copies that a change has left unused. */
   async cleanUp(): Promise<void> {
     this.#sockets.closeExcept(this.running?.context.usedSockets)
-    const kept = [...readyReleasesOf(this.#record()), ...this.#copyUsers.values()].map((release) =>
-      this.#copyOf(release),
-    )
-    await this.#noteAll('its old files could not be removed', this.#store.copies.keepOnly(this.#name, kept))
+    await this.#noteAll('its old files could not be removed', this.files.removeUnused())
   }
 
   close(): void {
     this.#sockets.closeExcept()
     this.#output.close()
-  }
-
-  /** Makes sure that a release's code is intact and on the disk, while the old release still serves. */
-  async #prepareCode(release: Release, replaced: Release | undefined): Promise<void> {
-    await this.#store.check(release.version)
-    await this.#store.flush(release.version)
-    await this.#store.copies.prepare(this.#copyOf(release), replaced && this.#copyOf(replaced))
   }
 
   /** Frees the ports too, because the next release may not be able to share them. */
@@ -177,27 +137,28 @@ export class HostedDeployment {
 
   #newRelease(context: ReleaseContext): RunningRelease {
     return new RunningRelease(context, {
-      prepareCode: async () => await this.#store.copies.prepare(this.#copyOf(context.release)),
-      keepAssets: async () =>
-        await this.#noteAll('the assets of its other releases could not be kept', this.#keepAssets(context)),
+      prepareCode: async () => await this.files.prepare(context.release),
+      keepAssets: async () => {
+        context.keptAssets = await this.#orNote(
+          'the assets of its other releases could not be kept',
+          this.files.keepAssets(context),
+        )
+      },
       onOutage: () => this.#refuseConnections(),
     })
   }
 
   #contextOf(release: Release, variables: Variables, mustStartHealthy: boolean): ReleaseContext {
-    const { folder, copies } = this.#store
-    const { version, project, sentWith, settings } = release
-    const copy = this.#copyOf(release)
-    const shipped = { version, store: folder, project, sentWith, copy: copies.folderOf(copy) }
+    const shipped = this.files.shipped(release)
     const context: ReleaseContext = {
       runtime: this.#runtime,
       name: this.#name,
       release,
       variables,
       shipped,
-      startMs: settings?.startMs ?? DEPLOYED_START_MS,
+      startMs: release.settings?.startMs ?? DEPLOYED_START_MS,
       mustStartHealthy,
-      hasServed: releasesOf(this.#record()).some(({ id }) => id === release.id),
+      hasServed: this.files.isKept(release),
       keptAssets: [],
       isStartingOnTrial: () => this.running?.context !== context && hasTrial(release),
       output: this.#output,
@@ -209,30 +170,10 @@ export class HostedDeployment {
     return context
   }
 
-  async #keepAssets(context: ReleaseContext): Promise<string[]> {
-    const { release } = context
-    const { assets: folders = [] } = release.settings ?? {}
-    if (folders.length === 0) return []
-    const others = releasesOf(this.#record()).map((other) => this.#copyOf(other))
-    const paths = await this.#store.copies.keepAssets(this.#copyOf(release), folders, others)
-    context.keptAssets = paths.map((path) => ({
-      path: path.slice(folders.find((folder) => isWithin(path, [folder]))!.length + 1),
-      file: join(projectFolder(context), path),
-    }))
-    return []
-  }
-
   /** A proxy then tries another host. The next instance that starts binds the port again. */
   #refuseConnections(): void {
     // During a change, a successor may be using the sockets.
     if (this.#state === 'idle') this.#sockets.closeExcept()
-  }
-
-  #copyOf(release: Release): CopySpec {
-    const { version, root = '', settings, start } = release
-    // A build in the start script would remove files that the running release serves.
-    const variant = start?.before === undefined ? undefined : runKey(release)
-    return { name: this.#name, version, root, persist: settings?.persist ?? [], variant }
   }
 
   #noteDowntime({ release, ownsPort }: RunningRelease, hasStoppedFirst: boolean): void {
@@ -247,29 +188,16 @@ export class HostedDeployment {
     this.#note(`${this.#name} runs in ${shipped.copy}, and ${fault}`)
   }
 
-  async #noteVanishingAssets(old: Release, next: Release): Promise<void> {
-    const { port, assets } = next.settings ?? {}
-    if (next.start === undefined || port === undefined || assets !== undefined || old.version === next.version) return
-    const advise = (folders: readonly string[]): string[] => {
-      const risk = 'pages that are open can no longer load the hashed files of the old version'
-      const cure = `deploy with --assets ${folders.join()} to keep them, or with --no-assets if no page loads them`
-      return folders.length === 0 ? [] : [`${risk}: ${cure}`]
-    }
-    const finding = this.#store.copies.vanishingAssets(this.#copyOf(old), this.#copyOf(next))
-    await this.#noteAll('the files of its versions could not be compared', finding.then(advise))
-  }
-
-  /** It also retires the old working copy, unless a command still runs there. */
-  async #noteLeftBehind(old: Release, next: Release): Promise<void> {
-    if (this.#copyUsers.values().some(({ id }) => id === old.id)) return
-    const listing = this.#store.copies.leftBehind(this.#copyOf(old), this.#copyOf(next))
-    await this.#noteAll('the files that its old version wrote could not be listed', listing)
-  }
-
-  /** The change stands, so an error here is only reported. */
   async #noteAll(failure: string, work: Promise<readonly string[]>): Promise<void> {
-    const notes = await work.catch((error: unknown) => [`${this.#name}: ${failure}: ${describeError(error)}`])
-    for (const note of notes) this.#note(note)
+    for (const note of await this.#orNote(failure, work)) this.#note(note)
+  }
+
+  /** The change goes on, so an error here is only reported. */
+  async #orNote<T>(failure: string, work: Promise<readonly T[]>): Promise<readonly T[]> {
+    return await work.catch((error: unknown) => {
+      this.#note(`${this.#name}: ${failure}: ${describeError(error)}`)
+      return []
+    })
   }
 
   /** A failed change has no answer that could carry its notes, and one of them may be the cause. */

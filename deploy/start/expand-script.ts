@@ -145,7 +145,7 @@ function expandWords(words: readonly Word[], context: Context): Step[] {
   const expanded = request === undefined ? expandLauncher(program, args, context) : expandRequest(request, context)
   if (expanded !== undefined) return expanded
   if (SHELLS.has(program) || program.endsWith('.sh')) return [shellFileStep(words, context)]
-  if (PACKAGE_MANAGERS.has(program)) context.notes.add(`each host needs ${program}, to run: ${sourceOf(words)}`)
+  if (PACKAGE_MANAGERS.has(program)) context.notes.add(whyHostsNeed(program, words, request))
   const hasChild =
     request !== undefined ||
     isLauncher(
@@ -154,6 +154,12 @@ function expandWords(words: readonly Word[], context: Context): Step[] {
     )
   const command = program === 'node' ? withOptionalEnvFiles(words) : words
   return [{ ...stepOf(hasChild ? 'compound' : 'simple', command), folder: context.folder }]
+}
+
+function whyHostsNeed(manager: string, words: readonly Word[], request: RunRequest | undefined): string {
+  const need = `each host needs ${manager}, to run: ${sourceOf(words)}`
+  if (request?.kind !== 'command') return need
+  return `${need}. It would download ${request.name.text}, which the project lacks: install that package, so that it is sent`
 }
 
 function expandLauncher(program: string, args: readonly Word[], context: Context): Step[] | undefined {

@@ -56,6 +56,8 @@ test('a deploy that makes hashed files vanish names the flag, which brings them 
   expect(await deploy(0, build(2))).toContain('--assets public/assets ')
   await deploy(0, site.folder, '--assets', 'public/assets')
   expect(await found(1, 2)).toEqual([1, 2])
+  expect(await deploy(0, 'site', '--rollback', '--to', '1')).not.toContain('--assets')
+  expect(await found(1, 2)).toEqual([1, 2])
   expect(await deploy(0, build(3), '--no-assets')).not.toContain('--assets')
   expect(await deploy(0, build(4))).not.toContain('--assets')
 })

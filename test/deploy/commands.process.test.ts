@@ -28,7 +28,7 @@ test('a release command runs once for a release, and exec and restart use that r
   expect(first.stderr).toContain('alpha: with [TOKEN]')
   await command(0, 'deploy', site.folder)
   const failed = await command(1, 'deploy', site.write('two'), '--release-command', 'echo no such column >&2; exit 3')
-  expect(failed.stderr).toMatch(/no such column[^]*code 3/)
+  expect(failed.stderr).toMatch(/no such column[^]*give --release-command again[^]*code 3/)
 
   const pid = await site.get('/pid')
   expect(await site.underLoad(() => command(0, 'restart', 'site'))).toEqual(['one'])

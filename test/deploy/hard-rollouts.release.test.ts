@@ -66,10 +66,10 @@ test('a version that passes its health check and crashes at once gets no request
 
 test('an instance that crashes while the others start fails the deploy, also if it is back by then', async () => {
   await hostHere(studio)
-  const routes = 'crash: () => process.exit(3)'
-  const listen = `if (process.env.GREENROOM_INSTANCE_INDEX === '0') server.listen(process.env.PORT)
-    else require('http').get('http://127.0.0.1:${site.port}/crash').on('error', () => setTimeout(() => server.listen(process.env.PORT), 2000))`
-  expect(await deploy(1, site.write('one', { routes, listen }), ...site.flags, '--instances', '2')).toContain('code 3')
+  const top = "process.on('SIGUSR2', () => process.exit(3))"
+  const listen = `if (process.env.GREENROOM_INSTANCE_INDEX === '0') server.listen(process.env.PORT, () => fs.writeFileSync('pid', String(process.pid)))
+    else setTimeout(() => server.listen(process.env.PORT), 2000), process.kill(Number(fs.readFileSync('pid')), 'SIGUSR2')`
+  expect(await deploy(1, site.write('one', { top, listen }), ...site.flags, '--instances', '2')).toContain('code 3')
 })
 
 test('a version that has been unhealthy since its host started can be replaced', async () => {

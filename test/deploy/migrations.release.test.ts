@@ -112,6 +112,7 @@ test('Ctrl-C ends a release command with its helpers, and the old version serves
   const pid = await eventually('it hangs', () => existsSync(file) && readFileSync(file, 'utf8'), 30_000)
   running.interrupt()
   expect((await running.waitForExit(30_000)).code).toBe(130)
+  expect(running.stderr.join()).toContain('cut off on alpha')
   await eventually('it has ended', () => !isAlive(Number(pid)))
   expect(await site.get()).toBe('one')
 })

@@ -93,7 +93,7 @@ test('a deploy that waits for a hung call says so while it waits, with the drain
   const hangUp = new AbortController()
   const hung = service('shops').with({ signal: hangUp.signal, timeoutMs: 600_000 }).run(price, 1e9)
   const deploying = startInProcess('deploy', studio.project.write('two'), '--drain', '1s', '--mesh', 'studio')
-  await deploying.waitForLine(/alpha has not finished yet: .* 300 s for the old version's requests and calls/, 60_000)
+  await deploying.waitForLine(/alpha has not finished yet: .* 300 s .*--drain/, 60_000)
   hangUp.abort(new Error('hung up'))
   await expect(hung).rejects.toThrow('hung up')
   expect((await deploying.waitForExit(60_000)).code).toBe(0)

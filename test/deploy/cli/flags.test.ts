@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { readEnvFile } from '../../../deploy/cli/read-variables.ts'
+import { greenroom } from '../../cli/support/greenroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { Site } from '../site.ts'
 import { command } from '../support.ts'
@@ -57,12 +58,12 @@ test.each([
   ['--env-file nowhere.env', 'cannot be read'],
   ['--env-file /dev/null', 'has no variables, or is a pipe'],
   ['--env-file /dev/zero', 'has over'],
-  ['--assets ..', 'is not inside'],
+  ['--assets .', 'is not below'],
   ['--assets absent --dry-run', 'has no file that is sent'],
   ['--assets server.js --dry-run', 'holds the server too'],
   ['--rollback --release-command x', 'leave out --release-command'],
   ['--memory 12', 'at least 64M'],
-  ['--persist ../uploads', 'is not inside'],
+  ['--persist ../uploads', 'is not below'],
   ['--port 0', '--port'],
   ['--instances 257', '256'],
   ['--main serve', 'is for a file'],
@@ -75,6 +76,14 @@ test.each([
   expect(stderr).toContain(message)
   expect(stderr).not.toContain('hunter2')
 })
+
+test.each(['node -v', 'node migrate.js -c x', '--on beta ls'])(
+  'exec shop %s is refused, and names the --',
+  async (words) => {
+    const { code, stderr } = await greenroom('exec', 'shop', ...words.split(' '))
+    expect([code, stderr]).toEqual([2, expect.stringContaining('-- node -v')])
+  },
+)
 
 test('--dry-run names what is sent, what stays behind and what runs, without a mesh', async () => {
   const site = new Site(directory.path, 1)

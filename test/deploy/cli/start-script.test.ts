@@ -202,7 +202,7 @@ describe('planStart', () => {
     ['node build/main', []],
     ['export A=$(date) && node app.js', []],
     ['export A=$(date) && a && node app.js', [expect.stringContaining('again for each instance')]],
-    ['npx absent', ['each host needs npx, to run: npx absent']],
+    ['npx absent', [expect.stringMatching(/each host needs npx.*download absent/)]],
   ])('notes only what %j may lack', async (command, notes) => {
     const folder = await project({ 'dist/main.js': '', 'build/main.js': '', 'build/rebuilt.js': '' })
     for (const file of ['dist/main.js', 'build/main.js']) await utimes(join(folder, file), 1, 1)

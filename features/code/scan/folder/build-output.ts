@@ -1,6 +1,6 @@
 // What is known of the folders that builds write.
 import { basename, dirname, join, sep } from 'node:path'
-import { ancestorsOf, isFile } from '../resolver.ts'
+import { isFile } from '../resolver.ts'
 
 const USUAL_NAMES = new Set(['dist', 'build', 'out', '.output', '.next'])
 const UNUSED_BY_NEXT_START = new Set(['cache', 'dev', 'standalone', 'diagnostics', 'trace', 'trace-build'])
@@ -31,11 +31,6 @@ export function isUnusedByNext(path: string): boolean {
 /** Such a folder has its own copy of the build, and of the packages. */
 export function isStandalone(folder: string): boolean {
   return basename(folder) === 'standalone' && isNextBuild(dirname(folder))
-}
-
-/** The build output around a file that has its own copy of each package that it imports, if there is any. */
-export function outputWithPackagesOf(file: string): string | undefined {
-  return ancestorsOf(file).find((folder) => basename(folder) === '.output' || isStandalone(folder))
 }
 
 /** Whether a file is in output that holds or links all that it imports. */

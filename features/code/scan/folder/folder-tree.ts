@@ -9,7 +9,6 @@ import { relativePath } from '../globs.ts'
 import {
   UNREADABLE,
   ancestorsOf,
-  fieldOf,
   isAbsoluteSpecifier,
   isFile,
   isInside,
@@ -26,17 +25,11 @@ import { realPathsOf } from '../secrets.ts'
 import { namedPackagesOf, readSettings } from '../settings.ts'
 import type { Pinned } from '../snapshot.ts'
 import { referencesOf, type ScanContext } from '../sources.ts'
-import {
-  hasBuildName,
-  isNextBuild,
-  isSelfContained,
-  isStandalone,
-  outputWithPackagesOf,
-  SERVED_FOLDERS,
-} from './build-output.ts'
+import { hasBuildName, isNextBuild, isSelfContained, isStandalone } from './build-output.ts'
 import { compilerNeedsOf } from './compiler-needs.ts'
 import { FolderFiles } from './folder-files.ts'
 import { filesWithOwnPath, foldersNamedIn, packagesNamedIn } from './named-in-code.ts'
+import { PackagedOutput } from './packaged-output.ts'
 import { configFilesOf, startNeedsOf, type StartNeeds } from './start-needs.ts'
 import { Tsconfig } from './tsconfig.ts'
 import { workspacesOf } from './workspaces.ts'
@@ -85,10 +78,7 @@ class FolderScan {
   /** The files and links that have been followed. */
   readonly #followed = new Set<string>()
   readonly #assets: readonly string[]
-  /** Set if the server starts from build output that has its own packages. */
-  readonly #output: string | undefined
-  /** The packages that made that output. They are often listed as dependencies, and often very large. */
-  readonly #builders: ReadonlySet<string>
+  readonly #output: PackagedOutput | undefined
 
   constructor(root: string, start: FolderStart, context: ScanContext) {
     const { commands, releaseCommands = [], assets = [], persist, secrets = [] } = start
@@ -97,10 +87,7 @@ class FolderScan {
     this.#resolver = context.resolver
     this.#start = startNeedsOf(root, [commands, releaseCommands], context.resolver)
     this.#assets = assets.map((path) => resolve(root, path)).filter((path) => statOf(path) !== undefined)
-    this.#output = this.#start.paths
-      .map(outputWithPackagesOf)
-      .find((folder) => folder !== undefined && isInside(dirname(folder), root))
-    this.#builders = new Set(this.#output === undefined ? [] : this.#unusedBuilders())
+    this.#output = PackagedOutput.find(root, this.#start, context.resolver)
     const persisted = persist.map((path) => resolve(root, path))
     this.#own = new FolderFiles(context, realPathsOf(secrets), persisted)
   }
@@ -146,11 +133,11 @@ class FolderScan {
     for (const dependency of namedPackagesOf(folder, settings, this.#resolver)) await this.#addDependency(dependency)
 
     const isWanted = (name: string): boolean =>
-      !settings.exclusions.excludes(`node_modules/${name}`) && !(folder === this.#root && this.#builders.has(name))
+      !settings.exclusions.excludes(`node_modules/${name}`) && !(folder === this.#root && this.#isBuilder(name))
     const optional = listedIn(json, 'optionalDependencies')
     const required = listedIn(json, 'dependencies').filter((name) => !optional.includes(name))
     this.#checkInstalled(required.filter(isWanted), folder)
-    if (folder === this.#root && this.#runsOnlyOutput()) return
+    if (folder === this.#root && this.#output?.isAllThatRuns === true) return
     await this.#addInstalled(required.filter(isWanted), folder)
     await this.#addInstalled([...optional, ...listedIn(json, 'peerDependencies')].filter(isWanted), folder, true)
   }
@@ -247,29 +234,14 @@ class FolderScan {
       await this.#own.addNeeded(folder)
   }
 
-  /** The packages whose commands the `build` script runs, unless the start runs them too. */
-  #unusedBuilders(): string[] {
-    const { build } = fieldOf(this.#jsonOf(this.#root), 'scripts')
-    const commands = typeof build === 'string' ? build.split('&&').map((command) => command.trim().split(/\s+/)) : []
-    const builders = startNeedsOf(this.#root, [commands], this.#resolver).tools.map(({ name }) => name)
-    const servers = builders.filter((name) => name === 'next' || SERVED_FOLDERS.has(name))
-    return servers.filter((name) => !this.#start.tools.some((tool) => tool.name === name))
-  }
-
-  #runsOnlyOutput(): boolean {
-    const { paths, tools } = this.#start
-    return this.#output !== undefined && tools.length === 0 && paths.every((path) => isInside(path, this.#output!))
-  }
-
-  /** Such output lacks only the packages that its code loads by name, which its builder could not see. */
   async #addNamedDependencies(): Promise<void> {
-    if (!this.#runsOnlyOutput()) return
+    if (this.#output?.isAllThatRuns !== true) return
     const named = await packagesNamedIn(this.#runCode(), this.#context.snapshot)
-    const isInOutput = (name: string): boolean =>
-      this.#start.paths.some((path) => isInside(this.#resolver.lookUp(name, dirname(path))?.path ?? '', this.#output!))
-    const listed = listedIn(this.#jsonOf(this.#root), 'dependencies', 'optionalDependencies')
-    const lacking = listed.filter((name) => named.has(name) && !isInOutput(name) && !this.#builders.has(name))
-    await this.#addInstalled(lacking, this.#root, true)
+    await this.#addInstalled(this.#output.lacking(named), this.#root, true)
+  }
+
+  #isBuilder(name: string): boolean {
+    return this.#output?.builders.has(name) === true
   }
 
   /** Next.js writes the path into its build too, but does not use it. */
@@ -334,7 +306,7 @@ class FolderScan {
         const { file: imported, dependency } = this.#resolve(found, file)
         if (dependency !== undefined) {
           if (packages === 'production' && development.has(dependency.name)) continue
-          if (this.#builders.has(dependency.name)) continue
+          if (this.#isBuilder(dependency.name)) continue
           await this.#addDependency({ ...dependency, isOptional: true })
         }
         if (imported === undefined) continue
