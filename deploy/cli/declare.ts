@@ -110,7 +110,7 @@ function declare(declaration: Declaration) {
       .option('--on <hosts...>', on)
       .option('--trial <time>', 'how long it must run without a fault; default as in its deploys', readDuration),
     exec: declaration
-      .screenOf('exec', "runs a command in a deployment's current release, with its variables", [
+      .ofMesh('exec', "runs a command in a deployment's current release, with its variables", [
         'greenroom exec shop -- node scripts/make-admin.js ada',
         'greenroom exec shop -- node',
         "greenroom exec shop --on tag=web -- 'du -sh uploads/*'",

@@ -40,7 +40,7 @@ export async function exec(given: string, words: readonly string[], options: Dep
     await requireRecent(meshView, hosts, chosen, 'exec')
 
     const targets = chosen.map((host) => ({ host, portal: portalTo(meshView, hosts, host)! }))
-    if (targets.length > 1) return await runOnSeveral(targets, deployment.name, words, output)
+    if (targets.length > 1 || output.json) return await runByLines(targets, deployment.name, words, output)
     if (running.length > 1) output.note(visible(`running on ${chosen[0]!.name}; --on chooses the hosts`))
     return await runOnOne(targets[0]!, deployment.name, words, output)
   })
@@ -82,8 +82,8 @@ async function runOnOne(
   }
 }
 
-/** All run at once, and each gets the input. Returns the first exit code that is not 0. */
-async function runOnSeveral(
+/** All run at once, each gets the input, and each line of output names its host. Returns the first exit code that is not 0. */
+async function runByLines(
   targets: readonly Target[],
   name: string,
   words: readonly string[],
@@ -95,28 +95,42 @@ async function runOnSeveral(
   // Each command listens to it.
   io.stdin.setMaxListeners(0)
 
-  async function runWithPrefix(command: RemoteCommand): Promise<number> {
-    const label = visible(command.host.name)
-    const [stdout, stderr] = [new PassThrough(), new PassThrough()]
-    const prefixed = (lines: readonly string[]): string => lines.map((line) => `${label}: ${line}\n`).join('')
+  async function run(command: RemoteCommand): Promise<number> {
+    const { host } = command
+    const streams = { stdout: new PassThrough(), stderr: new PassThrough() }
     const printing = Promise.all([
-      passLines(stdout, async (lines) => await write(io.stdout, prefixed(lines))),
-      passLines(stderr, async (lines) => await write(io.stderr, prefixed(lines))),
+      printLines(host, 'stdout', streams.stdout, output),
+      printLines(host, 'stderr', streams.stderr, output),
     ])
-    const [result] = await Promise.allSettled([command.run(name, { words }, { stdin: io.stdin, stdout, stderr })])
-    for (const stream of [stdout, stderr]) stream.end()
+    const [result] = await Promise.allSettled([command.run(name, { words }, { stdin: io.stdin, ...streams })])
+    for (const stream of Object.values(streams)) stream.end()
     await printing
-    if (result.status === 'rejected') {
-      if (currentScope().cancelled) return EXIT.done
-      output.note(visible((result.reason as Error).message))
-      return EXIT.failed
-    }
-    if (result.value !== 0) output.note(`${label}: the command has exited with code ${result.value}`)
-    return result.value
+    return currentScope().cancelled ? EXIT.done : await printEnd(host, result, output)
   }
 
-  const codes = await Promise.all(commands.map(runWithPrefix))
+  const codes = await Promise.all(commands.map(run))
   return codes.find((code) => code !== 0) ?? EXIT.done
+}
+
+async function printLines(
+  host: HostRef,
+  name: 'stdout' | 'stderr',
+  stream: PassThrough,
+  output: Output,
+): Promise<void> {
+  await passLines(stream, async (lines) => {
+    if (output.json) for (const text of lines) await output.item({ host, stream: name, text })
+    else await write(currentIo()[name], lines.map((line) => `${visible(host.name)}: ${line}\n`).join(''))
+  })
+}
+
+/** Returns the exit code. */
+async function printEnd(host: HostRef, result: PromiseSettledResult<number>, output: Output): Promise<number> {
+  const exitCode = result.status === 'fulfilled' ? result.value : null
+  const error = result.status === 'rejected' ? (result.reason as Error).message : null
+  if (output.json) await output.item({ host, exitCode, error })
+  else if (exitCode !== 0) output.note(visible(error ?? `${host.name}: the command has exited with code ${exitCode}`))
+  return exitCode ?? EXIT.failed
 }
 
 function ownTerminal(): Terminal | undefined {

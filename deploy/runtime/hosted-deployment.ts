@@ -83,7 +83,7 @@ export class HostedDeployment {
     await this.files.prepareTakeover(release, recorded)
     caller.throwIfCancelled()
     const context = this.#contextOf(release, variables, needsHealth(release, old))
-    for (const note of await checkHost(context)) this.#note(note)
+    for (const note of checkHost(context)) this.#note(note)
     await beforeStart?.(context).catch((error: unknown) => this.#rethrowWithNotes(error))
     const next = this.#newRelease(context)
     try {

@@ -43,6 +43,11 @@ test('exec passes words, bytes and the exit code as they are', async () => {
   expect(JSON.parse(stdout)).toEqual(['dotted', ...words])
   expect((await command(127, 'exec', 'site', '--', 'absent', 'program')).stderr).toContain('not found')
   expect((await command(0, 'exec', 'site', '--', 'ls | wc -l')).stdout.trim()).toBe('2')
+  const items = (await command(3, 'exec', 'site', '--json', '--', 'echo a >&2; exit 3')).stdout.split('\n')
+  expect(items.map((item) => JSON.parse(item))).toMatchObject([
+    { stream: 'stderr', text: 'a' },
+    { host: { name: 'alpha' }, exitCode: 3 },
+  ])
   await command(137, 'exec', 'site', '--', 'node', '-e', "process.kill(process.pid, 'SIGKILL')")
 
   const bytes = Buffer.from(Array.from({ length: 20e6 }, (_, index) => index * 7))

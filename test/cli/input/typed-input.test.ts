@@ -91,7 +91,7 @@ describe('every subcommand', () => {
 
   test('splits a list at commas, unless its entries may hold them', () => {
     // Actors, hosts and rights are split once the names and verbs are known.
-    const whole = ['actor', 'peer', 'on', 'can', 'rights', 'json', 'args', 'message', 'module']
+    const whole = ['actor', 'peer', 'on', 'can', 'rights', 'json', 'args', 'message', 'module', 'command']
     for (const one of declared.filter((each) => each.variadic && !whole.includes(each.name())))
       expect([one.name(), one.parseArg?.<unknown>('up,down', undefined)]).toEqual([one.name(), ['up', 'down']])
   })
