@@ -1,5 +1,6 @@
 import { Console } from 'node:console'
 import { CommanderError } from 'commander'
+import { withPriority } from '../node/actor/journal.ts'
 import { CommandError, describeFailure, EXIT, exitCodeOf, reportOf } from './command-error.ts'
 import { type Io, withIo } from './io.ts'
 import { allWritten, watchReader } from './output/output.ts'
@@ -34,7 +35,7 @@ async function runCommand(args: readonly string[], io: Io): Promise<number> {
     const errors = new Console(io.stderr)
     if (json) errors.log(JSON.stringify(reportOf(failure)))
     // commander has already printed its own errors.
-    else if (failure === error) errors.log(`greenroom: ${describeFailure(error)}`)
+    else if (failure === error) errors.log(withPriority('error', `greenroom: ${describeFailure(error)}`))
     return exitCodeOf(failure)
   }
 }

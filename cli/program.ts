@@ -21,7 +21,7 @@ import { currentIo } from './io.ts'
 
 /** The subcommands that a newcomer needs. They leave their groups, and come first under these headings. */
 const FIRST: Readonly<Record<string, readonly string[]>> = {
-  'Start a mesh and run code:': ['up', 'invite', 'join', 'run', 'deploy'],
+  'Start a mesh and run code:': ['up', 'install', 'invite', 'join', 'run', 'deploy'],
   'See how it is doing:': ['watch', 'logs', 'doctor'],
 }
 

@@ -10,6 +10,7 @@ import type {
   Variables,
 } from './records/deployment.ts'
 import type { ExecEvent, ExecRequest } from './records/exec-request.ts'
+import type { Unready } from './records/unready.ts'
 import type { Plan, Verdict } from './policy/plan.ts'
 
 /** A root's deployment records, each with the state of its instances. Empty without `allowCode`. */
@@ -18,6 +19,14 @@ export const DEPLOYMENTS = defineBuiltin({
   needs: 'see',
   args: [['name?', orElse(option.string(512))]],
   result: returns<readonly DeploymentStatus[]>(),
+})
+
+/** The deployments that a root has not served since it started. Empty once it is ready, and without `allowCode`. */
+export const UNREADY_DEPLOYMENTS = defineBuiltin({
+  name: 'unreadyDeployments',
+  needs: 'see',
+  args: [],
+  result: returns<readonly Unready[]>(),
 })
 
 /**

@@ -21,6 +21,7 @@ import {
   SEND_RELEASE,
   SET_UP_DEPLOYED,
   UNDEPLOY,
+  UNREADY_DEPLOYMENTS,
 } from './builtins.ts'
 import { deployedDefaults, HIDDEN_VARIABLE } from './actor/deployed-defaults.ts'
 import type { Keeper } from './keeper/keeper.ts'
@@ -31,6 +32,7 @@ const keepers = new LazyState<Keeper>(async () => (await import('./keeper/keeper
 export const deploy: Feature = {
   builtins: [
     serve(DEPLOYMENTS, (runtime: ActorRuntime, _peer, name) => keepers.of(runtime)?.list(name) ?? []),
+    serve(UNREADY_DEPLOYMENTS, async (runtime: ActorRuntime) => (await keepers.of(runtime)?.startUp.unready()) ?? []),
     serveWith(keeperOf, DEPLOY_RELEASE, ({ orders }, ...call) => orders.deploy(...call)),
     serveWith(keeperOf, DEPLOY, async ({ orders }, ...call) => (await orders.deploy(...call)).hasStarted),
     serve(DEPLOY_WITH_COMMAND, (runtime: ActorRuntime, ...call) => keeperOf(runtime).orders.deployWithCommand(...call)),
@@ -52,6 +54,7 @@ export const deploy: Feature = {
       return await setUpDeployed(runtime, peer, groups, start)
     }),
   ],
+  vitals: (runtime) => keepers.of(runtime)?.vitals(),
   async start(_settings, actor) {
     if (acceptsCode(actor)) return HOST_HOOKS
     const hidden = process.env[HIDDEN_VARIABLE]

@@ -84,6 +84,13 @@ export const REPLACE_AFTER_MS = 10_000
 /** Time between two looks of a surplus host at those that should take over. @limit Internal */
 export const RETIRE_POLL_MS = 2_000
 
+// The proxy
+
+/** Time between two looks of `proxy --follow` at the hosts. @limit Deployments */
+export const PROXY_POLL_MS = 2_000
+/** `proxy --follow` drops a host that has been away this long, unless no other serves the domain. @limit Deployments */
+export const PROXY_PATIENCE_MS = 60_000
+
 /** Holds the factor for these waits. It is only for greenroom's own tests. */
 export const WAIT_SCALE_VARIABLE = 'GREENROOM_TEST_WAIT_SCALE'
 

@@ -38,9 +38,22 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
     'keeper',
     'status',
     'rollout',
+    'proxy',
   ],
   startup: ['bundle', 'runtime', 'root', 'child'],
-  cli: ['output', 'input', 'mesh', 'model', 'views', 'nng', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
+  cli: [
+    'output',
+    'input',
+    'mesh',
+    'model',
+    'views',
+    'nng',
+    'install',
+    'doctor',
+    'watch',
+    'dashboard',
+    ['commands', 'declare'],
+  ],
 }
 
 const PROGRAMS = ['examples', 'bench', 'test', 'scripts']

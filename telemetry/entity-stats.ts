@@ -16,6 +16,11 @@ export interface EntityStats {
   readonly storeProblem?: string | undefined
   /** Reasons why a store that works needs attention, each with its cure. */
   readonly storeWarnings?: readonly string[] | undefined
+  /**
+   * For PostgreSQL, as of the last minute: whether commits wait for a standby, only an asynchronous one follows the
+   * server, or none does. Releases before 0.5.0 leave it out.
+   */
+  readonly standby?: 'synchronous' | 'asynchronous' | 'none' | undefined
   /** Keys that have a call now. */
   readonly active: number
   /**

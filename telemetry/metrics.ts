@@ -1,4 +1,5 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
+import { type DeployStats, INSTANCE_STATES, readDeployStats } from './deploy-stats.ts'
 import type { EntityStats } from './entity-stats.ts'
 import type { PatternStats } from './pattern-stats.ts'
 import { readEntities } from './read-entities.ts'
@@ -318,6 +319,51 @@ export const METRICS: readonly Metric[] = [
     ),
     isSparse: true,
   },
+  {
+    ...gauge(
+      'greenroom.deployment.release',
+      '{release}',
+      'The number of the release that this host runs',
+      byDeployment(({ release }) => (release === undefined ? [] : [[release.number, { version: release.version }]])),
+    ),
+    isSparse: true,
+  },
+  {
+    ...gauge(
+      'greenroom.deployment.instances',
+      '{instance}',
+      "This host's instances of a deployment, by state",
+      byDeployment(({ instances }) =>
+        INSTANCE_STATES.map((state) => [instances.filter((one) => one === state).length, { state }]),
+      ),
+    ),
+    isSparse: true,
+  },
+  counter(
+    'greenroom.deployment.reverts',
+    '{revert}',
+    'Returns of this host from a release that has failed its trial',
+    byDeployment(({ reverts }) => [[reverts]]),
+  ),
+  gauge(
+    'greenroom.host.disk',
+    'By',
+    "The disk of a host's state directory",
+    ofHost(({ disk }) =>
+      disk === undefined
+        ? []
+        : [
+            [disk.freeBytes, { kind: 'free' }],
+            [disk.totalBytes, { kind: 'total' }],
+          ],
+    ),
+  ),
+  gauge(
+    'greenroom.host.package.replaced',
+    '1',
+    '1 if another build of greenroom was installed while the root ran, else 0',
+    ofHost(({ isPackageReplaced }) => [[Number(isPackageReplaced)]]),
+  ),
 ]
 
 function counter(name: string, unit: string, description: string, read: Metric['read']): Metric {
@@ -360,6 +406,22 @@ function byKind(read: (stats: EntityStats) => Series): Metric['read'] {
     readEntities(reading).flatMap((one) =>
       read(one).map(([value, labels]) => [value, { kind: one.kind, ...labels }] as const),
     )
+}
+
+/** Reads series of a root that takes deployments. */
+function ofHost(read: (stats: DeployStats) => Series): Metric['read'] {
+  return (reading) => {
+    const stats = readDeployStats(reading)
+    return stats === undefined ? [] : read(stats)
+  }
+}
+
+function byDeployment(read: (stats: DeployStats['deployments'][number]) => Series): Metric['read'] {
+  return ofHost(({ deployments }) =>
+    deployments.flatMap((one) =>
+      read(one).map(([value, labels]) => [value, { deployment: one.name, ...labels }] as const),
+    ),
+  )
 }
 
 /** Calls by function and outcome. Together with `*`, the series add up to all calls. */

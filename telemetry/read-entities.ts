@@ -48,6 +48,7 @@ const ENTITIES = readable(
     store: text,
     storeProblem: v.lenient(text),
     storeWarnings: v.optional(readable(text)),
+    standby: v.lenient(v.oneOf('synchronous', 'asynchronous', 'none')),
     active: v.count,
     heldKeys: v.optional(readable(v.object({ key: text, function: text, heldMs: v.count }))),
     succeeded: v.count,

@@ -1,6 +1,7 @@
 import type { ActorStats } from '../node/actor/actor-stats.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
 import type { ProcessReading } from '../node/actor/process-meter.ts'
+import type { DeployStats } from './deploy-stats.ts'
 import type { EntityStats } from './entity-stats.ts'
 import type { PatternStats } from './pattern-stats.ts'
 
@@ -30,6 +31,8 @@ export interface ActorReading extends ActorRef, ProcessReading {
   readonly patterns?: readonly PatternStats[]
   /** The kinds of entities that the actor serves. Absent if there are none. */
   readonly entities?: readonly EntityStats[]
+  /** Set for a root with `allowCode`: its disk and its deployments. */
+  readonly deploy?: DeployStats
   /** Sums that the limits of the lists above do not affect. Brief vitals and older builds omit the field. */
   readonly totals?: ActorTotals
   readonly discovery: {

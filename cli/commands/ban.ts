@@ -1,10 +1,12 @@
+import { rootsCalled } from '../../discovery/admission/ban-member.ts'
+import { currentLedger } from '../../discovery/admission/ledger-keeper.ts'
 import { type BannedMember, banMember, unbanMember } from '../../index.ts'
 import { EXIT } from '../command-error.ts'
 import { checkConfirmed, reportConfirmations } from '../mesh/check-confirmed.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
 import { joinKnown } from '../mesh/join-known.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
-import { openOutput } from '../output/output.ts'
+import { openOutput, type Output } from '../output/output.ts'
 import type { Column } from '../output/table.ts'
 import { shortId, visible } from '../output/text.ts'
 import { drawRotation, rotateHere } from './rotate.ts'
@@ -17,6 +19,7 @@ export async function ban(member: string | undefined, options: MembershipOptions
   if (member === undefined) return await listBanned(mesh, json === true)
   const output = openOutput(json === true)
   await using _joined = await joinKnown(mesh)
+  if (rotate === true && rootsCalled(member).length === 0) return await rotateWithoutBan(member, mesh, output)
   const { member: banned, confirmed, unconfirmed } = await banMember(member, { reason })
   const rotation = rotate === true ? await rotateHere(mesh, undefined) : undefined
   const report = { banned, ...reportConfirmations(confirmed, unconfirmed) }
@@ -28,6 +31,27 @@ export async function ban(member: string | undefined, options: MembershipOptions
   }
   // The rotation's exchange also carries the ban.
   await checkConfirmed(mesh, rotation ?? report, output)
+  return EXIT.done
+}
+
+/**
+ * A machine that has only run commands has no identity to ban, and the new secret alone keeps it out. The name may also
+ * be misspelt, so this says who gets that secret.
+ */
+async function rotateWithoutBan(member: string, mesh: string, output: Output): Promise<number> {
+  const rotation = await rotateHere(mesh, undefined)
+  const { ledger } = currentLedger()
+  const names = ledger.seen.filter(({ id }) => ledger.banOf(id) === undefined).map(({ id, name }) => name || id)
+  const remaining = [...new Set(names)].toSorted()
+  if (output.json) await output.document({ banned: null, remaining, rotation })
+  else for (const line of drawRotation(rotation)) await output.line(line)
+  output.note(
+    `nobody was banned, because no root is called '${visible(member)}'. A machine that has only run commands is shut out by the new secret`,
+  )
+  output.note(
+    `these roots can get it, so if one is on that machine, ban it with --rotate: ${remaining.map(visible).join(', ')}`,
+  )
+  await checkConfirmed(mesh, rotation, output)
   return EXIT.done
 }
 

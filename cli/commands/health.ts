@@ -1,5 +1,7 @@
 import { readMesh } from '../../discovery/admission/mesh-files.ts'
 import type { Entry } from '../../discovery/rendezvous/rendezvous.ts'
+import { blocksReadiness, HOST_READY_MS, showUnready, untilServing } from '../../deploy/cli/until-serving.ts'
+import type { Unready } from '../../deploy/records/unready.ts'
 import { LOOK } from '../../discovery/shell/builtins.ts'
 import { MAX_SNAPSHOT_ENTRIES } from '../../discovery/shell/snapshot.ts'
 import { type ActorVitals, type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
@@ -11,7 +13,8 @@ import type { Target } from '../../rpc/caller/target.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
-import { type MeshCommandOptions, withMeshName } from '../mesh/with-mesh.ts'
+import type { InspectOptions } from '../declare/inspect.ts'
+import { withMeshName } from '../mesh/with-mesh.ts'
 import { withOwnConnection } from '../mesh/with-own-connection.ts'
 import type { Output } from '../output/output.ts'
 import { showMs, visible } from '../output/text.ts'
@@ -27,6 +30,8 @@ export interface HealthReport {
   readonly rttMs: number
   /** The actors of its tree that lack their store. A resident root's report has those of the whole machine. */
   readonly storeFaults: readonly LocalStoreFault[]
+  /** The deployments that a resident root has not served since it started. */
+  readonly unready: readonly Unready[]
 }
 
 /** This machine's roots that `health` asks. */
@@ -34,19 +39,23 @@ interface LocalRoots {
   readonly files: Awaited<ReturnType<typeof readMesh>>
   /** At least one. */
   readonly roots: readonly Entry[]
+  /** Whether the only one is the resident root. */
+  readonly isResident: boolean
 }
 
 /**
- * Pings this machine's resident root or, if it has none, all its programs of the mesh. Other machines are never asked,
- * so an outage elsewhere restarts no container.
+ * Pings this machine's resident root or, if it has none, all its programs of the mesh. A fault that all machines share
+ * is only a warning, so an outage elsewhere restarts no container.
  *
- * @throws CommandError `UNHEALTHY` when none runs, one does not answer, or an actor here lacks a store that others have
+ * @throws CommandError `UNHEALTHY` when none runs, one does not answer, a deployment has not started in time, or an actor
+ *   here lacks a store that others have
  */
-export async function health(options: MeshCommandOptions): Promise<number> {
+export async function health(options: InspectOptions['health']): Promise<number> {
   return await withMeshName(options, async (mesh, output) => {
     const timeoutMs = options.timeout ?? HEALTH_MS
     const local = await findLocalRoots(mesh)
     const pinged = await pingAll(local, timeoutMs)
+    const unready = await requireServing(local, options.wait ?? HOST_READY_MS, timeoutMs, output)
     const faults = await readStoreFaults(local, timeoutMs, output)
     const lines = faults.map(showStoreFault)
     // If no member has the store, restarting every container would not mend the database.
@@ -54,7 +63,7 @@ export async function health(options: MeshCommandOptions): Promise<number> {
     for (const line of lines) output.note(`warning: ${line}`)
     const reports = pinged.map((report): HealthReport => {
       const storeFaults = faults.filter(({ root }) => pinged.length === 1 || root === report.id)
-      return { ...report, storeFaults }
+      return { ...report, storeFaults, unready }
     })
     if (output.json) return await output.document(reports)
     for (const { name, pid, rttMs } of reports)
@@ -72,10 +81,13 @@ async function findLocalRoots(mesh: string): Promise<LocalRoots> {
     .filter(({ pid }) => resident === undefined || pid === resident)
     .sort((a, b) => a.pid - b.pid)
   if (roots.length === 0) throw unhealthy(nobody)
-  return { files, roots }
+  return { files, roots, isResident: resident !== undefined }
 }
 
-async function pingAll({ files, roots }: LocalRoots, timeoutMs: number): Promise<Omit<HealthReport, 'storeFaults'>[]> {
+async function pingAll(
+  { files, roots }: LocalRoots,
+  timeoutMs: number,
+): Promise<Omit<HealthReport, 'storeFaults' | 'unready'>[]> {
   const ping = async (root: Entry): Promise<number> =>
     await withOwnConnection(files, rootTarget(root), async (portal) => await portal.ping())
   const answers = await askAll(roots, ping, timeoutMs)
@@ -85,6 +97,32 @@ async function pingAll({ files, roots }: LocalRoots, timeoutMs: number): Promise
   )
   if (failures.length > 0) throw unhealthy(failures.join('\n'))
   return answers.map(({ actor: { name, peerId, pid }, value }) => ({ name, id: peerId, pid, rttMs: value! }))
+}
+
+/** Returns the deployments that deserve only a warning. @param waitMs false: all of them do */
+async function requireServing(
+  { files, roots, isResident }: LocalRoots,
+  waitMs: number | false,
+  timeoutMs: number,
+  output: Output,
+): Promise<Unready[]> {
+  if (!isResident) return []
+  const wait = async (root: Entry): Promise<Unready[]> =>
+    await withOwnConnection(
+      files,
+      rootTarget(root),
+      async (portal) => await untilServing(portal.with({ timeoutMs }), waitMs || 0),
+    )
+  const [answer] = await askAll(roots, wait, (waitMs || 0) + 2 * timeoutMs)
+  if (answer!.silent !== undefined) {
+    const why = `the deployments were not checked: ${answer!.silent}`
+    if (waitMs !== false && !answer!.isRefused) throw unhealthy(why)
+    output.note(`warning: ${why}`)
+  }
+  const unready = answer!.value ?? []
+  if (waitMs !== false && unready.some(blocksReadiness)) throw unhealthy(unready.map(showUnready).join('\n'))
+  for (const one of unready) output.note(`warning: ${showUnready(one)}`)
+  return unready
 }
 
 /** A local root has the records of the whole mesh, so no other machine is asked. */

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { open, readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { acceptInvitation, currentActor, GreenroomError, type HostingOptions, runResidentRoot } from '../../index.ts'
+import { currentActor, GreenroomError, type HostingOptions, runResidentRoot } from '../../index.ts'
 import { undoFounding } from '../../discovery/admission/founding.ts'
 import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
 import { isInvited } from '../../discovery/admission/membership.ts'
@@ -12,6 +12,8 @@ import { longerProfile, type ProfileName, profiles } from '../../discovery/recor
 import { readKeptProfile } from '../../discovery/seeds/kept-profile.ts'
 import { isSp } from '../../node/network/transports/transport-addresses.ts'
 import { describeNotStarted } from '../../deploy/cli/not-started.ts'
+import { joinAtStart } from '../../features/joining/accept-invitation.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { givenStore } from '../../durable/store/cli/given-store.ts'
 import { describeUnusableStore } from '../../durable/store/cli/unusable-store.ts'
 import { showStore } from '../../durable/store/store-url.ts'
@@ -21,10 +23,10 @@ import { residentRootStatus } from '../../startup/root/resident-root.ts'
 import { benchService } from '../mesh/bench-service.ts'
 import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
 import { rememberRoots } from '../mesh/remember-roots.ts'
-import { describeDroppedFlags, storeFlags } from './up-flags.ts'
+import { checkUpOptions, describeDroppedFlags, isHosting, storeFlags, upArguments } from './up-flags.ts'
 import { LOG_VARIABLE, rotateLogIfDetached } from './up-log.ts'
-import { badOption, CommandError, EXIT, type ExitCode } from '../command-error.ts'
-import { readDashboardAddress } from '../dashboard/read-address.ts'
+import { notifyWhenServing, type Restart, restartWhenReplaced, takeNotifySocket } from './up-service.ts'
+import { CommandError, EXIT, type ExitCode } from '../command-error.ts'
 import type { Dashboard } from '../dashboard/server.ts'
 import { givenInvitation, withoutInvitations } from '../input/given-invitation.ts'
 import { openOutput } from '../output/output.ts'
@@ -61,19 +63,14 @@ const DASHBOARD_ADDRESS = ':7070'
 
 /** Runs a resident root, in the foreground or as a detached process. */
 export async function up(options: MembershipOptions['up']): Promise<void> {
+  // The next steps take variables out, which a restart needs.
+  const env = { ...process.env }
   rotateLogIfDetached()
-  if (!isHosting(options) && (options.maxActors ?? options.maxActorsPerPeer) !== undefined)
-    throw badOption('--max-actors and --max-actors-per-peer require --allow-spawn or --allow-code')
-  if (options.allowCode === undefined && options.codeCacheMb !== undefined)
-    throw badOption('--code-cache-mb requires --allow-code')
-  if (options.gateway === undefined && options.gatewayAnnounce !== undefined)
-    throw badOption('--gateway-announce requires --gateway')
-  if (options.dashboard === undefined && options.act === true) throw badOption('--act requires --dashboard')
+  checkUpOptions(options)
   // Checked before an invitation is used up.
   const store = givenStore(options.store)
   // A store from the environment counts like the flag, both in this start's notes and in the next one's.
   const settings: MembershipOptions['up'] = { ...options, ...(store && { store }) }
-  if (typeof options.dashboard === 'string') readDashboardAddress(options.dashboard)
   const invitation = options.join === undefined ? undefined : await givenInvitation(options.join)
   const mesh = invitation === undefined ? chooseMesh(options) : await joinFirst(invitation, options)
   const { pid, hasSecret } = await residentRootStatus(mesh)
@@ -82,7 +79,7 @@ export async function up(options: MembershipOptions['up']): Promise<void> {
   for (const note of [await describeDroppedFlags(mesh, settings), notStarted, describeUnusableStore(store)])
     if (note !== undefined) openOutput(false).note(note)
   if (options.detach === true) await upInBackground(mesh, !hasSecret, invitation, options)
-  else await upHere(mesh, !hasSecret, settings)
+  else await upHere(mesh, !hasSecret, settings, { mesh, flags: upArguments(options), env })
 }
 
 /** The invitation's mesh overrides the environment and the current context, but not `--mesh` or `--context`. */
@@ -90,10 +87,16 @@ async function joinFirst(invitation: string, options: MeshChoice): Promise<strin
   if (isGuestInvitation(invitation))
     throw new GreenroomError('ONLY_A_GUEST', "a guest runs no resident root: use 'greenroom join' with this invitation")
   const isNamed = (options.mesh ?? options.context) !== undefined
-  return (await acceptInvitation(invitation, isNamed ? { mesh: chooseMesh(options) } : {})).mesh
+  return (await joinAtStart(invitation, isNamed ? chooseMesh(options) : undefined)).mesh
 }
 
-async function upHere(mesh: string, founded: boolean, options: MembershipOptions['up']): Promise<void> {
+async function upHere(
+  mesh: string,
+  founded: boolean,
+  options: MembershipOptions['up'],
+  restart: Restart,
+): Promise<void> {
+  const notifySocket = takeNotifySocket()
   // The output of deployments passes through here. A full disk or a closed pipe must not end them with the root.
   process.stderr.on('error', () => {})
   // libp2p skips the IPv6 address on a system without IPv6.
@@ -104,6 +107,7 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
   await using dashboard = await openDashboard(mesh, options)
   const main = async (): Promise<void> => {
     const { name, id, addresses, signal, metricsUrl, gatewayAddresses: gateway } = currentActor()
+    if (options.allowCode === true) await restartWhenReplaced(currentRuntime(), restart)
     await recordAddress(peer, isNamedAfterHost)
     await storeFlags(mesh, options)
     const open = addresses.filter((one) => !one.startsWith('/unix/') || isSp(one))
@@ -123,6 +127,7 @@ async function upHere(mesh: string, founded: boolean, options: MembershipOptions
     if (options.json === true) await openOutput(true).document(report)
     else console.log(describeStart(report, options).join('\n'))
     process.send?.(report)
+    if (notifySocket !== undefined) await notifyWhenServing(currentRuntime(), notifySocket)
     if (!signal.aborted) await once(signal, 'abort')
   }
   await runResidentRoot(main, {
@@ -196,10 +201,6 @@ function describeBackground({ mesh, pid, logFile }: UpReport): string[] {
 function describeOrigin({ mesh, founded }: UpReport, hasInvitation: boolean): string {
   if (founded) return `founded a new mesh '${mesh}': 'greenroom invite --mesh ${mesh}' lets other machines join`
   return hasInvitation ? `joined mesh '${mesh}' by invitation` : `rejoined mesh '${mesh}' with this machine's secret`
-}
-
-function isHosting({ allowSpawn, allowCode }: MembershipOptions['up']): boolean {
-  return allowSpawn !== undefined || allowCode === true
 }
 
 function hosting({ allowSpawn, maxActors, maxActorsPerPeer }: MembershipOptions['up']): HostingOptions {

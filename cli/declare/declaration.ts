@@ -2,6 +2,7 @@ import { type Command, type CommandOptions, type CommandUnknownOpts, Option, typ
 import { loosenChoices, readDashes } from '../input/read-declared.ts'
 import { readConditions } from '../input/read-option.ts'
 import { readTimeout } from '../input/read-time.ts'
+import { currentIo } from '../io.ts'
 
 /** The usual `--timeout` option. */
 export const TIMEOUT = ['--timeout <time>', 'how long to wait for replies, such as 500ms or 5s', readTimeout] as const
@@ -53,11 +54,17 @@ export function commandGroup<Declared extends Commands>(
       loosenChoices(command)
       command.action(async () => {
         await readDashes(command)
+        if (mayActAsHost()) await (await import('../install/as-host.ts')).actAsHost(command)
         const action = (await actions[name]!()) as Action<CommandUnknownOpts>
         onEnd(await action(...command.processedArgs, command.opts()))
       })
     }
   }
+}
+
+/** A superuser who has chosen a state directory keeps it. A test that passes its own `Io` keeps its process. */
+function mayActAsHost(): boolean {
+  return process.getuid?.() === 0 && currentIo() === process && !process.env['XDG_STATE_HOME']
 }
 
 /** Declares subcommands under one heading, with their shared options and examples. */

@@ -1,7 +1,7 @@
 import { Option } from 'commander'
 import { EVENT_TYPES, LEVELS, TOP_ORDERS } from '../input/choices.ts'
 import { readConditions, readCount, readPort, readRecent } from '../input/read-option.ts'
-import { readTimeout } from '../input/read-time.ts'
+import { readDuration, readTimeout } from '../input/read-time.ts'
 import { commandGroup, type Declaration, type OptionsOf, TIMEOUT, WHERE, withMeshOptions } from './declaration.ts'
 
 /** The subcommands that inspect a mesh. */
@@ -129,9 +129,16 @@ function declare(declaration: Declaration) {
       .option(...TIMEOUT),
     health: look(
       'health',
-      "exits with 0 if this machine's resident root answers or, without one, all its programs of the mesh do, and no actor here lacks a store that other replicas have",
-      ['greenroom health', 'greenroom health --mesh studio --timeout 2s'],
-    ).option(...TIMEOUT),
+      "exits with 0 if this machine's resident root answers and has started its deployments or, without one, all its programs of the mesh answer, and no actor here lacks a store that other replicas have",
+      ['greenroom health', 'greenroom health --mesh studio --timeout 2s --no-wait'],
+    )
+      .option(...TIMEOUT)
+      .option(
+        '--wait <time>',
+        'how long to wait for the deployments of a root that has just started; default 2m',
+        readDuration,
+      )
+      .option('--no-wait', 'only warns of deployments that do not serve yet, as for a liveness probe'),
     doctor: look('doctor', 'checks this machine and the mesh for problems, and suggests fixes', [
       'greenroom doctor',
       'greenroom doctor --verbose --port 4001',

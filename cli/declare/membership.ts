@@ -7,6 +7,8 @@ import { commandGroup, type Declaration, type OptionsOf, STORE, whyOption } from
 /** The subcommands that manage mesh membership. */
 export const membershipCommands = commandGroup('Manage membership:', declare, {
   up: async () => (await import('../commands/up.ts')).up,
+  install: async () => (await import('../commands/install.ts')).install,
+  uninstall: async () => (await import('../commands/install.ts')).uninstall,
   invite: async () => (await import('../commands/membership.ts')).printInvitation,
   join: async () => (await import('../commands/membership.ts')).joinByInvitation,
   rotate: async () => (await import('../commands/rotate.ts')).rotate,
@@ -19,74 +21,31 @@ export type MembershipOptions = OptionsOf<typeof declare>
 
 function declare(declaration: Declaration) {
   return {
-    up: declaration
-      .ofMesh('up', 'runs a resident root, which keeps this machine in the mesh until it is stopped', [
+    up: withRootOptions(
+      declaration.ofMesh('up', 'runs a resident root, which keeps this machine in the mesh until it is stopped', [
         'greenroom up',
         'greenroom up --port 4001 --detach',
         'greenroom up --metrics :9464',
         'greenroom up --gateway :4002',
         'greenroom up --allow-spawn --max-actors 8 --tag gpu',
+      ]),
+    ).option('--detach', 'runs in the background once started'),
+    install: withRootOptions(
+      declaration.ofMesh('install', "runs 'up' as a systemd service, or applies other flags or a new package to it", [
+        'sudo greenroom install --tag web --allow-code --proxy',
+        'sudo greenroom install --tag web --allow-code --join -',
+        'sudo greenroom install',
+        'greenroom install --tag web --allow-code --dry-run',
+      ]),
+    )
+      .option('--proxy', "also runs 'proxy --follow' for this machine's Caddy; default as before")
+      .option('--no-proxy', 'removes that service')
+      .option('--dry-run', 'prints what it would do'),
+    uninstall: declaration
+      .ofMesh('uninstall', "stops and removes the services of 'install', and keeps the data", [
+        'sudo greenroom uninstall',
       ])
-      .option('--port <number>', 'TCP port to listen on, on all interfaces, IPv4 and IPv6', readPort, 4001)
-      .option(
-        '--listen <address...>',
-        'host:port, :port, ws:// or sp+tcp:// URLs or multiaddrs to listen on, instead of --port',
-        readWords,
-      )
-      .option('--announce <address...>', 'host:port, URLs or multiaddrs to advertise, behind NAT or a proxy', readWords)
-      .option('--join <invitation>', 'accepts an invitation first; - reads it from standard input')
-      .addOption(
-        new Option(
-          '--relay <how>',
-          'offer: relays for members that cannot be dialled; use: is reached through the members it joins by; auto: uses a relay only if it cannot be dialled',
-        ).choices(['offer', 'use', 'auto']),
-      )
-      .option('--port-mapping', 'asks the router to forward a port to this root (UPnP)')
-      .option('--mdns', 'discovers roots with the same mesh secret on the local network (mDNS)')
-      .option('--name <name>', "this root's name; default the hostname")
-      .addOption(
-        new Option(
-          '--profile <profile>',
-          'network type, which sets the failure detection timeouts: loopback, lan or wan; default lan, or wan after joining a wan mesh',
-        ).choices(PROFILES),
-      )
-      .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
-      .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')
-      .option('--act', 'with --dashboard: lets the page stop actors, set log levels, and retry or drop timers')
-      .option('--tag <word...>', 'tags that programs can select this root by', readWords)
-      .option(
-        '--allow-spawn [directory]',
-        'lets mesh members start actors here, from modules in the directory (default the current one) or packages installed for it',
-      )
-      .option('--allow-code', 'lets mesh members ship and deploy any code here, as this user; implies --allow-spawn')
-      .option('--code-cache-mb <number>', 'size of the code cache in MiB; default 2048', readCount)
-      .option('--max-actors <number>', 'maximum number of hosted actors, 1 to 4096; default 64', readCount)
-      .option(
-        '--max-actors-per-peer <number>',
-        'maximum number of hosted actors per requesting actor; default 32, or --max-actors if lower',
-        readCount,
-      )
-      .option('--allow-chaos', "lets 'greenroom chaos' kill, freeze, cut off and slow this root and its actors")
-      .option('--allow-debug', 'lets mesh members debug this root and its actors, and so run any code here')
-      .option(
-        '--gateway <address...>',
-        'accepts guests at host:port, :port or, for browsers, ws://host:port',
-        readWords,
-      )
-      .option(
-        '--gateway-announce <address...>',
-        "addresses for guests' invitations, such as wss://host behind a proxy",
-        readWords,
-      )
-      .addOption(
-        new Option(
-          '--grants <mode>',
-          "required: answers only members with a grant, see 'greenroom grant'; default open",
-        ).choices(['open', 'required']),
-      )
-      .option(...STORE)
-      .option('--no-history', 'records no history, and keeps no copies for other machines')
-      .option('--detach', 'runs in the background once started'),
+      .option('--dry-run', 'prints what it would do'),
     invite: declaration
       .ofMesh('invite', 'prints an invitation that lets other machines join the mesh', [
         'greenroom invite',
@@ -146,4 +105,64 @@ function declare(declaration: Declaration) {
       ['greenroom leave --mesh studio'],
     ),
   }
+}
+
+/** The flags that `up` and `install` share. */
+function withRootOptions(command: ReturnType<Declaration['ofMesh']>) {
+  return command
+    .option('--port <number>', 'TCP port to listen on, on all interfaces, IPv4 and IPv6', readPort, 4001)
+    .option(
+      '--listen <address...>',
+      'host:port, :port, ws:// or sp+tcp:// URLs or multiaddrs to listen on, instead of --port',
+      readWords,
+    )
+    .option('--announce <address...>', 'host:port, URLs or multiaddrs to advertise, behind NAT or a proxy', readWords)
+    .option('--join <invitation>', 'accepts an invitation first; - reads it from standard input')
+    .addOption(
+      new Option(
+        '--relay <how>',
+        'offer: relays for members that cannot be dialled; use: is reached through the members it joins by; auto: uses a relay only if it cannot be dialled',
+      ).choices(['offer', 'use', 'auto']),
+    )
+    .option('--port-mapping', 'asks the router to forward a port to this root (UPnP)')
+    .option('--mdns', 'discovers roots with the same mesh secret on the local network (mDNS)')
+    .option('--name <name>', "this root's name; default the hostname")
+    .addOption(
+      new Option(
+        '--profile <profile>',
+        'network type, which sets the failure detection timeouts: loopback, lan or wan; default lan, or wan after joining a wan mesh',
+      ).choices(PROFILES),
+    )
+    .option('--metrics <address>', 'serves Prometheus metrics: :9464 on loopback, 0.0.0.0:9464 on all interfaces')
+    .option('--dashboard [address]', 'serves the web dashboard on a loopback port; default :7070')
+    .option('--act', 'with --dashboard: lets the page stop actors, set log levels, and retry or drop timers')
+    .option('--tag <word...>', 'tags that programs can select this root by', readWords)
+    .option(
+      '--allow-spawn [directory]',
+      'lets mesh members start actors here, from modules in the directory (default the current one) or packages installed for it',
+    )
+    .option('--allow-code', 'lets mesh members ship and deploy any code here, as this user; implies --allow-spawn')
+    .option('--code-cache-mb <number>', 'size of the code cache in MiB; default 2048', readCount)
+    .option('--max-actors <number>', 'maximum number of hosted actors, 1 to 4096; default 64', readCount)
+    .option(
+      '--max-actors-per-peer <number>',
+      'maximum number of hosted actors per requesting actor; default 32, or --max-actors if lower',
+      readCount,
+    )
+    .option('--allow-chaos', "lets 'greenroom chaos' kill, freeze, cut off and slow this root and its actors")
+    .option('--allow-debug', 'lets mesh members debug this root and its actors, and so run any code here')
+    .option('--gateway <address...>', 'accepts guests at host:port, :port or, for browsers, ws://host:port', readWords)
+    .option(
+      '--gateway-announce <address...>',
+      "addresses for guests' invitations, such as wss://host behind a proxy",
+      readWords,
+    )
+    .addOption(
+      new Option(
+        '--grants <mode>',
+        "required: answers only members with a grant, see 'greenroom grant'; default open",
+      ).choices(['open', 'required']),
+    )
+    .option(...STORE)
+    .option('--no-history', 'records no history, and keeps no copies for other machines')
 }

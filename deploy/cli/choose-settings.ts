@@ -1,11 +1,14 @@
 import { isAbsolute, posix, relative, resolve } from 'node:path'
+import { domainToASCII } from 'node:url'
 import { badOption } from '../../cli/command-error.ts'
+import { visible } from '../../cli/output/text.ts'
 import { METADATA_OPTIONS } from '../../discovery/records/metadata.ts'
 import * as option from '../../node/input/option-types.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { MIN_MEMORY_MB } from '../../nursery/process/limits.ts'
 import { outermost } from '../../features/code/copies/copy-spec.ts'
 import type { Release, Settings } from '../records/deployment.ts'
+import { isDomain, MAX_DOMAINS } from '../records/domains.ts'
 import { isInnerPath, MAX_INSTANCES, MAX_PERSISTED } from '../records/shapes.ts'
 import { DEPLOYED_DRAIN_MS, scaled } from '../waits.ts'
 import type { DeployOptions } from './declare.ts'
@@ -41,6 +44,7 @@ export function chooseSettings(options: Options, source: Source, latest?: Releas
       port: change(before.port, options.port, (port) => option.integer(1, 65_535)(port, '--port')),
       health: change(before.health, options.health, readHealthPath),
       healthOrigin: change(before.healthOrigin, options.health, readHealthOrigin),
+      domains: change(before.domains, options.domain, readDomains),
       instances: change(before.instances, options.instances, readInstances),
       memoryMb: change(before.memoryMb, options.memory, readMemory),
       startMs: change(before.startMs, options.startTimeout, (ms) => option.milliseconds(1)(ms, '--start-timeout')),
@@ -77,6 +81,22 @@ function readHealthOrigin(text: string): string | undefined {
   const url = URL.parse(unquote(text))
   if (url === null || !/^https?:$/.test(url.protocol)) return undefined
   return url.protocol === 'http:' && /^(localhost|127\.0\.0\.1|\[::1\])$/.test(url.hostname) ? undefined : url.origin
+}
+
+function readDomains(given: readonly string[]): string[] {
+  const domains = [...new Set(given.flatMap((text) => text.trim().split(/\s+/)).map(readDomain))].toSorted()
+  if (domains.length > MAX_DOMAINS) throw badOption(`--domain takes at most ${MAX_DOMAINS} domains`)
+  return domains
+}
+
+/** Accepts capitals, other alphabets, a final dot, and an address as a browser shows it. */
+function readDomain(text: string): string {
+  const name = text.replace(/^https?:\/\//i, '').replace(/\.?\/?$/, '')
+  // domainToASCII would cut off a path.
+  const domain = /[/\\?#]/.test(name) ? '' : domainToASCII(name)
+  if (isDomain(domain)) return domain
+  const lack = name.startsWith('*') ? 'and no wildcard, so list each name' : 'without a port or a path'
+  throw badOption(`--domain takes a name such as shop.example.com, ${lack}: got '${visible(text)}'`)
 }
 
 /** Returns MiB. As in Docker and PM2, `M` and `MB` mean that too. */

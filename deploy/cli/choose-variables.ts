@@ -2,11 +2,12 @@ import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { badOption } from '../../cli/command-error.ts'
 import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import { releasesOf, type Settings, type Variables } from '../records/deployment.ts'
+import { restamp, type StampedVariables } from '../policy/variable-stamps.ts'
+import type { Settings, Variables } from '../records/deployment.ts'
 import type { Deployment } from '../status/merged-deployment.ts'
 import { whyNotVariables } from '../records/shapes.ts'
 import type { DeployOptions } from './declare.ts'
-import { askVariables } from '../rollout/hosts.ts'
+import { currentVariables } from '../rollout/current-variables.ts'
 import { readEnvFile, readEnvFlags } from './read-variables.ts'
 
 /** The variables on a command line. */
@@ -29,25 +30,19 @@ export async function chooseVariables(
   given: GivenVariables,
   deployment: Deployment,
   meshView: MeshView,
-  warn: (message: string) => void,
-): Promise<{ readonly values: Variables; readonly listed: Settings['variables'] }> {
+  { warn, stamp }: { readonly warn: (message: string) => void; readonly stamp: number },
+): Promise<StampedVariables & { readonly listed: Settings['variables'] }> {
   const listed = deployment.latest?.settings?.variables
-  const before = await latestVariables(deployment, meshView)
-  const values = given.replacesAll ? given.values : merged([...before, ...given.values])
+  const before = await currentVariables(deployment, meshView)
+  const values = given.replacesAll ? given.values : merged([...before.values, ...given.values])
+  const stamps = restamp(before.stamps, given.replacesAll ? 'all' : given.values.map(([name]) => name), stamp)
   const names = values.map(([name]) => name)
   const dropped = listed?.names.filter((name) => !names.includes(name)) ?? []
   if (dropped.length > 0) warn(`${deployment.name} no longer gets ${dropped.join(', ')}`)
-  if (values.length === 0) return { values, listed: undefined }
-  if (isDeepStrictEqual(values, before)) return { values, listed }
+  if (values.length === 0) return { values, stamps, listed: undefined }
+  if (before.areLatest && isDeepStrictEqual(values, before.values)) return { values, stamps, listed }
   // A hash would let every reader of the list test guesses at a secret.
-  return { values, listed: { id: randomBytes(8).toString('hex'), names } }
-}
-
-async function latestVariables({ name, latest, records }: Deployment, meshView: MeshView): Promise<Variables> {
-  const id = latest?.settings?.variables?.id
-  if (id === undefined) return []
-  const { host } = records.find(({ status }) => releasesOf(status).includes(latest!))!
-  return await askVariables(meshView, host, name, id)
+  return { values, stamps, listed: { id: randomBytes(8).toString('hex'), names } }
 }
 
 /** The last value of each name, in the order of the names. */

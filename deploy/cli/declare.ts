@@ -11,6 +11,7 @@ export const deployCommands = commandGroup('Manage deployments:', declare, {
   releases: async () => (await import('./releases.ts')).releases,
   restart: async () => (await import('./restart.ts')).restart,
   exec: async () => (await import('./exec.ts')).exec,
+  proxy: async () => (await import('./proxy.ts')).proxy,
   undeploy: async () => (await import('./undeploy.ts')).undeploy,
 })
 
@@ -22,6 +23,7 @@ function declare(declaration: Declaration) {
     deploy: declaration
       .ofMesh('deploy', 'runs a project or a module on hosts with --allow-code, or replaces it host by host', [
         'greenroom deploy . --on alpha beta --port 3000 --health /healthz',
+        'greenroom deploy . --on tag=web --keep all --port 3000 --domain shop.example.com',
         'greenroom deploy . --dry-run',
         'greenroom deploy . --on tag=web --keep all --trial 1m',
         'greenroom deploy . --instances 2 --env-file prod.env --persist uploads',
@@ -60,6 +62,12 @@ function declare(declaration: Declaration) {
       .option('--port <port>', 'sets PORT, and keeps that port open through rollouts; default as before', readPort)
       .option('--no-port', 'has no port any longer')
       .option(
+        '--domain <names>',
+        "domains that 'greenroom proxy' serves over HTTPS from --port; default as before",
+        (text, before?: string[]) => readWords(text, before || []),
+      )
+      .option('--no-domain', 'has no domain any longer')
+      .option(
         '--health <path>',
         'must answer 2xx, before an instance gets requests and afterwards; a whole URL also sets Host; default as before',
       )
@@ -92,6 +100,7 @@ function declare(declaration: Declaration) {
       )
       .option('--no-stop-first', 'starts the new version first again')
       .option('--rollback', 'returns to the last good release, with its settings and variables')
+      .option('--keep-env', 'with --rollback: keeps the current variables, such as a secret that was replaced')
       .option('--to <release>', "with --rollback: a number or version that 'greenroom releases' lists"),
     deployments: declaration.ofMesh('deployments', 'lists the deployments, with the version and state on each host', [
       'greenroom deployments',
@@ -120,6 +129,22 @@ function declare(declaration: Declaration) {
       .option('--on <hosts...>', 'names of hosts, or conditions such as tag=eu; default one host that runs it')
       .showHelpAfterError(
         '(the order is name, options, -- and command, as in: greenroom exec shop --on beta -- node -v)',
+      ),
+    proxy: declaration
+      .ofMesh('proxy', 'prints a Caddyfile for the deployments with a --domain, or keeps a local Caddy up to date', [
+        'greenroom proxy',
+        'greenroom proxy --follow',
+        'greenroom proxy --follow --file /srv/caddy/shop.caddy --caddyfile /srv/caddy/Caddyfile',
+      ])
+      .option('-f, --follow', 'keeps running, and gives Caddy each change')
+      .option('--file <path>', "with --follow: the file that it keeps the sites in; default one in the mesh's folder")
+      .option(
+        '--caddyfile <path>',
+        'with --follow: your own Caddyfile, if it imports --file; default /etc/caddy/Caddyfile',
+      )
+      .option(
+        '--admin <address>',
+        "with --follow: Caddy's admin endpoint, as host:port or unix//PATH; default localhost:2019",
       ),
     undeploy: declaration
       .ofMesh('undeploy', 'drains a deployment and removes it from its hosts', [

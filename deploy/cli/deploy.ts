@@ -47,6 +47,7 @@ export async function deploy(given: string | undefined, options: Options): Promi
   if (options.rollback === true) return await rollBack(given, options)
   if (options.to !== undefined)
     throw badOption('--to chooses the release of a rollback: give --rollback too, or --on for hosts')
+  if (options.keepEnv === true) throw badOption('--keep-env is for --rollback: a deploy keeps the variables anyway')
   const request = readRequest(given, options)
   if (options.dryRun === true) return await dryRun(request)
   return await withHosts(options, async (hosts, meshView) => await deployToHosts(request, hosts, meshView))
@@ -95,9 +96,10 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
 
   warnOfAbsentHosts(deployment, warn)
   const chosen = chooseSettings(options, source, deployment.latest)
-  if (chosen.settings.health !== undefined && chosen.settings.port === undefined)
-    throw badOption('--health needs the port to ask: give --port too, or --no-health')
-  const variables = await chooseVariables(request.variables, deployment, meshView, warn)
+  requirePort(chosen.settings)
+  requireOwnDomains(name, chosen.settings, hosts)
+  const variables = await chooseVariables(request.variables, deployment, meshView, { warn, stamp: rollout.draft.stamp })
+  const draft = { ...rollout.draft, variableStamps: variables.stamps }
   const settings = { ...chosen.settings, variables: variables.listed }
   if (source.isFolder || hasSettings(settings)) await requireUpgraded(meshView, hosts, rollout.placement.targets)
   await requireRecentSettings(settings, rollout, hosts, meshView)
@@ -106,7 +108,7 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
   const releaseFor = releaseSender({ ...chosen, settings, code }, rollout, deployment, printer.onEvent)
   try {
     await followRollout(
-      { ...rollout, deployment, hosts, variables: variables.values, releaseFor },
+      { ...rollout, draft, deployment, hosts, variables: variables.values, releaseFor },
       meshView,
       printer,
       output,
@@ -124,6 +126,20 @@ async function deployToHosts(request: Request, hosts: Hosts, meshView: MeshView)
   }
 }
 
+function requirePort({ port, health, domains }: Settings): void {
+  if (port !== undefined) return
+  if (health !== undefined) throw badOption('--health needs the port to ask: give --port too, or --no-health')
+  if (domains !== undefined) throw badOption('--domain needs the port to forward to: give --port too, or --no-domain')
+}
+
+function requireOwnDomains(name: string, { domains = [] }: Settings, { answers }: Hosts): void {
+  for (const other of answers.flatMap(({ deployments }) => deployments)) {
+    const taken = other.current?.settings?.domains?.find((domain) => domains.includes(domain))
+    if (taken === undefined || other.name === name) continue
+    throw badOption(visible(`the deployment ${other.name} has the domain ${taken}: first deploy that one without it`))
+  }
+}
+
 /** A host of 0.4.0 would drop these settings, also when it takes the release from a peer. */
 async function requireRecentSettings(
   settings: Settings,
@@ -131,19 +147,22 @@ async function requireRecentSettings(
   hosts: Hosts,
   meshView: MeshView,
 ): Promise<void> {
-  const { releaseCommand, assets = [] } = settings
-  if (releaseCommand === undefined && assets.length === 0) return
+  const { releaseCommand, assets, domains } = settings
+  const used = { '--assets': assets?.[0], '--release-command': releaseCommand, '--domain': domains }
+  const [flag] = Object.entries(used).find(([, value]) => value !== undefined) ?? []
+  if (flag === undefined) return
   const { targets, keep } = placement
   const spares = hosts.members.filter((host) => keep !== undefined && selects(keep.on, host))
-  await requireRecent(meshView, hosts, [...targets, ...spares], assets.length > 0 ? '--assets' : '--release-command')
+  await requireRecent(meshView, hosts, [...targets, ...spares], flag)
 }
 
-/** Another command may have reached only those hosts, and this one would then undo its changes. */
+/** Another command may have reached only those hosts, and this one would then undo its settings. */
 function warnOfAbsentHosts({ plan, up, latest }: Deployment, warn: (message: string) => void): void {
   const absent = assignmentsOf(plan).filter((host) => !host.isRemoved && findHost(up, host) === undefined)
   if (absent.length === 0 || latest === undefined) return
   const names = [...new Set(absent.map(({ name }) => name))].toSorted().join(', ')
-  const risk = 'If a later one reached only hosts that are away, give its flags again'
+  const risk =
+    'If a later one reached only hosts that are away, its variables are merged in when they return, but give its other flags again'
   warn(`away: ${names}. The settings and variables that stay are those of release ${latest.serial}. ${risk}`)
 }
 

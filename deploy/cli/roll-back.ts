@@ -7,7 +7,13 @@ import type { HostRef } from '../policy/plan.ts'
 import { type Release, releasesOf } from '../records/deployment.ts'
 import { chooseRollout } from '../rollout/choose-rollout.ts'
 import { type Hosts, mentionSilent } from '../rollout/hosts.ts'
-import { chooseRollback, noPrevious, prepareRollback, type RollbackRequest } from '../rollout/prepare-rollback.ts'
+import {
+  chooseRollback,
+  type ChosenRollback,
+  noPrevious,
+  prepareRollback,
+  type RollbackRequest,
+} from '../rollout/prepare-rollback.ts'
 import { originOf } from '../rollout/rollback.ts'
 import { type Deployment, deploymentOf } from '../status/merged-deployment.ts'
 import type { DeployOptions } from './declare.ts'
@@ -27,6 +33,7 @@ const NOT_IN_ROLLBACK = [
   'releaseCommand',
   'assets',
   'port',
+  'domain',
   'health',
   'instances',
   'env',
@@ -55,11 +62,12 @@ export async function rollBack(given: string | undefined, options: Options): Pro
       to: options.to === undefined ? undefined : findRelease(options.to, deployment, hosts),
       insistsOnTrial: options.trial !== undefined,
       stopFirst: options.stopFirst,
+      keepsVariables: options.keepEnv === true,
       mesh: meshView,
       onEvent: printer.onEvent,
     }
     const rollback = await chooseRollback(request)
-    if (options.dryRun === true) await printTarget(deployment.name, rollback.target, request.placement.targets, output)
+    if (options.dryRun === true) await printTarget(deployment.name, rollback, request.placement.targets, output)
     else await followRollout(await prepareRollback(rollback, request), meshView, printer, output)
   })
 }
@@ -80,9 +88,21 @@ function findRelease(given: string, { name, plan, records }: Deployment, hosts: 
   throw new CommandError('AMBIGUOUS', EXIT.noActor, `'${given}' fits several releases of ${name}: ${cure}`)
 }
 
-async function printTarget(name: string, target: Release, targets: readonly HostRef[], output: Output): Promise<void> {
+async function printTarget(
+  name: string,
+  { target, variables }: ChosenRollback,
+  targets: readonly HostRef[],
+  output: Output,
+): Promise<void> {
   const { version } = target
-  if (output.json) return await output.document({ name, release: originOf(target), version, hosts: targets })
+  if (output.json)
+    return await output.document({
+      name,
+      release: originOf(target),
+      version,
+      hosts: targets,
+      changedVariables: variables.changed,
+    })
   const release = `release ${originOf(target)}, version ${shortVersion(version)}`
   await output.line(`${visible(name)} would return to ${release}, on ${targets.map(showName).join(', ')}`)
 }

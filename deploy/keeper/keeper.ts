@@ -8,18 +8,22 @@ import { describeError, GreenroomError, LimitExceeded } from '../../node/errors/
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { DeployStats } from '../../telemetry/deploy-stats.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { Deployer } from '../runtime/deployer.ts'
+import { ownPackage } from '../runtime/own-package.ts'
 import type { DeploymentStatus } from '../records/deployment.ts'
 import { leavingError } from '../records/leaving.ts'
 import { findHost } from '../policy/placement.ts'
 import { MAX_DEPLOYMENTS } from '../records/shapes.ts'
 import { CATCH_UP_MS, scaled, waitScale } from '../waits.ts'
+import { hostStats } from './host-stats.ts'
 import { Orders } from './orders.ts'
 import { otherHosts, ownHost, PEER_ANSWER_MS } from './peers.ts'
 import { announcedBy, PlanGossip } from './plan-gossip.ts'
 import { Reconciler } from './reconciler.ts'
 import { ReleaseTransfers } from './release-transfers.ts'
+import { StartUp } from './start-up.ts'
 import { Trials } from './trials.ts'
 
 /** Deployments that a root starts by itself at a time. @limit Internal */
@@ -35,6 +39,7 @@ export class Keeper {
   readonly orders: Orders
   readonly gossip: PlanGossip
   readonly transfers: ReleaseTransfers
+  readonly startUp: StartUp
   readonly #runtime: ActorRuntime
   /** By the deployment's name. */
   readonly #reconcilers = new Map<string, Reconciler>()
@@ -58,6 +63,7 @@ export class Keeper {
     this.orders = new Orders(this.deployer, this.trials)
     this.gossip = new PlanGossip(this.deployer)
     this.transfers = new ReleaseTransfers(this.deployer)
+    this.startUp = new StartUp(this.deployer, () => this.list())
     this.orders.onOrder = (name) => this.#reconcilers.get(name)?.giveWay()
     this.deployer.records.onChange = (name) => this.#onRecordChange(name)
   }
@@ -70,6 +76,7 @@ export class Keeper {
   /** Starts the recorded deployments in the background, and follows the mesh from now on. */
   start(): void {
     this.#followMesh()
+    this.#runtime.atEnd(ownPackage.watch())
     void this.#runtime.scope.run(async () => await this.#startAll())
   }
 
@@ -81,6 +88,10 @@ export class Keeper {
         this.orders.activity(name) ?? this.trials.activity(name) ?? this.#reconcilers.get(name)?.activity()
       return { ...this.deployer.status(name), activity }
     })
+  }
+
+  async vitals(): Promise<{ deploy: DeployStats }> {
+    return { deploy: await hostStats(this.deployer, (name) => this.#reconcilers.get(name)?.reverts ?? 0) }
   }
 
   /** Serves `catchUp`. */
@@ -102,9 +113,22 @@ export class Keeper {
     const deadline = performance.now() + scaled(CATCH_UP_MS)
     this.#lookAtMesh()
     await mapConcurrently(recorded, MAX_DEPLOYED_BOOTS, async (name) => {
-      await waitAtMost(Math.max(0, deadline - performance.now()), this.#reconcilerOf(name).steps.run())
+      await this.#catchUpUntil(deadline, name)
       await this.#orLog(`${name} was not started`, this.deployer.restore(name))
     })
+    await this.#startKept(recorded, deadline)
+    this.startUp.finish()
+  }
+
+  /** A new host learns only from its peers what `--keep` wants of it. */
+  async #startKept(recorded: readonly string[], deadline: number): Promise<void> {
+    await waitAtMost(PEER_ANSWER_MS, this.gossip.sync.run())
+    const others = this.deployer.records.names().filter((name) => !recorded.includes(name))
+    await Promise.all(others.map(async (name) => await this.#catchUpUntil(deadline, name)))
+  }
+
+  async #catchUpUntil(deadline: number, name: string): Promise<void> {
+    await waitAtMost(Math.max(0, deadline - performance.now()), this.#reconcilerOf(name).steps.run())
   }
 
   /** After a power cut, the other hosts may be a moment behind this one. */

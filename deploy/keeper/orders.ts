@@ -17,6 +17,7 @@ import { bringsCode, variablesIn, withoutReleases, withPlan } from '../policy/ne
 import { upgradeRelease, upgradeUndeploy, withRecordedSettings } from '../policy/older-release.ts'
 import { runReleaseCommand } from '../process/release-command.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
+import { ownPackage } from '../runtime/own-package.ts'
 import { recordAct } from '../runtime/record-act.ts'
 import type { RunningRelease } from '../runtime/running-release.ts'
 import { readDeployOrder, readUndeployOrder } from '../records/shapes.ts'
@@ -46,6 +47,7 @@ export class Orders {
   /** @param progress set if the release's command is to run */
   async deploy(peer: string, given: unknown, as: unknown, progress?: CommandProgress): Promise<DeployOutcome> {
     const order = readDeployOrder(given)
+    ownPackage.requireUnchanged()
     const by = requesterOf(this.#deployer.runtime.discovery, peer, as)
     this.onOrder(order.name)
     let hasStarted = false
@@ -69,6 +71,7 @@ export class Orders {
 
   async restart(peer: string, name: string | undefined, as: unknown): Promise<string[]> {
     if (name === undefined) return []
+    ownPackage.requireUnchanged()
     const deployer = this.#deployer
     const by = requesterOf(deployer.runtime.discovery, peer, as)
     return await deployer.change(name, async (caller) => {

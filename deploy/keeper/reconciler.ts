@@ -1,3 +1,4 @@
+import { areaLog } from '../../node/actor/log.ts'
 import type { Semaphore } from '../../node/async/semaphore.ts'
 import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
@@ -10,6 +11,7 @@ import type { Deployer } from '../runtime/deployer.ts'
 import type { Activity, Release } from '../records/deployment.ts'
 import { joinChange } from '../policy/changes.ts'
 import { describeVerdict } from '../policy/describe-verdict.ts'
+import { withMergedVariables } from '../policy/merge-variables.ts'
 import {
   type PlannedRecord,
   releaseFor,
@@ -48,6 +50,8 @@ export class Reconciler {
   readonly steps: BackgroundTask
   /** Apart from the steps, so that a large old release holds up no revert. */
   readonly copies: BackgroundTask
+  /** How often it has taken the host off a release that has failed. */
+  reverts = 0
   readonly #name: string
   readonly #deployer: Deployer
   readonly #transfers: ReleaseTransfers
@@ -96,7 +100,7 @@ export class Reconciler {
       this.#activity = activityOf(due)
       const step = due.type === 'retire' && !(await this.#othersServe(due)) ? due.meanwhile : due
       if (step === undefined) return this.steps.runAfter(scaled(RETIRE_POLL_MS))
-      await (step.type === 'run' ? this.#fetchAndTake(step) : this.#take(step))
+      await (step.type === 'run' || step.type === 'merge' ? this.#fetchAndTake(step) : this.#take(step))
     }
     this.#activity = undefined
     void this.copies.run()
@@ -116,7 +120,7 @@ export class Reconciler {
     return undefined
   }
 
-  async #fetchAndTake(step: StepOf<'run'>): Promise<void> {
+  async #fetchAndTake(step: StepOf<'run' | 'merge'>): Promise<void> {
     const held = this.#heldBack
     if (held?.rollout === step.rollout.id && performance.now() < held.until) throw held.error
     await cancelScope(async (scope) => {
@@ -137,6 +141,8 @@ export class Reconciler {
       switch (step.type) {
         case 'run':
           return await this.#run(step, caller)
+        case 'merge':
+          return await this.#merge(step)
         case 'stop':
           return await this.#stop(step.reason)
         case 'retire':
@@ -160,6 +166,7 @@ export class Reconciler {
       await this.#update((before, self) => withCurrent(before, sent, self))
       if (!hasStarted) return
       const type = reason === 'revert' ? 'reverted' : 'deployed'
+      if (reason === 'revert') this.reverts += 1
       const subject = deployer.subject(this.#name, running)
       recordChange(deployer.runtime, { type, subject, from, to: sent.release, why: explain(reason, from) })
     }
@@ -179,12 +186,20 @@ export class Reconciler {
     }
   }
 
+  async #merge({ rollout, other }: StepOf<'merge'>): Promise<void> {
+    await this.#update((record, self) => withMergedVariables(record, rollout, other, self))
+    areaLog('deploy').warn(
+      `${this.#name}: release ${rollout.serial} by ${rollout.by} did not know of variables that ${other.by} had set, so a new release has both`,
+    )
+  }
+
   async #stop(reason: 'undeployed' | 'revert' | 'surplus'): Promise<void> {
     const deployer = this.#deployer
     const from = deployer.records.get(this.#name)?.current
     const why = explain(reason, from)
     const type = reason === 'revert' ? 'reverted' : 'undeployed'
     await this.#update(withoutCurrent)
+    if (reason === 'revert') this.reverts += 1
     recordChange(deployer.runtime, { type, subject: deployer.subject(this.#name), from, why })
     await deployer.stop(this.#name, why.split('\n')[0]!, reason === 'revert' ? 'keep output' : 'drop output')
   }
@@ -252,11 +267,14 @@ function explain(reason: keyof typeof REASONS | 'revert', from: Release | undefi
 function isSameStep(step: Step, other: Step | undefined): boolean {
   if (step.type === 'run' && other?.type === 'run')
     return step.reason === other.reason && step.rollout.id === other.rollout.id
+  if (step.type === 'merge' && other?.type === 'merge')
+    return step.rollout.id === other.rollout.id && step.other.id === other.other.id
   return step.type === other?.type
 }
 
 function activityOf(step: Step): Activity | undefined {
   if (step.type === 'run')
     return { type: step.reason === 'revert' ? 'reverting' : 'catching up', version: step.rollout.version }
+  if (step.type === 'merge') return { type: 'catching up', version: step.rollout.version }
   return step.type === 'stop' || step.type === 'retire' ? { type: 'retiring' } : undefined
 }

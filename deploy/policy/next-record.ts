@@ -8,7 +8,7 @@ import {
   type StoredRecord,
   type Variables,
 } from '../records/deployment.ts'
-import { rolloutsToKeep } from './next-step.ts'
+import { newerVariables, rolloutsToKeep } from './next-step.ts'
 import { upgradeRecord } from './older-release.ts'
 import type { Host } from './placement.ts'
 import {
@@ -111,12 +111,18 @@ function tidy(record: PlannedRecord, self: Host): PlannedRecord {
   return { name, serial, hosts, current, previous, others, secrets, plan }
 }
 
+function isMergedInto(running: Rollout, rollout: Rollout, plan: Plan): boolean {
+  return rollout.version === running.version && newerVariables(plan, rollout).length > 0
+}
+
 /** The last good release before the current one. A rollback leaves none, so that no repetition can undo it. */
 function previousOf(current: Release, plan: Plan, byId: ReadonlyMap<string, Release>): Release | undefined {
   const running = current.rollout!
   if (current.origin !== undefined && !isBad(running)) return undefined
   const earlier = plan.rollouts.filter((rollout) => newestFirst(running, rollout) < 0)
-  return [...earlier.filter(isGood), ...earlier]
+  // One with outdated variables was replaced by a merge, which has the same code.
+  const good = earlier.filter((rollout) => isGood(rollout) && !isMergedInto(running, rollout, plan))
+  return [...good, ...earlier]
     .flatMap(({ release }) => byId.get(release) ?? [])
     .find((release) => release.id !== current.id && !runsAlike(release, current))
 }

@@ -12,6 +12,7 @@ import {
   selects,
 } from './placement.ts'
 import { isBad, isGood, keptRollouts, newestFirst, type Plan, type Rollout, spreads, type Stamped } from './plan.ts'
+import { hasNews } from './variable-stamps.ts'
 
 /** All that a host knows. */
 export interface Situation {
@@ -29,6 +30,8 @@ export type Step =
       readonly rollout: Rollout
       readonly afterMs: number
     }
+  /** Adds a rollout that has the release of `rollout`, with the variables that are newer in `other`. */
+  | { readonly type: 'merge'; readonly rollout: Rollout; readonly other: Rollout }
   /** Lists itself among the hosts of `--keep`. */
   | { readonly type: 'join' }
   | { readonly type: 'stop'; readonly reason: 'undeployed' | 'revert' }
@@ -44,6 +47,14 @@ export type Step =
 
 /** What a host should do next. Undefined if it is where it should be. */
 export function nextStep(situation: Situation): Step | undefined {
+  const step = releaseStep(situation)
+  const isRunning = situation.record.current !== undefined && situation.record.current.rollout?.outcome !== 'on trial'
+  // A host that knows a newer value never starts a release with the older one. A revert does not wait for a transfer.
+  const mayMerge = step === undefined ? isRunning : step.type === 'run' && step.reason !== 'revert'
+  return (mayMerge ? mergeStep(situation) : undefined) ?? step
+}
+
+function releaseStep(situation: Situation): Step | undefined {
   const { self, up, record } = situation
   const running = record.current?.rollout
   if (running !== undefined && wasUndeployed(situation, running)) return { type: 'stop', reason: 'undeployed' }
@@ -80,6 +91,20 @@ function removalOf({ self, up, record: { plan } }: Situation): Stamped | undefin
   // Under `--keep`, a new host may well take the name of one that was dropped.
   const isOwn = plan.rule?.keep === undefined || assignment?.id === self.id
   return assignment?.isRemoved === true && isOwn ? assignment : undefined
+}
+
+function mergeStep(situation: Situation): Step | undefined {
+  const { record } = situation
+  const rollout = newestSpreading(situation)
+  const other = rollout && newerVariables(record.plan, rollout).find((one) => has(record, one))
+  return other && { type: 'merge', rollout: rollout!, other }
+}
+
+/** The earlier rollouts with variables that a rollout's command did not see. */
+export function newerVariables({ rollouts }: Plan, rollout: Rollout): Rollout[] {
+  return rollouts.filter(
+    (one) => newestFirst(rollout, one) < 0 && spreads(one) && hasNews(one.variableStamps, rollout.variableStamps),
+  )
 }
 
 function updateStep(situation: Situation): Step | undefined {

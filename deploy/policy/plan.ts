@@ -1,6 +1,7 @@
 // What the hosts of a mesh agree on about one deployment. Copies of a plan can be merged in any order, and any number
 // of times, with the same result. So no host needs to lead. docs/internals/rollouts.md explains the whole protocol.
 import type { Condition } from '../../discovery/lookup/conditions.ts'
+import type { VariableStamps } from './variable-stamps.ts'
 
 /** Good releases that a host keeps for rollbacks. @limit Deployments */
 const KEPT_RELEASES = 5
@@ -62,6 +63,8 @@ export interface Rollout extends Stamped, Verdict {
   readonly trialMs?: number | undefined
   readonly reverts?: boolean | undefined
   readonly stateVersions?: StateVersions | undefined
+  /** When its variables were set. Releases before 0.5.0 leave it out, and drop it. */
+  readonly variableStamps?: VariableStamps | undefined
 }
 
 /** The latest word on whether one host has the deployment. */
@@ -117,6 +120,9 @@ export function assignmentsOf({ hosts, joined = [], rule }: Plan): Assignment[] 
 
 /** Merges two reports of one rollout. */
 export function mergeRollouts(a: Rollout, b: Rollout): Rollout {
+  if (a.variableStamps === undefined && b.variableStamps !== undefined) return mergeRollouts(b, a)
+  if (a.variableStamps !== undefined && b.variableStamps === undefined)
+    return mergeRollouts(a, { ...b, variableStamps: a.variableStamps })
   const order =
     OUTCOMES.indexOf(a.outcome) - OUTCOMES.indexOf(b.outcome) ||
     Number(a.stateVersions !== undefined) - Number(b.stateVersions !== undefined)

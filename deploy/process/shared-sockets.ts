@@ -28,6 +28,13 @@ export class SharedSockets {
     return [...this.#held.values()].flatMap(({ address }) => portOf(address) ?? [])
   }
 
+  /** The address that a port is bound to. */
+  ipOf(port: number | undefined): string | undefined {
+    for (const { address } of this.#held.values())
+      if (typeof address !== 'string' && address.port === port) return address.address
+    return undefined
+  }
+
   handleOf(key: string): SocketHandle | undefined {
     return this.#held.get(key)?.handle
   }

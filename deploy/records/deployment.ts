@@ -18,6 +18,8 @@ export interface Settings {
   readonly health?: string | undefined
   /** The scheme and host, if `--health` was a whole URL. */
   readonly healthOrigin?: string | undefined
+  /** The names under which `greenroom proxy` serves its port. */
+  readonly domains?: readonly string[] | undefined
   /** As the user wrote it. */
   readonly releaseCommand?: string | undefined
   /** Folders below the project's root. It is empty after `--no-assets`. */
@@ -167,6 +169,8 @@ export interface DeploymentStatus extends DeploymentRecord {
   readonly ready?: number | undefined
   readonly health?: readonly InstanceStatus[] | undefined
   readonly activity?: Activity | undefined
+  /** The IP address that `--port` is bound to, while the root holds it. Releases before 0.5.0 leave it out. */
+  readonly boundTo?: string | undefined
   /** The peer id of a deployed file's first running actor. */
   readonly actor?: string | undefined
   /** Since this release was last started by a deploy or by the root. */
@@ -216,7 +220,18 @@ export function runKey({
     persist,
     variables?.id,
     ...(since050.some((one) => one !== undefined) ? since050 : []),
+    ...(settings.domains === undefined ? [] : [settings.domains]),
   ])
+}
+
+/** The same code and settings with other variables, as a release of its own. */
+export function withVariableList<T extends DeployOrder['release']>(
+  release: T,
+  id: string,
+  listed: Settings['variables'],
+): T {
+  const variables = listed?.names.length === 0 ? undefined : listed
+  return { ...release, id, settings: { ...release.settings, variables } }
 }
 
 export function hasSettings(settings: Settings = {}): boolean {

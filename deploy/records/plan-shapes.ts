@@ -17,6 +17,11 @@ const stateVersion = shape.map(
   ({ kind, version }) => [kind, version] as const,
 )
 
+const variableStamp = shape.map(
+  shape.exactTuple({ name: word, stamp: shape.count }),
+  ({ name, stamp }) => [name, stamp] as const,
+)
+
 export const HOSTS = shape.list(shape.object(host), MAX_DEPLOYMENT_HOSTS)
 const selector = shape.object({ hosts: HOSTS, where: shape.list(condition, 1_024) })
 const count = shape.matching<Keep['count']>(
@@ -43,6 +48,7 @@ export const ROLLOUT = shape.object({
   trialMs: shape.optional(shape.integer(0, MAX_TIMEOUT_MS)),
   reverts: shape.optional(shape.boolean),
   stateVersions: shape.optional(shape.list(stateVersion, 1_024)),
+  variableStamps: shape.optional(shape.object({ all: shape.count, names: shape.list(variableStamp, 65_536) })),
 })
 
 const assignment = shape.object({ ...host, ...stamped, rank: shape.count, isRemoved: shape.boolean })

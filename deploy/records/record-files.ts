@@ -1,10 +1,11 @@
 // The deployment records of a host: one file for each. docs/operations/deployments.md describes the format.
-import { rm } from 'node:fs/promises'
+import { rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { unescape } from 'node:querystring'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import {
   clearTemporaryFiles,
+  isDiskFull,
   namesIn,
   openPrivateDirectory,
   readPrivateFile,
@@ -20,15 +21,19 @@ import { STORED_RECORD } from './shapes.ts'
 const RECORD_FORMAT = 2
 /** One record. A larger one counts as damaged. @limit Internal */
 const MAX_RECORD_BYTES = 64 * 2 ** 20
+/** Disk space that a host sets aside, so that it can record an undeploy when its disk is full. @limit Deployments */
+const RESERVE_BYTES = 2 ** 20
 const FORMAT = shape.object({ format: shape.count })
 const FILE_NAME = /^((?:[a-z0-9_-]|%[0-9A-F]{2})+)\.json$/
 
 export class RecordFiles {
   readonly #folder: string
+  readonly #reserve: string
 
   /** @param kept the mesh's folder of kept files */
   constructor(kept: string) {
     this.#folder = join(kept, 'deployments')
+    this.#reserve = join(kept, 'reserve')
   }
 
   /** The names of all deployments. Other files, such as backups, are ignored. */
@@ -72,12 +77,28 @@ export class RecordFiles {
     await openPrivateDirectory(this.#folder)
     const format = readyReleasesOf(record).every(isPlain) ? 1 : RECORD_FORMAT
     const text = JSON.stringify({ format, ...record }, null, 2)
-    await replacePrivateFile(this.#pathOf(record.name), `${text}\n`)
+    const replace = async (): Promise<void> => await replacePrivateFile(this.#pathOf(record.name), `${text}\n`)
+    try {
+      await replace()
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+      await rm(this.#reserve, { force: true })
+      await replace()
+    } finally {
+      await this.#refillReserve()
+    }
   }
 
   async remove(name: string): Promise<void> {
     await rm(this.#pathOf(name), { force: true })
     await syncDirectory(await openPrivateDirectory(this.#folder))
+  }
+
+  async #refillReserve(): Promise<void> {
+    const { size = 0 } = (await stat(this.#reserve).catch(() => undefined)) ?? {}
+    if (size >= RESERVE_BYTES) return
+    // On a full disk it takes what there is, and the next write tries again.
+    await writeFile(this.#reserve, Buffer.alloc(RESERVE_BYTES - size), { flag: 'a', mode: 0o600 }).catch(() => {})
   }
 
   #pathOf(name: string): string {

@@ -1,4 +1,5 @@
 // Checks deployments that come from a file or a peer.
+import { isIP } from 'node:net'
 import { MAX_GROUP_BYTES, MAX_GROUPS } from '../../discovery/records/metadata.ts'
 import { InvalidArgument, ProtocolError } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
@@ -16,6 +17,7 @@ import {
   type UndeployOrder,
   type Variables,
 } from './deployment.ts'
+import { isDomain, MAX_DOMAINS } from './domains.ts'
 import { INSTANCE_STATUS } from './instance-status.ts'
 import { HOSTS, PLAN_FIELDS, ROLLOUT, VERDICT } from './plan-shapes.ts'
 import type { Plan, Verdict } from '../policy/plan.ts'
@@ -55,6 +57,7 @@ const settings = shape.object({
   port: shape.optional(shape.integer(1, 65_535)),
   health: shape.optional(shape.pattern("a URL's path", /^\/[!-~]{0,8192}$/)),
   healthOrigin: shape.optional(shape.pattern("a URL's origin", /^https?:\/\/[!-~]{1,512}$/)),
+  domains: shape.optional(shape.list(shape.matching('a domain', isDomain), MAX_DOMAINS, 1)),
   releaseCommand: shape.optional(script),
   assets: shape.optional(shape.list(innerPath, MAX_PERSISTED)),
   instances: shape.optional(shape.integer(1, MAX_INSTANCES)),
@@ -133,6 +136,7 @@ const STATUSES = shape.list(
     ready: shape.optional(shape.count),
     health: shape.lenient(shape.list(INSTANCE_STATUS, MAX_INSTANCES)),
     activity: shape.lenient(ACTIVITY),
+    boundTo: shape.lenient(shape.matching<string>('an IP address', (ip) => typeof ip === 'string' && isIP(ip) !== 0)),
     actor: shape.optional(word),
     restarts: shape.count,
     problem: shape.optional(shape.string),

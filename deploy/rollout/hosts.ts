@@ -8,6 +8,8 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { CODE_GROUP } from '../../features/code/code-host.ts'
 import { askAll, unanswered, type Unanswered } from '../../nursery/inspect/ask-all.ts'
+import { VITALS } from '../../nursery/events/builtins.ts'
+import { hasFullDisk, readDeployStats } from '../../telemetry/deploy-stats.ts'
 import { DEPLOYMENT_VARIABLES, DEPLOYMENTS, RESTART_DEPLOYMENT } from '../builtins.ts'
 import { DEPLOYED_START_MS, type Release, type Variables } from '../records/deployment.ts'
 import { type DeploymentRow, deploymentRows } from '../status/deployment-rows.ts'
@@ -108,6 +110,12 @@ async function requireBuiltin(
 /** Whether a call failed because the host's release is older than the built-in. */
 export function lacksBuiltin(error: unknown): boolean {
   return error instanceof RemoteActorError && error.cause instanceof NotExposed
+}
+
+/** False also if the host does not say. */
+export async function reportsFullDisk(portal: Portal): Promise<boolean> {
+  const [answer] = await askAll([portal], async (host) => await ask(host, VITALS, 0, true), LIST_MS)
+  return hasFullDisk(readDeployStats(answer!.value ?? {}))
 }
 
 /** A portal for a change of a host, or undefined if it is away or silent. */

@@ -13,6 +13,7 @@ import { changeTimeout, type Hosts, lacksBuiltin, type MeshAccess, portalTo, rea
 import { migrationWarning } from './migration-warning.ts'
 import type { RolloutRequest } from './roll-out.ts'
 import { earlierOn, hostsApart, isGoodRelease, originOf, type Rollback, rollbackOf, targetOn } from './rollback.ts'
+import { keptVariables, restoredVariables, type RollbackVariables } from './rollback-variables.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
 import { readStateVersions } from './state-versions.ts'
 
@@ -25,34 +26,43 @@ export interface RollbackRequest extends ChosenRollout {
   readonly insistsOnTrial: boolean
   /** Default: whether either release asks for it. */
   readonly stopFirst: boolean | undefined
+  /** Whether the current variables stay, in place of those of the release. */
+  readonly keepsVariables: boolean
   readonly mesh: MeshAccess
   readonly onEvent: OnEvent
 }
 
+export type ChosenRollback = Rollback & { readonly variables: RollbackVariables }
+
 /** Chooses the release, and warns of the risks. It changes no host. @throws RolloutError `NO_PREVIOUS_VERSION` */
-export async function chooseRollback(request: RollbackRequest): Promise<Rollback> {
-  const { to } = request
+export async function chooseRollback(request: RollbackRequest): Promise<ChosenRollback> {
+  const { to, deployment, mesh, keepsVariables } = request
   const rollback = to === undefined ? toLastGood(request) : { isRepeated: false, target: to, undone: undefined }
   warnOfTarget(rollback.target, request)
   await warnOfMigrations(rollback.target, request)
-  return rollback
+  const variables = await (keepsVariables
+    ? keptVariables(deployment, mesh)
+    : restoredVariables(rollback.target, deployment, mesh))
+  warnOfVariables(variables, request)
+  return { ...rollback, variables }
 }
 
 /** Gets the release to the hosts, and returns the rollout to it. @throws RolloutError `NO_PREVIOUS_VERSION` */
-export async function prepareRollback(rollback: Rollback, request: RollbackRequest): Promise<RolloutRequest> {
+export async function prepareRollback(rollback: ChosenRollback, request: RollbackRequest): Promise<RolloutRequest> {
   const { deployment, hosts, draft, placement, to, insistsOnTrial } = request
-  const { target } = rollback
+  const { target, variables } = rollback
   const apart = to === undefined ? hostsApart(deployment, rollback) : []
   const together = placement.targets.filter((host) => !includesHost(apart, host))
   const only = together.length < placement.targets.length ? { hosts: together, where: [] } : draft.only
   const releases = releasesFor(rollback, await copyToTargets(target, together, request), request)
   const isProven = isGoodRelease(deployment.plan, target) && !insistsOnTrial
   return {
-    draft: { ...draft, only, origin: originOf(target), isProven },
+    draft: { ...draft, only, origin: originOf(target), isProven, variableStamps: variables.stampsAt(draft.stamp) },
     placement,
     deployment,
     hosts,
-    target,
+    target: variables.apply(target),
+    ...(variables.values && { variables: variables.values }),
     releaseFor: ({ id }) => releases.get(id),
   }
 }
@@ -71,9 +81,17 @@ function warnOfTarget(target: Release, { deployment: { plan, latest }, onEvent }
   if (!isGoodRelease(plan, target))
     onEvent({ type: 'warning', text: `warning: ${release} has not passed its trial, so it gets another` })
   const dropped = latest?.settings?.persist?.filter((path) => target.settings?.persist?.includes(path) !== true) ?? []
+  const lost = latest?.settings?.domains?.filter((domain) => target.settings?.domains?.includes(domain) !== true) ?? []
+  if (lost.length > 0) onEvent({ type: 'warning', text: `warning: ${release} does not have --domain ${lost.join()}` })
   if (dropped.length === 0) return
   const text = `warning: ${release} does not persist ${dropped.join(', ')}: give --persist again with the next deploy`
   onEvent({ type: 'warning', text })
+}
+
+function warnOfVariables({ changed, isExact }: RollbackVariables, { onEvent }: RollbackRequest): void {
+  if (changed.length === 0) return
+  const what = `this rollback ${isExact ? 'changes' : 'may change'} ${changed.join(', ')}`
+  onEvent({ type: 'warning', text: `warning: ${what}: --keep-env keeps the current variables instead` })
 }
 
 async function warnOfMigrations(target: Release, { deployment, mesh, onEvent }: RollbackRequest): Promise<void> {
@@ -106,7 +124,7 @@ async function copyToTargets(
 }
 
 /** What each host returns to, by its id. @throws RolloutError if one that runs the deployment has nothing */
-function releasesFor(rollback: Rollback, now: Deployment, request: RollbackRequest): Map<string, Ordered> {
+function releasesFor(rollback: ChosenRollback, now: Deployment, request: RollbackRequest): Map<string, Ordered> {
   const { deployment, placement, to, onEvent } = request
   const releases = new Map<string, Ordered>()
   const stuck: string[] = []
@@ -123,7 +141,7 @@ function releasesFor(rollback: Rollback, now: Deployment, request: RollbackReque
       })
     // If either version needs the other one gone, as for a port, that holds in both directions.
     const stopFirst = request.stopFirst ?? (release.stopFirst || status?.current?.stopFirst === true)
-    releases.set(host.id, { ...release, stopFirst })
+    releases.set(host.id, rollback.variables.apply({ ...release, stopFirst }))
   }
   if (stuck.length === 0) return releases
   const [name, names] = [deployment.name, stuck.join(' ')]

@@ -1,6 +1,7 @@
 import { truncate } from '../../node/actor/safe-text.ts'
 import { showName } from '../../node/actor/show-name.ts'
 import { RemoteActorError } from '../../node/errors/errors.ts'
+import { isDiskFull } from '../../node/files/private-files.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
@@ -15,7 +16,7 @@ import { isFailedStart } from '../records/leaving.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
 import { endRollout } from './end-rollout.ts'
 import type { OnEvent, Ordered } from './events.ts'
-import { changeTimeout, type Hosts, type MeshAccess, portalTo, whyAbsent } from './hosts.ts'
+import { changeTimeout, type Hosts, type MeshAccess, portalTo, reportsFullDisk, whyAbsent } from './hosts.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
 import { type Outcome, sendOrder, sendOrderWithCommand } from './send-order.ts'
 import { readStateVersions } from './state-versions.ts'
@@ -29,7 +30,7 @@ export interface RolloutRequest extends ChosenRollout {
   readonly deployment: Deployment
   /** The hosts, as they answered before the rollout. */
   readonly hosts: Hosts
-  /** The values of the release's variables. In a rollback the hosts have them. */
+  /** The values of the release's variables. In a rollback that restores them, the hosts have them. */
   readonly variables?: Variables
   /** The release of a rollback. Some hosts may get an earlier one. */
   readonly target?: Ordered
@@ -57,6 +58,8 @@ class RunningRollout {
   readonly #skipped: string[] = []
   /** Set once the first host has the code. */
   #rollout: Rollout | undefined
+  /** Whether the release command has begun on a host, and whether it has succeeded. */
+  #command: 'due' | 'running' | 'done' = 'due'
   /** Set if the change of a host has failed. */
   #failure: Verdict | undefined
 
@@ -91,7 +94,7 @@ class RunningRollout {
   #requireComplete(): void {
     if (this.#skipped.length === 0) return
     const { name } = this.#request.deployment
-    const cure = `a host catches up from its peers when it is back. If it does not, deploy again, or drop it with 'greenroom undeploy ${name} --on <host>'`
+    const cure = `a host catches up from its peers when it is back, or has room again. If it does not, deploy again, or drop it with 'greenroom undeploy ${name} --on <host>'`
     throw new RolloutError('DEPLOY_INCOMPLETE', `${this.#skipped.join(', and ')}: ${cure}`)
   }
 
@@ -120,11 +123,11 @@ class RunningRollout {
     await Promise.all([this.#watch.wait(trialMs), this.#readStateVersions()])
   }
 
-  /** Returns whether the host now runs a release that is new to it. Skips one that is away or cannot get the code. */
+  /** Returns whether the host now runs a release that is new to it. Skips one that is away, full or cannot get the code. */
   async #changeHost(host: HostRef): Promise<boolean> {
     const { hosts } = this.#request
+    const portal = portalTo(this.#mesh, hosts, host)
     try {
-      const portal = portalTo(this.#mesh, hosts, host)
       const release = portal && (await this.#request.releaseFor(host, portal))
       if (release !== undefined) return await this.#order(host, portal!, release)
       this.#skip(host, portal === undefined ? whyAbsent(hosts, host) : 'has no version of it')
@@ -132,10 +135,30 @@ class RunningRollout {
     } catch (error) {
       const failure = failureOn(host, error)
       const cause = error instanceof RemoteActorError ? error.cause : error
+      const hasOthers = this.#request.placement.targets.length > 1
+      if (hasOthers && (await this.#isFull(portal, error))) return this.#skipFull(host, failure)
       const outcome = isFailedStart(cause) ? 'failed' : 'interrupted'
       this.#failure = { outcome, fault: { host: host.name, why: reasonOf(cause) } }
       throw failure
     }
+  }
+
+  async #isFull(portal: Portal | undefined, error: unknown): Promise<boolean> {
+    if (portal === undefined) return false
+    if (error instanceof RemoteActorError && isDiskFull(error.cause)) return true
+    // A program that crashes for lack of space need not say so. But a release command that has failed must not run again.
+    return this.#command !== 'running' && (await reportsFullDisk(portal))
+  }
+
+  /** The rollout may be the cure for what has filled the disk, so the other hosts must get it. */
+  #skipFull(host: HostRef, { message }: RolloutError): false {
+    this.#onEvent({ type: 'warning', text: message })
+    this.#skip(host, 'has a full disk')
+    this.#ordered.delete(host)
+    if (this.#command === 'running') this.#command = 'due'
+    // A release that no host has run must not pass.
+    if (this.#ordered.size === 0) this.#rollout = undefined
+    return false
   }
 
   async #order(host: HostRef, portal: Portal, release: Ordered): Promise<boolean> {
@@ -164,19 +187,23 @@ class RunningRollout {
       slowTimer ??= setTimeout(() => this.#onEvent({ type: 'slow', host, ...waits }), SLOW_CHANGE_MS)
     }
     // A release that was deployed before has kept its id, and has had its command.
-    const runsCommand = release.start?.release !== undefined && release.id === draft.id && this.#ordered.size === 1
+    const runsCommand = release.start?.release !== undefined && release.id === draft.id && this.#command === 'due'
     try {
       if (!runsCommand) {
         expectStart()
         return await sendOrder(portal.with({ timeoutMs }), this.#orderOf(release))
       }
+      this.#command = 'running'
       this.#onEvent({ type: 'running command', host, command: release.settings!.releaseCommand! })
       const patient = portal.with({ timeoutMs: Math.min(MAX_TIMEOUT_MS, timeoutMs + RELEASE_COMMAND_MS) })
-      return await sendOrderWithCommand(patient, this.#orderOf(release), (progress) => {
+      const outcome = await sendOrderWithCommand(patient, this.#orderOf(release), (progress) => {
         if (progress.type === 'output') return this.#onEvent({ ...progress, host })
+        this.#command = 'done'
         this.#onEvent({ type: 'ran command' })
         expectStart()
       })
+      this.#command = 'done'
+      return outcome
     } finally {
       clearTimeout(slowTimer)
     }

@@ -6,6 +6,7 @@ import type { DrainParticipant } from '../../nursery/runtime/drain-participant.t
 import type { DeploymentStatus, Release } from '../records/deployment.ts'
 import { Instance, type Problem } from './instance.ts'
 import { FirstPart } from '../process/first-part.ts'
+import { ownPackage } from './own-package.ts'
 import { recordAct } from './record-act.ts'
 import { REPLACE_RETRY_MS, scaled } from '../waits.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
@@ -75,7 +76,7 @@ export class RunningRelease {
     return !this.ownsPort && [this.release, next].every(({ start }) => start?.isSimple !== false)
   }
 
-  status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem' | 'health'> {
+  status(): Pick<DeploymentStatus, 'state' | 'actor' | 'ready' | 'restarts' | 'problem' | 'health' | 'boundTo'> {
     const health = this.#instances.map((instance) => instance.status())
     return {
       state: this.state,
@@ -84,6 +85,7 @@ export class RunningRelease {
       restarts: health.reduce((sum, { restarts }) => sum + restarts, 0),
       problem: this.#currentProblem()?.text,
       health,
+      boundTo: this.context.sockets.ipOf(this.release.settings?.port),
     }
   }
 
@@ -116,6 +118,7 @@ export class RunningRelease {
 
   /** Runs before every start of an instance. The assets come last, because a build in the script may clear their folder. */
   async prepare(): Promise<void> {
+    await ownPackage.beforeStart()
     await this.#owner.prepareCode()
     await this.#firstPart.runOnce()
     this.#assetsKept ??= this.#owner.keepAssets()

@@ -45,7 +45,7 @@ export async function banMember(
 ): Promise<Confirmations & { readonly member: BannedMember }> {
   const { reason = '' } = readOptions('banMember', options, BAN_OPTIONS)
   const keeper = currentLedger()
-  const { id, name } = rootOf(member, keeper.ledger.seen)
+  const { id, name } = only(member, rootsCalled(member), 'root')
   if (id === currentDiscovery().self.id) throw new InvalidArgument('a root cannot ban itself: call this in another one')
   const { ban, ...confirmations } = await keeper.setBan(id, name, true, reason)
   return { member: bannedMemberOf(ban), ...confirmations }
@@ -59,7 +59,7 @@ export async function banMember(
  */
 export async function unbanMember(member: string): Promise<Confirmations & { readonly member: BannedMember }> {
   const keeper = currentLedger()
-  const { id, name } = only(member, bannedMembers(), 'banned member')
+  const { id, name } = only(member, matching(member, bannedMembers()), 'banned member')
   const { ban, ...confirmations } = await keeper.setBan(id, name, false, '')
   return { member: bannedMemberOf(ban), ...confirmations }
 }
@@ -73,26 +73,31 @@ export function bannedMembers(): BannedMember[] {
   return currentLedger().ledger.banned.map(bannedMemberOf)
 }
 
-function rootOf(member: string, seen: readonly ActorRef[]): ActorRef {
+/** The roots that `banMember` could mean: those that are up, or else those that were seen. @throws InvalidArgument */
+export function rootsCalled(member: string): ActorRef[] {
+  const { seen } = currentLedger().ledger
   const { registry } = currentDiscovery().state
   const known = registry.get(member)
   if (known?.parent !== undefined)
     throw new InvalidArgument(
       `'${known.name}' is an actor below '${registry.get(known.root)?.name ?? known.root}': only roots can be banned, so ban its root`,
     )
-  if (known !== undefined) return { id: member, name: known.name }
-  if (isPeerId(member)) return seen.find(({ id }) => id === member) ?? { id: member, name: '' }
+  if (known !== undefined) return [{ id: member, name: known.name }]
+  if (isPeerId(member)) return [seen.find(({ id }) => id === member) ?? { id: member, name: '' }]
   const here = [...registry.roots()].map(({ peerId: id, name }) => ({ id, name }))
   // A live root takes precedence over former members of the same name.
-  if (here.some(({ name }) => sameName(name, String(member)))) return only(member, here, 'root')
+  if (here.some(({ name }) => sameName(name, String(member)))) return matching(member, here)
   const ids = new Set(here.map(({ id }) => id))
-  return only(member, [...here, ...seen.filter(({ id }) => !ids.has(id))], 'root')
+  return matching(member, [...here, ...seen.filter(({ id }) => !ids.has(id))])
 }
 
-/** Finds exactly one member by id or name, or else by id suffix. */
-function only(member: string, all: readonly ActorRef[], what: string): ActorRef {
+/** Finds members by id or name, or else by id suffix. */
+function matching(member: string, all: readonly ActorRef[]): ActorRef[] {
   const named = filterByName(all, String(member), ({ id, name }) => (id === member ? id : name))
-  const found = named.length > 0 || typeof member !== 'string' ? named : filterByIdEnd(all, member, MIN_ID_CHARACTERS)
+  return named.length > 0 || typeof member !== 'string' ? named : filterByIdEnd(all, member, MIN_ID_CHARACTERS)
+}
+
+function only(member: string, found: readonly ActorRef[], what: string): ActorRef {
   if (found.length === 1) return found[0]!
   const shown = showGiven(member)
   const ids = found.map(({ id }) => id)

@@ -7,6 +7,7 @@ import { shortageOf } from '../../node/system/shortage.ts'
 import {
   clearTemporaryFiles,
   codeOf,
+  isDiskFull,
   namesIn,
   notWritten,
   openPrivateDirectory,
@@ -61,7 +62,8 @@ export class RendezvousDirectory {
     this.roots = join(folder, 'roots')
   }
 
-  async announce({ peerId, addrs, name, hostPeer }: Announcement): Promise<void> {
+  /** @param mayWait whether a full disk only delays the entry, until a rescan can write it */
+  async announce({ peerId, addrs, name, hostPeer }: Announcement, mayWait = false): Promise<void> {
     const entry: Entry = { peerId, pid: process.pid, startedAt: ownStartTime(), addrs: [...addrs], name }
     const text = JSON.stringify({ ...entry, hostPeer })
     if (readEntry(text, peerId) === undefined || text.length > rendezvousLimits.entryBytes) {
@@ -77,6 +79,7 @@ export class RendezvousDirectory {
       } catch (error) {
         // A cleaner removed the folder. The next rescan writes the entry.
         if (codeOf(error) === 'ENOENT') return
+        if (mayWait && isDiskFull(error)) return
         if (before === undefined) this.#own.delete(peerId)
         else this.#own.set(peerId, before)
         throw error

@@ -2,7 +2,7 @@ import { watch } from 'node:fs'
 import { dirname } from 'node:path'
 import { describeError } from '../../node/errors/errors.ts'
 import { areaLog } from '../../node/actor/log.ts'
-import { isDenied } from '../../node/files/private-files.ts'
+import { isDenied, isDiskFull } from '../../node/files/private-files.ts'
 import { openRendezvousFolder, peerIdOfFile, RendezvousDirectory } from './rendezvous-directory.ts'
 import type { Announcement, Entry, ResidentRootOffer } from './rendezvous-entry.ts'
 
@@ -53,10 +53,19 @@ export class Rendezvous {
     this.#announced = announcement
     for (const directory of this.#all) {
       if (this.#isClosed) return
-      await directory.announce({ ...announcement, ...this.#offer }).catch((error: unknown) => {
-        if (directory === this.#main || !isDenied(error)) throw error
+      const entry = { ...announcement, ...this.#offer }
+      await directory.announce(entry).catch(async (error: unknown) => {
+        if (directory === this.#main) await this.#announceLater(entry, error)
+        else if (!isDenied(error)) throw error
       })
     }
+  }
+
+  /** Others find this root through a resident root. So a full disk need not keep a crashed deployment down. */
+  async #announceLater(entry: Announcement, error: unknown): Promise<void> {
+    if (!isDiskFull(error) || !(await this.entries()).some(({ hostPeer }) => hostPeer !== undefined)) throw error
+    areaLog('discovery').warn(`this program is found only through the resident root: ${(error as Error).message}`)
+    await this.#main.announce(entry, true)
   }
 
   /** Adds a resident root's offer to this root's entry. */

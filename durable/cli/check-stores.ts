@@ -35,6 +35,7 @@ export async function checkStores(meshView: MeshView, timeoutMs: number): Promis
     ...judgeWarnings(replicas),
     ...judgeUnanswered(working),
     ...judgeWorking(working),
+    ...judgeStandbys(working),
     ...judgeTimers(replicas.flatMap(({ shown, entities }) => entities.map((stats) => ({ ...stats, replica: shown })))),
     ...judgeRuns(replicas.flatMap(({ entities }) => entities)),
   ]
@@ -108,6 +109,20 @@ function judgeWorking(replicas: readonly Examined[]): Finding[] {
   return Array.from(Map.groupBy(healthy, storeOf), ([store, same]) =>
     ok(CHECK, `${store} works for ${showCount(same.length, 'replica')}`),
   )
+}
+
+/** One finding for each store. Without a standby it is only a note, because a provider may replicate the disk instead. */
+function judgeStandbys(replicas: readonly Examined[]): Finding[] {
+  const cure = 'see "Failover" in docs/operations/postgresql.md'
+  const reports = replicas.flatMap((replica) => {
+    const standby = replica.entities[0]?.standby
+    return standby === undefined ? [] : [[storeOf(replica), standby] as const]
+  })
+  return Array.from(new Map(reports), ([store, standby]) => {
+    if (standby === 'synchronous') return note('standby', `${store} has a synchronous standby`)
+    if (standby === 'none') return note('standby', `${store} has no synchronous standby, nor any other`, cure)
+    return note('standby', `${store} has no synchronous standby, so a failover can lose acknowledged calls`, cure)
+  })
 }
 
 function storeOf({ report }: Examined): string {

@@ -7,6 +7,7 @@ import { isPrivateMesh } from '../../nursery/runtime/runtime-options.ts'
 import { hasStore, storeGroup } from '../entity/store-group.ts'
 import { schemaOf, type StoreSchema } from '../store/migrations.ts'
 import { openActorStore } from '../store/open-store.ts'
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { refuseForeignFallback, reviewStore } from '../store/review-store.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { CopyCheck, type CopyMismatch } from './copy-check.ts'
@@ -31,6 +32,7 @@ export class ReplicaStore {
   readonly clock: StoreClock
   /** Set while another replica has a copy of this store. */
   copyMismatch: CopyMismatch | undefined
+  standby: EntityStats['standby']
   readonly #runtime: ActorRuntime
   readonly #schema: StoreSchema | undefined
   readonly #health: StoreHealth
@@ -152,6 +154,8 @@ export class ReplicaStore {
     const logged = [...this.#reviewed, ...this.#schema.connectionWarnings()]
     this.#reviewed = await reviewStore(this.#schema, this.#meshName())
     for (const warning of this.#reviewed) if (!logged.includes(warning)) areaLog('store').warn(warning)
+    // A hosted database may hide that view. `doctor` then says nothing about standbys.
+    this.standby = await this.#schema.standby?.().catch(() => undefined)
   }
 
   #updateGroup(): void {

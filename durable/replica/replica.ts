@@ -338,6 +338,7 @@ export class Replica {
     const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
     await this.#runs?.stats.refresh()
     const ofStore = this.#replicaStore.warnings()
+    const { standby } = this.#replicaStore
     const entities = [...this.#served].map(([kind, { stateVersion, counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
       const timers = failing.filter(({ path }) => isOfKind(path))
@@ -353,6 +354,7 @@ export class Replica {
         store: this.#store.location,
         ...(storeProblem === undefined ? {} : { storeProblem }),
         ...(storeWarnings.length === 0 ? {} : { storeWarnings }),
+        ...(standby === undefined ? {} : { standby }),
         active: active.length,
         heldKeys: heldKeys(active),
         succeeded,

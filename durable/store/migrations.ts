@@ -1,4 +1,5 @@
 // How the tables of a built-in store change. docs/internals/store-format.md has the rules.
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { FieldLayout } from './store-queries.ts'
 import type { Store } from './store.ts'
 
@@ -35,6 +36,8 @@ export interface StoreSchema extends AsyncDisposable {
   /** When each mesh last used the store, by name, in milliseconds since 1970. It needs migration 2. */
   meshes(): Promise<Readonly<Record<string, number>>>
   recordMesh(name: string, time: number): Promise<void>
+  /** How the server is replicated. SQLite has no standbys. */
+  standby?(): Promise<EntityStats['standby']>
   /** What is wrong with the connection, each with its cure. They have been logged. */
   connectionWarnings(): readonly string[]
 }

@@ -1,4 +1,5 @@
 // Finds, creates and migrates the schema that holds a store in PostgreSQL.
+import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { type Migration, recordedSql, type StoreSchema } from './migrations.ts'
 import { postgresMigrations } from './postgres-migrations.ts'
 import { openPool, type Pool } from './postgres-pool.ts'
@@ -105,6 +106,15 @@ export class PostgresSchema implements StoreSchema {
     await this.pool.query(`update ${this.name}.meta set meshes = meshes || $1::jsonb`, [
       JSON.stringify({ [name]: time }),
     ])
+  }
+
+  /** Any role sees that a standby is connected, but not its `sync_state`. While a named one is away, commits wait. */
+  async standby(): Promise<EntityStats['standby']> {
+    const [row] = await this.pool.query<Pick<EntityStats, 'standby'>>(
+      `select case when current_setting('synchronous_standby_names') <> '' then 'synchronous'
+        when exists (select from pg_stat_replication) then 'asynchronous' else 'none' end standby`,
+    )
+    return row!.standby
   }
 
   connectionWarnings(): readonly string[] {

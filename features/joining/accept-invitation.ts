@@ -1,11 +1,12 @@
-import { joinKeyOf, readInvitation } from '../../discovery/admission/invitation-format.ts'
+import { type Invitation, joinKeyOf, readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { redeem } from '../../discovery/admission/join-requests.ts'
 import { saveLedger } from '../../discovery/admission/ledger-file.ts'
 import { Ledger } from '../../discovery/admission/ledger.ts'
-import { nameInUse, secretHere } from '../../discovery/admission/stored-mesh.ts'
+import { nameInUse, readStoredMesh, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { isFounder, saveMembership, type Membership, readMembership } from '../../discovery/admission/membership.ts'
-import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { type MeshPaths, meshPaths } from '../../discovery/admission/mesh-paths.ts'
+import { areaLog } from '../../node/actor/log.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { readOptions } from '../../node/input/read-options.ts'
 import { openIdentity } from '../../node/network/security/identity.ts'
@@ -14,7 +15,8 @@ import { isGuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-in
 
 /**
  * Redeems an invitation and saves the membership. From then on, this user's programs on this machine join the mesh by
- * its name, also after a reboot. Accepting the same invitation again does not count as another use.
+ * its name, also after a reboot. Accepting the same invitation again does not count as another use. On a member, an
+ * invitation that has expired or was made before a rotation only gets a warning.
  *
  * @param invitation the text from `invite` or `greenroom invite`
  * @param expected `mesh`: the mesh that the invitation must be for; default any
@@ -39,7 +41,7 @@ export async function acceptInvitation(
   const mesh = meshOfInvitation(invitation, wanted.mesh)
   if (isGuestInvitation(invitation))
     return { mesh, guest: await (await import('../guest/accept-as-guest.ts')).acceptAsGuest(invitation) }
-  await redeemOnce(invitation)
+  await redeemOnce(readInvitation(invitation))
   return { mesh }
 }
 
@@ -50,16 +52,52 @@ export function meshOfInvitation(text: string, expected: string | undefined): st
   throw new InvalidArgument(`the invitation is to mesh '${mesh}', and mesh '${expected}' was asked for`)
 }
 
-/** Redeems a member's invitation and stores the membership, unless this machine has already redeemed it. */
-export async function redeemOnce(text: string): Promise<{ readonly mesh: string; readonly membership: Membership }> {
-  const invitation = readInvitation(text)
-  const { mesh, id, addresses, doorKey } = invitation
+/**
+ * Joins for a program that has an invitation at each start. A member starts whatever has become of that invitation.
+ *
+ * @throws as {@link acceptInvitation} does, unless this machine is a member
+ */
+export async function joinAtStart(text: string, expected?: string): Promise<{ mesh: string; membership: Membership }> {
+  const mesh = meshOfInvitation(text, expected)
+  try {
+    return { mesh, membership: await redeemOnce(readInvitation(text)) }
+  } catch (error) {
+    return { mesh, membership: stayMember(mesh, await readMembership(meshPaths(mesh)), error) }
+  }
+}
+
+/** Redeems a member's invitation and stores the membership, unless the invitation has nothing new for this machine. */
+async function redeemOnce(invitation: Invitation): Promise<Membership> {
+  const { mesh, id, doorKey } = invitation
   const paths = meshPaths(mesh)
   const known = await readMembership(paths)
-  if (known?.invitation === id) return { mesh, membership: known }
+  if (known?.invitation === id) return known
+  const opens = (secret: Uint8Array): boolean => Buffer.from(joinKeyOf(secret)).equals(doorKey)
+  const former = known && (await readStoredMesh(paths)).ledger?.content.former
+  if (former?.some(({ secret }) => opens(secret)) === true) return await redeemOrStay(invitation, paths, known)
   // Check for a name conflict before spending a use of the invitation.
   const here = known === undefined || isFounder(known) ? await secretHere(mesh) : undefined
-  if (here !== undefined && !Buffer.from(joinKeyOf(here)).equals(doorKey)) throw nameInUse(paths)
+  if (here !== undefined && !opens(here)) throw nameInUse(paths)
+  const hasItsSecret = known !== undefined && opens(known.secret)
+  return await (hasItsSecret ? redeemOrStay : redeemAndSave)(invitation, paths, known)
+}
+
+async function redeemOrStay(invitation: Invitation, paths: MeshPaths, known?: Membership): Promise<Membership> {
+  return await redeemAndSave(invitation, paths, known).catch((error: unknown) => stayMember(paths.mesh, known, error))
+}
+
+/** @throws the error, unless it says that a member's invitation is of no use */
+function stayMember(mesh: string, known: Membership | undefined, error: unknown): Membership {
+  const isDead = error instanceof GreenroomError && ['INVITATION_REFUSED', 'MESH_UNREACHABLE'].includes(error.code)
+  if (known === undefined || !isDead) throw error
+  areaLog('discovery').warn(
+    `this machine is a member of mesh '${mesh}' already, and goes on without the invitation: ${error.message}`,
+  )
+  return known
+}
+
+async function redeemAndSave(invitation: Invitation, paths: MeshPaths, known?: Membership): Promise<Membership> {
+  const { mesh, id, addresses } = invitation
   const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentScope().signal)
   const membership = { secret, invitation: id, addresses }
   await saveMembership(paths, membership)
@@ -69,5 +107,5 @@ export async function redeemOnce(text: string): Promise<{ readonly mesh: string;
   const former = hasChanged ? [{ secret: known.secret, replacedAt: now, until: now }] : []
   const ledger = new Ledger(mesh, { secret, former, rotation, bans, known: new Map() })
   await saveLedger(paths.ledger, ledger)
-  return { mesh, membership }
+  return membership
 }

@@ -9,7 +9,7 @@ import { isInvitation } from '../../node/input/find-invitation.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { OptionTypes } from '../../node/input/read-options.ts'
 import { splitList } from '../../node/input/unquote.ts'
-import { meshOfInvitation, redeemOnce } from './accept-invitation.ts'
+import { joinAtStart, meshOfInvitation } from './accept-invitation.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
 /** The roots of a mesh to contact first. */
@@ -61,7 +61,7 @@ export async function guestInvitationOf({ mesh, join }: JoinTarget): Promise<str
  */
 export async function findSeeds({ mesh, join }: JoinTarget): Promise<MeshSeeds> {
   let membership: Membership | undefined
-  if (typeof join === 'string') membership = (await redeemOnce(join)).membership
+  if (typeof join === 'string') membership = (await joinAtStart(join)).membership
   else if (join.length > 0) return { mesh, ...readJoinSeeds(join) }
   else if (mesh !== undefined) membership = await readMembership(meshPaths(mesh))
   return { mesh, hints: readJoinAddresses(membership?.addresses ?? []), places: [] }

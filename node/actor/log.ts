@@ -4,6 +4,7 @@ import debug from 'debug'
 import { type CallRef, type CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument, showActor } from '../errors/errors.ts'
 import { escapeLogText, truncate, visible } from './safe-text.ts'
+import { withPriority } from './journal.ts'
 import { LogBuffer, MAX_LINE_TEXT } from './log-buffer.ts'
 import { PerActor } from '../scopes/per-actor.ts'
 import { isError } from '../errors/is-error.ts'
@@ -28,7 +29,7 @@ let restore: { readonly level: LogLevel; readonly timer: NodeJS.Timeout; readonl
 const buffers = new PerActor<LogBuffer>()
 /** Used while the process is not an actor. */
 const defaultBuffer = new LogBuffer({ name: 'greenroom', id: '' })
-let write = writeToStderr
+let write: (line: string, level: Severity) => void = writeToStderr
 
 /** Labels later log lines with the actor that owns `scope`, and returns the buffer that stores them. */
 export function nameLogs(name: string, id: string, scope: CancelScope): LogBuffer {
@@ -85,7 +86,7 @@ export function logLevel(): LogLevel {
 /** Sends log lines to `sink` instead of stderr. Returns a function that undoes this. */
 export function redirectLogs(sink: (line: string) => void): () => void {
   const before = write
-  write = sink
+  write = (line) => sink(line)
   return () => {
     write = before
   }
@@ -133,7 +134,7 @@ function emit(level: Severity, area: string, message: string, details: readonly 
   const time = new Date(at).toISOString().slice(11, 23)
   const word = util.styleText(COLOURS[level], level.toUpperCase().padEnd(5), { stream: process.stderr })
   const source = `${showActor(actor)} ${area}${showCall(call)}`
-  write(`${time} ${word} ${visible(source)}: ${escapeLogText(text)}`)
+  write(`${time} ${word} ${visible(source)}: ${escapeLogText(text)}`, level)
 }
 
 function showCall(call: CallRef | undefined): string {
@@ -152,12 +153,12 @@ let writing = 0
 const ignore = (): void => {}
 
 /** Drops the line if the pipe is closed or the disk is full, because logging must not crash a program. */
-function writeToStderr(line: string): void {
+function writeToStderr(line: string, level: Severity): void {
   const { stderr } = process
   if (writing++ === 0) stderr.on('error', ignore)
   const written = (): void => {
     if (--writing === 0) stderr.off('error', ignore)
   }
   // The error event follows the callback.
-  stderr.write(`${line}\n`, () => setImmediate(written))
+  stderr.write(`${withPriority(level, line)}\n`, () => setImmediate(written))
 }

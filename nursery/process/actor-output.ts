@@ -1,6 +1,7 @@
 import type { Readable } from 'node:stream'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { visible } from '../../node/actor/safe-text.ts'
+import { type Priority, withPriority } from '../../node/actor/journal.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { StartMethod } from '../events/start-method.ts'
 
@@ -42,14 +43,16 @@ export async function passOutput(
 ): Promise<void> {
   const log = areaLog('output')
   const prefix = `[${visible(name)}]`
-  const to = (stream: NodeJS.WriteStream) => async (lines: string[]) => {
-    const text = lines.map((line) => `${prefix} ${line}\n`).join('')
+  const plain = (line: string): string => `${prefix} ${line}\n`
+  const asError = (line: string): string => withPriority(levelOf(line), plain(line))
+  const to = (stream: NodeJS.WriteStream, format: (line: string) => string) => async (lines: string[]) => {
+    const text = lines.map(format).join('')
     await new Promise<void>((left) => void stream.write(text, () => left()))
   }
   const [pass, passError] =
     stdio === 'log'
       ? [each((line) => log.info(`${name}: ${line}`)), each((line) => log.warn(`${name}: ${line}`))]
-      : [to(process.stdout), to(process.stderr)]
+      : [to(process.stdout, plain), to(process.stderr, asError)]
   const copying =
     (fd: 1 | 2, next: Pass): Pass =>
     async (written) => {
@@ -58,6 +61,12 @@ export async function passOutput(
       await next(lines)
     }
   await Promise.all([passLines(stdout, copying(1, pass)), passLines(stderr, copying(2, passError))])
+}
+
+/** A line on stderr is a warning, unless it is an entry of the actor's own log. */
+function levelOf(line: string): Priority {
+  const [, level = 'warn'] = /^\d\d:\d\d:\d\d\.\d{3} (TRACE|DEBUG|INFO|ERROR) /.exec(line) ?? []
+  return level.toLowerCase() as Priority
 }
 
 type Pass = (lines: string[]) => Promise<void>

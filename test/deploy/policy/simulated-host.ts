@@ -12,6 +12,7 @@ import {
   withoutReleases,
   withPlan,
 } from '../../../deploy/policy/next-record.ts'
+import { withMergedVariables } from '../../../deploy/policy/merge-variables.ts'
 import { missingReleases, nextStep, type Situation, type Step } from '../../../deploy/policy/next-step.ts'
 import type { Host } from '../../../deploy/policy/placement.ts'
 import { changesOf, type Plan, type Verdict } from '../../../deploy/policy/plan.ts'
@@ -89,6 +90,12 @@ export class SimulatedHost {
       this.fetch(step.rollout.release, peers)
       this.starting = releaseFor(this.record, step.rollout)
       return this.starting !== undefined
+    }
+    if (step.type === 'merge') {
+      this.fetch(step.rollout.release, peers)
+      if (keptRelease(this.record, step.rollout.release) === undefined) return false
+      this.record = withMergedVariables(this.#planned, step.rollout, step.other, this.self)
+      return true
     }
     if (step.type === 'retire') {
       const serving = peers.filter(({ self, record }) => step.holders.includes(self) && record.current !== undefined)

@@ -1,0 +1,23 @@
+import { badOption, EXIT } from '../../cli/command-error.ts'
+import { visible } from '../../cli/output/text.ts'
+import { caddyfileOf } from '../proxy/caddyfile.ts'
+import { SiteReader } from '../proxy/read-sites.ts'
+import type { DeployOptions } from './declare.ts'
+import { withHosts } from './with-hosts.ts'
+
+/** Prints a Caddyfile for the deployments that have a domain, or keeps a local Caddy up to date. Returns the exit code. */
+export async function proxy(options: DeployOptions['proxy']): Promise<number> {
+  if (options.follow === true) return await (await import('./follow-sites.ts')).followSites(options)
+  if ((options.file ?? options.caddyfile ?? options.admin) !== undefined)
+    throw badOption('--file, --caddyfile and --admin require --follow')
+  return await withHosts(options, async (hosts, _meshView, output) => {
+    let isComplete = true
+    const sites = new SiteReader().read(hosts, [], (text) => {
+      isComplete = false
+      output.note(visible(text))
+    })
+    await (output.json ? output.document(sites) : output.line(caddyfileOf(sites).trimEnd()))
+    if (sites.length === 0) output.note("no deployment has a domain: 'greenroom deploy --domain <name>' gives it one")
+    return isComplete ? EXIT.done : EXIT.failed
+  })
+}

@@ -1,0 +1,63 @@
+import { once } from 'node:events'
+import { type IncomingMessage, request, type RequestOptions } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { truncate } from '../../node/actor/safe-text.ts'
+import { describeError, GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import * as shape from '../../node/input/shapes.ts'
+import { splitHostPort } from '../../node/network/read-addresses.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+
+/** How long `proxy --follow` waits for an answer of Caddy. @limit Deployments */
+const CADDY_ANSWER_MS = 60_000
+
+const REFUSAL = shape.object({ error: shape.string })
+
+/** The admin endpoint of a Caddy on this machine. */
+export class CaddyAdmin {
+  /** As Caddy writes it. */
+  readonly address: string
+  readonly #target: RequestOptions
+
+  /** @throws InvalidArgument */
+  constructor(given: string) {
+    const [, socketPath] = /^unix\/(\/[^\s"{}]+)$/.exec(given) ?? []
+    const { host, port } = splitHostPort(given.replace(/^http:\/\/|\/$/g, '')) ?? {}
+    if (socketPath === undefined && (port === undefined || !/^[\w.:-]*$/.test(host!)))
+      throw new InvalidArgument('--admin takes an address such as localhost:2019 or unix//run/caddy/admin.sock')
+    const name = host || 'localhost'
+    this.address = socketPath === undefined ? `${name.includes(':') ? `[${name}]` : name}:${port}` : given
+    // On a Unix socket, Caddy accepts only this name.
+    this.#target = socketPath === undefined ? { host: name, port } : { socketPath, headers: { host: '127.0.0.1' } }
+  }
+
+  /** The running configuration; null if it has none. @throws GreenroomError `CADDY_UNREACHABLE`, `CADDY_REFUSED` */
+  async config(): Promise<unknown> {
+    return JSON.parse(await this.#ask('GET', '/config/')) as unknown
+  }
+
+  /** Replaces the configuration. After a refusal, Caddy keeps the one that it has. @throws as {@link config} does */
+  async load(caddyfile: string): Promise<void> {
+    await this.#ask('POST', '/load', caddyfile)
+  }
+
+  async #ask(method: string, path: string, body?: string): Promise<string> {
+    const { status, answer } = await this.#send(method, path, body).catch((cause: unknown) => {
+      currentScope().throwIfCancelled()
+      const message = `Caddy does not answer at ${this.address} (${describeError(cause)}): start it, or give --admin`
+      throw new GreenroomError('CADDY_UNREACHABLE', message, { cause })
+    })
+    // Caddy writes the warnings of a Caddyfile before it loads that, so an error may follow them under the status 200.
+    const refusal = shape.tryReadJson(REFUSAL, /\{"error":.*/s.exec(method === 'GET' ? '' : answer)?.[0] ?? '')
+    if (status === 200 && refusal === undefined) return answer
+    throw new GreenroomError('CADDY_REFUSED', `Caddy has refused: ${truncate(refusal?.error ?? answer.trim(), 2_000)}`)
+  }
+
+  async #send(method: string, path: string, body?: string): Promise<{ status: number; answer: string }> {
+    const signal = AbortSignal.any([currentScope().signal, AbortSignal.timeout(CADDY_ANSWER_MS)])
+    const sent = request({ ...this.#target, method, path, signal, agent: false })
+    // After the answer has begun, its stream gets the error too.
+    sent.on('error', () => {}).setHeader('content-type', 'text/caddyfile')
+    const [response] = (await once(sent.end(body), 'response')) as [IncomingMessage]
+    return { status: response.statusCode!, answer: await text(response) }
+  }
+}

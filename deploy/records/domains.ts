@@ -1,0 +1,15 @@
+import { isIPv4 } from 'node:net'
+
+/** Domains of one deployment. More are refused. @limit Deployments */
+export const MAX_DOMAINS = 256
+
+const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/
+
+/** Whether a value is a host name in lower-case ASCII, or an IPv4 address. A proxy reads nothing else into such a word. */
+export function isDomain(value: unknown): value is string {
+  if (typeof value !== 'string' || value.length > 253) return false
+  const labels = value.split('.')
+  // Caddy takes some single words, such as `import`, for its own.
+  const isQualified = labels.length > 1 || value === 'localhost'
+  return isQualified && labels.every((label) => LABEL.test(label)) && (isIPv4(value) || !/^\d+$/.test(labels.at(-1)!))
+}
