@@ -14,8 +14,8 @@ function siteBlock({ domain, health, upstreams }: Site): string {
   const settings = [
     '# A page gets its scripts from the host that has served it, also during a rollout.',
     'lb_policy cookie greenroom_host',
-    '# If a host takes no connection, the request goes to another.',
-    'lb_try_duration 10s',
+    '# If a host takes no connection, the request goes to another. It also waits out a failover of the database.',
+    'lb_try_duration 30s',
     'lb_try_interval 100ms',
     'fail_duration 2s',
     ...(health === undefined ? [] : healthCheck(domain, health)),

@@ -89,7 +89,7 @@ spec:
           # Asks only this container, so an outage of other pods restarts nothing.
           livenessProbe:
             exec:
-              command: [greenroom, health]
+              command: [greenroom, health, --no-wait]
             initialDelaySeconds: 30
             periodSeconds: 30
             timeoutSeconds: 15

@@ -8,7 +8,7 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import { Machine } from '../support/machine.ts'
-import type { Program } from '../support/program.ts'
+import type { Program, ProgramOptions } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { useScaledWaits } from '../support/scaled-waits.ts'
 import { command, price, ShopProject } from './support.ts'
@@ -57,9 +57,9 @@ export class Host implements AsyncDisposable {
   readonly #name: string
   readonly #flags: readonly string[]
 
-  constructor({ laptop, folder }: Studio, name: string, flags: readonly string[]) {
+  constructor({ laptop, folder }: Studio, name: string, flags: readonly string[], options: ProgramOptions = {}) {
     const seed = laptop.actor.addresses.find((address) => address.startsWith('/ip4/'))
-    this.machine = new Machine(join(folder, name), { env: { GREENROOM_JOIN: seed } })
+    this.machine = new Machine(join(folder, name), { ...options, env: { GREENROOM_JOIN: seed, ...options.env } })
     this.kept = join(this.machine.state, 'studio.kept')
     this.#name = name
     this.#flags = flags

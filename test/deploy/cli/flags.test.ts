@@ -1,6 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { chooseSettings } from '../../../deploy/cli/choose-settings.ts'
+import { findSource } from '../../../deploy/rollout/source.ts'
 import { readEnvFile } from '../../../deploy/cli/read-variables.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -93,3 +95,18 @@ test('--dry-run names what is sent, what stays behind and what runs, without a m
   expect(stderr).toMatch(/would run: node server\.js\n.*TOKEN/)
   expect(stdout + stderr).not.toContain('hunter2')
 })
+
+const domainsOf = (...domain: string[]): unknown =>
+  chooseSettings({ domain }, findSource(new Site(directory.path, 1).write('one'))!).settings.domains
+
+test('--domain takes names as people copy them', () => {
+  const given = ['https://Shop.Example.com/', 'www.example.com. bücher.example', 'shop.example.com']
+  expect(domainsOf(...given)).toEqual(['shop.example.com', 'www.example.com', 'xn--bcher-kva.example'])
+})
+
+test.each(['*.example.com', 'example.com:8443', 'example.com/shop', 'example.com{', 'shop'])(
+  '--domain refuses %s',
+  (text) => {
+    expect(() => domainsOf(text)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }))
+  },
+)

@@ -5,7 +5,7 @@ import { mkdirSync } from 'node:fs'
 /** Mounting needs root on Linux. */
 export const canMount: boolean = spawnSync('unshare', ['--mount', 'true']).status === 0
 
-/** A file system of 1 MiB in a mount namespace of its own. */
+/** A small file system in a mount namespace of its own. */
 export interface SmallDisk extends AsyncDisposable {
   /** The command prefix for programs that see it. */
   readonly command: readonly string[]
@@ -16,9 +16,9 @@ export interface SmallDisk extends AsyncDisposable {
   free(): void
 }
 
-export async function mountSmallDisk(folder: string): Promise<SmallDisk> {
+export async function mountSmallDisk(folder: string, { mib = 1, inodes = 200 } = {}): Promise<SmallDisk> {
   mkdirSync(folder, { recursive: true })
-  const mount = 'mount -t tmpfs -o size=1m,nr_inodes=200,mode=700 none "$0"; echo; exec cat'
+  const mount = `mount -t tmpfs -o size=${mib}m,nr_inodes=${inodes},mode=700 none "$0"; echo; exec cat`
   const holder = spawn('unshare', ['--mount', 'sh', '-ec', mount, folder])
   const closed = once(holder, 'close')
   await once(holder.stdout, 'data')
@@ -30,8 +30,8 @@ export async function mountSmallDisk(folder: string): Promise<SmallDisk> {
     fill: (what) =>
       shell(
         what === 'bytes'
-          ? 'head -c 2M /dev/zero >"$0/filler"; true'
-          : 'for i in $(seq 200); do true >"$0/filler$i"; done; true',
+          ? `head -c ${mib + 1}M /dev/zero >>"$0/filler"; true`
+          : `for i in $(seq ${inodes}); do true >"$0/filler$i"; done; true`,
       ),
     free: () => shell('rm "$0"/filler*'),
     async [Symbol.asyncDispose]() {

@@ -1,0 +1,242 @@
+// The manual's own commands on machines with a real systemd, under load over HTTPS.
+// Alone: four machines with their databases fill both cores, and Patroni's timeouts are real.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { expect, test } from 'vitest'
+import type { DoctorReport } from '../../cli/commands/doctor.ts'
+import { readProjectFile } from '../docs/sources.ts'
+import { eventually } from '../support/eventually.ts'
+import { pollSlowly } from '../support/poll-slowly.ts'
+import type { Write } from './fixtures/https-writes.ts'
+import { prepareShop, writeEdition } from './support/machine-shop.ts'
+import { Datacentre, IMAGE_MS, type SystemdMachine, whyNoSystemd } from './support/systemd-machines.ts'
+
+/** Caddy signs such a name with its own authority. */
+const DOMAIN = 'shop.localhost'
+const CLIENTS = 6
+/** Until Caddy's check of a silent host has timed out, a request may still take a connection that is open to it. */
+const NOTICED_MS = 8_000
+const MANUAL = ['hosts', 'postgresql'].map((page) => readProjectFile(`docs/operations/${page}.md`)).join('\n')
+
+/** Checks that the manual has this line, and fills in the test's own names. */
+function manual(line: string, names: Record<string, string> = {}): string {
+  assert.ok(MANUAL.includes(`${line}\n`), `the manual does not show: ${line}`)
+  return Object.entries(names).reduce((text, [from, to]) => text.replace(from, to), line)
+}
+
+class Load {
+  readonly writes: Write[] = []
+  readonly #child
+  readonly #closed
+
+  constructor({ laptop, folder }: Datacentre, proxy: SystemdMachine, certificate: string) {
+    const file = join(folder, 'root.crt')
+    writeFileSync(file, certificate)
+    const program = fileURLToPath(new URL('fixtures/https-writes.ts', import.meta.url))
+    const [command, ...args] = [
+      ...laptop.command,
+      process.execPath,
+      program,
+      proxy.host.address,
+      DOMAIN,
+      file,
+      `${CLIENTS}`,
+    ]
+    this.#child = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.#closed = once(this.#child, 'close')
+    createInterface(this.#child.stdout).on('line', (line) => this.writes.push(JSON.parse(line) as Write))
+  }
+
+  /** Waits until each client has had an answer to a request that it began after this call. */
+  async untilAllServed(): Promise<void> {
+    const since = Date.now()
+    const served = (): Write[] =>
+      this.writes.filter(({ startedAt, answer }) => startedAt > since && answer !== undefined)
+    await eventually('each client is served', () => new Set(served().map(({ key }) => key)).size === CLIENTS, 120_000)
+  }
+
+  async untilServedBy(answer: string): Promise<void> {
+    const since = this.writes.length
+    await eventually(`${answer} answers`, () => this.writes.slice(since).some((one) => one.answer === answer), 60_000)
+  }
+
+  /** Returns the requests that have failed during a step. */
+  async failuresOf(step: () => Promise<unknown>): Promise<Write[]> {
+    const before = this.writes.length
+    await step()
+    await this.untilAllServed()
+    return this.writes.slice(before).filter(({ error }) => error !== undefined)
+  }
+
+  async stop(): Promise<void> {
+    this.#child.stdin.end()
+    await this.#closed
+  }
+}
+
+interface Member {
+  readonly Member: string
+  readonly Role: string
+  readonly State: string
+}
+
+async function cluster(machine: SystemdMachine): Promise<Member[]> {
+  return JSON.parse(
+    await machine.run(`${manual('sudo patronictl -c /etc/patroni/config.yml list')} --format json`),
+  ) as Member[]
+}
+
+/** Returns the leader's name once all three run, and one of them is a synchronous standby. */
+async function untilReplicated(machine: SystemdMachine): Promise<string> {
+  const leader = async (): Promise<string | undefined> => {
+    const running = (await cluster(machine)).filter(({ State }) => State === 'running' || State === 'streaming')
+    assert.deepEqual(running.map(({ Role }) => Role).toSorted(), ['Leader', 'Replica', 'Sync Standby'])
+    return running.find(({ Role }) => Role === 'Leader')?.Member
+  }
+  return (await pollSlowly('the database is replicated', leader, 180_000))!
+}
+
+/** Returns the store's URL. The leader is not the first machine, which has the proxy. */
+async function setUpPatroni(machines: readonly [SystemdMachine, ...SystemdMachine[]]): Promise<string> {
+  const [first, ...others] = machines
+  const addresses = machines.map(({ host }) => host.address)
+  await first.run(manual('(umask 077; openssl rand -hex 16 >passwords; openssl rand -hex 16 >>passwords)'))
+  const passwords = await first.run('cat passwords')
+  const setUp = async (machine: SystemdMachine): Promise<void> => {
+    await machine.run('cat >passwords', passwords)
+    await machine.run(manual('sudo apt install postgresql patroni etcd-server python3-etcd'))
+    const line =
+      'sudo bash "$(npm root --global)/greenroom/examples/deploy/patroni.sh" passwords 10.0.0.1 10.0.0.1 10.0.0.2 10.0.0.3'
+    const own = [machine.host.address, ...addresses].join(' ')
+    await machine.run(
+      manual(line, {
+        '$(npm root --global)': '/usr/local/lib/node_modules',
+        '10.0.0.1 10.0.0.1 10.0.0.2 10.0.0.3': own,
+      }),
+    )
+  }
+  await Promise.all(others.map(setUp))
+  await pollSlowly(
+    'the database has a leader',
+    async () => (await cluster(others[0]!)).some(({ Role }) => Role === 'Leader'),
+    180_000,
+  )
+  await setUp(first)
+  await untilReplicated(first)
+  const names = { PASSWORD: passwords.split('\n')[0]!, '10.0.0.1,10.0.0.2,10.0.0.3': addresses.join() }
+  return manual('GREENROOM_STORE=postgres://shop:PASSWORD@10.0.0.1,10.0.0.2,10.0.0.3/shop?sslmode=require', names)
+}
+
+/** Switches a machine off, and returns the failures that its open connections do not explain. */
+async function unexplainedFailures(load: Load, machine: SystemdMachine): Promise<Write[]> {
+  let offAt = 0
+  const failures = await load.failuresOf(async () => {
+    offAt = Date.now()
+    await machine.switchOff()
+    await eventually(
+      'Caddy has noticed',
+      () => load.writes.some(({ startedAt }) => startedAt > offAt + NOTICED_MS),
+      120_000,
+    )
+  })
+  const wasInFlightThere = ({ startedAt, stickyTo = machine.name }: Write): boolean =>
+    stickyTo === machine.name && startedAt < offAt + NOTICED_MS
+  return failures.filter((one) => !wasInFlightThere(one))
+}
+
+test.skipIf(whyNoSystemd() !== undefined)(
+  'hosts are installed, upgraded, rebooted and added without a failed request, and lose no write when switched off',
+  { timeout: IMAGE_MS + 1_800_000 },
+  async ({ annotate }) => {
+    await using centre = await Datacentre.open('alpha', 'beta', 'gamma', 'delta')
+    const [alpha, beta, gamma, delta] = centre.machines as [
+      SystemdMachine,
+      SystemdMachine,
+      SystemdMachine,
+      SystemdMachine,
+    ]
+    const three = [alpha, beta, gamma] as const
+    const project = await prepareShop(centre)
+    const laptop = async (line: string, input?: string): Promise<string> => await centre.onLaptop(project, line, input)
+    const unpack = async (machine: SystemdMachine): Promise<void> => {
+      await machine.boot()
+      await machine.installPackages('first')
+    }
+    await Promise.all(three.map(unpack))
+    const store = await setUpPatroni(three)
+
+    await alpha.run(manual('sudo apt install caddy'))
+    await alpha.run(manual('sudo greenroom install --tag web --allow-code --proxy'))
+    const invitation = await alpha.run(manual('sudo greenroom invite --uses 5 --expires 24h'))
+    const joinAsHost = async (machine: SystemdMachine): Promise<string> =>
+      await machine.run(manual('sudo greenroom install --tag web --allow-code --join -'), `${invitation}\n`)
+    await Promise.all([joinAsHost(beta), joinAsHost(gamma), laptop(manual('greenroom join -'), `${invitation}\n`)])
+    const deploy = 'greenroom deploy . --on tag=web --keep all --port 3000 --health /healthz --domain shop.example.com'
+    await laptop(`export '${store}'; ${manual(deploy, { 'shop.example.com': DOMAIN })} --env GREENROOM_STORE`)
+
+    const authority = '/var/lib/caddy/.local/share/caddy'
+    await pollSlowly(
+      'Caddy has a certificate',
+      async () => await alpha.run(`ls ${authority}/certificates/local/*/*.crt`),
+      60_000,
+    )
+    const load = new Load(centre, alpha, await alpha.run(`cat ${authority}/pki/authorities/local/root.crt`))
+    try {
+      const rollOut = async (): Promise<void> => {
+        for (const { name } of three) await load.untilServedBy(`${name} one`)
+        writeEdition(project, 'two')
+        await laptop('greenroom deploy .')
+      }
+      expect(await load.failuresOf(rollOut)).toEqual([])
+
+      const upgrade = async (): Promise<void> => {
+        for (const machine of three) {
+          await machine.installPackages('second')
+          expect(await machine.run('sudo greenroom install')).toContain('restart greenroom@default.service')
+        }
+      }
+      expect(await load.failuresOf(upgrade)).toEqual([])
+
+      const leader = await untilReplicated(alpha)
+      const [leading, following] = leader === 'beta' ? [beta, gamma] : [gamma, beta]
+      const reboot = async (): Promise<void> => {
+        await following.reboot()
+        await load.untilServedBy(`${following.name} two`)
+      }
+      expect(await load.failuresOf(reboot)).toEqual([])
+
+      const addHost = async (): Promise<void> => {
+        await unpack(delta)
+        await joinAsHost(delta)
+        expect(await delta.run('sudo greenroom deployments')).toMatch(/^shop +delta +\w+ +running/m)
+        await load.untilServedBy('delta two')
+      }
+      expect(await load.failuresOf(addHost)).toEqual([])
+
+      const { findings } = JSON.parse((await alpha.attempt('sudo greenroom doctor --json')).stdout) as DoctorReport
+      expect(findings.filter(({ check }) => check === 'standby')).toMatchObject([{ remedy: null }])
+      expect(findings.filter(({ severity }) => severity === 'problem')).toEqual([])
+
+      expect(await unexplainedFailures(load, delta)).toEqual([])
+      expect(await untilReplicated(alpha)).toBe(leading.name)
+      expect(await unexplainedFailures(load, leading)).toEqual([])
+    } finally {
+      await load.stop()
+    }
+
+    const failures = load.writes.filter(({ error }) => error !== undefined)
+    await annotate(`${load.writes.length} requests, of which ${failures.length} were at a host that was switched off`)
+    expect(failures.length).toBeLessThanOrEqual(2 * CLIENTS)
+    for (const [key, writes] of Map.groupBy(load.writes, (write) => write.key)) {
+      const read = `node -e "fetch('http://localhost:3000/${key}').then((r) => r.text()).then(console.log)"`
+      const stored = JSON.parse(await alpha.run(read)) as number[]
+      expect(writes.filter(({ id, answer }) => answer !== undefined && !stored.includes(id))).toEqual([])
+      expect(new Set(stored).size).toBe(stored.length)
+    }
+  },
+)
