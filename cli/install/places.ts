@@ -6,7 +6,7 @@ export const HOST_USER = 'greenroom'
 export const HOME_FOLDER = '/var/lib/greenroom'
 export const RUNTIME_FOLDER = '/run/greenroom'
 export const SETTINGS_FOLDER = '/etc/greenroom'
-export const UNITS_FOLDER = '/etc/systemd/system'
+const UNITS_FOLDER = '/etc/systemd/system'
 /** Caddy runs as a user of its own, which must not see the host's other files. */
 export const SITES_FOLDER = '/var/lib/greenroom-proxy'
 export const CADDYFILE = '/etc/caddy/Caddyfile'

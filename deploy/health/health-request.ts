@@ -29,7 +29,7 @@ export async function healthStatus(
 }
 
 /** With an origin, the request looks like one that a proxy has passed on. */
-function headersFor(origin: string | undefined, port: number): Headers {
+export function headersFor(origin: string | undefined, port: number): Headers {
   const url = URL.parse(origin ?? '')
   return url === null
     ? { host: `localhost:${port}` }

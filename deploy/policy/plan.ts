@@ -1,7 +1,6 @@
 // What the hosts of a mesh agree on about one deployment. Copies of a plan can be merged in any order, and any number
 // of times, with the same result. So no host needs to lead. docs/internals/rollouts.md explains the whole protocol.
 import type { Condition } from '../../discovery/lookup/conditions.ts'
-import type { VariableStamps } from './variable-stamps.ts'
 
 /** Good releases that a host keeps for rollbacks. @limit Deployments */
 const KEPT_RELEASES = 5
@@ -43,6 +42,14 @@ export interface Verdict {
 
 /** The number of migrations of each entity kind. */
 export type StateVersions = readonly (readonly [kind: string, version: number])[]
+
+/** When each variable was last set. */
+export interface VariableStamps {
+  /** The stamp of the last command that replaced all variables. */
+  readonly all: number
+  /** The variables that later commands have set or removed, in the order of their names. */
+  readonly names: readonly (readonly [name: string, stamp: number])[]
+}
 
 /** One deploy or rollback. It holds neither code nor settings, so a plan alone cannot make a host run anything new. */
 export interface Rollout extends Stamped, Verdict {

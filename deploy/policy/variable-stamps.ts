@@ -1,13 +1,7 @@
 // When each variable was last set. Two commands that could not see each other's hosts each inherit the variables that
 // they do not set. These stamps tell which of two values is the newer one. It is pure.
 import type { Variables } from '../records/deployment.ts'
-
-export interface VariableStamps {
-  /** The stamp of the last command that replaced all variables. */
-  readonly all: number
-  /** The variables that later commands have set or removed, in the order of their names. */
-  readonly names: readonly (readonly [name: string, stamp: number])[]
-}
+import type { VariableStamps } from './plan.ts'
 
 /** Values together with their age. */
 export interface StampedVariables {

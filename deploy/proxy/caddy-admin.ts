@@ -26,8 +26,9 @@ export class CaddyAdmin {
       throw new InvalidArgument('--admin takes an address such as localhost:2019 or unix//run/caddy/admin.sock')
     const name = host || 'localhost'
     this.address = socketPath === undefined ? `${name.includes(':') ? `[${name}]` : name}:${port}` : given
-    // On a Unix socket, Caddy accepts only this name.
-    this.#target = socketPath === undefined ? { host: name, port } : { socketPath, headers: { host: '127.0.0.1' } }
+    // On a Unix socket, Caddy 2.6 accepts only an empty name.
+    this.#target =
+      socketPath === undefined ? { host: name, port } : { socketPath, setHost: false, headers: { host: '' } }
   }
 
   /** The running configuration; null if it has none. @throws GreenroomError `CADDY_UNREACHABLE`, `CADDY_REFUSED` */

@@ -1,5 +1,6 @@
 // Writes sites in the syntax of Caddy 2.6 and later.
 import { isIPv6 } from 'node:net'
+import { headersFor } from '../health/health-request.ts'
 import type { Site, Upstream } from './sites.ts'
 
 /** The first line of each file that `greenroom proxy` writes. It replaces no file that lacks it. */
@@ -18,19 +19,22 @@ function siteBlock({ domain, health, upstreams }: Site): string {
     'lb_try_duration 30s',
     'lb_try_interval 100ms',
     'fail_duration 2s',
-    ...(health === undefined ? [] : healthCheck(domain, health)),
+    ...(health === undefined ? [] : healthCheck(health, upstreams[0]!.port)),
     '# An instance that drains closes idle connections after 5 s, so the proxy must do that earlier.',
     ...block('transport http', ['dial_timeout 1s', 'keepalive 4s']),
   ]
   return `${block(domain, block(`reverse_proxy ${upstreams.map(showUpstream).join(' ')}`, settings)).join('\n')}\n`
 }
 
-/** The request looks like one that the proxy passes on, because a server may answer only its own domain. */
-function healthCheck(domain: string, path: string): string[] {
-  // Braces would be placeholders, or even read Caddy's environment.
-  const uri = path.replaceAll(/[^\w/?&=%.~:@+,;-]/g, percentEncoded)
-  const headers = block('health_headers', [`Host ${domain}`, 'X-Forwarded-Proto https'])
-  return [`health_uri ${uri}`, 'health_interval 2s', 'health_timeout 5s', ...headers]
+/** It asks as the host does, because that is known to pass. A server may redirect all requests for one of its domains. */
+function healthCheck({ path, origin }: NonNullable<Site['health']>, port: number): string[] {
+  const headers = Object.entries(headersFor(origin, port)).map(([name, value]) => `${name} ${asData(value)}`)
+  return [`health_uri ${asData(path)}`, 'health_interval 2s', 'health_timeout 5s', ...block('health_headers', headers)]
+}
+
+/** Braces would be placeholders, or even read Caddy's environment. */
+function asData(text: string): string {
+  return text.replaceAll(/[^\w/?&=%.~:@+,;[\]-]/g, percentEncoded)
 }
 
 function percentEncoded(character: string): string {

@@ -1,7 +1,7 @@
 // Works out which hosts serve which domains. It is pure.
 import { isIP } from 'node:net'
 import * as shape from '../../node/input/shapes.ts'
-import type { DeploymentStatus } from '../records/deployment.ts'
+import type { DeploymentStatus, Settings } from '../records/deployment.ts'
 import { isDomain } from '../records/domains.ts'
 import { deploymentNames } from '../status/deployment-rows.ts'
 import { type Deployment, deploymentOf, type HostDeployments } from '../status/merged-deployment.ts'
@@ -12,8 +12,8 @@ import type { HostRef } from '../policy/plan.ts'
 export interface Site {
   readonly domain: string
   readonly deployment: string
-  /** The path of `--health`. Absent while the hosts differ in it, as they may during a rollout. */
-  readonly health?: string | undefined
+  /** That of `--health`. Absent while the hosts differ in it, as they may during a rollout. */
+  readonly health?: { readonly path: string; readonly origin?: string | undefined } | undefined
   /** At least one. */
   readonly upstreams: readonly Upstream[]
 }
@@ -42,7 +42,7 @@ export const SITES: shape.Shape<Site[]> = shape.list(
   shape.object({
     domain: shape.matching('a domain', isDomain),
     deployment: shape.string,
-    health: shape.optional(shape.string),
+    health: shape.optional(shape.object({ path: shape.string, origin: shape.optional(shape.string) })),
     upstreams: shape.list(
       shape.object({
         host: shape.object({ name: shape.string, id: shape.string }),
@@ -83,10 +83,20 @@ function sitesOfOne(deployment: Deployment, before: readonly Site[], sighting: S
     const serving = running.filter(({ status }) => domainsOf(status).includes(domain))
     const present = serving.flatMap(({ host, status }) => upstreamOf(host, status, earlier, sighting) ?? [])
     const upstreams = [...present, ...earlier.filter(isAwaited)].toSorted((a, b) => compareHosts(a.host, b.host))
-    const [health, ...others] = new Set(serving.map(({ status }) => status.current!.settings!.health))
     if (upstreams.length === 0) return []
-    return { domain, deployment: name, health: others.length === 0 ? health : undefined, upstreams }
+    return {
+      domain,
+      deployment: name,
+      health: commonHealth(serving.map(({ status }) => status.current!.settings!)),
+      upstreams,
+    }
   })
+}
+
+function commonHealth([first, ...others]: readonly Settings[]): Site['health'] {
+  const { health: path, healthOrigin: origin } = first!
+  const isCommon = others.every(({ health, healthOrigin }) => health === path && healthOrigin === origin)
+  return isCommon && path !== undefined ? { path, origin } : undefined
 }
 
 function domainsOf({ current }: DeploymentStatus): readonly string[] {

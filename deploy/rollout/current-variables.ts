@@ -1,12 +1,6 @@
 import { type Release, releasesOf } from '../records/deployment.ts'
-import { spreads } from '../policy/plan.ts'
-import {
-  changedNames,
-  hasNews,
-  mergeVariables,
-  type StampedVariables,
-  type VariableStamps,
-} from '../policy/variable-stamps.ts'
+import { spreads, type VariableStamps } from '../policy/plan.ts'
+import { changedNames, hasNews, mergeVariables, type StampedVariables } from '../policy/variable-stamps.ts'
 import type { Deployment } from '../status/merged-deployment.ts'
 import { askVariables, type MeshAccess } from './hosts.ts'
 

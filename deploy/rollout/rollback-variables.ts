@@ -1,7 +1,8 @@
 // What a rollback does to the variables.
 import { randomBytes } from 'node:crypto'
 import { derivedId } from '../policy/merge-variables.ts'
-import { changedNames, restamp, type VariableStamps } from '../policy/variable-stamps.ts'
+import type { VariableStamps } from '../policy/plan.ts'
+import { changedNames, restamp } from '../policy/variable-stamps.ts'
 import { type Release, type Variables, withVariableList } from '../records/deployment.ts'
 import type { Deployment } from '../status/merged-deployment.ts'
 import { currentVariables, stampsOf, valuesOf } from './current-variables.ts'

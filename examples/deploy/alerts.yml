@@ -45,7 +45,7 @@ groups:
         annotations:
           summary: 'Instances or actors of {{ $labels.actor }} keep crashing.'
       - alert: GreenroomDiskLow
-        expr: greenroom_host_disk{kind="free"} < 0.1 * ignoring (kind) greenroom_host_disk{kind="total"}
+        expr: greenroom_host_disk{kind="free"} / ignoring (kind) greenroom_host_disk{kind="total"} < 0.1
         for: 5m
         labels:
           severity: warning

@@ -53,7 +53,7 @@ test.skipIf(whyNoSystemd() !== undefined)(
     await install(alpha, `--mesh studio --allow-code ${tag} --proxy`)
     expect(JSON.parse(await alpha.run('sudo greenroom members --json'))).toMatchObject([{ tags: ['50% "off" $HOME'] }])
     await alpha.run('cd shop && sudo greenroom deploy . --on alpha --port 3000 --env TOKEN=first-token --trial 0')
-    expect(await alpha.run('sudo greenroom entities')).not.toBe('')
+    expect(await alpha.run('sudo greenroom entities export')).toContain('greenroom')
     expect(await alpha.run('find /var/lib/greenroom /run/greenroom* ! -user greenroom')).toBe('')
     const warnings = await alpha.run('journalctl --identifier=greenroom --priority=warning --output=cat')
     expect(warnings.split('\n').filter((line) => line.includes(' line'))).toEqual(['[shop] a line on stderr'])

@@ -23,7 +23,8 @@ class Fleet {
     this.settle(seen)
     const answers = seen.map(({ answer }) => answer)
     const { latest, serial } = deploymentOf('shop', answers)
-    const when = { stamp: (this.#now += 100), serial: serial + 1 }
+    this.#now += 100
+    const when = { stamp: this.#now, serial: serial + 1 }
     const id = `r${when.stamp}`
     const before = latest?.rollout?.variableStamps ?? { all: 0, names: [] }
     const variableStamps = restamp(before, replacesAll ? 'all' : Object.keys(set), when.stamp)

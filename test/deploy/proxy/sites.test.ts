@@ -34,7 +34,7 @@ const both = read([running(beta), running(alpha)])
 
 describe('the sites', () => {
   test('have each host that runs a deployment with that domain', () => {
-    expect(both).toMatchObject([{ domain: 'shop.example.com', deployment: 'shop', health: '/healthz' }])
+    expect(both).toMatchObject([{ domain: 'shop.example.com', deployment: 'shop', health: { path: '/healthz' } }])
     expect(addresses(both)).toEqual(['alpha.internal', 'beta.internal'])
     expect(read([running(alpha, { port: 3000 })])).toEqual([])
   })
@@ -78,7 +78,10 @@ describe('text from the mesh stays data', () => {
   ])('%j is no domain', (text) => expect(isDomain(text)).toBe(false))
 
   test('in a health path', () => {
-    const text = caddyfileOf([{ ...both[0]!, health: '/a?b={$SECRET}&c="`\\{env.KEY}' }])
+    const text = caddyfileOf([
+      { ...both[0]!, health: { path: '/a?b={$SECRET}&c="`\\{env.KEY}', origin: 'https://{$SECRET}' } },
+    ])
+    expect(text).not.toContain('{$')
     expect(text).toContain('\thealth_uri /a?b=%7B%24SECRET%7D&c=%22%60%5C%7Benv.KEY%7D\n')
   })
 
@@ -97,7 +100,8 @@ test.each([
   [['/ip4/203.0.113.7/tcp/4001'], '127.0.0.1', undefined],
   [['/ip4/203.0.113.7/tcp/4001/p2p/relay/p2p-circuit', '/ip4/127.0.0.1/tcp/4001'], '::', undefined],
 ])('a host at %j that listens on %s is reached at %s', (multiaddrs, boundTo, address) => {
-  expect(hostAddress(multiaddrs, boundTo)).toEqual(address === undefined ? { why: expect.any(String) } : { address })
+  const found = hostAddress(multiaddrs, boundTo)
+  expect('address' in found ? found.address : undefined).toBe(address)
 })
 
 test.each([
