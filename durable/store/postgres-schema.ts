@@ -111,8 +111,8 @@ export class PostgresSchema implements StoreSchema {
   /** Any role sees that a standby is connected, but not its `sync_state`. While a named one is away, commits wait. */
   async standby(): Promise<EntityStats['standby']> {
     const [row] = await this.pool.query<Pick<EntityStats, 'standby'>>(
-      `select case when current_setting('synchronous_standby_names') <> '' then 'synchronous'
-        when exists (select from pg_stat_replication) then 'asynchronous' else 'none' end standby`,
+      `select case when not exists (select from pg_stat_replication) then 'none'
+        when current_setting('synchronous_standby_names') <> '' then 'synchronous' else 'asynchronous' end standby`,
     )
     return row!.standby
   }

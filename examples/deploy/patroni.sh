@@ -63,6 +63,8 @@ postgresql:
   bin_dir: $binaries
   data_dir: /var/lib/postgresql/store
   pgpass: /var/lib/postgresql/store.pgpass
+  # A new standby would otherwise wait minutes for its copy.
+  basebackup: { checkpoint: fast }
   authentication:
     superuser: { username: postgres, password: '$cluster_password' }
     replication: { username: replicator, password: '$cluster_password' }
