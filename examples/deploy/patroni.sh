@@ -79,6 +79,18 @@ postgresql:
     - hostssl replication replicator all scram-sha-256
 END
 
-# etcd is ready only when a second machine has joined it.
+# A new etcd reports version 3.0 until all three have joined. Patroni would then choose an interface that does not exist.
+cat >/etc/patroni/wait-for-etcd <<END
+version() { python3 -c 'from urllib.request import urlopen; print(urlopen("http://$own:2379/version").read())' 2>&1; }
+until [ -e /var/lib/postgresql/store/PG_VERSION ] || version | grep -q 'cluster":"3\.[1-9]'; do sleep 2; done
+END
+mkdir -p /etc/systemd/system/patroni.service.d
+cat >/etc/systemd/system/patroni.service.d/wait-for-etcd.conf <<END
+[Service]
+ExecStartPre=/bin/sh /etc/patroni/wait-for-etcd
+TimeoutStartSec=infinity
+END
+
+systemctl daemon-reload
 systemctl enable etcd patroni
 systemctl restart --no-block etcd patroni

@@ -103,7 +103,7 @@ async function untilReplicated(machine: SystemdMachine): Promise<string> {
 
 /** Returns the store's URL. The leader is not the first machine, which has the proxy. */
 async function setUpPatroni(machines: readonly [SystemdMachine, ...SystemdMachine[]]): Promise<string> {
-  const [first, ...others] = machines
+  const [first] = machines
   const addresses = machines.map(({ host }) => host.address)
   await first.run(manual('(umask 077; openssl rand -hex 16 >passwords; openssl rand -hex 16 >>passwords)'))
   const passwords = await first.run('cat passwords')
@@ -120,14 +120,15 @@ async function setUpPatroni(machines: readonly [SystemdMachine, ...SystemdMachin
       }),
     )
   }
-  await Promise.all(others.map(setUp))
-  await pollSlowly(
-    'the database has a leader',
-    async () => (await cluster(others[0]!)).some(({ Role }) => Role === 'Leader'),
-    180_000,
-  )
-  await setUp(first)
-  await untilReplicated(first)
+  for (const machine of machines) await setUp(machine)
+  await pollSlowly('Patroni runs', async () => await first.run('systemctl is-active patroni'), 120_000)
+  if ((await untilReplicated(first)) === first.name) {
+    const standby = (await cluster(first)).find(({ Role }) => Role === 'Sync Standby')!.Member
+    await first.run(
+      `patronictl -c /etc/patroni/config.yml switchover --master ${first.name} --candidate ${standby} --force`,
+    )
+    await pollSlowly('another leads', async () => (await untilReplicated(first)) !== first.name, 180_000)
+  }
   const names = { PASSWORD: passwords.split('\n')[0]!, '10.0.0.1,10.0.0.2,10.0.0.3': addresses.join() }
   return manual('GREENROOM_STORE=postgres://shop:PASSWORD@10.0.0.1,10.0.0.2,10.0.0.3/shop?sslmode=require', names)
 }
