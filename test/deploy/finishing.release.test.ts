@@ -92,6 +92,8 @@ test('the streamed answer to a POST is waited for', async () => {
 })
 
 test('HTTP/2 requests that are on their way when the first GOAWAY is sent are answered', async () => {
+  // The instance must wait for two round trips, also on a busy machine.
+  setWaitScale(1)
   await hostHere(studio)
   const listen = "require('http2').createServer(answer).listen(process.env.PORT)"
   await deploy(0, site.write('one', { listen }), ...site.flags)
@@ -103,7 +105,12 @@ test('HTTP/2 requests that are on their way when the first GOAWAY is sent are an
   let session: ClientHttp2Session = first
   const timer = setInterval(() => {
     if (session.closed) session = connectHttp2(`http://127.0.0.1:${far.port}`)
-    answers.push(text(session.request({ ':path': '/' })).catch(String))
+    const asked = session
+    const answer = text(asked.request({ ':path': '/' })).catch(String)
+    // Node sends a request at the end of this turn. If it reads a GOAWAY before that, it refuses the request itself.
+    setImmediate(() => {
+      if (!asked.closed) answers.push(answer)
+    })
   }, 10)
   await deploy(0, site.write('two', { listen })).finally(() => clearInterval(timer))
   expect(new Set(await Promise.all(answers))).toEqual(new Set(['one', 'two']))
