@@ -6,6 +6,13 @@ import type { Site, Upstream } from './sites.ts'
 /** The first line of each file that `greenroom proxy` writes. It replaces no file that lacks it. */
 export const CADDYFILE_HEADER = "# Written by 'greenroom proxy'."
 
+/** Caddy's own options for buffering differ between its versions, and the older ones reuse a buffer too early. */
+const KEEP_SMALL_BODIES = [
+  '# Caddy before 2.11.2 loses the body of a request that goes to another host, unless it has read it first.',
+  '@small header_regexp Content-Length ^[1-9][0-9]?[0-9]?[0-9]?[0-9]?[0-9]?$',
+  'vars @small greenroom_body {http.request.body}',
+]
+
 /** @param sites their domains and addresses are checked, and all other text is encoded here */
 export function caddyfileOf(sites: readonly Site[]): string {
   return [`${CADDYFILE_HEADER}\n`, ...sites.map(siteBlock)].join('\n')
@@ -23,7 +30,8 @@ function siteBlock({ domain, health, upstreams }: Site): string {
     '# An instance that drains closes idle connections after 5 s, so the proxy must do that earlier.',
     ...block('transport http', ['dial_timeout 1s', 'keepalive 4s']),
   ]
-  return `${block(domain, block(`reverse_proxy ${upstreams.map(showUpstream).join(' ')}`, settings)).join('\n')}\n`
+  const proxy = block(`reverse_proxy ${upstreams.map(showUpstream).join(' ')}`, settings)
+  return `${block(domain, [...KEEP_SMALL_BODIES, ...proxy]).join('\n')}\n`
 }
 
 /** It asks as the host does, because that is known to pass. A server may redirect all requests for one of its domains. */
