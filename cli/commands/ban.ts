@@ -1,6 +1,6 @@
 import { rootsCalled } from '../../discovery/admission/ban-member.ts'
 import { currentLedger } from '../../discovery/admission/ledger-keeper.ts'
-import { type BannedMember, banMember, unbanMember } from '../../index.ts'
+import { type BannedMember, banMember, currentActor, unbanMember } from '../../index.ts'
 import { EXIT } from '../command-error.ts'
 import { checkConfirmed, reportConfirmations } from '../mesh/check-confirmed.ts'
 import { chooseMesh } from '../mesh/choose-mesh.ts'
@@ -41,16 +41,16 @@ export async function ban(member: string | undefined, options: MembershipOptions
 async function rotateWithoutBan(member: string, mesh: string, output: Output): Promise<number> {
   const rotation = await rotateHere(mesh, undefined)
   const { ledger } = currentLedger()
-  const names = ledger.seen.filter(({ id }) => ledger.banOf(id) === undefined).map(({ id, name }) => name || id)
-  const remaining = [...new Set(names)].toSorted()
+  const others = ledger.seen.filter(({ id }) => id !== currentActor().id && ledger.banOf(id) === undefined)
+  const remaining = [...new Set(others.map(({ id, name }) => name || id))].toSorted()
+  output.note(
+    `nobody was banned, because no root is called '${visible(member)}'. A machine that has only run commands needs no ban: the new secret shuts it out`,
+  )
+  output.note(
+    `these roots get the new secret: ${remaining.map(visible).join(', ') || 'none'}. If you meant one of them, ban that one with --rotate`,
+  )
   if (output.json) await output.document({ banned: null, remaining, rotation })
   else for (const line of drawRotation(rotation)) await output.line(line)
-  output.note(
-    `nobody was banned, because no root is called '${visible(member)}'. A machine that has only run commands is shut out by the new secret`,
-  )
-  output.note(
-    `these roots can get it, so if one is on that machine, ban it with --rotate: ${remaining.map(visible).join(', ')}`,
-  )
   await checkConfirmed(mesh, rotation, output)
   return EXIT.done
 }

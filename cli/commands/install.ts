@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { givenStore } from '../../durable/store/cli/given-store.ts'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
@@ -9,11 +10,20 @@ import type { MembershipOptions } from '../declare/membership.ts'
 import { givenInvitation } from '../input/given-invitation.ts'
 import { chooseAmong } from '../install/as-host.ts'
 import { hostSteps, invitationFile } from '../install/host-steps.ts'
-import { envFile, HOME_FOLDER, hostUnit, installedMeshes, readIfThere, storedMeshes } from '../install/places.ts'
+import {
+  envFile,
+  HOME_FOLDER,
+  hostUnit,
+  installedMeshes,
+  proxyUnit,
+  readIfThere,
+  removedUnitFile,
+  storedMeshes,
+} from '../install/places.ts'
 import { hasProxy, proxyRemovalSteps, proxySteps, whyNoCaddy } from '../install/proxy-steps.ts'
 import { command, type Step, takeSteps } from '../install/step.ts'
 import { attempt, hasSystemd, notInstalled, ownProgram } from '../install/system.ts'
-import { removeServices } from '../install/uninstall.ts'
+import { forgetUnitsSteps, keepUnitsSteps, removeServices } from '../install/uninstall.ts'
 import { readUnit, type UnitState } from '../install/unit-state.ts'
 import { flagsIn, type Service } from '../install/units.ts'
 import { currentIo } from '../io.ts'
@@ -49,9 +59,15 @@ export async function install(options: Options): Promise<void> {
   const before = readUnit(hostUnit(mesh))
   const service: Service = { mesh, program: ownProgram(), flags: chooseFlags(flags, mesh, before, output) }
   const isNew = invitation === undefined && !storedMeshes().includes(mesh)
-  const steps = [...hostSteps(service, invitation, before), ...stepsForProxy(service, options.proxy)]
+  const steps = [
+    ...hostSteps(service, invitation, before),
+    ...stepsForProxy(service, options.proxy),
+    ...forgetUnitsSteps(mesh),
+  ]
   await takeSteps(steps, isDryRun, output)
   if (!isDryRun) requireHealthy(mesh, output)
+  if (!isDryRun && hasProxy(mesh) && readUnit('caddy.service').activeSince === undefined)
+    output.note("warning: Caddy does not run, so no domain is served here: run 'sudo systemctl start caddy'")
 
   if (output.json) await output.document(reportOf(mesh, service.flags, steps))
   else if (!isDryRun) await output.line(describeHost(service, isNew, steps.length > 0))
@@ -66,11 +82,10 @@ export async function uninstall(options: MembershipOptions['uninstall']): Promis
   if (!installedMeshes().includes(mesh))
     throw notInstalled(`'greenroom install' has not made this machine a host of mesh '${mesh}', so nothing was changed`)
   const flags = flagsOf(readUnit(hostUnit(mesh)), mesh) ?? []
-  const again = ['--mesh', mesh, ...flags, ...(hasProxy(mesh) ? ['--proxy'] : [])]
-  const steps = await removeServices(mesh, options)
+  const steps = await removeServices(mesh, options, keepUnitsSteps(mesh))
   if (output.json) return await output.document(reportOf(mesh, flags, steps))
   await output.line(`the membership, the deployments and their data stay in ${HOME_FOLDER}`)
-  await output.line(`this brings the host back: sudo greenroom install ${showWords(again)}`)
+  await output.line(`'sudo greenroom install --mesh ${mesh}' brings the host back, with the same flags`)
 }
 
 /** A service has another working directory, so paths become absolute. */
@@ -105,7 +120,7 @@ function refuseOrNote(obstacles: readonly (string | undefined)[], isDryRun: bool
 
 async function chooseMembership(options: Options): Promise<{ mesh: string; invitation: string | undefined }> {
   if (options.join === undefined) {
-    const mesh = meshPaths(chooseAmong(storedMeshes(), options)).mesh
+    const mesh = meshPaths(chooseAmong([...new Set([...storedMeshes(), ...installedMeshes()])], options)).mesh
     // A host of the example unit may not have joined yet, and must not found a mesh of its own.
     return { mesh, invitation: storedMeshes().includes(mesh) ? undefined : readIfThere(invitationFile(mesh)) }
   }
@@ -122,20 +137,23 @@ function chooseFlags(given: readonly string[], mesh: string, before: UnitState, 
   if (given.length === 0) return earlier
   const dropped = earlier.filter((word) => word.startsWith('--') && !given.includes(word))
   if (dropped.includes('--allow-code') && before.activeSince !== undefined) {
-    const cure = `give all flags that it should have; it now has ${showWords(earlier)}. To drop that one, run 'greenroom uninstall' first`
+    const cure = `give all flags that it should have; it now has ${showWords(earlier)}. To drop that one, run 'sudo greenroom uninstall' first`
     throw badOption(`without --allow-code, this host would stop its deployments: ${cure}`)
   }
   if (dropped.length > 0) output.note(visible(`the host had ${showWords(earlier)}; it now gets ${showWords(given)}`))
+  if (dropped.includes('--tag')) output.note('warning: it stops the deployments that --keep has placed here by a tag')
   return given
 }
 
 function flagsOf({ files }: UnitState, mesh: string): string[] | undefined {
-  return flagsIn(files.map(({ text }) => text).join('\n'), mesh)
+  const ofRemoved = readIfThere(removedUnitFile(hostUnit(mesh)))
+  return flagsIn(ofRemoved ?? files.map(({ text }) => text).join('\n'), mesh)
 }
 
 /** @param wanted undefined: as before */
 function stepsForProxy(service: Service, wanted: boolean | undefined): Step[] {
-  if (wanted ?? hasProxy(service.mesh)) return proxySteps(service)
+  const hadProxy = hasProxy(service.mesh) || existsSync(removedUnitFile(proxyUnit(service.mesh)))
+  if (wanted ?? hadProxy) return proxySteps(service)
   const steps = proxyRemovalSteps(service.mesh)
   return steps.length === 0 ? [] : [...steps, command('systemctl', 'daemon-reload')]
 }

@@ -1,7 +1,9 @@
+import { existsSync } from 'node:fs'
 import { type Command, type CommandOptions, type CommandUnknownOpts, Option, type OptionValues } from 'commander'
 import { loosenChoices, readDashes } from '../input/read-declared.ts'
 import { readConditions } from '../input/read-option.ts'
 import { readTimeout } from '../input/read-time.ts'
+import { SETTINGS_FOLDER } from '../install/places.ts'
 import { currentIo } from '../io.ts'
 
 /** The usual `--timeout` option. */
@@ -62,9 +64,10 @@ export function commandGroup<Declared extends Commands>(
   }
 }
 
-/** A superuser who has chosen a state directory keeps it. A test that passes its own `Io` keeps its process. */
+/** A user who has chosen a state directory keeps it. A test that passes its own `Io` keeps its process. */
 function mayActAsHost(): boolean {
-  return process.getuid?.() === 0 && currentIo() === process && !process.env['XDG_STATE_HOME']
+  const isLinux = process.platform === 'linux'
+  return isLinux && currentIo() === process && !process.env['XDG_STATE_HOME'] && existsSync(SETTINGS_FOLDER)
 }
 
 /** Declares subcommands under one heading, with their shared options and examples. */

@@ -1,5 +1,5 @@
 // On a host that `install` has set up, `sudo greenroom` works with that host's files.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import type { CommandUnknownOpts } from 'commander'
@@ -20,15 +20,17 @@ import {
 import { attempt, openHostFolders, ownProgram } from './system.ts'
 import { flagsIn } from './units.ts'
 
-/** Makes the superuser's process act for the installed host, if the subcommand is about that host's mesh. */
+/** Makes the superuser's process act for the installed host, if the subcommand is about that host's mesh. Others get a hint. */
 export async function actAsHost(command: CommandUnknownOpts): Promise<void> {
   const name = command.name()
   const isAboutMesh = name === 'join' || command.options.some(({ long }) => long === '--mesh')
   if (!isAboutMesh || name === 'install' || name === 'uninstall') return
   const installed = installedMeshes()
   if (installed.length === 0) return
-  const mesh = name === 'join' ? installed[0]! : chooseAmong(installed, command.opts())
+  const isRoot = process.getuid!() === 0
+  const mesh = name === 'join' ? installed[0]! : chooseAmong(isRoot ? installed : installed.slice(0, 1), command.opts())
   if (!installed.includes(mesh)) return
+  if (!isRoot) return await suggestSudo(mesh, command)
 
   process.env['GREENROOM_MESH'] = mesh
   // The host's user has other contexts.
@@ -50,6 +52,14 @@ export function chooseAmong(meshes: readonly string[], choice: MeshChoice): stri
     EXIT.usage,
     `this host is in the meshes ${meshes.join(', ')}: choose one with --mesh`,
   )
+}
+
+/** Otherwise this user would be told to start a root, beside the one that runs. */
+async function suggestSudo(mesh: string, command: CommandUnknownOpts): Promise<void> {
+  const { meshPaths } = await import('../../discovery/admission/mesh-paths.ts')
+  const isJoining = command.name() === 'join' || command.getOptionValue('join') !== undefined
+  if (isJoining || command.getOptionValue('json') === true || existsSync(meshPaths(mesh).membership)) return
+  currentIo().stderr.write(`this machine is a host of mesh '${mesh}', whose files only 'sudo greenroom' can use\n`)
 }
 
 /** The superuser must not write among files that deployed code can change, and the root would refuse its files there. */

@@ -1,6 +1,7 @@
 // The steps that make, update and remove the service of a host.
 import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import * as shape from '../../node/input/shapes.ts'
 import {
   envFile,
   HOME_FOLDER,
@@ -15,6 +16,8 @@ import { command, type Step, write } from './step.ts'
 import { attempt, attemptAsHost, hostAccount, notInstalled, openHostFolders, replaceFile, run } from './system.ts'
 import { isUpToDate, type UnitState } from './unit-state.ts'
 import { dropInText, hostUnitText, type Service } from './units.ts'
+
+const ERROR_REPORT = shape.object({ error: shape.object({ code: shape.string, message: shape.string }) })
 
 /** Where the example unit has its invitation. */
 export function invitationFile(mesh: string): string {
@@ -68,10 +71,17 @@ function checkProgram({ program }: Service): Step {
 /** The invitation goes through a pipe, so that it is neither stored nor shown in a process list. */
 function joinMesh(mesh: string, invitation: string): Step {
   const take = (): void => {
-    const { isOk, stderr } = attemptAsHost(['join', '-'], `${invitation}\n`)
-    if (!isOk) throw notInstalled(`no service was changed, because ${stderr.replace(/^greenroom: /m, '')}`)
+    const { isOk, stderr } = attemptAsHost(['join', '-', '--json'], `${invitation}\n`)
+    if (!isOk) throw notInstalled(`no service was changed, because ${whyNotJoined(mesh, stderr)}`)
   }
   return { what: `join mesh '${mesh}' by the invitation`, take }
+}
+
+function whyNotJoined(mesh: string, stderr: string): string {
+  const { code, message = stderr } = shape.tryReadJson(ERROR_REPORT, stderr.split('\n').at(-1)!)?.error ?? {}
+  if (code !== 'MESH_NAME_IN_USE') return message
+  const cure = `run 'sudo greenroom leave --mesh ${mesh}', which deletes its secret and deployments here, and then this command again`
+  return `this machine has founded another mesh '${mesh}', as an install without --join does. To give that one up, ${cure}`
 }
 
 /** The file will hold passwords, so it gets its mode now. systemd reads it as root. */

@@ -39,6 +39,11 @@ export function envFile(mesh: string): string {
   return join(SETTINGS_FOLDER, `${mesh}.env`)
 }
 
+/** `uninstall` keeps a copy of each unit here, so that the next `install` has the same flags. */
+export function removedUnitFile(unit: string): string {
+  return join(SETTINGS_FOLDER, `${unit}.removed`)
+}
+
 export function sitesFile(mesh: string): string {
   return join(SITES_FOLDER, `${mesh}.caddy`)
 }
@@ -65,7 +70,7 @@ function namesIn(folder: string): string[] {
 }
 
 /** A dry run needs no root, and takes what it may not read as absent. */
-function unlessAbsent<T>(read: () => T): T | undefined {
+export function unlessAbsent<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch (error) {

@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs'
-import { readIfThere } from './places.ts'
+import { readIfThere, unlessAbsent } from './places.ts'
 import { attempt, hasSystemd } from './system.ts'
 
 /** What systemd knows of a unit. */
@@ -28,7 +28,7 @@ export function readUnit(unit: string): UnitState {
 /** Whether a unit runs, and has started after the last change of its own files and of some others. */
 export function isUpToDate({ files, activeSince }: UnitState, others: readonly string[]): boolean {
   // npm gives all files one modification time, but cannot set this one.
-  const changedAt = (path: string): number => statSync(path, { throwIfNoEntry: false })?.ctimeMs ?? 0
+  const changedAt = (path: string): number => unlessAbsent(() => statSync(path).ctimeMs) ?? 0
   const paths = [...files.map(({ path }) => path), ...others]
   return activeSince !== undefined && paths.every((path) => changedAt(path) < activeSince)
 }

@@ -46,7 +46,11 @@ function judgeHost(row: DeploymentRow): Finding {
     return problem(CHECK, what + why, `${logs}: deploy a fix, or run 'greenroom deploy ${name} --rollback'`)
   if (row.state === 'away') {
     const drop = `'greenroom undeploy ${name} --on ${host}'`
-    return warning(CHECK, what, `run 'greenroom up --allow-code' on that host, or drop it with ${drop}`)
+    return warning(
+      CHECK,
+      what,
+      `run 'greenroom up --allow-code' or 'install --allow-code' on that host, or drop it with ${drop}`,
+    )
   }
   if (row.storeFault !== null) return problem(CHECK, what, "the check 'stores' gives the reason")
   if (row.activity?.problem)

@@ -82,7 +82,11 @@ function sitesOfOne(deployment: Deployment, before: readonly Site[], sighting: S
     const earlier = before.find((site) => site.domain === domain)?.upstreams ?? []
     const serving = running.filter(({ status }) => domainsOf(status).includes(domain))
     const present = serving.flatMap(({ host, status }) => upstreamOf(host, status, earlier, sighting) ?? [])
-    const upstreams = [...present, ...earlier.filter(isAwaited)].toSorted((a, b) => compareHosts(a.host, b.host))
+    // A machine that has joined anew has another id.
+    const isListed = ({ address, port }: Upstream): boolean =>
+      present.some((one) => one.address === address && one.port === port)
+    const awaited = earlier.filter((one) => isAwaited(one) && !isListed(one))
+    const upstreams = [...present, ...awaited].toSorted((a, b) => compareHosts(a.host, b.host))
     if (upstreams.length === 0) return []
     return {
       domain,

@@ -1,7 +1,7 @@
 import { type Invitation, joinKeyOf, readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { redeem } from '../../discovery/admission/join-requests.ts'
 import { saveLedger } from '../../discovery/admission/ledger-file.ts'
-import { Ledger } from '../../discovery/admission/ledger.ts'
+import { type FormerSecret, Ledger, MAX_FORMER_SECRETS } from '../../discovery/admission/ledger.ts'
 import { nameInUse, readStoredMesh, secretHere } from '../../discovery/admission/stored-mesh.ts'
 import { isFounder, saveMembership, type Membership, readMembership } from '../../discovery/admission/membership.ts'
 import { type MeshPaths, meshPaths } from '../../discovery/admission/mesh-paths.ts'
@@ -73,13 +73,20 @@ async function redeemOnce(invitation: Invitation): Promise<Membership> {
   const known = await readMembership(paths)
   if (known?.invitation === id) return known
   const opens = (secret: Uint8Array): boolean => Buffer.from(joinKeyOf(secret)).equals(doorKey)
-  const former = known && (await readStoredMesh(paths)).ledger?.content.former
-  if (former?.some(({ secret }) => opens(secret)) === true) return await redeemOrStay(invitation, paths, known)
+  const former = await formerSecrets(paths, known)
+  if (former.some(({ secret }) => opens(secret))) return await redeemOrStay(invitation, paths, known)
   // Check for a name conflict before spending a use of the invitation.
   const here = known === undefined || isFounder(known) ? await secretHere(mesh) : undefined
   if (here !== undefined && !opens(here)) throw nameInUse(paths)
   const hasItsSecret = known !== undefined && opens(known.secret)
   return await (hasItsSecret ? redeemOrStay : redeemAndSave)(invitation, paths, known)
+}
+
+async function formerSecrets(paths: MeshPaths, known: Membership | undefined): Promise<readonly FormerSecret[]> {
+  if (known === undefined) return []
+  // A new invitation is the cure for a damaged ledger, which `saveLedger` reports and overwrites.
+  const stored = await readStoredMesh(paths).catch(() => undefined)
+  return stored?.ledger?.content.former ?? []
 }
 
 async function redeemOrStay(invitation: Invitation, paths: MeshPaths, known?: Membership): Promise<Membership> {
@@ -98,13 +105,16 @@ function stayMember(mesh: string, known: Membership | undefined, error: unknown)
 
 async function redeemAndSave(invitation: Invitation, paths: MeshPaths, known?: Membership): Promise<Membership> {
   const { mesh, id, addresses } = invitation
+  const earlier = await formerSecrets(paths, known)
   const { secret, rotation, bans } = await redeem(invitation, await openIdentity(), currentScope().signal)
   const membership = { secret, invitation: id, addresses }
   await saveMembership(paths, membership)
-  // Keep the previous membership's secret as a former one. The mesh may no longer list it.
+  // The mesh may no longer list the secrets that this machine has had. They identify its old invitations.
   const now = Date.now()
-  const hasChanged = known !== undefined && !Buffer.from(known.secret).equals(secret)
-  const former = hasChanged ? [{ secret: known.secret, replacedAt: now, until: now }] : []
+  const replaced = known === undefined ? [] : [{ secret: known.secret, replacedAt: now, until: now }]
+  const former = [...replaced, ...earlier]
+    .filter((one) => !Buffer.from(one.secret).equals(secret))
+    .slice(0, MAX_FORMER_SECRETS)
   const ledger = new Ledger(mesh, { secret, former, rotation, bans, known: new Map() })
   await saveLedger(paths.ledger, ledger)
   return membership

@@ -81,7 +81,10 @@ test.skipIf(whyNoSystemd() !== undefined)(
     await alpha.run('sudo greenroom uninstall')
     expect(await alpha.run('pgrep -u greenroom; find /etc/systemd -name "*greenroom*"')).toBe('')
     expect(await alpha.run('cat /etc/caddy/Caddyfile')).toBe(caddyfile)
-    expect(await install(alpha, '--allow-code')).toMatchObject({ mesh: 'studio', flags: ['--allow-code'] })
+    expect(await install(alpha)).toMatchObject({ mesh: 'studio', flags: ['--allow-code', '--tag', '50% "off" $HOME'] })
+    await alpha.run('systemctl is-active greenroom-proxy@studio')
+    expect((await alpha.attempt('runuser -u nobody -- greenroom deployments')).stderr).toContain('sudo greenroom')
+    await alpha.run('runuser -u nobody -- greenroom install --mesh studio --dry-run')
     expect(await alpha.run(GET_TOKEN)).toBe('first-token')
 
     await alpha.run('sudo greenroom leave')

@@ -24,20 +24,25 @@ test('ban --rotate replaces the secret of a laptop that has only run commands, a
   await root.stop()
 })
 
-test('a member joins and boots with its first invitation, although a rotation has killed that', async () => {
-  const [alpha, beta] = [machine('alpha'), machine('beta')]
-  const root = await alpha.up('alpha')
-  const first = await alpha.invite(root)
-  await beta.run('join', first)
-  await alpha.run('rotate')
+test.each(['runs', 'is off'])(
+  'a member that %s during a rotation joins and boots with its dead invitation',
+  async (state) => {
+    const [alpha, beta] = [machine('alpha'), machine('beta')]
+    const root = await alpha.up('alpha')
+    const first = await alpha.invite(root)
+    await beta.run('join', first)
+    const running = state === 'runs' ? await beta.up('beta') : undefined
+    await alpha.run('rotate')
+    await running?.stop()
 
-  await beta.run('join', await alpha.invite(root))
-  await beta.run('join', first)
-  await machine('stranger').fail('join', first)
-  const up = await beta.start('up', '--name', 'beta', '--listen', '127.0.0.1:0', '--join', first)
-  await up.waitForLine(ROOT_IS_UP, 30_000)
-  expect(await alpha.members()).toEqual(['alpha', 'beta'])
+    await beta.run('join', await alpha.invite(root))
+    await beta.run('join', first)
+    await machine('stranger').fail('join', first)
+    const up = await beta.start('up', '--name', 'beta', '--listen', '127.0.0.1:0', '--join', first)
+    await up.waitForLine(ROOT_IS_UP, 30_000)
+    expect(await alpha.members()).toEqual(['alpha', 'beta'])
 
-  up.kill('SIGTERM')
-  await Promise.all([up.waitForExit(), root.stop()])
-})
+    up.kill('SIGTERM')
+    await Promise.all([up.waitForExit(), root.stop()])
+  },
+)

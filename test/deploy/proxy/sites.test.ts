@@ -44,6 +44,11 @@ describe('the sites', () => {
     expect(addresses(read([running(alpha)], both, { isGone: true }))).toEqual(['alpha.internal'])
   })
 
+  test('list a machine once that has joined anew', () => {
+    const sites = read([running(alpha), running(hostNamed('beta', { id: 'a new id' }))], both)
+    expect(addresses(sites)).toEqual(['alpha.internal', 'beta.internal'])
+  })
+
   test('stay while no host of theirs answers, and go after an undeploy', () => {
     expect(read([], both, { isGone: true })).toEqual(both)
     expect(read([{ host: hostNamed('gamma'), deployments: [] }], both, { isGone: true })).toEqual(both)

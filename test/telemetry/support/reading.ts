@@ -72,6 +72,13 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
       },
       { kind: 'topic', name: 'prices', subscribers: 2, queued: 8, published: 10, delivered: 20, lost: 9 },
     ],
+    deploy: {
+      disk: { freeBytes: 5, totalBytes: 10 },
+      isPackageReplaced: false,
+      deployments: [
+        { name: 'shop', release: { number: 3, version: '3c22dd73e543' }, instances: ['running'], reverts: 1 },
+      ],
+    },
     entities: [
       {
         kind: 'cart',
