@@ -9,7 +9,7 @@ async function offered(...words: string[]): Promise<string[]> {
 test('--help begins with the subcommands that a newcomer needs, and fits into 80 columns', async () => {
   const { stdout } = await greenroomInProcess('--help')
   const names = stdout.match(/(?<=^ {2})[a-z]+/gm)!
-  expect(names.slice(0, 8)).toEqual(['up', 'install', 'invite', 'join', 'run', 'deploy', 'watch', 'logs', 'doctor'])
+  expect(names.slice(0, 9)).toEqual(['up', 'install', 'invite', 'join', 'run', 'deploy', 'watch', 'logs', 'doctor'])
   expect(names).toEqual(await offered(''))
   expect(stdout.split('\n').filter((line) => line.length > 80)).toEqual([])
 })
