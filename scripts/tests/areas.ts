@@ -10,6 +10,8 @@ export const AREAS: Readonly<Record<string, readonly string[]>> = {
     'features/hosting/',
     'package/tutorial',
     'package/recipes',
+    'package/machines',
+    'package/install-host',
     'package/released-plan',
     'package/released-upgrades',
     'package/troubleshooting',
