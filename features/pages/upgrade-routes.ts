@@ -16,11 +16,11 @@ export function routeUpgrades(server: Server, path: string, handler: UpgradeHand
   if (routes.has(route))
     throw new InvalidArgument(`this server accepts pages at ${path} already: close those first, or give another path`)
   // Node emits an upgrade only if it has a listener.
-  if (routes.size === 0) server.on('upgrade', refuseUnwanted)
+  if (routes.size === 0) server.on('upgrade', takeOrRefuse)
   routes.set(route, handler)
   return () => {
     routes.delete(route)
-    if (routes.size === 0) server.off('upgrade', refuseUnwanted)
+    if (routes.size === 0) server.off('upgrade', takeOrRefuse)
   }
 }
 
@@ -47,16 +47,31 @@ function intercept(server: HttpServer): Routes {
   if (shouldUpgrade !== undefined)
     server.shouldUpgradeCallback = (request) =>
       handlerOf(request) !== undefined || (hasOwnListener(server) && shouldUpgrade(request))
+  if (server.listening) shieldListeners(server, (request) => handlerOf(request) !== undefined)
   routesOfServers.set(server, routes)
   return routes
 }
 
-function refuseUnwanted(this: Server, _request: IncomingMessage, socket: Socket): void {
-  if (!hasOwnListener(this)) refuseUpgrade(socket, '404 Not Found')
+/** Fastify forwards the upgrades of its second address to the `emit` that it found at `listen`, and so to the listeners. */
+function shieldListeners(server: Server, isOurs: (request: IncomingMessage) => boolean): void {
+  for (const listener of server.rawListeners('upgrade') as UpgradeHandler[]) {
+    const shielded: UpgradeHandler = (request, ...rest) => {
+      if (!isOurs(request)) listener.call(server, request, ...rest)
+    }
+    server.off('upgrade', listener)
+    // As with `once`, this property lets the owner remove its listener.
+    server.on('upgrade', Object.assign(shielded, { listener }))
+  }
+}
+
+function takeOrRefuse(this: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {
+  const handler = routesOfServers.get(this)?.get(routeOf(request.url ?? ''))
+  if (handler !== undefined) handler(request, socket, head)
+  else if (!hasOwnListener(this)) refuseUpgrade(socket, '404 Not Found')
 }
 
 function hasOwnListener(server: Server): boolean {
-  return server.listeners('upgrade').some((listener) => listener !== refuseUnwanted)
+  return server.listeners('upgrade').some((listener) => listener !== takeOrRefuse)
 }
 
 function routeOf(url: string): string {
