@@ -182,19 +182,20 @@ export class ServedFeed {
   #evaluate(due: ReadonlySet<Watcher>, batch: NewsBatch): [Watcher, Reply<BatchValue>][] {
     const { kind } = this.#options
     const [first] = due
-    const state = new SharedState(kind, first!.row!, due.size > 1 && !changingKinds.has(kind))
+    let state = new SharedState(kind, first!.row!, due.size > 1 && !changingKinds.has(kind))
     const replies: [Watcher, Reply<BatchValue>][] = []
     for (const watcher of due) {
-      const reply = this.#replyTo(watcher, state)
+      let reply = this.#replyTo(watcher, state)
+      if (state.wasChanged) {
+        changingKinds.add(kind)
+        state = new SharedState(kind, watcher.row!, false)
+        reply = this.#replyTo(watcher, state)
+      }
       replies.push([watcher, isAnswer(reply) ? [batch.valueFor(reply[0])] : reply])
-      // A second user could undo the change, as `reverse()` does.
-      if (watcher === first && state.wasChanged) break
       batch.extend()
       if (batch.isFull) break
     }
-    if (!state.wasChanged) return replies
-    changingKinds.add(kind)
-    return this.#evaluate(due, batch)
+    return replies
   }
 
   #replyTo({ key, path, user, row }: Watcher, state: SharedState): Reply<string> {

@@ -3,6 +3,7 @@ import type { Kind } from '../entity/kind.ts'
 import type { Row } from '../replica/cache.ts'
 import { shownStateOf } from '../replica/transaction.ts'
 import { pack } from '../store/format.ts'
+import { isSameList, StateSnapshot } from './state-snapshot.ts'
 
 /** The encoded result of `view` in a watch. @limit Pages */
 const MAX_VIEW_BYTES = 8 * 1024 * 1024
@@ -15,7 +16,7 @@ export class SharedState {
   readonly #kind: Kind
   readonly #row: Row
   readonly #isShared: boolean
-  #copy: { readonly state: unknown; readonly packed: string } | undefined
+  #copy: { readonly state: unknown; readonly snapshot: StateSnapshot } | undefined
   #last: { readonly parts: readonly unknown[]; readonly packed: string } | undefined
 
   /** @param isShared false gives each read a copy of its own */
@@ -25,14 +26,12 @@ export class SharedState {
     this.#isShared = isShared
   }
 
-  /** Whether `allow` or `view` has changed the shared copy. Nothing that was made from it may then be sent. */
+  /**
+   * Whether `allow` or `view` has changed the shared copy. The last reply must then not be sent. Ask after each user,
+   * because the next could undo the change.
+   */
   get wasChanged(): boolean {
-    try {
-      return this.#copy !== undefined && pack(this.#copy.state, 'state') !== this.#copy.packed
-    } catch {
-      // It could be encoded before.
-      return true
-    }
+    return this.#copy?.snapshot.isIntact === false
   }
 
   /** @throws what a migration throws */
@@ -40,7 +39,7 @@ export class SharedState {
     if (!this.#isShared) return shownStateOf(this.#kind, this.#row)
     if (this.#copy === undefined) {
       const state = shownStateOf(this.#kind, this.#row)
-      this.#copy = { state, packed: pack(state, 'state') }
+      this.#copy = { state, snapshot: new StateSnapshot(state) }
     }
     return this.#copy.state
   }
@@ -48,14 +47,18 @@ export class SharedState {
   /** @throws InvalidArgument, LimitExceeded */
   readonly pack = (view: unknown): string => {
     const parts = partsOf(view)
-    const last = this.#last
-    if (last?.parts.length === parts.length && parts.every((part, i) => Object.is(part, last.parts[i])))
-      return last.packed
+    if (this.#last !== undefined && isSameList(parts, this.#last.parts)) return this.#last.packed
     const packed = pack(view, 'view')
     if (packed.length > MAX_VIEW_BYTES)
       throw new LimitExceeded('MAX_VIEW_BYTES', `a view has ${packed.length} bytes: return less`)
-    if (this.#isShared) this.#last = { parts, packed }
+    if (parts.every((part) => this.#isUnchanging(part))) this.#last = { parts, packed }
     return packed
+  }
+
+  /** A view could fill the same object of its own for each user. */
+  #isUnchanging(part: unknown): boolean {
+    if (this.#copy === undefined) return false
+    return typeof part !== 'object' || part === null || this.#copy.snapshot.has(part)
   }
 }
 
