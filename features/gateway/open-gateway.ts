@@ -33,7 +33,7 @@ export function openGateway({ listen, announce }: GatewayConfig, meshFiles: Mesh
 
     const floods: Floods = new EventEmitter()
     const node = await startNode(
-      { identity, secret: new MeshSecrets(key), announce, hasOwnLimit: true },
+      { identity, secret: new MeshSecrets(key), announce, hasOwnLimit: true, skipsMuxerPings: true },
       listen,
       new BlockedPeers(),
       floods,

@@ -66,6 +66,8 @@ interface NodeOptions extends NetworkOptions {
    * one, in quadratic time: with 4,000 open, that takes over 20 ms.
    */
   readonly hasOwnLimit?: boolean
+  /** For a node with only direct connections, which the monitor pings. yamux then only measures the first round trip. */
+  readonly skipsMuxerPings?: boolean
 }
 
 /** libp2p does not check its limits for a connection from an allowed network. */
@@ -90,7 +92,7 @@ export async function startNode(
   const encrypter = secretNoise(options.secret, (prologueBytes) =>
     fast ? fastEncrypter(({ crypto }) => noise({ prologueBytes, crypto })) : noise({ prologueBytes }),
   )
-  const muxer = yamux(MUXER_OPTIONS)
+  const muxer = yamux({ ...MUXER_OPTIONS, ...(options.skipsMuxerPings === true && { keepAliveInterval: DAY_MS }) })
   const onFlood = (flooded: object): void => {
     const isFlooded = (connection: Connection): boolean => muxerOf(connection) === flooded
     // `getConnections()` would take quadratic time, and any guest can cause a flood.

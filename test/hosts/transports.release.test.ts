@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { WEBSOCKET_PING_MS } from '../../node/network/transports/websocket.ts'
+import { WEBSOCKET_PING_MS } from '../../node/network/transports/websocket-pings.ts'
 import { hasLibnng, startForwarder } from '../node/network/transports/support/forwarder.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
@@ -14,7 +14,7 @@ import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, GRACE_MS, mesh, PORT, startRoot, startUp } from './support/routes.ts'
 
 const reason = whyNoNetwork()
-const PROXY_TIMEOUT_MS = 1.5 * WEBSOCKET_PING_MS
+const PROXY_TIMEOUT_MS = WEBSOCKET_PING_MS + 1_000
 
 /** Runs nginx with the server block of the guide. */
 async function startProxy({ directory }: Machines, host: Host): Promise<Tool> {

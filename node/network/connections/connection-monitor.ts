@@ -49,9 +49,22 @@ class Silence {
   /** Whether the ping may only be queued behind data on a slow link. */
   isSending = false
   readonly comparedWith = new Set<Connection>()
-  readonly ended = new AbortController()
+  #hasEnded = false
+  /** Made when it is needed, which it is not for an idle connection that answers its pings. */
+  #ended: AbortController | undefined
   /** Bytes that the other end's kernel had acknowledged at the last check, if more were waiting. */
   #acknowledged: number | undefined
+
+  get signal(): AbortSignal {
+    this.#ended ??= new AbortController()
+    if (this.#hasEnded) this.#ended.abort(SILENCE_ENDED)
+    return this.#ended.signal
+  }
+
+  end(): void {
+    this.#hasEnded = true
+    this.#ended?.abort(SILENCE_ENDED)
+  }
 
   /** @param written the bytes that the kernel has taken so far */
   note(backlog: TcpBacklog | undefined, written: number): void {
@@ -113,7 +126,7 @@ export class ConnectionMonitor implements Startable {
   #forget(connection: Connection): void {
     const watched = this.#watched.get(connection)
     if (watched === undefined) return
-    watched.silence?.ended.abort(SILENCE_ENDED)
+    watched.silence?.end()
     this.#watched.delete(connection)
     const others = this.#othersOfPeer(watched)
     if (others.length === 0) this.#byPeer.delete(watched.peer)
@@ -141,12 +154,12 @@ export class ConnectionMonitor implements Startable {
     if (watched.read === read) {
       watched.silence ??= new Silence()
       watched.silence.checks += 1
-      const { ended, checks } = watched.silence
+      const { silence } = watched
       // A peer that was only busy needs no second connection.
-      if (checks === 1) void ping(connection).then(() => ended.abort(SILENCE_ENDED), ignore)
+      if (silence.checks === 1) void ping(connection).then(() => silence.end(), ignore)
       return
     }
-    watched.silence?.ended.abort(SILENCE_ENDED)
+    watched.silence?.end()
     watched.silence = undefined
     // On a slow link the peer's pings and answers are queued behind its data, so it must hear from us unasked.
     if (watched.written === written) void answers(connection, this.#checkMs)
@@ -164,7 +177,7 @@ export class ConnectionMonitor implements Startable {
     if (working.length > 0 || silence.checks < silence.nextDialAt) return
     // Each dial waits twice as long, because abandoned sockets fill a busy peer's accept queue.
     silence.nextDialAt = 2 * silence.checks
-    this.dialAgain?.(connection, silence.checks * this.#checkMs, silence.ended.signal).catch(ignore)
+    this.dialAgain?.(connection, silence.checks * this.#checkMs, silence.signal).catch(ignore)
   }
 
   async #compare(watched: Watched, other: Connection): Promise<void> {

@@ -20,7 +20,7 @@ import { dropHttpClient } from './drop-http-client.ts'
 import { FramedSocket } from './framed-socket.ts'
 import { warnMissing } from './warn-missing.ts'
 
-type OnOpen = (websocket: WebSocket) => void
+type OnOpen = (websocket: WebSocket, socket: Socket) => void
 
 /** Runs the transport's `dial` with the connect step replaced. */
 export async function dialWith(
@@ -105,7 +105,7 @@ function attachSocket(maConn: MultiaddrConnection, onOpen: OnOpen): Socket | und
   }
   raw.on('drain', () => connection.safeDispatchEvent('drain'))
   websocket.on('error', (error) => connection.abort(error))
-  onOpen(websocket)
+  onOpen(websocket, raw)
   return raw
 }
 

@@ -6,11 +6,9 @@ import { WebSocket } from 'ws'
 import { describeError } from '../../errors/errors.ts'
 import { dialWith, listenWith } from '../libp2p-internals/websocket-sockets.ts'
 import { SOCKET_CONNECTED, webSocketEndpoint } from './transport-addresses.ts'
+import { pingWhenQuiet } from './websocket-pings.ts'
 import { RelayUnreachable } from '../nat/relay-unreachable.ts'
 
-/** How often a WebSocket sends a keep-alive ping. @limit WebSocket and nanomsg */
-// Proxies close connections that are silent, commonly after 30 or 60 s.
-export const WEBSOCKET_PING_MS = 10_000
 /** One WebSocket message. Larger values are split. @limit WebSocket and nanomsg */
 // Peers send at most 96 KiB in each.
 export const MAX_WEBSOCKET_MESSAGE_BYTES = 1024 * 1024
@@ -19,8 +17,8 @@ export const MAX_WEBSOCKET_MESSAGE_BYTES = 1024 * 1024
 export function webSocketTransport(components: WebSocketsComponents): Pick<Transport, 'dial' | 'createListener'> {
   const stock = webSockets()(components)
   return {
-    dial: async (address, options) => await dialWith(stock, address, options, connect, keepAlive),
-    createListener: ({ upgrader }) => listenWith(stock, upgrader, MAX_WEBSOCKET_MESSAGE_BYTES, keepAlive),
+    dial: async (address, options) => await dialWith(stock, address, options, connect, pingWhenQuiet),
+    createListener: ({ upgrader }) => listenWith(stock, upgrader, MAX_WEBSOCKET_MESSAGE_BYTES, pingWhenQuiet),
   }
 }
 
@@ -52,12 +50,4 @@ async function connect(address: Multiaddr, { signal, onProgress }: DialTransport
     const Failure = isSecure || hasPath ? RelayUnreachable : Error
     throw new Failure(`cannot connect to ${url}: ${describeError(cause)}`, { cause })
   }
-}
-
-/** Both ends ping and neither waits for an answer, so the connection of a busy peer stays open. */
-function keepAlive(websocket: WebSocket): void {
-  const timer = setInterval(() => {
-    if (websocket.bufferedAmount === 0) websocket.ping()
-  }, WEBSOCKET_PING_MS).unref()
-  websocket.once('close', () => clearInterval(timer))
 }
