@@ -34,7 +34,14 @@ export type { RestartRecord } from './nursery/events/restart-record.ts'
 
 // # Calls
 // See docs/guides/calls.md.
-export { expose, type AnyFunction, type ExposedModule, type FunctionKind } from './rpc/functions/exposed.ts'
+export {
+  expose,
+  type AnyFunction,
+  type ExposedModule,
+  type ExposeOptions,
+  type FunctionKind,
+} from './rpc/functions/exposed.ts'
+export type { StandardSchema } from './rpc/functions/standard-schema.ts'
 export type { Portal } from './rpc/caller/portal.ts'
 export type { CallOptions } from './rpc/caller/call-options.ts'
 export type { DrainOptions, DrainOutcome } from './rpc/caller/call-options.ts'
@@ -112,6 +119,7 @@ export type {
   FieldValue,
   FoundEntity,
 } from './durable/entity/query-types.ts'
+export type { TypedKind, TypedWorkflow } from './durable/entity/page-types.ts'
 
 // # Workflows
 // See docs/guides/workflows.md.

@@ -18,6 +18,7 @@ const REPLACED = new Map([
   ['node:timers/promises', shim('timers')],
   ['node:util', shim('util')],
   [join(root, 'node/actor/log.ts'), shim('absent')],
+  [join(root, 'node/errors/error-source.ts'), shim('absent')],
   [join(root, 'node/history/history-writer.ts'), shim('absent')],
   [join(root, 'node/scopes/holds.ts'), shim('holds')],
   [join(root, 'node/scopes/waits.ts'), shim('absent')],

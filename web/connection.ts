@@ -15,17 +15,17 @@ import { TREE_KEY_BYTES, TreeAuth } from '../rpc/wire/tree-auth.ts'
 import { libp2pWire, type Wire, type WireOwner } from '../rpc/wire/wire.ts'
 import { batchWindowUpdates } from './batch-window-updates.ts'
 import { type Admitted, type Handshake, type Muxer, newStream, type PageWelcome } from './handshake.ts'
+import { Pulse } from './pulse.ts'
 import { Socket } from './socket.ts'
 import { Watches } from './watches.ts'
 
-/** How often a page checks that it has had input. @limit Pages */
-export const PAGE_PING_MS = 5_000
-/** A page reconnects after this many checks without input. After half as many, it sends a ping. @limit Pages */
-// Time is no measure, because hidden tabs delay timers.
-export const PAGE_SILENT_PINGS = 4
+let connections = 0
 
 /** A page's connection to its gateway, with the one lane that carries all calls. */
 export class Connection implements CallOpener {
+  /** Higher for each later connection. */
+  readonly number = ++connections
+  readonly pulse: Pulse
   readonly self: ActorRef
   readonly gateway: Target
   readonly welcome: PageWelcome
@@ -40,7 +40,6 @@ export class Connection implements CallOpener {
   readonly #owner: WireOwner = { traffic: { calls: 0, bytesSent: 0, bytesReceived: 0 }, isPeerAlive: () => this.isOpen }
   #isLaneUsed = false
   #watches: Promise<Watches> | undefined
-  #pingTimer: ReturnType<typeof setTimeout> | undefined
 
   /** A cancel of `scope` ends the attempt, but not a finished connection. */
   static async open(url: string, handshake: Handshake, scope: CancelScope): Promise<Connection> {
@@ -52,7 +51,6 @@ export class Connection implements CallOpener {
       if (socket.status !== 'open') throw new Error('the connection was lost')
       const connection = new Connection(socket, admitted)
       socket.addEventListener('close', () => connection.close('the connection was lost'))
-      connection.#ping(0)
       return connection
     } catch (error) {
       socket.abort(error as Error)
@@ -69,6 +67,7 @@ export class Connection implements CallOpener {
     this.gateway = gateway
     this.#socket = socket
     this.#muxer = muxer
+    this.pulse = new Pulse(socket, muxer, () => this.close('it does not answer'))
     let lastId = 0
     // A page is a tree of its own.
     const treeKey = crypto.getRandomValues(new Uint8Array(TREE_KEY_BYTES))
@@ -98,7 +97,7 @@ export class Connection implements CallOpener {
     if (!this.isOpen) return
     const error = new ActorDied(this.gateway, why, { lost: true })
     this.#life.cancel(why)
-    clearTimeout(this.#pingTimer)
+    this.pulse.stop()
     this.#socket.abort(error)
     this.onClose?.(error)
   }
@@ -116,6 +115,7 @@ export class Connection implements CallOpener {
   /** Opens the stream of watches at its first use. A connection has only one, and so ends with it. */
   async watches(): Promise<Watches> {
     const close = (): void => this.close('the connection was lost')
+    this.pulse.noteRequest()
     this.#watches ??= newStream(this.#muxer, WATCHES_PROTOCOL, this.#life.signal).then((stream) => {
       batchWindowUpdates(stream)
       return new Watches(libp2pWire(stream, this.#owner), this.gateway, close)
@@ -140,6 +140,7 @@ export class Connection implements CallOpener {
   #useLane(): Lane {
     if (!this.#isLaneUsed) void this.#openLane()
     this.#isLaneUsed = true
+    this.pulse.noteRequest()
     return this.#lane
   }
 
@@ -177,13 +178,5 @@ export class Connection implements CallOpener {
     } finally {
       this.#lane.openings.release()
     }
-  }
-
-  #ping(silent: number): void {
-    if (silent === PAGE_SILENT_PINGS) return this.close('it does not answer')
-    const { received } = this.#socket
-    // Pings also keep proxies from closing an idle connection. A failed one shows as silence.
-    if (silent === PAGE_SILENT_PINGS / 2) this.#muxer.ping().catch(() => {})
-    this.#pingTimer = setTimeout(() => this.#ping(this.#socket.received === received ? silent + 1 : 0), PAGE_PING_MS)
   }
 }

@@ -1,20 +1,21 @@
 import { describeError, GreenroomError, InvalidArgument } from '../node/errors/errors.ts'
 import { type OptionType, showGiven } from '../node/input/read-options.ts'
 import { webSocketEndpoint } from '../node/network/transports/transport-addresses.ts'
-import { CancelScope } from '../node/scopes/cancel-scope.ts'
+import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
 import { isRefusal } from '../rpc/guest/guest-protocol.ts'
 import { Connection } from './connection.ts'
 import type { Handshake } from './handshake.ts'
 
 /** The time for one attempt of a page to connect. @limit Pages */
-const PAGE_DIAL_MS = 20_000
+export const PAGE_DIAL_MS = 20_000
 /** Milliseconds by which each address starts after the previous one (RFC 8305). */
 const STAGGER_MS = 250
 
 /** Where and how a page joins. */
 export interface Destination {
-  readonly urls: readonly string[]
+  /** Asked at each attempt. */
+  readonly urls: () => Promise<readonly string[]>
   readonly handshake: Handshake
   /** Its name, and what to check, for the error that it cannot be reached. */
   readonly what: string
@@ -26,9 +27,32 @@ export interface Destination {
  *
  * @throws GreenroomError `INVITATION_REFUSED`, `LOGIN_REFUSED`, `GATEWAY_BUSY` or `GATEWAY_UNREACHABLE`
  */
-export async function dial({ urls, handshake, what, advice }: Destination, parent: CancelScope): Promise<Connection> {
+export async function dial(
+  destination: Destination,
+  parent: CancelScope,
+  timeoutMs = PAGE_DIAL_MS,
+): Promise<Connection> {
   const scope = new CancelScope(parent)
-  const timer = setTimeout(() => scope.cancel(), PAGE_DIAL_MS)
+  const timer = setTimeout(() => scope.cancel(), timeoutMs)
+  try {
+    const urls = await untilCancelled(scope, destination.urls()).catch((cause: unknown) => {
+      const why = scope.cancelled ? `has not returned within ${timeoutMs} ms` : `has failed: ${describeError(cause)}`
+      throw new GreenroomError('GATEWAY_UNREACHABLE', `the function 'url' ${why}`, { cause })
+    })
+    return await race(urls, destination, scope, timeoutMs)
+  } finally {
+    clearTimeout(timer)
+    scope.close()
+  }
+}
+
+/** Cancels `scope` once one has answered. */
+async function race(
+  urls: readonly string[],
+  { handshake, what, advice }: Destination,
+  scope: CancelScope,
+  timeoutMs: number,
+): Promise<Connection> {
   const attempts = urls.map(async (url, index) => {
     try {
       if (index > 0) await scope.run(sleep, index * STAGGER_MS)
@@ -38,7 +62,7 @@ export async function dial({ urls, handshake, what, advice }: Destination, paren
       scope.cancel()
       return connection
     } catch (error) {
-      if (scope.cancelled) throw new Error(`no answer within ${PAGE_DIAL_MS} ms`)
+      if (scope.cancelled) throw new Error(`no answer within ${Math.round(timeoutMs)} ms`)
       if (isRefusal(error)) scope.cancel()
       throw error
     }
@@ -47,12 +71,10 @@ export async function dial({ urls, handshake, what, advice }: Destination, paren
     return await Promise.any(attempts)
   } catch (cause) {
     const errors: unknown[] = (cause as AggregateError).errors
-    const tried = urls.map((url, index) => `${url} (${describeError(errors[index])})`).join(', ')
+    // A query may hold a token, and errors end up in logs.
+    const tried = urls.map((url, index) => `${url.split('?', 1)[0]} (${describeError(errors[index])})`).join(', ')
     const message = `cannot reach ${what} at ${tried}: ${advice}, and use wss on an HTTPS page`
     throw errors.find(isRefusal) ?? new GreenroomError('GATEWAY_UNREACHABLE', message, { cause })
-  } finally {
-    clearTimeout(timer)
-    scope.close()
   }
 }
 
@@ -76,10 +98,15 @@ export function gatewayUrls(addresses: readonly string[]): string[] {
 /** Reads a URL, which may be relative to the page. */
 export const urlType: OptionType<string> = (value, path) => {
   const base = (globalThis as { location?: { href: string } }).location?.href
-  const url = typeof value === 'string' || value instanceof URL ? URL.parse(String(value), base) : null
-  if (url === null || !/^(ws|http)s?:$/.test(url.protocol))
+  const url = typeof value === 'string' || value instanceof URL ? parseUrl(String(value), base) : undefined
+  if (url === undefined || !/^(ws|http)s?:$/.test(url.protocol))
     throw new InvalidArgument(
       `${path} must be a URL such as 'wss://example.com/mesh' or '/mesh', got ${showGiven(value)}`,
     )
   return url.href.replace(/^http/, 'ws')
+}
+
+/** Safari 17 lacks `URL.parse`. */
+function parseUrl(text: string, base: string | undefined): URL | undefined {
+  return URL.canParse(text, base) ? new URL(text, base) : undefined
 }

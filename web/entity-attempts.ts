@@ -1,4 +1,4 @@
-import { type ActorRef, GreenroomError, LimitExceeded, NotExposed } from '../node/errors/errors.ts'
+import { type ActorRef, GreenroomError, LimitExceeded, NotExposed, RemoteActorError } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
 import { isReplicaLost, PAGE_REPLICA_WAIT_MS, pagePauseMs } from '../durable/entity/retry-policy.ts'
@@ -8,6 +8,9 @@ import type { Directory } from './directory.ts'
 import { PagePortal } from './portal.ts'
 import type { Session } from './session.ts'
 import type { WebPortal } from './types.ts'
+
+/** A rollout or an operator can end these. */
+const FAULTS_OF_THE_STORE: ReadonlySet<unknown> = new Set(['STORE_FAILED', 'STORE_MISMATCH', 'STATE_TOO_NEW'])
 
 /** Repeats a page's requests to one kind of entity. */
 export class EntityAttempts {
@@ -22,7 +25,7 @@ export class EntityAttempts {
   }
 
   /** Repeats a request for which the gateway chooses the member. Ends like {@link atMembers}. */
-  async atGateway(scope: CallScope, attempt: (onProgress: () => void) => Promise<unknown>): Promise<unknown> {
+  async atGateway<T>(scope: CallScope, attempt: (onProgress: () => void) => Promise<T>): Promise<T> {
     let pauses = 0
     let mayHaveRun = false
     let hasBegun = false
@@ -40,9 +43,8 @@ export class EntityAttempts {
         if (error instanceof GreenroomError && error.code === 'NO_MEMBER') {
           waitsUntil ??= performance.now() + PAGE_REPLICA_WAIT_MS
           if (!mayHaveRun && performance.now() > waitsUntil) throw error
-        } else if (isReplicaLost(error)) mayHaveRun ||= !wasRefused(error)
-        // After a reconnect, the lost connection's watches count until the gateway notices.
-        else if (!(hasBegun && error instanceof LimitExceeded)) throw error
+        } else if (isReplicaLost(error) || isStoreAway(error)) mayHaveRun ||= !wasRefused(error)
+        else if (!(hasBegun && mayPass(error))) throw error
       }
       await scope.run(sleep, pagePauseMs(pauses))
       pauses += 1
@@ -109,4 +111,19 @@ export class EntityAttempts {
   #portalOf(actor: ActorRef, { signal }: CancelScope): WebPortal {
     return new PagePortal(this.#session, actor, { signals: [signal] })
   }
+}
+
+function isStoreAway(error: unknown): boolean {
+  const cause = causeOf(error)
+  return cause?.code === 'STORE_FAILED' && 'isTransient' in cause && cause.isTransient === true
+}
+
+/** Whether a watch that has worked may work again. */
+function mayPass(error: unknown): boolean {
+  // After a reconnect, the lost connection's watches count until the gateway notices.
+  return error instanceof LimitExceeded || FAULTS_OF_THE_STORE.has(causeOf(error)?.code)
+}
+
+function causeOf(error: unknown): GreenroomError | undefined {
+  return error instanceof RemoteActorError && error.cause instanceof GreenroomError ? error.cause : undefined
 }

@@ -1,19 +1,23 @@
-import { ActorDied, InvalidArgument, NotExposed } from '../node/errors/errors.ts'
+import { type CallOrder, ENTITY_CALL_MS, PRESENCE, READ, WATCH } from '../durable/entity/protocol.ts'
+import { showKey } from '../durable/entity/show-key.ts'
+import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'
-import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
-import { ENTITY_CALL_MS, PRESENCE, READ, WATCH } from '../durable/entity/protocol.ts'
-import { showKey } from '../durable/entity/show-key.ts'
+import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
+import { atCallSite } from '../rpc/codec/call-site.ts'
 import { copyValue } from '../rpc/codec/codec.ts'
+import { IN_ORDER, routed } from '../rpc/guest/guest-protocol.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
 import { Subscriber } from '../rpc/streams/subscriber.ts'
-import type { Directory } from './directory.ts'
 import { EntityAttempts } from './entity-attempts.ts'
+import { followKey } from './follow-key.ts'
+import type { MeshParts } from './mesh-parts.ts'
+import type { Progress } from './own-commits.ts'
 import { idOf, PagePortal } from './portal.ts'
-import type { Session } from './session.ts'
-import type { Named, WebEntity, WebEntityOptions, WebPortal } from './types.ts'
+import { storeOf } from './store.ts'
+import type { Named, WebEntity, WebEntityOptions, WebPortal, WebStore } from './types.ts'
 
 const OPTIONS: OptionTypes<WebEntityOptions> = {
   signal: option.signal,
@@ -21,118 +25,140 @@ const OPTIONS: OptionTypes<WebEntityOptions> = {
   id: option.string(),
 }
 
-/** A key's handle. The gateway routes watches, and a user's calls. An invited page calls any member, which routes. */
+interface Answer {
+  readonly value: unknown
+  /** Undefined at a gateway of a release before 0.5.0. */
+  readonly commit?: Progress
+}
+
+/** A key's handle. The gateway routes its calls and watches, and a user's reads. An invited page reads at any member. */
 export class PageEntity<State> implements WebEntity<State> {
   readonly kind: string
   readonly key: string
-  readonly #session: Session
-  readonly #directory: Directory
+  readonly #parts: MeshParts
   readonly #attempts: EntityAttempts
   readonly #options: Layered<WebEntityOptions>
 
-  constructor(session: Session, directory: Directory, kind: string, key: string, options = NO_OPTIONS) {
+  constructor(parts: MeshParts, kind: string, key: string, options = NO_OPTIONS) {
     if (typeof kind !== 'string' || !/^[\w.-]{1,64}$/.test(kind) || typeof key !== 'string')
       throw new InvalidArgument(
         `mesh.entity takes a kind such as 'cart' and a string as key, got ${showGiven(kind)} and ${showGiven(key)}`,
       )
     this.kind = kind
     this.key = key
-    this.#session = session
-    this.#directory = directory
-    this.#attempts = new EntityAttempts(session, directory, kind)
+    this.#parts = parts
+    this.#attempts = new EntityAttempts(parts.session, parts.directory, kind)
     this.#options = options
   }
 
-  async run<Result>(fn: Named<unknown>, ...args: unknown[]): Promise<Awaited<Result>> {
-    const functionId = idOf(fn)
-    if (!functionId.startsWith(`${this.kind}#`))
-      throw new InvalidArgument(`${functionId} is not a function of this entity: write named('${this.kind}#name')`)
-    // With one id for all attempts, the call commits once.
-    const { id = randomId() } = this.#options
-    return (await this.#call(functionId, [{ key: this.key, id }, ...copyValue(args, 'args')])) as Awaited<Result>
+  run(name: never, ...args: never): Promise<never>
+  run<Result>(fn: Named<unknown> | string, ...args: unknown[]): Promise<Awaited<Result>>
+  async run(fn: Named<unknown> | string, ...given: unknown[]): Promise<unknown> {
+    const { calls, commits } = this.#parts
+    const functionId = this.#idOf(fn)
+    const args = copyValue(given, 'args')
+    const path = `${this.kind}/${this.key}`
+    const scope = this.#scopeOf(functionId)
+    const send = async (order: CallOrder): Promise<Answer | null> => await this.#send(functionId, args, order, scope)
+    try {
+      const place = { scope, hasOwnId: this.#options.id !== undefined }
+      const { value, commit } = await calls.run<Answer>(path, place, (inTurn) =>
+        this.#attempts.atGateway(scope, () => inTurn(send)),
+      )
+      if (commit !== undefined) await commits.untilShown(path, commit, scope)
+      return value
+    } catch (error) {
+      throw atCallSite(scope.explain(error))
+    } finally {
+      scope.close()
+    }
   }
 
   async read(): Promise<State> {
-    return (await this.#call(`${this.kind}#${READ}`, [this.key])) as State
+    const functionId = `${this.kind}#${READ}`
+    const scope = this.#scopeOf(functionId)
+    return (await scope.translate(this.#callUnordered(functionId, [this.key], scope))) as State
   }
 
   watch(): Subscription<State> {
-    return this.#subscribe(`${this.kind}#${WATCH}`) as Subscription<State>
+    return this.#subscribe(WATCH) as Subscription<State>
   }
 
   presence(): Subscription<string[]> {
-    return this.#subscribe(`${this.kind}#${PRESENCE}`) as Subscription<string[]>
+    return this.#subscribe(PRESENCE) as Subscription<string[]>
+  }
+
+  store(): WebStore<State> {
+    return storeOf(this.#parts, { kind: this.kind, name: WATCH, key: this.key }) as WebStore<State>
+  }
+
+  presenceStore(): WebStore<string[]> {
+    return storeOf(this.#parts, { kind: this.kind, name: PRESENCE, key: this.key }) as WebStore<string[]>
   }
 
   with(options: WebEntityOptions): WebEntity<State> {
     const layered = layerOptions(this.#options, readOptions('entity.with', options, OPTIONS))
-    return new PageEntity(this.#session, this.#directory, this.kind, this.key, layered)
+    return new PageEntity(this.#parts, this.kind, this.key, layered)
   }
 
-  async #call(functionId: string, args: readonly unknown[]): Promise<unknown> {
+  #idOf(fn: Named<unknown> | string): string {
+    if (typeof fn === 'string') {
+      if (/^[^#]+$/.test(fn)) return `${this.kind}#${fn}`
+      throw new InvalidArgument(`run takes a function's name without its kind, such as 'add', got ${showGiven(fn)}`)
+    }
+    const functionId = idOf(fn)
+    if (functionId.startsWith(`${this.kind}#`)) return functionId
+    throw new InvalidArgument(`${functionId} is not a function of this entity: write named('${this.kind}#name')`)
+  }
+
+  #scopeOf(functionId: string): CallScope {
     const { timeoutMs = ENTITY_CALL_MS, signals } = this.#options
     const doing = `calling ${functionId} of ${showKey(this.key)}`
-    const scope = new CallScope(this.#session.scope, new CancelScope(), { signals, timeoutMs }, doing)
-    const call = (portal: WebPortal): Promise<unknown> => portal.call(functionId, ...args)
-    if (this.#session.welcome.user === undefined)
-      return await scope.translate(this.#attempts.atMembers(functionId, scope, call))
-    const gateway = new PagePortal(this.#session, undefined, { signals: [scope.signal] })
-    return await scope.translate(this.#attempts.atGateway(scope, () => call(gateway)))
+    return new CallScope(this.#parts.session.scope, new CancelScope(), { signals, timeoutMs }, doing)
   }
 
-  #subscribe(functionId: string): Subscription<unknown> {
+  /** With one id or token for all attempts, the call commits once. */
+  async #send(functionId: string, args: unknown[], order: CallOrder, scope: CallScope): Promise<Answer | null> {
+    const { key } = this
+    const { id } = this.#options
+    const [token, after] = order
+    return await this.#parts.session.whenConnected(scope, async (connection) => {
+      if (connection.welcome.keepsOrder === true) {
+        const sent = connection.call(routed(functionId, IN_ORDER), [[key, id ?? null, order], ...args], scope)
+        const reply = (await sent) as readonly [value: unknown, commits: number] | null
+        return reply && { value: reply[0], commit: { connection: connection.number, commits: reply[1] } }
+      }
+      // An older gateway gets one call to a key at a time.
+      if (after !== null) return null
+      return { value: await this.#callUnordered(functionId, [{ key, id: id ?? token }, ...args], scope) }
+    })
+  }
+
+  async #callUnordered(functionId: string, args: readonly unknown[], scope: CallScope): Promise<unknown> {
+    const { session } = this.#parts
+    const call = (portal: WebPortal): Promise<unknown> => portal.call(functionId, ...args)
+    if (session.welcome.user === undefined) return await this.#attempts.atMembers(functionId, scope, call)
+    const gateway = new PagePortal(session, undefined, { signals: [scope.signal] })
+    return await this.#attempts.atGateway(scope, () => call(gateway))
+  }
+
+  #subscribe(name: string): Subscription<unknown> {
+    const { session } = this.#parts
+    const { kind, key } = this
     const reading = new CancelScope()
-    const scope = new CallScope(this.#session.scope, reading, this.#options, `watching ${functionId}`)
+    const scope = new CallScope(session.scope, reading, this.#options, `watching ${kind}#${name}`)
     // Only the newest value waits for the reader.
     const unread: IteratorResult<unknown, undefined>[] = []
     const feed = { take: () => unread.pop(), wait() {}, unwait() {}, leave: async () => reading.cancel() }
     const reader = new Subscriber(feed, 0, false)
-    const keepNewest = (value: unknown): void => {
+    const onValue = (value: unknown): void => {
       unread[0] = { done: false, value }
       reader.wake()
     }
-    const follow = async (): Promise<void> => {
-      await this.#followShared(functionId, scope, keepNewest)
-      await this.#followMembers(functionId, scope, keepNewest)
-    }
-    scope.translate(follow()).catch(async (error: Error) => {
-      if (this.#session.scope.cancelled || reading.cancelled) await reader.return()
+    scope.translate(followKey(this.#parts, { kind, name, key, onValue }, scope)).catch(async (error: Error) => {
+      if (session.scope.cancelled || reading.cancelled) await reader.return()
       else reader.fail(error)
     })
     return reader
   }
-
-  /** Returns only for an invited page whose gateway, or all members, are too old to share watches. */
-  async #followShared(functionId: string, scope: CallScope, onValue: (value: unknown) => void): Promise<void> {
-    const session = this.#session
-    // The encoding would turn half of a surrogate pair into another key.
-    if (!this.key.isWellFormed()) throw new InvalidArgument('the key has half of a surrogate pair: use toWellFormed()')
-    const attempt = async (onProgress: () => void): Promise<void> => {
-      const connection = await session.whenConnected(scope, async (connected) => connected, Infinity)
-      if (connection.welcome.sharesWatches !== true) return
-      const watches = await untilCancelled(scope, connection.watches())
-      await watches.follow(functionId, this.key, scope, (value) => {
-        onProgress()
-        onValue(value)
-      })
-    }
-    await this.#attempts.atGateway(scope, attempt).catch((error: Error) => {
-      if (session.welcome.user !== undefined || !(error.cause instanceof NotExposed)) throw error
-    })
-  }
-
-  async #followMembers(functionId: string, scope: CallScope, onValue: (value: unknown) => void): Promise<void> {
-    await this.#attempts.atMembers(functionId, scope, async (member, onProgress) => {
-      for await (const value of member.stream(functionId, this.key)) {
-        onProgress()
-        onValue(value)
-      }
-      throw new ActorDied({ name: member.name, id: '' }, 'it is draining')
-    })
-  }
-}
-
-/** `randomUUID` is missing on pages without HTTPS. */
-function randomId(): string {
-  return Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join('-')
 }

@@ -35,10 +35,13 @@ export type {
   WebMesh,
   WebPortal,
   WebRun,
+  WebSnapshot,
   WebStatus,
   WebStatusListener,
+  WebStore,
   WebSubscribeOptions,
   WebTopic,
+  WebUrl,
 } from './types.ts'
 
 // An error takes its name from its class, which the page's bundler renames.

@@ -6,22 +6,24 @@ import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { readTopicName } from '../patterns/topic/topic-name.ts'
 import { readGuestInvitation } from '../rpc/guest/guest-invitation.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'
-import type { Connection } from './connection.ts'
+import { OrderedCalls } from './call-order.ts'
 import { type Destination, dial, gatewayUrls, urlType } from './dial.ts'
 import { Directory } from './directory.ts'
 import { PageEntities } from './entities.ts'
 import { PageEntity } from './entity.ts'
 import { asGuest, asUser } from './handshake.ts'
+import { OwnCommits } from './own-commits.ts'
 import { PagePortal } from './portal.ts'
 import { Publisher } from './publisher.ts'
+import type { Redial } from './reconnector.ts'
 import { PageRun } from './run.ts'
-import { PAGE_OFFLINE_WAIT_MS, Session } from './session.ts'
+import { PAGE_LOGIN_ATTEMPTS, PAGE_OFFLINE_WAIT_MS, Session } from './session.ts'
 import { subscribe } from './subscribe.ts'
-import type { WebJoinOptions, WebMesh, WebTopic } from './types.ts'
+import type { WebJoinOptions, WebMesh, WebTopic, WebUrl } from './types.ts'
 
 const OPTIONS: OptionTypes<WebJoinOptions> = {
   name: option.checkedBy<string>(checkActorName),
-  url: urlType,
+  url: (value, path) => (typeof value === 'function' ? (value as WebUrl) : urlType(value, path)),
   offlineWaitMs: option.milliseconds(0),
   signal: option.signal,
 }
@@ -40,9 +42,7 @@ const OPTIONS: OptionTypes<WebJoinOptions> = {
  * console.log(await mesh.portal('shop').call('shop#price', 14))
  * ```
  */
-export function joinMesh(
-  to: WebJoinOptions & { readonly url: string | URL },
-): Promise<WebMesh & { readonly user: string }>
+export function joinMesh(to: WebJoinOptions & { readonly url: WebUrl }): Promise<WebMesh & { readonly user: string }>
 export function joinMesh(to: string, options?: WebJoinOptions): Promise<WebMesh>
 export async function joinMesh(to: string | WebJoinOptions, options: WebJoinOptions = {}): Promise<WebMesh> {
   if (typeof to !== 'string' && !to?.url)
@@ -51,15 +51,16 @@ export async function joinMesh(to: string | WebJoinOptions, options: WebJoinOpti
     )
   const given = typeof to === 'string' ? options : { ...options, ...to }
   const { name = 'page', url, offlineWaitMs = PAGE_OFFLINE_WAIT_MS, signal } = readOptions('joinMesh', given, OPTIONS)
-  const destination = typeof to === 'string' ? gatewayOf(to, url, name) : serviceAt(String(url), name)
-  const redial = async (scope: CancelScope): Promise<Connection> => await dial(destination, scope)
+  const destination = typeof to === 'string' ? gatewayOf(to, url, name) : serviceAt(url!, name)
+  const redial: Redial = async (within, timeoutMs) => await dial(destination, within, timeoutMs)
+  const loginAttempts = typeof url === 'function' ? PAGE_LOGIN_ATTEMPTS : 1
   signal?.throwIfAborted()
   const scope = new CancelScope()
   const leave = (): void => scope.cancel()
   signal?.addEventListener('abort', leave, { signal: scope.signal })
   try {
-    const connection = await redial(scope)
-    const session = new Session(connection, { offlineWaitMs, redial })
+    const connection = await dial(destination, scope)
+    const session = new Session(connection, { offlineWaitMs, loginAttempts, redial })
     scope.onCancel(() => session.close())
     return meshOf(session, leave)
   } catch (error) {
@@ -73,24 +74,30 @@ function gatewayOf(text: string, url: WebJoinOptions['url'], name: string): Dest
   if (/^(?:\/|wss?:)\S*$/.test(text) && !text.includes('greenroom:'))
     throw new InvalidArgument("joinMesh takes a URL as an option, as in joinMesh({ url: '/mesh' })")
   const invitation = readGuestInvitation(text)
+  const own = url === undefined ? gatewayUrls(invitation.addresses) : []
   return {
-    urls: url === undefined ? gatewayUrls(invitation.addresses) : [String(url)],
+    urls: async () => (url === undefined ? own : await urlsOf(url)),
     handshake: asGuest(invitation, name),
     what: `the gateway of mesh '${invitation.mesh}'`,
     advice: 'check that it runs there',
   }
 }
 
-function serviceAt(url: string, name: string): Destination {
+async function urlsOf(url: WebUrl): Promise<string[]> {
+  return [typeof url === 'function' ? urlType(await url(), 'its result') : String(url)]
+}
+
+function serviceAt(url: WebUrl, name: string): Destination {
   const advice =
     "check that acceptPages has this path and this page's origin, and that any proxy forwards WebSockets (Vite: ws: true)"
-  return { urls: [url], handshake: asUser(name), what: 'the service', advice }
+  return { urls: async () => await urlsOf(url), handshake: asUser(name), what: 'the service', advice }
 }
 
 function meshOf(session: Session, close: () => void): WebMesh {
   const gateway = new PagePortal(session)
   const publisher = new Publisher(gateway)
   const directory = new Directory(session)
+  const parts = { session, directory, calls: new OrderedCalls(), commits: new OwnCommits() }
   return {
     name: session.welcome.mesh,
     user: session.welcome.user,
@@ -106,9 +113,10 @@ function meshOf(session: Session, close: () => void): WebMesh {
     onStatus: (listener) => session.onStatus(listener),
     portal: (actor) => new PagePortal(session, readActor(actor)),
     actors: async () => await directory.actors(),
-    entity: (kind, key) => new PageEntity(session, directory, kind, key),
-    entities: (kind) => new PageEntities(session, directory, kind),
-    workflow: (name, key) => new PageRun(session, directory, name, key),
+    // Only the compiler knows of the overloads.
+    entity: ((kind: string, key: string) => new PageEntity(parts, kind, key)) as unknown as WebMesh['entity'],
+    entities: ((kind: string) => new PageEntities(session, directory, kind)) as unknown as WebMesh['entities'],
+    workflow: ((name: string, key: string) => new PageRun(parts, name, key)) as WebMesh['workflow'],
     topic: <T>(given: string): WebTopic<T> => {
       const name = readTopicName(given)
       return {

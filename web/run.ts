@@ -7,13 +7,11 @@ import { readOptions, showGiven } from '../node/input/read-options.ts'
 import { CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { type Layered, layerOptions, NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
-import type { Directory } from './directory.ts'
 import { EntityAttempts } from './entity-attempts.ts'
 import { PageEntity } from './entity.ts'
-import { named } from './named.ts'
+import type { MeshParts } from './mesh-parts.ts'
 import { PagePortal } from './portal.ts'
-import type { Session } from './session.ts'
-import type { WebEntityOptions, WebPortal, WebRun } from './types.ts'
+import type { WebEntityOptions, WebPortal, WebRun, WebStore } from './types.ts'
 
 type Options = Pick<WebEntityOptions, 'signal'>
 
@@ -21,22 +19,20 @@ type Options = Pick<WebEntityOptions, 'signal'>
 export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Result> {
   readonly workflow: string
   readonly key: string
-  readonly #session: Session
-  readonly #directory: Directory
+  readonly #parts: MeshParts
   readonly #options: Layered<Options>
   readonly #row: PageEntity<RunState<Result>>
 
-  constructor(session: Session, directory: Directory, workflow: string, key: string, options = NO_OPTIONS) {
+  constructor(parts: MeshParts, workflow: string, key: string, options = NO_OPTIONS) {
     if (typeof workflow !== 'string' || !/^[\w.-]{1,64}$/.test(workflow) || typeof key !== 'string')
       throw new InvalidArgument(
         `mesh.workflow takes a name such as 'order' and a string as key, got ${showGiven(workflow)} and ${showGiven(key)}`,
       )
     this.workflow = workflow
     this.key = key
-    this.#session = session
-    this.#directory = directory
+    this.#parts = parts
     this.#options = options
-    this.#row = new PageEntity(session, directory, workflow, key, options)
+    this.#row = new PageEntity(parts, workflow, key, options)
   }
 
   async start(...args: Args): Promise<boolean> {
@@ -63,9 +59,13 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
     yield* untilEnded(this.#row.watch())
   }
 
+  store(): WebStore<RunState<Result>> {
+    return this.#row.store()
+  }
+
   async *follow(): AsyncGenerator<Emitted, void> {
     const functionId = `${this.workflow}#${FOLLOW}`
-    const scope = new CallScope(this.#session.scope, new CancelScope(), this.#options, `following ${functionId}`)
+    const scope = new CallScope(this.#parts.session.scope, new CancelScope(), this.#options, `following ${functionId}`)
     const changed = new Condition()
     const unread: (Emitted | null)[] = []
     // The stream is not read ahead, so a slow reader holds nothing in the page.
@@ -85,7 +85,7 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
     try {
       for (;;) {
         await changed.until(() => unread.length > 0 || failure !== undefined)
-        if (failure !== undefined && !this.#session.scope.cancelled) throw failure.error
+        if (failure !== undefined && !this.#parts.session.scope.cancelled) throw failure.error
         const item = unread.pop() ?? null
         changed.notify()
         if (item === null) return
@@ -98,16 +98,16 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
 
   with(options: Options): WebRun<Args, Result> {
     const layered = layerOptions(this.#options, readOptions('run.with', options, { signal: option.signal }))
-    return new PageRun(this.#session, this.#directory, this.workflow, this.key, layered)
+    return new PageRun(this.#parts, this.workflow, this.key, layered)
   }
 
   async #call(name: string, args: readonly unknown[]): Promise<boolean> {
-    return await this.#row.run<boolean>(named(`${this.workflow}#${name}`), ...args)
+    return await this.#row.run<boolean>(name, ...args)
   }
 
   /** Hands on each value once, through reconnects, and then null. */
   async #readAll(functionId: string, scope: CallScope, hand: (item: Emitted | null) => Promise<void>): Promise<void> {
-    const session = this.#session
+    const { session, directory } = this.#parts
     const filter = new EmittedFilter()
     const read = async (portal: WebPortal, onProgress: () => void): Promise<void> => {
       for await (const item of portal.stream(functionId, this.key) as AsyncIterable<Emitted | null>) {
@@ -117,7 +117,7 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
       }
       throw new ActorDied({ name: portal.name, id: '' }, 'it is draining')
     }
-    const attempts = new EntityAttempts(session, this.#directory, this.workflow)
+    const attempts = new EntityAttempts(session, directory, this.workflow)
     const gateway = new PagePortal(session, undefined, { signals: [scope.signal] })
     if (session.welcome.user === undefined) await attempts.atMembers(functionId, scope, read)
     else await attempts.atGateway(scope, (onProgress) => read(gateway, onProgress))

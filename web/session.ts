@@ -1,26 +1,27 @@
-import { equalJitter, ExponentialBackoff } from '../node/async/backoff.ts'
 import { ActorDied, Cancelled, type GreenroomError, LimitExceeded } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { MAX_CALLS_WAITING } from '../rpc/caller/call-queue.ts'
 import type { Target } from '../rpc/caller/target.ts'
 import type { Connection } from './connection.ts'
 import type { PageWelcome } from './handshake.ts'
+import { Reconnector, type Redial } from './reconnector.ts'
 import type { WebStatus, WebStatusListener } from './types.ts'
 
 /** Default `offlineWaitMs`. @limit Option */
 export const PAGE_OFFLINE_WAIT_MS = 30_000
-/** Longest pause before a reconnect. @limit Pages */
-const PAGE_MAX_BACKOFF_MS = 10_000
-const FIRST_BACKOFF_MS = 200
+/** A page whose `url` is a function closes after this many refused logins in a row. @limit Pages */
+// A token can expire on its way.
+export const PAGE_LOGIN_ATTEMPTS = 3
+/** A connection that is replaced this young may only have been slow, so the next gets twice the time to answer. */
+const YOUNG_CONNECTION_MS = 10_000
 
 /** A window or worker. Node has no such events. */
-const page = globalThis as Partial<EventTarget>
-/** Events after which a reconnect is worth trying at once. */
-const WAKE_EVENTS = ['online', 'pageshow', 'visibilitychange']
+const page = globalThis as Partial<EventTarget> & { readonly navigator?: { readonly connection?: EventTarget } }
 
 interface SessionOptions {
   readonly offlineWaitMs: number
-  readonly redial: (scope: CancelScope) => Promise<Connection>
+  readonly loginAttempts: number
+  readonly redial: Redial
 }
 
 /** Keeps a page connected until it leaves or its invitation or login is refused, and holds calls back in between. */
@@ -36,16 +37,25 @@ export class Session {
   #status: WebStatus = 'connected'
   /** Why the page is not connected. */
   #error: Error | undefined
-  readonly #backoff = new ExponentialBackoff(FIRST_BACKOFF_MS, PAGE_MAX_BACKOFF_MS)
-  #retryTimer: ReturnType<typeof setTimeout> | undefined
+  readonly #reconnector: Reconnector
+  /** Cancelled when the status becomes `closed`. */
+  readonly #listening = new CancelScope()
+  #connectedAt = 0
+  #refusedLogins = 0
 
   constructor(connection: Connection, options: SessionOptions) {
     this.gateway = connection.gateway
     this.#options = options
     this.#connection = connection
+    this.#reconnector = new Reconnector({
+      scope: this.scope,
+      redial: options.redial,
+      needsConnection: () => this.#needsConnection(),
+      onConnected: (next) => this.#onConnected(next),
+      onFailed: (error) => this.#onFailed(error),
+    })
     this.#adopt(connection)
-    page.addEventListener?.('pagehide', this.#onPageHide)
-    for (const event of WAKE_EVENTS) page.addEventListener?.(event, this.#retry)
+    this.#listenToBrowser()
   }
 
   /** That of the latest connection. */
@@ -105,50 +115,59 @@ export class Session {
 
   #end(error: Error | undefined): void {
     if (this.#status === 'closed') return
-    clearTimeout(this.#retryTimer)
-    page.removeEventListener?.('pagehide', this.#onPageHide)
-    for (const event of WAKE_EVENTS) page.removeEventListener?.(event, this.#retry)
+    this.#reconnector.stop()
+    this.#listening.cancel()
     this.#connection.onClose = undefined
     this.#connection.close('the page left the mesh')
     this.#setStatus('closed', error)
   }
 
+  #listenToBrowser(): void {
+    const { signal } = this.#listening
+    const check = (): void => {
+      this.#connection.pulse.ping()
+      this.#reconnector.now()
+    }
+    // A page in the back/forward cache could keep its socket, and so its calls.
+    page.addEventListener?.('pagehide', () => this.#connection.close('the page was left'), { signal })
+    page.addEventListener?.('online', () => this.#reconnector.anew(), { signal })
+    for (const event of ['online', 'offline', 'pageshow', 'visibilitychange'])
+      page.addEventListener?.(event, check, { signal })
+    page.navigator?.connection?.addEventListener?.('change', check, { signal })
+  }
+
   #adopt(connection: Connection): void {
-    const since = performance.now()
+    this.#connectedAt = performance.now()
     this.#connection = connection
+    this.#refusedLogins = 0
+    connection.pulse.onDoubt = () => this.#reconnector.now()
     connection.onClose = (error) => {
-      // A gateway that keeps dropping the page gets growing pauses too.
-      if (performance.now() - since > this.#backoff.ms) this.#backoff.reset()
-      this.#retryLater()
       this.#setStatus('reconnecting', error)
+      this.#reconnector.afterLoss(performance.now() - this.#connectedAt)
     }
   }
 
-  /** A page in the back/forward cache could keep its socket, and so its calls. */
-  readonly #onPageHide = (): void => this.#connection.close('the page was left')
-
-  #retryLater(): void {
-    // The jitter spreads out the pages of a restarted gateway.
-    this.#retryTimer = setTimeout(this.#retry, equalJitter(this.#backoff.next()))
+  #needsConnection(): boolean {
+    return this.#status === 'reconnecting' || (this.#status === 'connected' && this.#connection.pulse.isInDoubt)
   }
 
-  readonly #retry = (): void => {
-    if (this.#retryTimer === undefined) return
-    clearTimeout(this.#retryTimer)
-    this.#retryTimer = undefined
-    this.#options.redial(this.scope).then(
-      (connection) => {
-        if (this.scope.cancelled) return connection.close('the page left the mesh')
-        this.#adopt(connection)
-        this.#setStatus('connected', undefined)
-      },
-      (error: GreenroomError) => {
-        const isFinal = error.code === 'INVITATION_REFUSED' || error.code === 'LOGIN_REFUSED'
-        if (this.scope.cancelled || isFinal) return this.#end(error)
-        this.#error = error
-        this.#retryLater()
-      },
-    )
+  #onConnected(connection: Connection): void {
+    if (!connection.isOpen) return
+    if (!this.#needsConnection()) return connection.close('the connection is not needed')
+    const old = this.#connection
+    const isYoung = performance.now() - this.#connectedAt < YOUNG_CONNECTION_MS
+    if (old.isOpen && isYoung) connection.pulse.doubtMs = 2 * old.pulse.doubtMs
+    old.close('it does not answer')
+    this.#adopt(connection)
+    this.#setStatus('connected', undefined)
+  }
+
+  #onFailed(error: GreenroomError): void {
+    // The old connection may yet answer.
+    if (this.#status !== 'reconnecting') return
+    this.#error = error
+    this.#refusedLogins = error.code === 'LOGIN_REFUSED' ? this.#refusedLogins + 1 : 0
+    if (error.code === 'INVITATION_REFUSED' || this.#refusedLogins >= this.#options.loginAttempts) this.#end(error)
   }
 
   #setStatus(status: WebStatus, error: Error | undefined): void {

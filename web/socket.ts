@@ -3,8 +3,8 @@ import { AbstractMessageStream, type SendResult } from '@libp2p/utils'
 
 /** Unsent bytes in the browser from which senders wait. */
 const MAX_BUFFERED_BYTES = 1024 * 1024
-/** Well below the largest message that a gateway accepts. */
-const MESSAGE_BYTES = 128 * 1024
+/** A gateway confirms only whole messages, and a slow upload must not look like silence. */
+const MESSAGE_BYTES = 16 * 1024
 /** A WebSocket has no drain event. */
 const DRAIN_POLL_MS = 10
 
@@ -18,6 +18,8 @@ export class Socket extends AbstractMessageStream {
   readonly opened: Promise<void>
   /** Counts received messages. */
   received = 0
+  /** The bytes that were sent since the last of them. */
+  unansweredBytes = 0
   readonly #socket: WebSocket
   #onText: ((text: string) => void) | undefined
   #drainTimer: ReturnType<typeof setTimeout> | undefined
@@ -29,6 +31,7 @@ export class Socket extends AbstractMessageStream {
     socket.binaryType = 'arraybuffer'
     socket.addEventListener('message', ({ data }) => {
       this.received += 1
+      this.unansweredBytes = 0
       if (typeof data === 'string') this.#onText?.(data)
       else this.onData(new Uint8Array(data as ArrayBuffer))
     })
@@ -54,6 +57,7 @@ export class Socket extends AbstractMessageStream {
     const bytes = data.subarray() as Uint8Array<ArrayBuffer>
     for (let at = 0; at < bytes.length && this.#socket.readyState === WebSocket.OPEN; at += MESSAGE_BYTES)
       this.#socket.send(bytes.subarray(at, at + MESSAGE_BYTES))
+    this.unansweredBytes += bytes.length
     const canSendMore = this.#socket.bufferedAmount < MAX_BUFFERED_BYTES
     if (!canSendMore) this.#awaitDrain()
     return { sentBytes: data.byteLength, canSendMore }

@@ -1,5 +1,6 @@
 // The public types of greenroom/web. They must compile in a project without Node's types.
 /// <reference lib="esnext.disposable" preserve="true" />
+import type { TypedKind, TypedWorkflow } from '../durable/entity/page-types.ts'
 import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/entity/query-types.ts'
 import type { Emitted, RunState } from '../durable/workflow/run-state.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
@@ -20,12 +21,25 @@ export interface Named<F> {
   readonly type?: F
 }
 
+/**
+ * A URL, which may be relative to the page, or a function that returns one. The function is called at each connect and
+ * reconnect, so each can bring a fresh token. If it throws, a reconnecting page tries again.
+ *
+ * @example
+ * ```ts
+ * declare function freshToken(): Promise<string>
+ *
+ * await joinMesh({ url: async () => `/mesh?token=${await freshToken()}` })
+ * ```
+ */
+export type WebUrl = string | URL | (() => string | URL | Promise<string | URL>)
+
 /** Options for `joinMesh` in a page. */
 export interface WebJoinOptions {
   /** The page's name in the gateway's log and history. Default: `page`. */
   readonly name?: string
-  /** The URL of the service or gateway, which may be relative to the page. Default: the invitation's WebSocket addresses. */
-  readonly url?: string | URL
+  /** The URL of the service or gateway. Default: the invitation's WebSocket addresses. */
+  readonly url?: WebUrl
   /** Milliseconds that a call waits for a reconnect before it rejects with `ActorDied`. Default: 30,000. */
   readonly offlineWaitMs?: number
   /** Aborting it ends the attempt to join, or later closes the mesh. Default: none. */
@@ -67,16 +81,22 @@ export interface WebMesh extends Disposable {
    */
   topic<T = unknown>(name: string): WebTopic<T>
   /**
-   * Returns the handle of an entity's key, without a call.
+   * Returns the handle of an entity's key, without a call. Give it the type of the kind, from `import type`. It then knows the
+   * kind's functions and its `view`. Or give it the type of the state alone, and call functions by `named`.
    *
    * @throws InvalidArgument if the kind is invalid, or the key is not a string
    * @example
    * ```ts
-   * const cart = mesh.entity<Shop.Cart>('cart', 'ada')
-   * await cart.run(named<typeof Shop.add>('cart#add'), 'tea')
+   * const cart = mesh.entity<typeof Shop.carts>('cart', 'ada')
+   * await cart.run('add', 'tea')
    * for await (const state of cart.watch()) console.log(state)
    * ```
    */
+  entity<Kind extends TypedKind = never>(
+    kind: NoInfer<Kind>['~kind']['name'],
+    key: string,
+  ): WebEntity<Kind['~kind']['view'], Kind['~kind']['functions']>
+  entity<Kind extends TypedKind = never>(kind: AnyNameFor<Kind>, key: string): WrongName
   entity<State = unknown>(kind: string, key: string): WebEntity<State>
   /**
    * Returns the handle of a kind of entity, for queries. They need the right `call KIND#$list`.
@@ -88,9 +108,12 @@ export interface WebMesh extends Disposable {
    * for await (const { key, state } of bookings.list({ where: { status: 'unpaid' }, limit: 50 })) console.log(key, state)
    * ```
    */
+  entities<Kind extends TypedKind = never>(kind: NoInfer<Kind>['~kind']['name']): WebEntities<Kind['~kind']['view']>
+  entities<Kind extends TypedKind = never>(kind: AnyNameFor<Kind>): WrongName
   entities<State = unknown>(kind: string): WebEntities<State>
   /**
-   * Returns the handle of a workflow's run, without a call. To list runs, give the workflow's name to {@link entities}.
+   * Returns the handle of a workflow's run, without a call. Give it the type of the workflow, or those of its arguments and
+   * result. To list runs, give the workflow's name to {@link entities}.
    *
    * @throws InvalidArgument if the name is invalid, or the key is not a string
    * @example
@@ -100,10 +123,18 @@ export interface WebMesh extends Disposable {
    * for await (const { value } of run.follow()) console.log(value)
    * ```
    */
+  workflow<Of extends TypedWorkflow = never>(
+    name: NoInfer<Of>['~workflow']['name'],
+    key: string,
+  ): WebRun<Of['~workflow']['args'], Of['~workflow']['result']>
   workflow<Args extends unknown[] = unknown[], Result = unknown>(name: string, key: string): WebRun<Args, Result>
   /** Leaves the mesh. Calls and streams reject with `Cancelled`, and subscriptions and watches end. */
   close(this: void): void
 }
+
+/** Without this step, a kind with a wrong name would pass for the type of a state. */
+type AnyNameFor<Kind> = [Kind] extends [never] ? never : string
+type WrongName = 'the first argument must be the name of this kind'
 
 /** Calls one actor through the gateway. Disposing it cancels its calls and waits for them to end. */
 export interface WebPortal extends AsyncDisposable {
@@ -146,18 +177,24 @@ export interface WebEntityOptions {
 }
 
 /** One key of an entity, as a page sees it. It holds nothing open. */
-export interface WebEntity<State> {
+export interface WebEntity<State, Functions = unknown> {
   readonly kind: string
   readonly key: string
   /**
-   * Calls a function as one transaction. If the connection or the replica is lost, the call is repeated and commits
-   * once. After a timeout or a cancel it has committed once or not at all; give an `id` to repeat it safely.
+   * Calls a function as one transaction. A page's calls to one key commit in the order in which they were made. If the
+   * connection or the replica is lost, a call is repeated and commits once. After a timeout or a cancel it has committed once
+   * or not at all; give an `id` to repeat it safely. When it resolves, the page's watches of the key show its change.
    *
    * @throws NotGranted if the right is missing, or the entity's `allow` refuses
    * @throws RemoteActorError if the function threw or the store failed; `cause` is the error
    * @throws DeadlineExceeded after `timeoutMs`
+   * @throws LimitExceeded if 10,000 calls of this page are unanswered
    * @throws GreenroomError `NO_MEMBER`, or `LOGIN_REFUSED` or `INVITATION_REFUSED` once the status is `closed`
    */
+  run<Name extends keyof Functions & string>(
+    name: Name,
+    ...args: Functions[Name] extends (self: never, ...args: infer Args) => unknown ? Args : never
+  ): Promise<Functions[Name] extends (...args: never) => infer Result ? Awaited<Result> : never>
   run<Args extends unknown[], Result>(
     fn: Named<(self: never, ...args: Args) => Result>,
     ...args: NoInfer<Args>
@@ -180,10 +217,44 @@ export interface WebEntity<State> {
    */
   presence(): Subscription<string[]>
   /**
+   * Returns the watch as a store, for React, Svelte or Vue. All handles of a key return the same one, so a component may call
+   * this at each render. The options of `with` do not apply to it.
+   *
+   * @example
+   * ```ts
+   * const { subscribe, getSnapshot } = mesh.entity<typeof Shop.carts>('cart', 'ada').store()
+   * const unsubscribe = subscribe(() => console.log(getSnapshot().state))
+   * ```
+   */
+  store(): WebStore<State>
+  /** Like {@link store}, for {@link presence}. */
+  presenceStore(): WebStore<string[]>
+  /**
    * Returns a new handle with these options. Signals from earlier `with` calls still apply, and any other option
    * replaces its earlier value.
    */
-  with(options: WebEntityOptions): WebEntity<State>
+  with(options: WebEntityOptions): WebEntity<State, Functions>
+}
+
+/**
+ * What a store has now.
+ *
+ * - `loading`: the first state has not come yet.
+ * - `live`: it follows each change.
+ * - `stale`: it has the last known state, and is reconnecting, has no subscriber, or its mesh was closed.
+ * - `failed`: the watch was refused or has failed for good. The next subscriber tries again.
+ */
+export type WebSnapshot<State> =
+  | { readonly status: 'loading'; readonly state: undefined; readonly error: undefined }
+  | { readonly status: 'live' | 'stale'; readonly state: State; readonly error: undefined }
+  | { readonly status: 'failed'; readonly state: undefined; readonly error: Error }
+
+/** A watch for `useSyncExternalStore`, Svelte's `$store` or a Vue ref. It is open while it has a subscriber, and a second longer. */
+export interface WebStore<State> {
+  /** Calls back at once, and after each change. Returns a function that unsubscribes. */
+  readonly subscribe: (listener: (snapshot: WebSnapshot<State>) => void) => () => void
+  /** Returns the same object until something changes. */
+  readonly getSnapshot: () => WebSnapshot<State>
 }
 
 /** A kind of entity, as a page sees it. A user gets only the keys that `allow` admits, with their views. */
@@ -222,6 +293,8 @@ export interface WebRun<Args extends unknown[], Result> {
   read(): Promise<RunState<Result>>
   /** Yields the state, and again when it changes, until the run has ended. */
   watch(): AsyncGenerator<RunState<Result>, void>
+  /** Returns the run's state as a store, like an entity's. It stays open after the run's end. */
+  store(): WebStore<RunState<Result>>
   /** Yields what the run's steps emit, from the start of the current attempt, until the run has ended. */
   follow(): AsyncGenerator<Emitted, void>
   /** Returns a new handle whose calls and streams a signal can cancel. */

@@ -1,6 +1,7 @@
 import { ActorDied, type ActorRef } from '../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
 import { decode } from '../rpc/codec/codec.ts'
+import { applyDelta } from '../rpc/codec/delta.ts'
 import { decodeFailure } from '../rpc/codec/error-codec.ts'
 import { unwrapFailuresOf } from '../rpc/guest/guest-protocol.ts'
 import { FrameStream } from '../rpc/wire/frame-stream.ts'
@@ -9,9 +10,16 @@ import type { Wire } from '../rpc/wire/wire.ts'
 /** A longer key is invalid anyway, and the gateway would end the whole stream for its size. */
 const MAX_SENT_KEY = 2_048
 
-interface Watch {
+interface Listener {
   readonly onValue: (value: unknown) => void
+  /** The last value shows this many of the connection's own commits. */
+  readonly onCommits: (count: number) => void
+}
+
+interface Watch extends Listener {
   readonly fail: (error: unknown) => void
+  /** The last value, to which the next may be a difference. */
+  encoded?: Uint8Array
 }
 
 /** All watches of one connection, on one stream. */
@@ -21,7 +29,7 @@ export class Watches {
   readonly #watches = new Map<number, Watch>()
   #lastId = 0
   /** The value whose pieces are arriving. */
-  #value: { readonly id: number; readonly bytes: Uint8Array; filled: number } | undefined
+  #value: { readonly id: number; readonly isDelta: boolean; readonly bytes: Uint8Array; filled: number } | undefined
 
   constructor(wire: Wire, gateway: ActorRef, onClose: () => void) {
     this.#gateway = gateway
@@ -36,12 +44,12 @@ export class Watches {
   }
 
   /** Follows a key until the scope is cancelled, the gateway refuses, or the connection is lost. */
-  async follow(functionId: string, key: string, scope: CancelScope, onValue: Watch['onValue']): Promise<never> {
+  async follow(functionId: string, key: string, scope: CancelScope, listener: Listener): Promise<never> {
     if (this.#frames.closed) throw this.#lostError()
     const id = ++this.#lastId
     const { promise: failed, reject: fail } = Promise.withResolvers<never>()
-    this.#frames.send([id, functionId, key.slice(0, MAX_SENT_KEY)])
-    this.#watches.set(id, { onValue, fail })
+    this.#frames.send([id, functionId, key.slice(0, MAX_SENT_KEY), true])
+    this.#watches.set(id, { ...listener, fail })
     try {
       return await untilCancelled(scope, failed)
     } finally {
@@ -50,9 +58,11 @@ export class Watches {
     }
   }
 
-  #onHead([id, size, failure]: [number, number, unknown?]): void {
-    if (failure === undefined) this.#value = { id, bytes: new Uint8Array(size), filled: 0 }
-    else this.#watches.get(id)?.fail(unwrapFailuresOf(this.#gateway.id)(decodeFailure(failure)))
+  #onHead([id, size, news]: [number, number, unknown?]): void {
+    const watch = this.#watches.get(id)
+    if (news === undefined) this.#value = { id, isDelta: size < 0, bytes: new Uint8Array(Math.abs(size)), filled: 0 }
+    else if (typeof news === 'number') watch?.onCommits(news)
+    else watch?.fail(unwrapFailuresOf(this.#gateway.id)(decodeFailure(news)))
   }
 
   /** Returns false if the frame is a head. */
@@ -63,7 +73,10 @@ export class Watches {
     value.filled += piece.byteLength
     if (value.filled < value.bytes.byteLength) return true
     this.#value = undefined
-    this.#watches.get(value.id)?.onValue(decode(value.bytes))
+    const watch = this.#watches.get(value.id)
+    if (watch === undefined) return true
+    watch.encoded = value.isDelta ? applyDelta(watch.encoded!, value.bytes) : value.bytes
+    watch.onValue(decode(watch.encoded))
     return true
   }
 

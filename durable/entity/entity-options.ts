@@ -1,12 +1,19 @@
 // The options of `entity`. read-entity-options.ts checks them at run time.
+import type { SchemasOf } from '../../rpc/functions/standard-schema.ts'
 import type { EntityFunction } from './entity-types.ts'
 import type { AnyFields } from './query-types.ts'
 import type { AnyFunctions, ArgumentsOf } from './type-checks.ts'
 
 /** Options for `entity`. */
-export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFields> {
+export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFields, View = unknown> {
   /** Returns the state of a key that has none stored. Required. */
   readonly initial: () => State
+  /**
+   * For each function's name, a schema for each argument after `self`, as in `{ post: [z.string().max(1_000)] }`. The function
+   * gets their outputs. A call with other arguments runs nothing, and its `cause` is an `InvalidArgument` with `argument`,
+   * which counts from 1, and `issues`. Timers and sends are not checked. Default: no check.
+   */
+  readonly args?: { readonly [Name in keyof Functions]?: SchemasOf<ArgumentsOf<Functions[Name]>> | undefined }
   /**
    * `migrations[n]` turns a state of version n into version n + 1 when it is loaded. It can also change the arguments of
    * timers and sends that were stored before it. Only ever append to the list. Default: none.
@@ -51,10 +58,10 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    */
   readonly allow?: (request: EntityRequest<State>) => boolean
   /**
-   * Returns what a user sees of the state in a read, a watch or a list. It must be synchronous, and leave the state as
-   * it is. It does not filter the results of functions. Default: the whole state.
+   * Returns what a user sees of the state in a read, a watch or a list. It must be synchronous. A change of the state
+   * reaches nobody else, but makes watches slower. It does not filter the results of functions. Default: the whole state.
    */
-  readonly view?: (state: State, user: string) => unknown
+  readonly view?: (state: State, user: string) => View
 }
 
 // oxlint-disable typescript/no-explicit-any

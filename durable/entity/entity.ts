@@ -6,6 +6,7 @@ import { storedText } from '../store/format.ts'
 import type { EntityMigration, EntityOptions } from './entity-options.ts'
 import type { EntityFunction, EntityKind } from './entity-types.ts'
 import { Kind } from './kind.ts'
+import type { TypedKind } from './page-types.ts'
 import { MAX_ENTITY_ID_BYTES } from './protocol.ts'
 import type { AnyFields, FieldValue } from './query-types.ts'
 import { readEntityOptions } from './read-entity-options.ts'
@@ -38,14 +39,17 @@ export function entity<
   Functions = AnyFunctions,
   Migrations extends readonly [] | readonly EntityMigration[] = readonly EntityMigration[],
   Fields extends { readonly [Name in keyof Fields]: FieldValue | undefined } = AnyFields,
+  Name extends string = string,
+  View = unknown,
 >(
   meta: { readonly url: string },
-  kind: string,
+  kind: Name,
   functions: Functions & Readonly<Record<string, EntityFunction<State>>>,
-  options: EntityOptions<NoInfer<State>, NoInfer<Functions>, Fields> & {
+  options: EntityOptions<NoInfer<State>, NoInfer<Functions>, Fields, View> & {
     readonly migrations?: Migrations & NoInfer<LastMigrationCheck<State, Migrations>>
   },
-): EntityKind<State, ArgumentsOf<Functions[keyof Functions]>, Fields> {
+): EntityKind<State, ArgumentsOf<Functions[keyof Functions]>, Fields> &
+  TypedKind<Name, Functions, unknown extends View ? State : View> {
   const declared = declare(meta, kind, functions, options as EntityOptions<unknown>)
   const { module, list, count, erase } = exposeKind(declared)
   // The methods are not enumerable, because a module is copied to the actors that serve it.
@@ -54,7 +58,7 @@ export function entity<
     list: { value: list },
     count: { value: count },
     erase: { value: erase },
-  }) as EntityKind<State, never, Fields>
+  }) as EntityKind<State, never, Fields> & TypedKind<Name, Functions, never>
 }
 
 function declare(meta: Kind['meta'], name: string, functions: object, given: EntityOptions<unknown>): Kind {

@@ -1,5 +1,6 @@
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import type { Schemas } from '../../rpc/functions/check-arguments.ts'
 import type { Definition } from '../workflow/definition.ts'
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import type { EntityFunction } from './entity-types.ts'
@@ -58,6 +59,7 @@ export class Kind {
   readonly workflow: Definition | undefined
   /** Turns a stored state into what callers see, if that differs. */
   readonly show: ((state: unknown) => unknown) | undefined
+  readonly #schemas: ReadonlyMap<unknown, Schemas | undefined>
   readonly #retries: ReadonlyMap<unknown, EntityRetryOptions<unknown>>
   readonly #limits: ReadonlyMap<unknown, Partial<Limit>>
   readonly #names: ReadonlyMap<unknown, string>
@@ -84,6 +86,7 @@ export class Kind {
     this.allow = options.allow
     this.view = options.view
     this.#names = new Map([...functions].map(([key, fn]) => [fn, key]))
+    this.#schemas = this.#byFunction(options.args)
     this.#retries = this.#byFunction(options.retries)
     this.#limits = this.#byFunction(options.limits)
     this.schedules = Object.entries(options.schedules ?? {}).map(([functionName, schedule]) => {
@@ -94,6 +97,11 @@ export class Kind {
 
   get hasLimits(): boolean {
     return this.#limits.size > 0
+  }
+
+  /** The schemas of a function's arguments, if it declares any. */
+  schemasOf(name: string): Schemas | undefined {
+    return this.#schemas.get(this.functions.get(name))
   }
 
   retryOf(name: string): Retry {

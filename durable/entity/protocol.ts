@@ -16,6 +16,10 @@ export const MAX_NESTED_CALLS = 32
 export const ENTITY_POLL_MS = 1_000
 /** How often a gateway tells a replica that its watches are still wanted. @limit Pages */
 export const FEED_BEAT_MS = 5_000
+/** The unsuccessful calls to one key that a page's next call closes. @limit Internal */
+export const MAX_CLOSED_CALLS = 256
+/** For this long, a page's call that has failed cannot commit after a later one. @limit Pages */
+export const ORDER_KEPT_MS = 10 * 60 * 1_000
 /** One gateway's watches of one kind at one replica. @limit Pages */
 export const MAX_FEED_WATCHES = 1_000_000
 
@@ -23,6 +27,18 @@ export const READ = '$read'
 export const WATCH = '$watch'
 export const LIST = '$list'
 export const PRESENCE = '$presence'
+
+/** The place of a page's call among its calls to the same key. */
+export type CallOrder = readonly [
+  /** Random, and the same in all attempts. */
+  token: string,
+  /** The token of the call that must commit first. */
+  after: string | null,
+  /** The tokens of the calls in between, which have failed, and must not commit later. */
+  closes: readonly string[],
+  /** Whether no attempt of this call was sent before. */
+  isNew: boolean,
+]
 
 /** The first argument of a call that its caller has routed. */
 export type Envelope = readonly [
@@ -39,6 +55,8 @@ export type Envelope = readonly [
   id: readonly [id: string, expires: number] | null,
   /** The paths that the calls above this one hold. */
   chain: readonly string[],
+  /** Only for a page's call, which has an `id` too. */
+  order?: CallOrder,
 ]
 
 /** A replica's reason for not answering. It is a value, so that no error of a function can be taken for one. */
@@ -46,6 +64,7 @@ export interface Refusal {
   /**
    * - `STALE`: this attempt has not committed and never will, because the row was changed elsewhere.
    * - `SPENT`: no attempt of this round has changed anything, or ever will.
+   * - `OUT_OF_ORDER`: the call before it has not committed, or a later one has closed it.
    * - `EXPIRED`: the store has purged receipts up to `purged`, which is past this round's.
    * - `UNAVAILABLE`: the store failed for now, and the attempt may have committed.
    * - `STORE_FAILED`: the same, but it will not pass by itself.
@@ -60,6 +79,7 @@ export interface Refusal {
   readonly code:
     | 'STALE'
     | 'SPENT'
+    | 'OUT_OF_ORDER'
     | 'EXPIRED'
     | 'UNAVAILABLE'
     | 'STORE_FAILED'
@@ -108,16 +128,26 @@ export function isAnswer<T>(reply: Reply<T>): reply is Answer<T> {
 
 /** Checked by hand, because every call has one. The texts are checked where they are escaped. @throws InvalidArgument */
 export function checkEnvelope(sent: readonly unknown[]): asserts sent is Envelope {
-  const [, callId, round, expires, isRepeat, id, chain] = sent
+  const [, callId, round, expires, isRepeat, id, chain, order] = sent
   const isValid =
-    typeof callId === 'string' &&
-    /^[\w-]{1,64}$/.test(callId) &&
+    isToken(callId) &&
     Number.isSafeInteger(round) &&
     Number.isSafeInteger(expires) &&
     typeof isRepeat === 'boolean' &&
     (id === null || (Array.isArray(id) && Number.isSafeInteger(id[1]))) &&
     Array.isArray(chain) &&
     chain.length <= MAX_NESTED_CALLS &&
-    chain.every((path) => typeof path === 'string')
+    chain.every((path) => typeof path === 'string') &&
+    (order === undefined || (id !== null && isCallOrder(order)))
   if (!isValid) throw new InvalidArgument("the first argument must be the entity's key, got a list")
+}
+
+export function isCallOrder(sent: unknown): sent is CallOrder {
+  const [token, after, closes, isNew] = Array.isArray(sent) ? (sent as unknown[]) : []
+  const isClosing = Array.isArray(closes) && closes.length <= MAX_CLOSED_CALLS && Array.from(closes).every(isToken)
+  return isToken(token) && (after === null || isToken(after)) && isClosing && typeof isNew === 'boolean'
+}
+
+function isToken(sent: unknown): boolean {
+  return typeof sent === 'string' && /^[\w-]{1,64}$/.test(sent)
 }

@@ -2,6 +2,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { schemasType } from '../../rpc/functions/check-arguments.ts'
 import { pathOf } from '../store/format.ts'
 import type {
   EntityLimits,
@@ -46,6 +47,7 @@ export function readEntityOptions(
   const forUsers = synchronous('keep what it needs in the state, or decide in authenticate')
   const options = readOptions<EntityOptions<unknown>>('entity', given ?? {}, {
     initial: option.callback,
+    args: byFunction(functions, schemasType),
     migrations: option.list(migrationOf(functions)),
     fields: synchronous('keep what it needs in the state'),
     indexes: option.list(index, MAX_INDEXES),

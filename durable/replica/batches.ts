@@ -59,6 +59,14 @@ class Pending {
   clearsTimers = false
   isChanged = false
   revision: number | undefined
+  /** The ids of the first receipts. Only a page's calls need them. */
+  #receiptIds: Set<string> | undefined
+
+  hasReceipt(id: string): boolean {
+    this.#receiptIds ??= new Set()
+    for (const receipt of this.receipts.slice(this.#receiptIds.size)) this.#receiptIds.add(receipt.id)
+    return this.#receiptIds.has(id)
+  }
 
   add({ fields, clearsTimers, timers, sends, fired, revision }: Changes): void {
     this.isChanged = true

@@ -1,12 +1,21 @@
 import { hash } from 'node:crypto'
+import { checkArguments } from '../../rpc/functions/check-arguments.ts'
 import type { Kind } from '../entity/kind.ts'
-import { type Envelope, MAX_ENTITY_ID_BYTES } from '../entity/protocol.ts'
+import { type CallOrder, type Envelope, MAX_ENTITY_ID_BYTES } from '../entity/protocol.ts'
 import type { TurnCall } from '../entity/turn.ts'
 import { pathOf, storedText } from '../store/format.ts'
 import type { StoredReceipt, TimerEntry } from '../store/store.ts'
 
 /** A receipt whose call has no result yet. */
 export type Receipt = Omit<StoredReceipt, 'result'>
+
+/** A {@link CallOrder}, with the ids of its tokens' receipts. */
+export interface Order {
+  readonly token: string
+  readonly after: string | undefined
+  readonly closes: readonly string[]
+  readonly isNew: boolean
+}
 
 /** One attempt of a call, or a timer that is due. */
 export interface Call extends TurnCall {
@@ -21,6 +30,8 @@ export interface Call extends TurnCall {
   readonly idReceipt?: Receipt | undefined
   /** Whether an earlier attempt of its round may have committed, or still may. */
   readonly isRepeat?: boolean
+  /** Set if a page keeps its calls in order. */
+  readonly order?: Order | undefined
   /** Set for a timer or send. */
   readonly timer?: TimerEntry | undefined
 }
@@ -44,11 +55,30 @@ export function callOf(
     ? { id: `${owner}i${storedText(withId[0], 'id', MAX_ENTITY_ID_BYTES)}#${name}`, expires: lastRun }
     : undefined
   const callId = withId?.[0] ?? roundId
-  return { kind, key, path, name, args, user, callId, lastRun, chain, receipt, idReceipt, isRepeat }
+  const order = envelope[7] && orderOf(envelope[7], user)
+  return { kind, key, path, name, args, user, callId, lastRun, chain, receipt, idReceipt, isRepeat, order }
+}
+
+/** Returns a promise only if a schema does, because a wait lets later calls overtake. @throws InvalidArgument */
+export function withCheckedArguments(call: Call): Call | Promise<Call> {
+  const schemas = call.kind.schemasOf(call.name)
+  if (schemas === undefined) return call
+  const checked = checkArguments(`${call.kind.name}#${call.name}`, schemas, call.args)
+  return checked instanceof Promise ? checked.then((args) => ({ ...call, args })) : { ...call, args: checked }
+}
+
+function orderOf([token, after, closes, isNew]: CallOrder, user: string | undefined): Order {
+  const idOf = (one: string): string => (user === undefined ? `t${one}` : `ut${ownId(user, one)}`)
+  // One write must not have a receipt twice.
+  const others = [...new Set(closes)].filter((one) => one !== token)
+  return { token: idOf(token), after: after === null ? undefined : idOf(after), closes: others.map(idOf), isNew }
 }
 
 /** Makes the ids a user's own. That also separates `self.callId`, and the ids of nested calls. A page holds no keys. */
 function forUser([key, callId, round, expires, isRepeat, withId]: Envelope, user: string): Envelope {
-  const own = (id: string): string => hash('sha256', JSON.stringify([user, id]), 'base64url')
-  return [key, own(callId), round, expires, isRepeat, withId && [own(withId[0]), withId[1]], []]
+  return [key, ownId(user, callId), round, expires, isRepeat, withId && [ownId(user, withId[0]), withId[1]], []]
+}
+
+function ownId(user: string, id: string): string {
+  return hash('sha256', JSON.stringify([user, id]), 'base64url')
 }

@@ -9,6 +9,7 @@ import { claimOf, type TimerClaim } from '../store/timer-status.ts'
 import type { Store, StoreResult, StoreWrite } from '../store/store.ts'
 import { Activation, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, type Row, rowOf } from './cache.ts'
+import { followsAtOnce, lookUpOrder, noteToken } from './call-order.ts'
 import type { Call } from './call.ts'
 import { FunctionRun } from './function-run.ts'
 import { receiptsToWrite, replyFromReceipts } from './receipts.ts'
@@ -143,14 +144,19 @@ export class Calls {
   }
 
   /** Runs a call that holds its key's lock, and queues its commit. */
-  async #takeTurn(activation: Activation, call: Call, scope: CancelScope): Promise<Outcome> {
-    if (activation.settled !== undefined && this.#needsDurableState(call))
-      await untilCancelled(scope, activation.settled)
+  async #takeTurn(activation: Activation, given: Call, scope: CancelScope): Promise<Outcome> {
+    const isSynchronous = this.synchronous.has(given.kind.functions.get(given.name))
+    const looksUp = needsLookUp(given) && !(isSynchronous && followsAtOnce(activation, given))
+    // A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes.
+    if (activation.settled !== undefined && (looksUp || !isSynchronous)) await untilCancelled(scope, activation.settled)
 
-    const needsLoad = activation.row === undefined || needsLookUp(call)
-    const reply = needsLoad ? await this.#load(activation, call, scope) : undefined
+    // It is asked first, so that the row is not older than its answer.
+    const ordered = looksUp && given.order !== undefined ? lookUpOrder(this.loads, given, given.order) : undefined
+    const reply = looksUp || activation.row === undefined ? await this.#load(activation, given, scope) : undefined
     // A stored result is no longer for a user who has lost the key since.
-    if (reply !== undefined) return { reply: isAnswer(reply) ? (refuseCaller(activation, call) ?? reply) : reply }
+    if (reply !== undefined) return { reply: isAnswer(reply) ? (refuseCaller(activation, given) ?? reply) : reply }
+    const call = ordered === undefined ? given : await untilCancelled(scope, ordered)
+    if ('code' in call) return { reply: call }
     scope.throwIfCancelled()
 
     const refusal = refuseNewerRow(activation, call.kind)
@@ -161,11 +167,6 @@ export class Calls {
     if (denial !== undefined)
       return { reply: denial, settled: this.commits.add(activation, undefined, receiptsToWrite(call, undefined)) }
     return await this.runFunction(activation, call, scope)
-  }
-
-  /** A look-up must see the writes of earlier calls. An async function can act on the world, which no refusal undoes. */
-  #needsDurableState(call: Call): boolean {
-    return needsLookUp(call) || !this.synchronous.has(call.kind.functions.get(call.name))
   }
 
   /** Runs a function on the loaded row of a key that is held, and queues its commit. @throws Cancelled */
@@ -197,6 +198,7 @@ export class Calls {
     // The store has refused an earlier call's changes while the function ran on them.
     if (activation.row !== row) return { reply: STALE }
     const settled = this.commits.add(activation, changes, receiptsToWrite(call, result))
+    if (call.order !== undefined && result !== undefined) noteToken(row, call.order)
     return { reply, failure, settled, wasAsync }
   }
 

@@ -1,7 +1,7 @@
 // Which receipts a call writes, and what those in the store mean for it. docs/internals/commit-once.md explains why.
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import type { Refusal, Reply } from '../entity/protocol.ts'
+import { ORDER_KEPT_MS, type Refusal, type Reply } from '../entity/protocol.ts'
 import { ERASED_RESULT } from '../store/format.ts'
 import type { StoredReceipt, StoreResult } from '../store/store.ts'
 import type { Call, Receipt } from './call.ts'
@@ -18,16 +18,18 @@ export function storesResult({ receipt, idReceipt }: Call, hasChanges: boolean):
 
 /** @param result undefined if the call has failed, or stores no result */
 export function receiptsToWrite(
-  { receipt, idReceipt, isRepeat }: Call,
+  { receipt, idReceipt, isRepeat, order }: Call,
   result: Uint8Array | undefined,
 ): StoredReceipt[] {
   if (receipt === undefined) return []
   // Once a repeat has been answered, even with an error, an earlier attempt that still hangs must not commit.
   if (result === undefined) return isRepeat === true ? [{ ...receipt, result: NO_BYTES }] : []
   if (idReceipt === undefined) return [{ ...receipt, result }]
+  const tokens = order === undefined ? [] : [order.token, ...order.closes]
   return [
     { ...receipt, result: NO_BYTES },
     { ...idReceipt, result },
+    ...tokens.map((id) => ({ id, expires: receipt.expires + ORDER_KEPT_MS, result: NO_BYTES })),
   ]
 }
 

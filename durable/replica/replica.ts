@@ -37,7 +37,7 @@ import { Timers } from '../timers/timers.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { storeRefusal } from './batches.ts'
 import { rowOf } from './cache.ts'
-import { callOf } from './call.ts'
+import { callOf, withCheckedArguments } from './call.ts'
 import { Calls } from './calls.ts'
 import { ChangeNotices } from './change-notices.ts'
 import { findCycle } from './cycles.ts'
@@ -206,7 +206,8 @@ export class Replica {
         this.#refuse(kind, user) ??
         this.#refuseForClock() ??
         (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
-      const reply = refusal ?? (await this.#calls.serve(call))
+      const checked = refusal === undefined ? withCheckedArguments(call) : call
+      const reply = refusal ?? (await this.#calls.serve(checked instanceof Promise ? await checked : checked))
       // An earlier attempt may have committed unnoticed, if the store's answer was lost.
       if (isRepeat) this.#watches.noteCommit(call.path)
       if (isAnswer(reply)) counts.succeeded += 1

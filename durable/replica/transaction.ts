@@ -189,7 +189,13 @@ export class Transaction implements Self<unknown> {
     const isSame = state === self.#before
     if (isSame && !self.#isDeleted && self.#timers === undefined && self.#sends === undefined && fired === undefined)
       return undefined
-    checkSize(state, `the state of ${self.#turn.of.path}`, 'split it over several keys')
+    const { path, chain } = self.#turn.of
+    // The error of a nested call may reach a user, who must not learn which keys a function calls.
+    checkSize(
+      state,
+      `the state of ${chain.length === 0 ? path : `a '${self.#kind.name}'`}`,
+      'split it over several keys',
+    )
     const timers = self.#timers ?? new Map<string, StoredTimer | undefined>()
     if (fired !== undefined && !timers.has(fired.name)) timers.set(fired.name, undefined)
     // The row's revision fences its timers too, so a timer needs a row.
@@ -198,7 +204,7 @@ export class Transaction implements Self<unknown> {
     return {
       state: needsRow ? state : undefined,
       version,
-      fields: needsRow ? self.#context.fieldsOf(self.#kind, self.#turn.of.path, self.state) : undefined,
+      fields: needsRow ? self.#context.fieldsOf(self.#kind, path, self.state) : undefined,
       clearsTimers: self.#isDeleted,
       timers,
       sends: self.#sends ?? [],
@@ -267,7 +273,8 @@ export function stateOf({ name, initial, migrations }: Kind, { version, state }:
 
 /** The state of a row as callers see it. */
 export function shownStateOf(kind: Kind, row: Omit<Row, 'rev'>): unknown {
-  const state = stateOf(kind, row)
+  // `initial` may return the same object each time, which a view must not change for others.
+  const state = row.state === undefined ? unpack(pack(kind.initial(), 'state')) : stateOf(kind, row)
   return kind.show === undefined ? state : kind.show(state)
 }
 

@@ -2,6 +2,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionType, readOptions } from '../../node/input/read-options.ts'
+import { schemasType } from '../../rpc/functions/check-arguments.ts'
 import { count, synchronous } from '../entity/option-types.ts'
 import { MAX_DELAY_MS } from '../entity/protocol.ts'
 import type { Flow, WorkflowChanges, WorkflowLimits, WorkflowOptions } from './workflow-types.ts'
@@ -11,7 +12,7 @@ const KEEP_MS = 7 * 24 * 60 * 60 * 1_000
 /** The largest `limits.atOnce`, and its default. @limit Workflows */
 export const MAX_SLOTS = 10_000
 
-export interface Definition extends Pick<WorkflowOptions, 'limits' | 'allow' | 'view'> {
+export interface Definition extends Pick<WorkflowOptions, 'args' | 'limits' | 'allow' | 'view'> {
   readonly fn: (flow: Flow, ...args: unknown[]) => unknown
   readonly keepMs: number
   readonly added: ReadonlyMap<string, unknown>
@@ -33,14 +34,15 @@ export const longDelay: OptionType<number> = (given, path) =>
 export function define(fn: Definition['fn'], given: WorkflowOptions): Definition {
   const forUsers = synchronous('decide on the key, the state and the arguments, or in authenticate')
   const options = readOptions<WorkflowOptions>('workflow', given, {
+    args: schemasType,
     limits: LIMITS,
     changes: CHANGES,
     keepMs: longDelay,
     allow: forUsers,
     view: forUsers,
   })
-  const { limits, allow, view, keepMs = KEEP_MS, changes: { added = {}, removed = [] } = {} } = options
+  const { args, limits, allow, view, keepMs = KEEP_MS, changes: { added = {}, removed = [] } = {} } = options
   if (limits !== undefined && (limits.atOnce ?? limits.perMinute) === undefined)
     throw new InvalidArgument("limits needs 'atOnce' or 'perMinute', as in { atOnce: 3 }")
-  return { fn, limits, allow, view, keepMs, added: new Map(Object.entries(added)), removed: new Set(removed) }
+  return { fn, args, limits, allow, view, keepMs, added: new Map(Object.entries(added)), removed: new Set(removed) }
 }

@@ -11,6 +11,7 @@ import { MAX_DELAY_MS } from '../entity/protocol.ts'
 import { count } from '../entity/option-types.ts'
 import { Turn } from '../entity/turn.ts'
 import { longDelay } from './definition.ts'
+import { logForUsers } from './for-users.ts'
 import { encodeValue, type Journal, type OperationEntry } from './journal.ts'
 import { checkName, joinId, operationId } from './names.ts'
 import { NurseryBlock } from './nursery-block.ts'
@@ -210,10 +211,12 @@ export class Execution {
 
   #finishOf(outcome: Outcome): Finish {
     const status = 'value' in outcome ? 'done' : isAnyCancellationError(outcome.error) ? 'cancelled' : 'failed'
+    if ('error' in outcome) logForUsers(this.#kind, this.#key, outcome.error)
     try {
       const what = `the ${status === 'done' ? 'result' : 'error'} of ${this.#kind.name}`
       return { type: 'finish', status, outcome: encodeValue(outcome, what) }
     } catch (error) {
+      logForUsers(this.#kind, this.#key, error)
       return { type: 'finish', status: 'failed', outcome: encodeValue({ error }, 'an error') }
     }
   }

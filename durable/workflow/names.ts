@@ -4,6 +4,7 @@
 //   ship#1/p7                the start of the child 'p7' in that nursery
 //   ship#1/                  the end of that nursery
 //   17/order::ship#1/p7      the child's key, if its parent is the run '17' of 'order'
+import { aboutRequest } from '../../node/errors/error-source.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { storedText } from '../store/format.ts'
 
@@ -59,8 +60,11 @@ export function isQueueKey(key: string): boolean {
 /** @throws InvalidArgument if a run with this key could collide with a child or a queue */
 export function checkRootKey(key: string): void {
   if (!isQueueKey(key) && !CHILD_PART.test(key)) return
-  throw new InvalidArgument(
-    `the key ${JSON.stringify(key)} has the form of a child's, which only its parent starts: use a key without '/NAME::'`,
+  const cure = "use a key without '/NAME::'"
+  throw aboutRequest(
+    new InvalidArgument(
+      `the key ${JSON.stringify(key)} has the form of a child's, which only its parent starts: ${cure}`,
+    ),
   )
 }
 

@@ -1,12 +1,14 @@
 // What callers, parents, children and operators ask of a run. Sends have no order, so each function also expects the others
 // to come first.
 import { hash } from 'node:crypto'
+import { aboutRequest } from '../../node/errors/error-source.ts'
 import { Cancelled, GreenroomError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { newId } from '../entity/turn.ts'
 import { pathOf } from '../store/format.ts'
+import { logForUsers } from './for-users.ts'
 import { type ChildEntry, encodeValue, readEntries } from './journal.ts'
 import { checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from './names.ts'
 import { checkJournalRoom } from './operations.ts'
@@ -48,13 +50,14 @@ export function begin(row: RunRow, args: readonly unknown[], origin: Origin): vo
   try {
     admit(row, args, tenantOf(row, args))
   } catch (error) {
+    logForUsers(row.kind, row.self.key, error)
     row.end('failed', encodeValue({ error }, 'an error'))
   }
 }
 
 export function signal(row: RunRow, name: unknown, value: unknown): boolean {
   const { run } = row
-  const checked = checkName(name, "a signal's name")
+  const checked = checkSignalName(name)
   if (hasEnded(run)) return false
   checkSignalRoom(run.unread, checked)
   checkJournalRoom(run)
@@ -221,6 +224,14 @@ function tenantOf({ definition: { limits }, kind }: RunRow, args: readonly unkno
   if (typeof tenant !== 'string' && typeof tenant !== 'number')
     throw new InvalidArgument(`limits.by of '${kind.name}' must return a string or a number, got ${showGiven(tenant)}`)
   return QUEUE_PREFIX + hash('sha256', String(tenant), 'base64url').slice(0, 22)
+}
+
+function checkSignalName(name: unknown): string {
+  try {
+    return checkName(name, "a signal's name")
+  } catch (error) {
+    throw aboutRequest(error)
+  }
 }
 
 function checkSignalRoom(unread: ReadonlyMap<string, number>, name: string): void {

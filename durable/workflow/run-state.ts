@@ -29,6 +29,8 @@ export interface RunState<Result = unknown> {
     readonly name: string
     readonly until?: Date
     readonly error?: string
+    /** Set if that error is from a package or from Node. A user then does not get its text. */
+    readonly isUnforeseen?: true
   }
   /** Set from a cancel until the end of its clean-up. */
   readonly isCancelling?: true

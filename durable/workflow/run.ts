@@ -57,7 +57,12 @@ export interface Wait {
   scopes: readonly string[]
   readonly nursery?: string
   /** For a step: its failures, the number of its last attempt, and the last error. */
-  readonly failed?: { readonly count: number; readonly attempt: number; readonly error: string }
+  readonly failed?: {
+    readonly count: number
+    readonly attempt: number
+    readonly error: string
+    readonly isUnforeseen?: boolean
+  }
 }
 
 /** A run that waits for a slot. `id` names this one request. */
@@ -229,6 +234,7 @@ function showWait({ type, id, until, failed }: Wait): NonNullable<RunState['wait
     name: baseNameOf(id),
     ...(until !== Infinity && { until: new Date(until) }),
     ...(failed && { error: failed.error }),
+    ...(failed?.isUnforeseen === true && { isUnforeseen: true }),
   }
 }
 

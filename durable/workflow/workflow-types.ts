@@ -1,5 +1,6 @@
 // The public types of workflows.
 import type { ExposedModule } from '../../rpc/functions/exposed.ts'
+import type { SchemasOf } from '../../rpc/functions/standard-schema.ts'
 import type { EntityFilter, EntityQuery, Erased, EraseOptions, FoundEntity } from '../entity/query-types.ts'
 import type { Emitted, RunFields, RunState } from './run-state.ts'
 
@@ -109,6 +110,11 @@ export interface FlowNurseryOptions {
 
 /** Options for `workflow`. */
 export interface WorkflowOptions<Args extends unknown[] = any[], Result = any> {
+  /**
+   * A schema for each argument after `flow`, as in `[z.string()]`. A call of `start` with other arguments throws, and starts
+   * nothing. The starts of children and those by `self.start` are not checked. Default: no check.
+   */
+  readonly args?: SchemasOf<Args> | undefined
   /** How many runs may be running in the whole mesh. The others are `queued`, in order of arrival. Default: no limit. */
   readonly limits?: WorkflowLimits<Args> | undefined
   /** Says how the code differs from that of open runs. Default: no difference. */
@@ -150,7 +156,7 @@ export interface RunRequest<Result = unknown> {
   readonly state: RunState<Result>
   /** One of `start`, `signal`, `cancel`, `$read`, `$watch`, `$follow`, `$list` and `$presence`. */
   readonly functionName: string
-  /** Those of `start` or `signal`, as the page has sent them. Otherwise it is empty. */
+  /** Those of `start` or `signal`, as the page has sent them, or as the option `args` has made them. Otherwise it is empty. */
   readonly args: readonly unknown[]
 }
 

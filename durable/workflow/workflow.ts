@@ -10,9 +10,11 @@ import type { Self } from '../entity/entity-types.ts'
 import { checkKindName, exposeKind, handleOf, replicaHere } from '../entity/expose-kind.ts'
 import { Handle, loadClient } from '../entity/handle.ts'
 import { Kind, KIND } from '../entity/kind.ts'
+import type { TypedWorkflow } from '../entity/page-types.ts'
 import type { EntityFilter, EntityQuery } from '../entity/query-types.ts'
 import { awaitResult } from './await-result.ts'
 import { define, type Definition } from './definition.ts'
+import { runForUser } from './for-users.ts'
 import { FUNCTION_NAMES } from './function-names.ts'
 import { isQueueKey } from './names.ts'
 import { type Emitted, FOLLOW, type RunState, STARTED_STATUSES, untilEnded } from './run-state.ts'
@@ -41,12 +43,12 @@ import type { Flow, RunRequest, Workflow, WorkflowOptions, WorkflowRun } from '.
  */
 // With `unknown[]`, a `by` that names its parameter's type would be checked before `Args` is inferred.
 // oxlint-disable-next-line typescript/no-explicit-any
-export function workflow<Args extends any[], Result>(
+export function workflow<Args extends any[], Result, Name extends string = string>(
   meta: { readonly url: string },
-  name: string,
+  name: Name,
   fn: (flow: Flow, ...args: Args) => Result,
   options: NoInfer<WorkflowOptions<Args, Awaited<Result>>> = {},
-): Workflow<Args, Awaited<Result>> {
+): Workflow<Args, Awaited<Result>> & TypedWorkflow<Name, Args, Awaited<Result>> {
   checkKindName(meta, name, 'workflow')
   if (typeof fn !== 'function')
     throw new InvalidArgument(`workflow takes a function such as async (flow, input) => {}, got ${showGiven(fn)}`)
@@ -59,12 +61,12 @@ export function workflow<Args extends any[], Result>(
     list: { value: (query: EntityQuery = {}) => list(ofStarted(query)) },
     count: { value: async (filter: EntityFilter = {}) => await count(ofStarted(filter)) },
     erase: { value: erase },
-  }) as Workflow<Args, Awaited<Result>>
+  }) as Workflow<Args, Awaited<Result>> & TypedWorkflow<Name, Args, Awaited<Result>>
 }
 
 /** A workflow is a kind of entity, with a row for each run. Only its replicas load the code of its functions. */
 function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind {
-  const { allow, view } = definition
+  const { allow, view, args: schemas } = definition
   const functions = FUNCTION_NAMES.map((functionName) => {
     const fn = (self: Self<unknown>, ...args: unknown[]): unknown =>
       replicaHere().runs.apply(kind, functionName, self, args)
@@ -72,13 +74,18 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
   })
   const allowsRun = (request: EntityRequest<unknown>): boolean =>
     !isQueueKey(request.key) && allow!(request as RunRequest)
+  const viewOfRun = (state: unknown, user: string): unknown => {
+    const shown = runForUser(state as RunState)
+    return view === undefined ? shown : view(shown, user)
+  }
   const options = {
     initial: newRun,
     fields: fieldsOf,
     indexes: RUN_INDEXES,
-    publicFields: ['status', 'startedAt'],
+    publicFields: view === undefined ? Object.keys(fieldsOf(newRun())) : ['status', 'startedAt'],
     ...(allow && { allow: allowsRun }),
-    ...(view && { view: view as (state: unknown, user: string) => unknown }),
+    view: viewOfRun,
+    args: { start: schemas },
   }
   const kind: Kind = new Kind(meta, name, new Map(functions), options, { workflow: definition, show: showRun })
   return kind

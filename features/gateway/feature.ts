@@ -18,7 +18,7 @@ export interface GatewayOptions {
 export interface GuestLimits {
   /** Connections at a time, 1 to 16,384; default 256. Each actor, command or page has one. */
   readonly maxConnections?: number | undefined
-  /** Calls, streams and subscriptions at a time, 1 to 65,536; default 1,024. Further ones throw `LimitExceeded`. */
+  /** Calls and streams at a time, 1 to 65,536; default 1,024. Subscriptions and watches each have as many again. Further ones throw `LimitExceeded`. */
   readonly maxCalls?: number | undefined
   /** Bytes a second in both directions together, at least 65,536; default 64 MiB. Faster traffic is slowed. */
   readonly maxBytesPerSecond?: number | undefined

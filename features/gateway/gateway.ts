@@ -131,12 +131,13 @@ export class Gateway {
       view,
       upstreams: this.#upstreams,
       services: new WeakSet(),
+      commits: { count: 0 },
     }
     this.#forget(connection)
     if (connection.status === 'open')
       this.#admitted.set(connection, new GuestConnection(session, connection, this.#shared))
     account.record(guest, 'connected')
-    return { can: account.can, expires: account.expires, sharesWatches: true }
+    return { can: account.can, expires: account.expires, sharesWatches: true, keepsOrder: true }
   }
 }
 

@@ -38,12 +38,13 @@ export class GuestAccount implements GuestAccess {
     this.#principal = { role: 'guest', permits: [invitation] }
     this.can = invitation.can
     this.expires = invitation.expires
-    const advice = 'under this invitation: await some first, or ask for a higher --max-calls'
+    const limit = ['GUEST_CALLS', 'under this invitation: await some first, or ask for a higher --max-calls'] as const
     this.quota = new GuestQuota(invitation.id, {
       ...invitation,
       heapShare: INVITATION_HEAP_SHARE,
-      callsLimit: 'GUEST_CALLS',
-      advice,
+      maxWatches: invitation.maxCalls,
+      ofCalls: limit,
+      ofWatches: limit,
     })
   }
 

@@ -5,11 +5,19 @@ import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { Builtins } from '../../rpc/functions/builtins.ts'
 import { isBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { BUILTIN_NAMESPACE, type ExposedFunction } from '../../rpc/functions/exposed.ts'
-import { GATEWAY_FUNCTIONS, readRouted } from '../../rpc/guest/guest-protocol.ts'
+import { GATEWAY_FUNCTIONS, isInOrder, readRouted } from '../../rpc/guest/guest-protocol.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import type { CallKind } from '../../rpc/wire/protocol.ts'
 import { explainFailure } from './explain-failure.ts'
-import { type GuestRequest, type GuestSession, offHeap, type Plan, planRequest, screenRequest } from './plan-request.ts'
+import {
+  type GuestRequest,
+  type GuestSession,
+  offHeap,
+  type Plan,
+  planRequest,
+  screenRequest,
+  TOPICS,
+} from './plan-request.ts'
 
 /** Fits the longest function id and the longest escaped actor name. */
 const MAX_ROUTED_ID = 2_048
@@ -60,6 +68,8 @@ export class GuestFunctions extends Builtins {
 
   async #call(request: CachedRequest, args: unknown[]): Promise<unknown> {
     const task = currentScope() as Task
+    const waiting = this.#count(task, request)
+    if (waiting !== undefined) await waiting
     const plan = this.#plan(request, args)
     const end = this.#begin(task, plan, request.kind, args)
     try {
@@ -67,7 +77,7 @@ export class GuestFunctions extends Builtins {
       if (refilled !== undefined) await untilCancelled(task, refilled)
       return offHeap(await plan.run(args))
     } catch (error) {
-      throw this.#explain(task, error)
+      throw this.#explain(task, request, error)
     } finally {
       end()
     }
@@ -76,15 +86,18 @@ export class GuestFunctions extends Builtins {
   async *#stream(request: CachedRequest, args: unknown[]): AsyncGenerator<unknown> {
     const { account } = this.#session
     const task = currentScope() as Task
-    const plan = this.#plan(request, args)
     // Every guest program follows the directory, so one such stream is not counted as a call.
-    if (request.functionId === GATEWAY_FUNCTIONS.directory) this.#directory ??= task
+    const isExempt = request.functionId === GATEWAY_FUNCTIONS.directory && this.#directory === undefined
+    const waiting = isExempt ? undefined : this.#count(task, request)
+    if (waiting !== undefined) await waiting
+    const plan = this.#plan(request, args)
+    if (isExempt) this.#directory = task
     const end = this.#begin(task, plan, request.kind, args)
     try {
       if (account.quota.bytes.refilled !== undefined) await untilCancelled(task, account.quota.bytes.refilled)
       yield* plan.run(args) as AsyncIterable<unknown>
     } catch (error) {
-      throw this.#explain(task, error)
+      throw this.#explain(task, request, error)
     } finally {
       end()
       // A cancel between two items closes this generator without an error.
@@ -102,12 +115,21 @@ export class GuestFunctions extends Builtins {
     return plan
   }
 
-  /** Counts a call against the limits, until the returned function is called. */
+  /** Counts a call against the guest's limits. Only the calls of pages wait, because a program can pace itself. */
+  #count(task: Task, { functionId, kind, to }: GuestRequest): Promise<void> | undefined {
+    const { account } = this.#session
+    account.throwIfEnded?.()
+    const isSubscription = kind === 'stream' && (functionId === TOPICS.subscribe || functionId.endsWith('#$follow'))
+    if (!isSubscription) return account.quota.beginCall(task, account.user !== undefined || isInOrder(to))
+    account.quota.beginSubscription(task)
+    return undefined
+  }
+
+  /** Counts a call against its actor's limits, until the returned function is called. */
   #begin(task: Task, plan: Plan, kind: CallKind, args: readonly unknown[]): () => void {
     const { account, services } = this.#session
     const { upstream } = plan
     const usage = plan.isBuiltin ? 'builtin' : upstream !== undefined && services.has(upstream) ? 'service' : 'plain'
-    if (task !== this.#directory) account.quota.beginCall(task)
     const usersStreams = account.user === undefined ? 0 : args.filter(isStream).length + (kind === 'value' ? 0 : 1)
     upstream?.begin(usage, usersStreams)
     return () => {
@@ -116,11 +138,13 @@ export class GuestFunctions extends Builtins {
     }
   }
 
-  #explain(task: Task, error: unknown): unknown {
-    this.#session.account.throwIfEnded?.()
+  #explain(task: Task, { functionId }: GuestRequest, error: unknown): unknown {
+    const { account } = this.#session
+    account.throwIfEnded?.()
     // The guest's services may then try another member.
     if (wasRefused(error)) task.started = false
-    return explainFailure(error)
+    const explained = explainFailure(error)
+    return account.screenFailure?.(explained, functionId) ?? explained
   }
 }
 

@@ -9,7 +9,7 @@ import type { Wire } from '../../rpc/wire/wire.ts'
 import { explainFailure } from './explain-failure.ts'
 import { guestEntities } from './guest-entities.ts'
 import type { GuestSession } from './plan-request.ts'
-import { WatchOutbox } from './watch-outbox.ts'
+import { type Outgoing, WatchOutbox } from './watch-outbox.ts'
 
 /** Heap bytes of a request, which has a function's id and a key. */
 const MAX_REQUEST_BYTES = 16 * 1024
@@ -17,20 +17,30 @@ const WATCH_ID = /^[\w.-]{1,64}#\$(?:watch|presence)$/
 /** Shared, because a stack for each would be most of the cost of closing a watch. */
 const WATCH_ENDED = new Cancelled('the gateway', 'the watch has ended')
 
+interface Watch extends Outgoing {
+  readonly functionId: string
+  readonly key: string
+  /** That of its current request to a replica. */
+  scope: CancelScope | undefined
+  /** `outdated`: the page has committed to the key since that request began, and its first value has not come yet. */
+  state: 'refused' | 'opening' | 'outdated' | 'following' | 'failed'
+}
+
 /** Serves all watches of one page on one stream. */
 export class GuestWatches {
   readonly #session: GuestSession
   readonly #outbox: WatchOutbox
   /** A watch stays until the page closes it, or its end has been sent. */
-  readonly #watches = new Map<number, CancelScope>()
+  readonly #watches = new Map<number, Watch>()
   /** Cancelled when the invitation ends. */
   readonly #permitted = new CancelScope()
 
   constructor(session: GuestSession, stream: Stream, wire: Wire) {
     this.#session = session
-    this.#outbox = new WatchOutbox(stream, wire, session.account.quota.bytes.refilled, (id) => this.#close(id))
+    this.#outbox = new WatchOutbox(stream, wire, session.account.quota, (id) => this.#close(id))
     const reader = new FrameReader({ maxHeapBytes: MAX_REQUEST_BYTES, onFrame: (frame) => this.#onRequest(frame) })
     const unlink = session.account.onEnd?.(() => this.#permitted.cancel('the invitation has ended'))
+    session.commits.watches = this
     wire.onData = (bytes) => {
       try {
         return reader.push(bytes)
@@ -45,46 +55,64 @@ export class GuestWatches {
     }
   }
 
+  /** Makes the watches of a key show the page's own commit. A replica's first value is never older than its request. */
+  refresh(functionId: string, key: string): void {
+    for (const watch of this.#watches.values()) {
+      if (watch.key !== key || watch.functionId !== functionId) continue
+      if (watch.state === 'following') this.#request(watch)
+      else if (watch.state === 'opening') watch.state = 'outdated'
+    }
+  }
+
   #onRequest(frame: unknown): void {
-    const [id, functionId, key] = Array.isArray(frame) ? (frame as unknown[]) : []
+    const [id, functionId, key, takesDeltas] = Array.isArray(frame) ? (frame as unknown[]) : []
     if (typeof id !== 'number' || !Number.isSafeInteger(id)) throw new ProtocolError('a watch has no id')
     this.#close(id)
     if (functionId === undefined) return
     if (typeof functionId !== 'string' || !WATCH_ID.test(functionId) || typeof key !== 'string')
       throw new ProtocolError('a watch has the wrong shape')
-    this.#open(id, functionId, key)
+    const unopened = { scope: undefined, state: 'refused', sent: undefined, untoldCommits: 0 } as const
+    this.#open({ id, functionId, key, takesDeltas: takesDeltas === true, ...unopened })
   }
 
-  #open(id: number, functionId: string, key: string): void {
-    const { account, gateway, scope: connection } = this.#session
+  #open(watch: Watch): void {
+    const { account, guest } = this.#session
     const { quota } = account
     if (quota.unanswered >= quota.maxUnanswered)
       throw new LimitExceeded('GUEST_CALLS', 'too many refused watches wait for a page that does not read')
-    const scope = new CallScope(connection, this.#permitted, NO_OPTIONS, 'watching')
     quota.unanswered += 1
-    this.#watches.set(id, scope)
-    const following = scope.run(() => this.#follow(id, functionId, key, scope))
+    this.#watches.set(watch.id, watch)
+    try {
+      account.require(`call ${watch.functionId}`, guest)
+      quota.beginWatch()
+    } catch (error) {
+      return this.#sendEnd(watch, error)
+    }
+    this.#request(watch)
+  }
+
+  #request(watch: Watch): void {
+    const connection = this.#session.scope
+    const scope = new CallScope(connection, this.#permitted, NO_OPTIONS, 'watching')
+    endRequest(watch)
+    watch.scope = scope
+    watch.state = 'opening'
+    const following = scope.run(() => this.#follow(watch, scope))
     following.catch((error: unknown) => {
       // When the gateway stops, the page sees a lost connection, and watches elsewhere.
-      if (this.#watches.get(id) !== scope || connection.cancelled) return
-      this.#outbox.put(id, encodeFailure(explainFailure(error), gateway, false))
+      if (watch.scope !== scope || connection.cancelled) return
+      watch.state = 'failed'
+      this.#sendEnd(watch, error)
     })
   }
 
-  async #follow(id: number, functionId: string, key: string, scope: CallScope): Promise<never> {
-    const { runtime, account, guest } = this.#session
-    const { quota } = account
-    account.require(`call ${functionId}`, guest)
-    quota.requireRoom()
-    quota.watches += 1
-    // At once, because the page's next request may need the place.
-    scope.onCancel(() => {
-      quota.watches -= 1
-    })
+  async #follow(watch: Watch, scope: CallScope): Promise<never> {
+    const { runtime, account, commits } = this.#session
+    const { count } = commits
     try {
       const entities = await guestEntities.of(runtime)!()
-      return await entities.follow(functionId, key, scope, (bytes) => {
-        if (!scope.cancelled) this.#outbox.put(id, bytes)
+      return await entities.follow(watch.functionId, watch.key, scope, (bytes) => {
+        if (!scope.cancelled) this.#onValue(watch, bytes, count)
       })
     } catch (error) {
       account.throwIfEnded?.()
@@ -92,13 +120,36 @@ export class GuestWatches {
     }
   }
 
-  #close(id: number): void {
-    const scope = this.#watches.get(id)
-    if (scope === undefined) return
-    this.#watches.delete(id)
-    this.#outbox.drop(id)
-    this.#session.account.quota.unanswered -= 1
-    scope.cancel(WATCH_ENDED)
-    scope.close()
+  /** @param commits the page's own commits before the request began */
+  #onValue(watch: Watch, bytes: Uint8Array, commits: number): void {
+    if (watch.state !== 'following') watch.untoldCommits = commits
+    this.#outbox.put(watch, bytes)
+    if (watch.state === 'outdated') this.#request(watch)
+    else watch.state = 'following'
   }
+
+  #sendEnd(watch: Watch, error: unknown): void {
+    const { account, gateway } = this.#session
+    const explained = explainFailure(error)
+    const shown = account.screenFailure?.(explained, watch.functionId) ?? explained
+    this.#outbox.put(watch, encodeFailure(shown, gateway, false))
+  }
+
+  #close(id: number): void {
+    const { quota } = this.#session.account
+    const watch = this.#watches.get(id)
+    if (watch === undefined) return
+    this.#watches.delete(id)
+    this.#outbox.drop(watch)
+    quota.unanswered -= 1
+    if (watch.state !== 'refused') quota.endWatch()
+    endRequest(watch)
+  }
+}
+
+function endRequest(watch: Watch): void {
+  const { scope } = watch
+  watch.scope = undefined
+  scope?.cancel(WATCH_ENDED)
+  scope?.close()
 }

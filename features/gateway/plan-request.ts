@@ -15,7 +15,7 @@ import type { ActorVitals } from '../../nursery/events/actor-vitals.ts'
 import { VITALS } from '../../nursery/events/builtins.ts'
 import { withoutErrorTexts } from '../../nursery/inspect/without-error-texts.ts'
 import { USE_SERVICE } from '../../nursery/runtime/builtins.ts'
-import { GATEWAY_FUNCTIONS, type Route } from '../../rpc/guest/guest-protocol.ts'
+import { GATEWAY_FUNCTIONS, isInOrder, type Route } from '../../rpc/guest/guest-protocol.ts'
 import { type Context, forwardContext } from '../../rpc/streams/context.ts'
 import { type CallKind, CANCEL_ACTOR, DESCRIBE, STATS } from '../../rpc/wire/protocol.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -37,6 +37,13 @@ export interface GuestSession {
   readonly upstreams: Upstreams
   /** The actors that this guest calls through a service. */
   readonly services: WeakSet<Upstream>
+  readonly commits: OwnCommits
+}
+
+/** The successful calls of a connection on the route `IN_ORDER`, which its watches must show. */
+interface OwnCommits {
+  count: number
+  watches?: { refresh(functionId: string, key: string): void }
 }
 
 export interface GuestRequest {
@@ -56,7 +63,7 @@ export interface Plan {
 }
 
 /** The built-ins that the gateway's root serves for a guest. Their declarations are in the layer above. */
-const TOPICS = { publish: 'greenroom#publish', subscribe: 'greenroom#subscribe' } as const
+export const TOPICS = { publish: 'greenroom#publish', subscribe: 'greenroom#subscribe' } as const
 
 /** The only built-ins for a user. Others could run a function without naming the user, as a pool's batch does. */
 const USERS_BUILTINS: ReadonlySet<string> = new Set([
@@ -101,6 +108,7 @@ export function planRequest(session: GuestSession, request: GuestRequest, args: 
   if (local !== undefined) return { run: local }
   if (upstreams.isRefusing && !isBuiltin(functionId))
     throw new ActorDied(session.gateway, 'it is draining; the call was not sent', { mayHaveRun: false, lost: true })
+  if (isInOrder(to) && !isBuiltin(functionId)) return { run: ofKind(kind, 'value', callInOrder(session, functionId)) }
   if (account.user !== undefined && isForEntity(runtime, request)) return { run: entityCall(session, request) }
   const record = view.find(to ?? { id: runtime.self.id })
   const upstream = upstreams.of(record)
@@ -143,6 +151,19 @@ function entityCall({ runtime, account }: GuestSession, { functionId, kind }: Gu
     } finally {
       lists.release()
     }
+  }
+}
+
+/** Returns the result with the number of this commit, or null if it is not the call's turn. */
+function callInOrder({ runtime, commits }: GuestSession, functionId: string): Plan['run'] {
+  const [kind] = functionId.split('#')
+  return async (args) => {
+    const entities = await guestEntities.of(runtime)!()
+    const committed = await entities.callInOrder(functionId, args)
+    if (committed === undefined) return null
+    commits.count += 1
+    commits.watches?.refresh(`${kind}#$watch`, committed.key)
+    return [committed.value, commits.count]
   }
 }
 

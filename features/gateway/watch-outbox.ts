@@ -4,6 +4,8 @@ import type { EncodedFailure } from '../../rpc/codec/error-codec.ts'
 import { MAX_FRAME_BYTES } from '../../rpc/wire/frame-reader.ts'
 import { HEADER_BYTES } from '../../rpc/wire/frame-writer.ts'
 import type { Wire } from '../../rpc/wire/wire.ts'
+import type { GuestQuota } from './guest-quota.ts'
+import { deltaFrom, isSameValue, type SentValue } from './sent-values.ts'
 
 /** The time for which changes are written to pages before the service's other work has a turn. @limit Pages */
 const FAN_OUT_SLICE_MS = 5
@@ -12,21 +14,35 @@ const COPIED_BYTES = 16 * 1024
 
 /** The outboxes that have something to send, in their turn. */
 const waiting = new Set<WatchOutbox>()
-/** The frames of each value, which all its pages share. */
+/** The frames of each value or difference, which all its pages share. */
 const framedValues = new WeakMap<Uint8Array, Uint8Array>()
+
+/** What an outbox keeps of a watch. */
+export interface Outgoing {
+  readonly id: number
+  /** False for a page of release 0.4.0. */
+  readonly takesDeltas: boolean
+  /** The page's last value, if it is kept. */
+  sent: SentValue | undefined
+  /** The number of the page's own commits that the newest value shows, until the page has been told. 0 tells nothing. */
+  untoldCommits: number
+}
 
 /** Sends a page the news of its watches. It keeps only the newest of each, so a slow page skips and holds back nobody. */
 export class WatchOutbox {
   readonly #stream: Stream
   readonly #wire: Wire
+  readonly #quota: GuestQuota
   readonly #onEndSent: (id: number) => void
-  readonly #unsent = new Map<number, Uint8Array | EncodedFailure>()
+  readonly #unsent = new Map<Outgoing, Uint8Array | EncodedFailure>()
   #isBlocked: boolean
 
-  /** @param refilled set if the byte limit is overdrawn. The wire would say so only after a first value. */
-  constructor(stream: Stream, wire: Wire, refilled: Promise<void> | undefined, onEndSent: (id: number) => void) {
+  constructor(stream: Stream, wire: Wire, quota: GuestQuota, onEndSent: (id: number) => void) {
+    // The wire would report an overdrawn limit only after a first value.
+    const { refilled } = quota.bytes
     this.#stream = stream
     this.#wire = wire
+    this.#quota = quota
     this.#onEndSent = onEndSent
     this.#isBlocked = refilled !== undefined
     wire.onDrain = () => {
@@ -37,22 +53,25 @@ export class WatchOutbox {
   }
 
   /** Replaces what is unsent of a watch with an encoded value, or with its end. */
-  put(id: number, news: Uint8Array | EncodedFailure): void {
-    this.#unsent.set(id, news)
+  put(watch: Outgoing, news: Uint8Array | EncodedFailure): void {
+    this.#unsent.set(watch, news)
     this.#queue()
   }
 
-  drop(id: number): void {
-    this.#unsent.delete(id)
+  drop(watch: Outgoing): void {
+    this.#unsent.delete(watch)
+    this.#quota.sentValues.release(watch.sent)
+    watch.sent = undefined
   }
 
   flush(): void {
     try {
-      for (const [id, news] of this.#unsent) {
+      for (const [watch, news] of this.#unsent) {
         // A drain event may have made room for only a part of the stream's own queue.
         if (this.#isBlocked || this.#stream.writableNeedsDrain) return
-        this.#unsent.delete(id)
-        this.#isBlocked = !this.#send(id, news)
+        this.#unsent.delete(watch)
+        if (news instanceof Uint8Array) this.#sendValue(watch, news)
+        else this.#sendEnd(watch, news)
       }
     } catch (error) {
       this.#wire.abort(error as Error)
@@ -65,18 +84,40 @@ export class WatchOutbox {
     waiting.add(this)
   }
 
-  /** Returns whether there is room for more. */
-  #send(id: number, news: Uint8Array | EncodedFailure): boolean {
-    if (!(news instanceof Uint8Array)) {
-      this.#onEndSent(id)
-      return this.#wire.send(framed(encodeInPlace([id, 0, news])))
+  #sendEnd({ id }: Outgoing, failure: EncodedFailure): void {
+    this.#onEndSent(id)
+    this.#write(framed(encodeInPlace([id, 0, failure])))
+  }
+
+  #sendValue(watch: Outgoing, bytes: Uint8Array): void {
+    const { id, sent, untoldCommits } = watch
+    if (sent === undefined || !isSameValue(sent, bytes)) {
+      const delta = sent && deltaFrom(sent, bytes)
+      // Before the write, which could close the watch.
+      if (watch.takesDeltas) this.#keep(watch, bytes)
+      this.#writeValue([id, delta === undefined ? bytes.byteLength : -delta.byteLength], delta ?? bytes)
     }
-    const head = framed(encodeInPlace([id, news.byteLength]))
-    const body = framedValues.get(news) ?? framed(news)
-    framedValues.set(news, body)
-    if (body.byteLength <= COPIED_BYTES) return this.#wire.send(Buffer.concat([head, body]))
+    watch.untoldCommits = 0
+    if (untoldCommits > 0) this.#write(framed(encodeInPlace([id, 0, untoldCommits])))
+  }
+
+  #keep(watch: Outgoing, bytes: Uint8Array): void {
+    const { sentValues } = this.#quota
+    sentValues.release(watch.sent)
+    watch.sent = sentValues.keep(bytes)
+  }
+
+  #writeValue(fields: readonly number[], bytes: Uint8Array): void {
+    const head = framed(encodeInPlace(fields))
+    const body = framedValues.get(bytes) ?? framed(bytes)
+    framedValues.set(bytes, body)
+    if (body.byteLength <= COPIED_BYTES) return this.#write(Buffer.concat([head, body]))
     this.#wire.send(head)
-    return this.#wire.send(body)
+    this.#write(body)
+  }
+
+  #write(frames: Uint8Array): void {
+    this.#isBlocked = !this.#wire.send(frames)
   }
 }
 

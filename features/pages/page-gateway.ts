@@ -23,7 +23,7 @@ const SESSION_CHECK_MS = 500
 const PAGES_CLOSE_MS = 5_000
 /** Pages that wait for `authenticate`. One more gets `GATEWAY_BUSY`. @limit Pages */
 const MAX_AUTHENTICATING = 4_096
-/** Twice the largest message that a page sends. */
+/** Twice the largest message that a page of release 0.4.0 sends. */
 const MAX_MESSAGE_BYTES = 256 * 1024
 const CLOSING_POLL_MS = 20
 
@@ -161,7 +161,10 @@ export class PageGateway implements AcceptedPages {
 
   #welcome(request: IncomingMessage, socket: Socket, head: Buffer, login: Login): void {
     const { user, can, expires } = login
-    const greeting: UserGreeting = ['welcome', { mesh: this.#runtime.discovery.mesh, user, can, expires }]
+    const greeting: UserGreeting = [
+      'welcome',
+      { mesh: this.#runtime.discovery.mesh, user, can, expires, keepsOrder: true },
+    ]
     this.#websockets.handleUpgrade(request, socket, head, (websocket) => {
       websocket.send(JSON.stringify(greeting))
       this.#pages.add(websocket, socket, login)

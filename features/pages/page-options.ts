@@ -5,11 +5,12 @@ import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { GUEST_LIMITS } from '../gateway/feature.ts'
 
 /**
- * The default connections, calls and rate of one user at each instance.
- * @limit Pages, with USER_CALLS USER_BYTES_PER_SECOND
+ * The default connections, calls, watches and rate of one user at each instance.
+ * @limit Pages, with USER_CALLS USER_WATCHES USER_BYTES_PER_SECOND
  */
 const USER_CONNECTIONS = 64
 const USER_CALLS = 256
+const USER_WATCHES = 4_096
 const USER_BYTES_PER_SECOND = 16 * 1024 * 1024
 
 /** What `authenticate` returns for a request that is logged in. It holds for one connection. */
@@ -33,12 +34,24 @@ export interface AcceptPagesOptions {
   readonly authenticate: (
     request: IncomingMessage,
   ) => PageLogin | undefined | null | Promise<PageLogin | undefined | null>
+  /**
+   * Decides whether a page gets an error that a function has thrown. It is asked about each `cause` too, and must be
+   * synchronous. `false` replaces the error with one of the code `INTERNAL_ERROR`, and logs it under that one's `id`.
+   * `undefined` keeps the default. **A bundled server needs it,** because its packages look like your own code. Default: an
+   * error of your own code is shown, and one of a package or of Node is not.
+   */
+  readonly showError?: ((error: Error) => boolean | undefined) | undefined
   /** Further origins whose pages may connect, such as `https://app.example`. Default: only that of the request's host. */
   readonly origins?: readonly string[] | undefined
   /** One user's pages at this instance, 1 to 16,384. Default: 64. */
   readonly maxConnections?: number | undefined
-  /** One user's calls, streams, subscriptions and watches at this instance, 1 to 65,536. Default: 256. */
+  /**
+   * One user's running calls and streams at this instance, 1 to 65,536. Up to 2,048 more wait their turn, each for up to 30 s.
+   * The user may have as many subscriptions again. Default: 256.
+   */
   readonly maxCalls?: number | undefined
+  /** One user's watches at this instance, 1 to 65,536. Default: 4,096, or `maxCalls` if that is higher. */
+  readonly maxWatches?: number | undefined
   /** One user's bytes a second at this instance, at least 65,536. Faster traffic is slowed. Default: 16 MiB. */
   readonly maxBytesPerSecond?: number | undefined
 }
@@ -58,19 +71,23 @@ export function readPageOptions(given: AcceptPagesOptions): PageSettings {
   const {
     path = '/mesh',
     authenticate,
+    showError = () => undefined,
     origins = [],
     maxConnections = USER_CONNECTIONS,
     maxCalls = USER_CALLS,
+    maxWatches = Math.max(USER_WATCHES, maxCalls),
     maxBytesPerSecond = USER_BYTES_PER_SECOND,
   } = readOptions<AcceptPagesOptions>('acceptPages', given ?? {}, {
     path: pathType,
     authenticate: option.callback,
+    showError: option.callback,
     origins: option.list(originType),
     ...GUEST_LIMITS,
+    maxWatches: GUEST_LIMITS.maxCalls,
   })
   if (authenticate === undefined)
     throw new InvalidArgument("acceptPages needs the option 'authenticate', which returns { user, can } or undefined")
-  return { path, authenticate, origins, maxConnections, maxCalls, maxBytesPerSecond }
+  return { path, authenticate, showError, origins, maxConnections, maxCalls, maxWatches, maxBytesPerSecond }
 }
 
 /** Returns the path as a browser sends it. */

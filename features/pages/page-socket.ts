@@ -6,9 +6,9 @@ import { FrameSplitter } from './frame-splitter.ts'
 import type { InputTurns } from './input-turns.ts'
 
 /** The parts of a smaller write are joined into one message. Those of a larger one may be shared by many pages. */
-const JOINED_BYTES = 32 * 1024
+const JOINED_BYTES = 8 * 1024
 /** A page notices only whole messages, and must not take a slow download for silence. */
-const MESSAGE_BYTES = 64 * 1024
+const MESSAGE_BYTES = 16 * 1024
 const GOING_AWAY = 1001
 
 /** The server's side of a page's WebSocket, as a libp2p byte stream. */

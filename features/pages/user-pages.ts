@@ -29,7 +29,7 @@ class UserQuota extends GuestQuota<UserPage> {
 export class UserPages {
   readonly all = new Set<UserPage>()
   readonly #runtime: ActorRuntime
-  readonly #maxConnections: number
+  readonly #settings: PageSettings
   readonly #limits: QuotaLimits
   readonly #upstreams: Upstreams
   readonly #shared: SharedByGuests = { budget: new WindowBudget(), stats: new Stats() }
@@ -38,11 +38,15 @@ export class UserPages {
   /** The users whose last page has gone. A reconnect must not reset their limits. */
   readonly #absent = new Set<string>()
 
-  constructor(runtime: ActorRuntime, { maxConnections, maxCalls, maxBytesPerSecond }: PageSettings) {
-    const advice = "for this user, with watches: end some first, or raise 'maxCalls' of acceptPages"
+  constructor(runtime: ActorRuntime, settings: PageSettings) {
     this.#runtime = runtime
-    this.#maxConnections = maxConnections
-    this.#limits = { maxCalls, maxBytesPerSecond, heapShare: USER_HEAP_SHARE, callsLimit: 'USER_CALLS', advice }
+    this.#settings = settings
+    this.#limits = {
+      ...settings,
+      heapShare: USER_HEAP_SHARE,
+      ofCalls: ['USER_CALLS', "for this user: end some first, or raise 'maxCalls' of acceptPages"],
+      ofWatches: ['USER_WATCHES', "for this user: end some first, or raise 'maxWatches' of acceptPages"],
+    }
     this.#upstreams = new Upstreams(runtime)
   }
 
@@ -52,12 +56,13 @@ export class UserPages {
 
   /** @throws GreenroomError `GATEWAY_BUSY` */
   requireRoom(user: string): void {
+    const { maxConnections } = this.#settings
     if (this.all.size >= MAX_GATEWAY_CONNECTIONS)
       throw new GreenroomError('GATEWAY_BUSY', `the service's instance has ${MAX_GATEWAY_CONNECTIONS} pages: try later`)
-    if ((this.#quotas.get(user)?.connections.size ?? 0) >= this.#maxConnections)
+    if ((this.#quotas.get(user)?.connections.size ?? 0) >= maxConnections)
       throw new GreenroomError(
         'GATEWAY_BUSY',
-        `this user has ${this.#maxConnections} pages open: close one, or raise 'maxConnections' of acceptPages`,
+        `this user has ${maxConnections} pages open: close one, or raise 'maxConnections' of acceptPages`,
       )
   }
 
@@ -87,7 +92,7 @@ export class UserPages {
 
   #sessionOf(login: Login, quota: GuestQuota): GuestSession {
     const runtime = this.#runtime
-    const account = new LoginAccess(login, quota)
+    const account = new LoginAccess(login, quota, this.#settings.showError)
     return {
       runtime,
       // All that the page asks for runs in this scope, so no call can leave without its user.
@@ -98,6 +103,7 @@ export class UserPages {
       view: new GuestView(runtime.discovery, account),
       upstreams: this.#upstreams,
       services: new WeakSet(),
+      commits: { count: 0 },
     }
   }
 }

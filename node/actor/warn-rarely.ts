@@ -1,9 +1,12 @@
+import { inspect } from 'node:util'
 import { describeError, GreenroomError } from '../errors/errors.ts'
 import { areaLog } from './log.ts'
 
 /** Pages can cause this many different warnings of one source in this time. Others are counted. @limit Pages, with PAGE_WARNING_MS */
 const PAGE_WARNINGS = 10
 const PAGE_WARNING_MS = 10_000
+/** Hidden errors that are logged for one user in that time. Others are counted. @limit Pages */
+const LOGGED_HIDDEN_ERRORS = 100
 
 interface Period {
   readonly since: number
@@ -16,16 +19,24 @@ const periods = new WeakMap<object, Period>()
 /** Logs a warning that strangers can cause at any rate. @param source what the similar warnings have in common */
 export function warnRarely(source: object, area: string, what: string, error?: unknown): void {
   const message = error === undefined ? what : `${what}: ${describeError(error)}`
-  const period = periodOf(source)
-  if (period.logged.has(message) || period.logged.size >= PAGE_WARNINGS) {
+  // The stack of the program's own error has its file and line.
+  const details = (): unknown[] => (error instanceof Error && !(error instanceof GreenroomError) ? [error] : [])
+  warnWithin(periodOf(source), PAGE_WARNINGS, area, message, details)
+}
+
+/** Like {@link warnRarely}, at a higher rate, and with the error's properties and causes. */
+export function warnWhole(source: object, area: string, what: string, error: unknown): void {
+  warnWithin(periodOf(source), LOGGED_HIDDEN_ERRORS, area, what, () => [inspect(error, { depth: 8 })])
+}
+
+function warnWithin(period: Period, most: number, area: string, message: string, details: () => unknown[]): void {
+  if (period.logged.has(message) || period.logged.size >= most) {
     period.skipped += 1
     return
   }
-  // The stack of the program's own error has its file and line.
-  const details = error instanceof Error && !(error instanceof GreenroomError) ? [error] : []
   areaLog(area).warn(
     period.skipped === 0 ? message : `${message} (${period.skipped} similar warnings were left out)`,
-    ...details,
+    ...details(),
   )
   period.logged.add(message)
   period.skipped = 0

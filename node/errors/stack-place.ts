@@ -1,8 +1,13 @@
 const FOREIGN = /[\\/]node_modules[\\/]|[( ]node:/
 
+/** Whether a line of a stack is in an installed package, or in Node. */
+export function isInPackage(frame: string): boolean {
+  return FOREIGN.test(frame)
+}
+
 /** The file name and line of the first frame in the program's own code. */
 export function placeInProgram(stack: string | undefined): string | undefined {
-  return placeOf(framesOf(stack).find((frame) => !FOREIGN.test(frame)))
+  return placeOf(framesOf(stack).find((frame) => !isInPackage(frame)))
 }
 
 /** The same, or else those of the first frame. */

@@ -4,6 +4,7 @@ import { areaLog } from '../../node/actor/log.ts'
 import { SourceRaised } from '../streams/argument-streams.ts'
 import { isBuiltin } from '../functions/define-builtin.ts'
 import { encodeFailure, type Fidelity } from '../codec/error-codec.ts'
+import { logIfUnforeseen } from '../codec/hide-errors.ts'
 import { HeapBudget } from '../codec/heap-budget.ts'
 import { Encoded } from '../codec/value-writer.ts'
 import type { FrameStream } from '../wire/frame-stream.ts'
@@ -91,6 +92,9 @@ export class Replies {
     const outcome = cancelled ? 'cancelled' : 'failed'
     if (cancelled && this.#dispatcher.isSilent(task.reason)) return this.#end(task, outcome, task.reason)
     const raised = cancelled ? task.reason : error
+    // The gateway logs what it hides from a user, but gets no stack from here.
+    if (task.user !== undefined && task.started && !this.#peerAuth.seesStacks)
+      logIfUnforeseen(this, `a user's call of ${task.functionId}`, raised)
     // The caller already has its own argument's error and needs only the index.
     const fidelity = SourceRaised.is(raised) ? 'brief' : 'full'
     try {

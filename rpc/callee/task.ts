@@ -7,7 +7,6 @@ import type { CallCounter, BatchTime } from '../stats/stats.ts'
 import type { HeapAccount } from '../codec/heap-budget.ts'
 import type { Need } from '../access/needs.ts'
 import { postpone } from '../../node/scopes/holds.ts'
-import type { TransientMap } from '../../node/async/transient-map.ts'
 
 /** An incoming call, and the cancel scope that it runs in. */
 export class Task extends CancelScope {
@@ -23,8 +22,8 @@ export class Task extends CancelScope {
   began: BatchTime | undefined
   /** Whether the function was entered. Until then, the caller may safely send the call elsewhere. */
   started = false
-  /** A map that the task leaves once its reply has been sent. */
-  countedIn: TransientMap<Task, Task> | undefined
+  /** What the task leaves once its reply has been sent. */
+  countedIn: { delete(task: Task): void } | undefined
   /** Set by the guard, which cancels the task if the caller loses one of them. */
   needs: readonly Need[] | undefined
   /** Counts the decoded arguments and items until the task closes. A small plain call has none. */
@@ -60,6 +59,7 @@ export class Task extends CancelScope {
   override close(): void {
     if (this.#timer !== undefined) stopTimer(this.#timer)
     this.countedIn?.delete(this)
+    this.countedIn = undefined
     this.heap?.close()
     super.close()
   }

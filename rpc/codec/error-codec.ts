@@ -1,4 +1,5 @@
 import { classId, type ErrorClass, errorClass } from '../../node/errors/error-classes.ts'
+import { describeSource, type ErrorSource, noteSource } from '../../node/errors/error-source.ts'
 import { type ActorRef, describeError, ProtocolError, RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { ErrorValue, replaceErrors } from './error-value.ts'
@@ -33,6 +34,10 @@ interface EncodedError {
   error?: EncodedThrown
   suppressed?: EncodedThrown
   props: Record<string, unknown>
+  /** Decides whether a user may see it. */
+  source?: ErrorSource
+  /** Set once it has been logged. */
+  id?: string
 }
 type EncodedThrown = { error: EncodedError } | { value: unknown }
 
@@ -53,6 +58,8 @@ interface Budget {
   readonly depth: number
   readonly props: boolean
   readonly stacks: boolean
+  /** Replaces each error before it is encoded. */
+  readonly replace?: (error: Error) => Error
 }
 
 const newBudget = (fidelity: Fidelity, stacks: boolean): Budget =>
@@ -110,6 +117,11 @@ export function decodeErrorValue(wire: unknown, meter: HeapMeter): unknown {
   return decodeThrown(wire, 0, { errors: MAX_ERROR_PARTS, meter }, 'at another actor')
 }
 
+/** Copies a thrown value as it would be sent, without stacks. `replace` gets each error in it, outermost first. */
+export function mapErrors(thrown: unknown, replace: (error: Error) => Error): unknown {
+  return decodeErrorValue(encodeThrown(thrown, 0, { ...newBudget('full', false), replace }), new HeapMeter())
+}
+
 /** The class chains of received errors whose class is unknown here. The next receiver may know it. */
 const unknownClasses = new WeakMap<Error, string[]>()
 
@@ -119,17 +131,19 @@ function sentStack(wire: unknown): string {
   return 'error' in thrown ? text(record(thrown['error'])['stack'] ?? '') : ''
 }
 
-function encodeThrown(thrown: unknown, depth: number, budget: Budget, stack?: string): EncodedThrown {
-  if (!isError(thrown)) {
-    const sent = budget.props ? portable(thrown, depth, budget) : undefined
-    return sent ?? { value: safeText(() => describeError(thrown), budget) }
+function encodeThrown(given: unknown, depth: number, budget: Budget, stack?: string): EncodedThrown {
+  if (!isError(given)) {
+    const sent = budget.props ? portable(given, depth, budget) : undefined
+    return sent ?? { value: safeText(() => describeError(given), budget) }
   }
+  const thrown = budget.replace?.(given) ?? given
   budget.errors -= 1
   const error: EncodedError = {
     classes: classChain(thrown),
     name: attempt(() => String(thrown.name))?.slice(0, budget.text) ?? '',
     message: safeText(() => thrown.message, budget),
     props: budget.props ? ownProperties(thrown, depth, budget) : {},
+    ...(attempt(() => describeSource(thrown)) ?? { source: 'unforeseen' }),
   }
   if (!isPlain(error.message)) error.exactMessage = new Uint8Array(Buffer.from(error.message, 'utf16le'))
   if (budget.stacks) error.stack = safeText(() => stack ?? thrown.stack ?? '', budget)
@@ -182,6 +196,7 @@ function decodeThrown(
   if (error.name !== name) define(error, 'name', name, false)
   const stack = text(encoded['stack'] ?? '')
   define(error, 'stack', stack === '' ? `${describeError(error)}\n    ${where}` : stack, false)
+  noteSource(error, encoded, stack)
   if ('cause' in encoded) define(error, 'cause', decodeThrown(encoded['cause'], depth + 1, budget, where), false)
   for (const part of SUPPRESSION)
     if (part in encoded) define(error, part, decodeThrown(encoded[part], depth + 1, budget, where), false)

@@ -1,5 +1,8 @@
 import { types } from 'node:util'
 
+/** Safari 17 lacks the class `Iterator`. */
+const ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object
+
 /** Advice for platform objects, whose internal state cannot be sent. */
 const ADVICE: Readonly<Record<string, string>> = {
   URLSearchParams: 'send its text',
@@ -37,7 +40,7 @@ export function describeUnsupported(object: object): string | undefined {
   if (types.isWeakMap(object) || types.isWeakSet(object) || object instanceof WeakRef) return 'a weak reference'
   if (types.isModuleNamespaceObject(object)) return 'a module'
   if (Symbol.asyncIterator in object || object instanceof ReadableStream) return `an async iterable (${STREAM_ADVICE})`
-  if (object instanceof Iterator) return 'an iterator (send an array of its items)'
+  if (Object.prototype.isPrototypeOf.call(ITERATOR_PROTOTYPE, object)) return 'an iterator (send an array of its items)'
   const platform = platformClass(object)
   if (platform === undefined) return (object as { [UNSENDABLE]?: string })[UNSENDABLE]
   return `${/^[AEIO]/.test(platform) ? 'an' : 'a'} ${platform} (${ADVICE[platform] ?? 'send plain data and rebuild it in the receiver'})`

@@ -1,5 +1,7 @@
 import { inspect, types } from 'node:util'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import { readSchemas, withSchemas } from './module-schemas.ts'
+import type { SchemasOf } from './standard-schema.ts'
 import { packagePath } from './package-path.ts'
 import { correctMainFlag } from '../../node/system/node-compat.ts'
 import { showGiven } from '../../node/input/read-options.ts'
@@ -25,6 +27,8 @@ export interface ExposedFunction {
 export interface KnownFunction extends ExposedFunction {
   /** True once the function is known to return a value and not an async iterator. */
   returnsValues: boolean
+  /** The function itself. `call` checks its arguments first, if it declares them. */
+  readonly declared: AnyFunction
   /** The `import.meta` that it was exposed with: each copy of a module has its own. */
   readonly meta: ModuleMeta
 }
@@ -39,6 +43,22 @@ export interface ExposedModule {
   /** URL of the module; an actor on this machine imports it from here. */
   readonly url: string
 }
+
+/** Options for `expose`. */
+export interface ExposeOptions<Functions> {
+  /**
+   * For each function's name, a schema for each argument, as in `{ search: [z.string()] }`. A `Context` has none. The function
+   * gets their outputs. A call with other arguments runs nothing, and its `cause` is an `InvalidArgument` with `argument`,
+   * which counts from 1, and `issues`. Default: no check.
+   */
+  readonly args?: { readonly [Name in keyof Functions]?: SchemasOf<SentArguments<Functions[Name]>> | undefined }
+}
+
+type SentArguments<Fn> = Fn extends (...args: infer Args) => unknown
+  ? Args extends [{ started(value: never): void }, ...infer Rest]
+    ? Rest
+    : Args
+  : never
 
 /** Reserved for the built-in functions. */
 export const BUILTIN_NAMESPACE = 'greenroom'
@@ -69,15 +89,20 @@ const byNamespace = new Map<string, { module: ExposedModule; functions: Map<stri
  * expose(import.meta, { hi }, 'film')
  * ```
  */
-export function expose(
+export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
   meta: ModuleMeta,
-  functions: Readonly<Record<string, AnyFunction>>,
+  functions: Functions,
   namespace: string = defaultNamespace(urlOf(meta)),
+  options: ExposeOptions<NoInfer<Functions>> = {},
 ): ExposedModule {
   const url = urlOf(meta)
   correctMainFlag(meta)
   if (typeof functions !== 'object' || functions === null)
     throw new InvalidArgument(`expose takes functions by name, as in { hi }, got ${showGiven(functions)}`)
+  if (typeof namespace !== 'string')
+    throw new InvalidArgument(
+      `expose takes a namespace such as 'api' third, and options fourth, got ${showGiven(namespace)}`,
+    )
   if (namespace === '' || namespace.includes('#'))
     throw new InvalidArgument(`namespace '${namespace}' is empty or has a '#' in it`)
   if (namespace === BUILTIN_NAMESPACE)
@@ -87,6 +112,7 @@ export function expose(
     throw new InvalidArgument(
       `${url} and ${known.module.url} both expose '${namespace}': give one of them a namespace of its own`,
     )
+  const schemas = readSchemas(functions, options)
   const module = known?.module ?? { namespace, url }
   const exposed = known?.functions ?? new Map<string, KnownFunction>()
   for (const [name, call] of Object.entries(functions)) {
@@ -98,13 +124,14 @@ export function expose(
       throw new InvalidArgument(`'${id.slice(0, 64)}…' has more than ${MAX_FUNCTION_ID} characters`)
     const former = exposed.get(name)
     // A new copy of the module, from a test or a reload, replaces the old one.
-    if (former !== undefined && former.meta === meta && former.call !== call)
+    if (former !== undefined && former.meta === meta && former.declared !== call)
       throw new InvalidArgument(
-        `${id} is exposed as both ${nameOf(former.call)} and ${nameOf(call)}: give one of them another name`,
+        `${id} is exposed as both ${nameOf(former.declared)} and ${nameOf(call)}: give one of them another name`,
       )
     const kind = isStreamFunction(call) ? 'stream' : 'value'
     const returnsValues = kind === 'value' && types.isAsyncFunction(call)
-    const entry: KnownFunction = { id, kind, namespace, module, call, returnsValues, meta }
+    const checked = withSchemas(id, kind, call, schemas.get(call))
+    const entry: KnownFunction = { id, kind, namespace, module, call: checked, declared: call, returnsValues, meta }
     exposed.set(name, entry)
     byFunction.set(call, entry)
     byId.set(id, entry)

@@ -25,6 +25,9 @@ export const GATEWAY_FUNCTIONS = {
   cancelActor: 'greenroom#cancelActor',
 } as const
 
+/** The route of a page's call that the gateway sends to its key's replica, in the page's order. */
+export const IN_ORDER: ActorRef = { name: 'the gateway', id: 'in-order' }
+
 const BY_NAME = 'name:'
 
 /** What an invitation allows, according to the gateway. */
@@ -34,11 +37,16 @@ export interface Welcome {
   readonly expires: number
   /** Whether it serves {@link WATCHES_PROTOCOL}. */
   readonly sharesWatches?: boolean
+  /** Whether it serves the route {@link IN_ORDER}. */
+  readonly keepsOrder?: boolean
 }
 
 /** The first message to a user's page, as JSON. That turns an `expires` of Infinity into null. */
 export type UserGreeting =
-  | readonly ['welcome', { mesh: string; user: string; can: readonly string[]; expires: number | null }]
+  | readonly [
+      'welcome',
+      { mesh: string; user: string; can: readonly string[]; expires: number | null; keepsOrder?: boolean },
+    ]
   | readonly ['refused', code: string, message: string]
 
 /** An actor by its peer id, or the oldest actor of a name. */
@@ -47,6 +55,10 @@ export type Route = { readonly id: string } | { readonly name: string }
 /** Returns the function id under which a gateway forwards a call to an actor. */
 export function routed(functionId: string, to: Route): string {
   return `${functionId}@${'id' in to ? to.id : BY_NAME + encodeURIComponent(to.name)}`
+}
+
+export function isInOrder(to: Route | undefined): boolean {
+  return to !== undefined && 'id' in to && to.id === IN_ORDER.id
 }
 
 /** Reverses {@link routed}. A call without a route is for the gateway itself. */

@@ -1,6 +1,7 @@
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { atCallSite } from '../codec/call-site.ts'
+import { servedContexts } from '../functions/module-schemas.ts'
 import type { Channel } from './channel.ts'
 
 /** A context's two-way stream. Each side iterates over the values that the other sends. */
@@ -44,7 +45,7 @@ export function calleeContext(channel: Channel): Context {
     begun = true
     channel.started(value)
   }
-  return {
+  const context: Context = {
     started: (value) => {
       if (begun) throw new InvalidArgument('the context has started already: call started() once, before stream()')
       begin(value)
@@ -54,6 +55,8 @@ export function calleeContext(channel: Channel): Context {
       return channelStream(channel)
     },
   }
+  servedContexts.add(context)
+  return context
 }
 
 /**

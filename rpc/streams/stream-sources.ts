@@ -28,7 +28,8 @@ export function isStream(argument: unknown): argument is AsyncIterable<unknown> 
     typeof argument === 'object' &&
     argument !== null &&
     !types.isProxy(argument) &&
-    Symbol.asyncIterator in argument &&
+    // Safari's `ReadableStream` is not async iterable.
+    (Symbol.asyncIterator in argument || argument instanceof ReadableStream) &&
     !types.isPromise(argument)
   )
 }

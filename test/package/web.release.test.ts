@@ -32,9 +32,10 @@ test("the example and the guide type-check without Node's types", async () => {
   const snippets = [...guide.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, code]) => code)
   // The guide's entity is not in the example.
   const cart = `export interface Cart { items: string[] }
-export declare function add(self: import('greenroom').Self<Cart>, item: string): void`
+declare function add(self: import('greenroom').Self<Cart>, item: string): void
+declare const entity: typeof import('greenroom').entity
+export const carts = entity(import.meta, 'cart', { add }, { initial: (): Cart => ({ items: [] }) })`
   await appendFile(join(project, 'shop.ts'), cart)
-  snippets.push('declare function render(cart: Shop.Cart): void')
   const wrong = ["await shop.run(price, 'two')", 'for await (const step of shop.run(brew, 2)) step.trim()']
   await writeFile(
     join(project, 'guide.ts'),

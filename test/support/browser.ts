@@ -1,14 +1,18 @@
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { type Browser, chromium } from 'playwright-core'
+import { type Browser, chromium, firefox } from 'playwright-core'
 
-const executablePath = (process.env['PATH'] ?? '')
-  .split(delimiter)
-  .map((folder) => join(folder, 'chromium'))
-  .find((file) => existsSync(file))
+function pathOf(program: string): string | undefined {
+  const files = (process.env['PATH'] ?? '').split(delimiter).map((folder) => join(folder, program))
+  return files.find((file) => existsSync(file))
+}
+
+const executablePath = pathOf('chromium')
+const firefoxPath = pathOf('firefox-esr')
 
 /** Whether Debian's `chromium` is installed. Tests that need it skip otherwise. */
 export const hasChromium: boolean = executablePath !== undefined
+export const hasFirefox: boolean = firefoxPath !== undefined
 
 /**
  * Starts a headless Chromium that reaches only the loopback interface. The caller closes it.
@@ -30,4 +34,11 @@ export async function launchBrowser(args: readonly string[] = [], wrapper?: stri
       ...args,
     ],
   })
+}
+
+/** Starts Debian's Firefox over WebDriver BiDi. It resolves every name to the loopback interface. The caller closes it. */
+export async function launchFirefox(): Promise<Browser> {
+  if (firefoxPath === undefined) throw new Error('firefox-esr is not on the PATH: apt-get install firefox-esr')
+  const firefoxUserPrefs = { 'network.dns.forceResolve': '127.0.0.1', 'network.proxy.type': 0, 'network.trr.mode': 5 }
+  return await firefox.launch({ channel: 'moz-firefox', executablePath: firefoxPath, firefoxUserPrefs })
 }

@@ -1,7 +1,17 @@
 import { gzipSync } from 'node:zlib'
 import { expect, expectTypeOf, test } from 'vitest'
 import { gatewayUrls } from '../../web/dial.ts'
-import { named, type RemoteStream, type WebEntity, type WebPortal } from '../../web/index.ts'
+import {
+  named,
+  type RemoteStream,
+  type WebEntities,
+  type WebEntity,
+  type WebMesh,
+  type WebPortal,
+  type WebStore,
+} from '../../web/index.ts'
+import type { Note, notes } from '../features/pages/fixtures/notes.ts'
+import type { rooms } from '../features/pages/fixtures/rooms.ts'
 import type * as Carts from './fixtures/carts.ts'
 import type * as Shop from './fixtures/shop.ts'
 import { buildBundle } from './support/site.ts'
@@ -40,4 +50,23 @@ test('a page dials only the WebSocket addresses of an invitation', () => {
   const sockets = ['/ip6/::1/tcp/2/ws/p2p/id', '/ip4/127.0.0.1/tcp/443/tls/sni/shop.example/ws/http-path/mesh/p2p/id']
   expect(gatewayUrls([tcp, ...sockets])).toEqual(['ws://[::1]:2/', 'wss://shop.example/mesh'])
   expect(() => gatewayUrls([tcp])).toThrow('the invitation has no WebSocket address')
+})
+
+test("a page infers a kind's functions and view from its type", () => {
+  const roomOf = (mesh: WebMesh) => mesh.entity<typeof rooms>('room', 'lobby')
+  type Room = ReturnType<typeof roomOf>
+  type View = { lines: string[]; draft: string | undefined }
+  expectTypeOf((room: Room) => room.with({ id: '1' }).run('post', 'hi')).returns.toEqualTypeOf<Promise<string>>()
+  expectTypeOf((room: Room) => room.read()).returns.toEqualTypeOf<Promise<View>>()
+  expectTypeOf((room: Room) => room.store()).returns.toEqualTypeOf<WebStore<View>>()
+  expectTypeOf((mesh: WebMesh) => mesh.entities<typeof rooms>('room')).returns.toEqualTypeOf<WebEntities<View>>()
+  expectTypeOf((mesh: WebMesh) => mesh.entity<typeof notes>('note', 'a').read()).returns.toEqualTypeOf<Promise<Note>>()
+  // @ts-expect-error It has no such function.
+  expectTypeOf((room: Room) => room.run('psot', 'hi')).toBeFunction()
+  // @ts-expect-error The text is a string.
+  expectTypeOf((room: Room) => room.run('post', 1)).toBeFunction()
+  // @ts-expect-error The view leaves the members out.
+  expectTypeOf(async (room: Room) => (await room.read()).members).toBeFunction()
+  // @ts-expect-error The kind has another name.
+  expectTypeOf((mesh: WebMesh) => mesh.entity<typeof rooms>('rooms', 'lobby').read()).toBeFunction()
 })

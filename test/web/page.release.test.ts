@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { invite, revokeGrant, topic } from '../../index.ts'
 import { encodeGuestInvitation, type GuestInvitation, readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
-import { PAGE_PING_MS, PAGE_SILENT_PINGS } from '../../web/connection.ts'
+import { PAGE_PING_MS, PAGE_SILENT_PINGS } from '../../web/pulse.ts'
 import type * as Web from '../../web/index.ts'
 import { hasChromium } from '../support/browser.ts'
 import * as Shop from './fixtures/shop.ts'

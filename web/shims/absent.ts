@@ -1,4 +1,5 @@
-// What a page lacks: Node streams, a history, an actor's log, its list of waits, and control of the garbage collector.
+// What a page lacks: Node streams, a history, an actor's log, its list of waits, users to hide errors from, and
+// control of the garbage collector.
 
 /** Used only with `instanceof`. */
 export class Readable {}
@@ -8,6 +9,16 @@ export function causeToSend(): undefined {}
 export function areaLog(): Console {
   return console
 }
+
+export function describeSource(): object {
+  return {}
+}
+
+export function aboutRequest<T>(error: T): T {
+  return error
+}
+
+export function noteSource(): void {}
 
 export function noteBuffer(): void {}
 

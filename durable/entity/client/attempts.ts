@@ -108,7 +108,7 @@ export class Attempts {
     if (code === 'FIELDS_STALE') return this.#pass(replica, new GreenroomError('FIELDS_STALE', message))
     if (code === 'FIELDS_FAILED') return this.unable(replica, new GreenroomError('FIELDS_FAILED', message))
     if (code === 'UNKNOWN_FIELD') return this.unable(replica, new InvalidArgument(message))
-    if (code === 'STORE_MISMATCH') throw new GreenroomError(code, message)
+    if (code === 'STORE_MISMATCH' || code === 'OUT_OF_ORDER') throw new GreenroomError(code, message)
     if (code === 'NOT_ALLOWED') throw new NotGranted(undefined, message)
     if (code === 'UNREADABLE') throw new Error(message)
     if (code === 'CLOSED') {

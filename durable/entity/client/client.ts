@@ -19,6 +19,7 @@ import { StoreFailed } from '../../store/store.ts'
 import { isQuery } from '../address.ts'
 import type { EntityCallOptions } from '../entity-types.ts'
 import {
+  type CallOrder,
   ENTITY_CALL_MS,
   type Envelope,
   IDEMPOTENT_MS,
@@ -40,7 +41,7 @@ import type * as Queries from './queries.ts'
 import { streamFromReplicas } from './replica-stream.ts'
 import type { SharedWatches } from './shared-watches.ts'
 
-type Options = Layered<EntityCallOptions>
+type Options = Layered<EntityCallOptions> & { readonly order?: CallOrder }
 
 interface Target {
   readonly kind: string
@@ -107,6 +108,7 @@ export class EntityClient {
     let round = 0
     let expires = 0
     let isRepeat = false
+    let { order } = options
     parent?.waits.push(path)
     try {
       // A nested call commits by itself, so it must not follow from a state that may yet be refused.
@@ -116,7 +118,9 @@ export class EntityClient {
         if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
         const idExpires = options.id === undefined ? (parent?.of.lastRun ?? 0) : expires - timeoutMs + IDEMPOTENT_MS
         const withId = id === undefined ? null : ([id, Math.max(expires, Math.ceil(idExpires))] as const)
-        const envelope: Envelope = [key, callId, round, expires, isRepeat, withId, chain]
+        const fields = [key, callId, round, expires, isRepeat, withId, chain] as const
+        const envelope: Envelope = order === undefined ? fields : [...fields, order]
+        order &&= [order[0], order[1], order[2], false]
         const window = this.#windowOf(replica)
         const held = window.acquire(path, functionId, parent !== undefined, scope)
         if (held !== undefined) await held

@@ -1,11 +1,14 @@
-import type { GuestEntities } from '../../../features/gateway/guest-entities.ts'
+import type { Committed, GuestEntities } from '../../../features/gateway/guest-entities.ts'
+import { aboutRequest } from '../../../node/errors/error-source.ts'
 import {
   ActorDied,
   Cancelled,
+  DeadlineExceeded,
   GreenroomError,
   InvalidArgument,
   LimitExceeded,
   NotGranted,
+  ProtocolError,
   RemoteActorError,
 } from '../../../node/errors/errors.ts'
 import { readOptions } from '../../../node/input/read-options.ts'
@@ -16,8 +19,9 @@ import { NO_OPTIONS } from '../../../rpc/caller/call-options.ts'
 import type { CallScope } from '../../../rpc/caller/call-scope.ts'
 import { isStream } from '../../../rpc/streams/stream-sources.ts'
 import { pathOf } from '../../store/format.ts'
+import { StoreFailed } from '../../store/store.ts'
 import { readAddress, REQUEST_OPTIONS } from '../address.ts'
-import { PRESENCE, type QueryRequest, READ, WATCH } from '../protocol.ts'
+import { type CallOrder, isCallOrder, PRESENCE, type QueryRequest, READ, WATCH } from '../protocol.ts'
 import { groupOfKind } from '../../../discovery/records/overflow.ts'
 import type { EntityClient } from './client.ts'
 
@@ -40,7 +44,21 @@ export class GatewayEntities implements GuestEntities {
     this.#client = client
   }
 
-  async call(functionId: string, [to, ...args]: readonly unknown[]): Promise<unknown> {
+  async callInOrder(functionId: string, [place, ...args]: readonly unknown[]): Promise<Committed | undefined> {
+    const [key, id, order] = Array.isArray(place) ? (place as unknown[]) : []
+    if (typeof key !== 'string' || !isCallOrder(order)) throw new ProtocolError("a call's place has the wrong shape")
+    const [token, after, closes, isNew] = order
+    // Another page may have used an id of the page's own choice.
+    const checked = [token, after, closes, isNew && id === null] as const
+    try {
+      return { key, value: await this.call(functionId, [{ key, id: id ?? token }, ...args], checked) }
+    } catch (error) {
+      if (error instanceof GreenroomError && error.code === 'OUT_OF_ORDER') return undefined
+      throw error
+    }
+  }
+
+  async call(functionId: string, [to, ...args]: readonly unknown[], order?: CallOrder): Promise<unknown> {
     try {
       const { kind, name } = this.#requireServed(functionId)
       const { key, ...options } = readAddress(to)
@@ -48,7 +66,11 @@ export class GatewayEntities implements GuestEntities {
       if (name === READ) return await this.#client.read(kind, key, NO_OPTIONS)
       if (name.startsWith('$')) throw new InvalidArgument(`${functionId} does not return a value`)
       if (args.some(isStream)) throw new InvalidArgument('a function of an entity takes no streams: pass a value')
-      return await this.#client.run({ kind, key, path }, name, args, { ...NO_OPTIONS, ...options })
+      return await this.#client.run({ kind, key, path }, name, args, {
+        ...NO_OPTIONS,
+        ...options,
+        ...(order && { order }),
+      })
     } catch (error) {
       throw this.#explain(error)
     }
@@ -70,7 +92,7 @@ export class GatewayEntities implements GuestEntities {
       const { followRun } = await import('../../workflow/follow-run.ts')
       yield* followRun(this.#client.replicasOf(kind), { workflow: kind, key }, this.#runtime.drain)
     } catch (error) {
-      throw this.#explain(error)
+      throw this.#explainEndOfWatch(error)
     }
   }
 
@@ -84,7 +106,7 @@ export class GatewayEntities implements GuestEntities {
       const { kind, name } = this.#requireServed(functionId)
       return await this.#client.followShared({ kind, name: name === PRESENCE ? PRESENCE : WATCH, key }, scope, onValue)
     } catch (error) {
-      throw this.#explain(error)
+      throw this.#explainEndOfWatch(error)
     }
   }
 
@@ -95,17 +117,27 @@ export class GatewayEntities implements GuestEntities {
     throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${kind}': start one that has it in its modules`)
   }
 
+  /** An actor's watch fails after a while without its store. A page's must go on, which it does after ActorDied. */
+  #explainEndOfWatch(error: unknown): unknown {
+    const isPassing = error instanceof DeadlineExceeded || (error instanceof StoreFailed && error.isTransient)
+    if (!isPassing) return this.#explain(error)
+    return new ActorDied(this.#runtime.self, 'it cannot serve the watch for now', { mayHaveRun: false, lost: true })
+  }
+
   /** Gives an error the form that it has when a member forwards a page's call. */
   #explain(error: unknown): unknown {
     const code = error instanceof GreenroomError ? error.code : ''
     const isPassedOn = [RemoteActorError, ActorDied, Cancelled, NotGranted, LimitExceeded].some(
       (one) => error instanceof one,
     )
-    if (isPassedOn || code === 'NO_MEMBER') return error
+    if (isPassedOn || code === 'NO_MEMBER' || code === 'OUT_OF_ORDER') return error
     const isPrivate = PRIVATE_ERRORS.has(code) && actingUser(currentScope()) !== undefined
-    const cause = isPrivate
-      ? new GreenroomError(code, `the service cannot use its stored data (${code}): try later`)
-      : error
-    return new RemoteActorError(this.#runtime.self, [], cause, '')
+    const cause = isPrivate ? withoutDetails(error as GreenroomError) : error
+    return new RemoteActorError(this.#runtime.self, [], aboutRequest(cause), '')
   }
+}
+
+function withoutDetails(error: GreenroomError): GreenroomError {
+  const plain = new GreenroomError(error.code, `the service cannot use its stored data (${error.code}): try later`)
+  return error instanceof StoreFailed ? Object.assign(plain, { isTransient: error.isTransient }) : plain
 }

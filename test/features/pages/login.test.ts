@@ -1,13 +1,16 @@
+import dns from 'node:dns'
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import Fastify from 'fastify'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { acceptPages, endSessions, type PageLogin } from '../../../index.ts'
-import { redirectLogs } from '../../../node/actor/log.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
+import type { WebMesh } from '../../../web/index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { desk, hanging, post, rooms, setMembers } from './fixtures/rooms.ts'
-import { CAN, collect, openService, patiently } from './support.ts'
+import { CAN, captureLog, collect, openService, patiently } from './support.ts'
 
 let mesh: TestMesh, expectNothingLeft: () => Promise<void>
 
@@ -20,11 +23,6 @@ afterAll(async () => {
   await mesh[Symbol.asyncDispose]()
   await expectNothingLeft()
 })
-
-function captureLog() {
-  const lines: string[] = []
-  return { text: () => lines.join('\n'), [Symbol.dispose]: redirectLogs((line) => lines.push(line)) }
-}
 
 /** The first message of a WebSocket, or why it was not opened. */
 async function greetingOf(url: string, headers: Record<string, string> = {}): Promise<string> {
@@ -159,17 +157,18 @@ test.each<[string, () => unknown]>([
 
 // Security: Evade limits with more pages
 test("limits count all pages of a user together, and leave other users' alone", async () => {
-  await using service = await openService(mesh, { maxConnections: 2, maxCalls: 2 })
+  await using service = await openService(mesh, { maxConnections: 2, maxWatches: 2 })
+  const firstView = async (page: WebMesh) => (await page.entity('room', 'lobby').watch().next()).value
   using phone = await service.join('ada')
   using laptop = await service.join('ada')
   await expect(service.join('ada')).rejects.toThrow('this user has 2 pages open')
-  for (const page of [phone, laptop]) await page.entity('room', 'lobby').watch().next()
-  await expect(phone.entity('room', 'lobby').read()).rejects.toMatchObject({ limit: 'USER_CALLS' })
+  for (const page of [phone, laptop]) await firstView(page)
+  await expect(firstView(phone)).rejects.toMatchObject({ limit: 'USER_WATCHES' })
 
   using bob = await service.join('bob')
-  expect(await bob.entity('room', 'lobby').read()).toEqual({ lines: [] })
+  expect(await firstView(bob)).toEqual({ lines: [] })
   laptop.close()
-  await expect.poll(() => phone.entity('room', 'lobby').read(), patiently).toEqual({ lines: [] })
+  await expect.poll(() => firstView(phone), patiently).toEqual({ lines: [] })
 })
 
 test("a server's own WebSockets and requests are left alone, and its path is free again after close", async () => {
@@ -194,4 +193,28 @@ test("a server's close does not wait for ever for its pages", async () => {
   await ada.entity('room', 'lobby').watch().next()
   await service.server[Symbol.asyncDispose]()
   await expect.poll(() => ada.status, patiently).toBe('reconnecting')
+})
+
+test("pages connect at both of Fastify's addresses for localhost, also if they are accepted after listen", async () => {
+  // Both are of the loopback interface, and the second needs no IPv6.
+  const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }))
+  const { lookup } = dns
+  using _lookup = vi
+    .spyOn(dns, 'lookup')
+    .mockImplementation(((host: string, options: dns.LookupAllOptions, done: never) =>
+      host === 'localhost' && options.all
+        ? process.nextTick(done, null, addresses)
+        : lookup(host, options, done)) as never)
+  await using app = Fastify()
+  const own = new WebSocketServer({ noServer: true })
+  app.server.on('upgrade', (request, socket, head) =>
+    own.handleUpgrade(request, socket, head, (one) => one.send('own')),
+  )
+  await app.listen({ port: 0 })
+  await using _pages = await mesh.act(() => acceptPages(app.server, { authenticate: () => ({ user: 'ada', can: [] }) }))
+  expect(app.addresses()).toHaveLength(2)
+  for (const { address, port } of app.addresses() as AddressInfo[]) {
+    expect(await greetingOf(`ws://${address}:${port}/mesh`)).toContain('welcome')
+    expect(await greetingOf(`ws://${address}:${port}/own`)).toBe('own')
+  }
 })

@@ -21,7 +21,7 @@ export const openSite = () =>
 /** Starts the member `old` of a release, or `new` of this build. */
 export async function startMember(folder: string, release?: Release): Promise<AsyncDisposable> {
   const name = release === undefined ? 'new' : 'old'
-  const file = release === undefined ? FIXTURE : await writeFixtureFor(folder, release)
+  const file = release === undefined ? FIXTURE : await writeFixtureFor(FIXTURE, folder, release)
   const member = await startProgram(file, {
     args: [name, `sqlite:${join(folder, 'halls.db')}`],
     fromModules: true,
@@ -36,10 +36,11 @@ export async function startMember(folder: string, release?: Release): Promise<As
   }
 }
 
-async function writeFixtureFor(folder: string, release: Release): Promise<string> {
+/** Returns a copy of a fixture that imports a release. */
+export async function writeFixtureFor(fixture: URL, folder: string, release: Release): Promise<string> {
   const file = join(folder, 'old.mts')
   const library = pathToFileURL(join(await releasedBuild(release), 'index.ts')).href
-  writeFileSync(file, readFileSync(FIXTURE, 'utf8').replace('../../../../index.ts', library))
+  writeFileSync(file, readFileSync(fixture, 'utf8').replace('../../../../index.ts', library))
   return file
 }
 

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { endSessions } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
@@ -20,7 +21,7 @@ afterEach(async () => {
 })
 
 test('more watches than a connection has streams share one, on which a change travels once', async () => {
-  await using service = await openService(mesh, { maxCalls: 3_000, maxBytesPerSecond: 2 ** 30 })
+  await using service = await openService(mesh, { maxBytesPerSecond: 2 ** 30 })
   using ada = await service.join('ada')
   const watches = Array.from({ length: 2_500 }, () => ada.entity('room', 'lobby').watch())
   await Promise.all(watches.map((watch) => watch.next()))
@@ -42,7 +43,7 @@ test('a page that does not read holds back nobody, and then skips to the newest 
   const [ofStuck, ofQuick] = [collect(stuck.entity('room', 'lobby').watch()), quick.entity('room', 'lobby').watch()]
   await Promise.all([ofStuck.until({ lines: [] }), ofQuick.next()])
   valve.shut()
-  const drafts = Array.from({ length: 40 }, (_, n) => String(n).padEnd(200_000))
+  const drafts = Array.from({ length: 40 }, (_, n) => randomBytes(100_000).toString('hex') + n)
   for (const text of drafts) {
     await mesh.actAs('ada', () => rooms.get('lobby').run(draft, text))
     expect((await ofQuick.next()).value).toEqual({ lines: [], draft: text })
@@ -97,7 +98,7 @@ test("a watch outlasts a reconnect at which its user's limit is taken", async ()
     if (logins === 2) await reconnect.promise
     return { user: 'ada', can: CAN }
   }
-  await using service = await openService(mesh, { authenticate, maxCalls: 1 })
+  await using service = await openService(mesh, { authenticate, maxWatches: 1 })
   using ada = await service.join('ada')
   const states = collect(ada.entity('room', 'lobby').watch())
   await states.until({ lines: [] })
@@ -106,7 +107,7 @@ test("a watch outlasts a reconnect at which its user's limit is taken", async ()
   using other = await service.join('ada')
   await other.entity('room', 'lobby').watch().next()
   reconnect.resolve()
-  await expect(ada.entity('room', 'lobby').watch().next()).rejects.toMatchObject({ limit: 'USER_CALLS' })
+  await expect(ada.entity('room', 'lobby').watch().next()).rejects.toMatchObject({ limit: 'USER_WATCHES' })
   other.close()
   await expect.poll(() => states.seen, patiently).toHaveLength(2)
 })

@@ -3,11 +3,12 @@ import { createServer, type IncomingMessage } from 'node:http'
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net'
 import { expect } from 'vitest'
 import { acceptPages, type AcceptPagesOptions } from '../../../index.ts'
+import { redirectLogs } from '../../../node/actor/log.ts'
 import type { TestActor } from '../../../testing/index.ts'
 import { joinMesh } from '../../../web/index.ts'
 import { deadline } from '../../support/headroom.ts'
 
-export const CAN = ['call room#*', 'call desk#*']
+export const CAN = ['call room#*', 'call desk#*', 'call note#*']
 export const patiently = { timeout: deadline(15_000), interval: 10 }
 
 /** Node's WebSocket has no cookies, so these pages name their user in the query. */
@@ -77,4 +78,9 @@ export function collect<T>(values: AsyncIterable<T>) {
   }
   const ended: Promise<unknown> = read().catch((error: unknown) => error)
   return { seen, ended, until: (last: unknown) => expect.poll(() => seen.at(-1), patiently).toEqual(last) }
+}
+
+export function captureLog() {
+  const lines: string[] = []
+  return { text: () => lines.join('\n'), [Symbol.dispose]: redirectLogs((line) => lines.push(line)) }
 }

@@ -68,6 +68,24 @@ export async function goOffline(): Promise<void> {
   await untilStatus('reconnecting')
 }
 
+/** Runs in the page, and leaves what Safari 17.4 has. */
+function removeWhatSafariLacks(): void {
+  const helpers = ['map', 'filter', 'take', 'drop', 'flatMap', 'reduce', 'toArray', 'forEach', 'some', 'every', 'find']
+  const lacking: [object, PropertyKey[]][] = [
+    [Iterator.prototype, helpers],
+    [ReadableStream.prototype, [Symbol.asyncIterator, 'values']],
+    [Uint8Array.prototype, ['toHex', 'toBase64', 'setFromHex', 'setFromBase64']],
+    [Uint8Array, ['fromHex', 'fromBase64']],
+    [Map.prototype, ['getOrInsert', 'getOrInsertComputed']],
+    [URL, ['parse']],
+    [Promise, ['try']],
+    [Error, ['isError']],
+    [RegExp, ['escape']],
+    [globalThis, ['Iterator', 'Float16Array', 'DisposableStack', 'AsyncDisposableStack', 'SuppressedError']],
+  ]
+  for (const [owner, names] of lacking) for (const name of names) Reflect.deleteProperty(owner, name)
+}
+
 /** Starts a gateway and Chromium for the `describe` block, and opens a new page for each test. */
 export function usePage(): void {
   beforeAll(async () => {
@@ -84,6 +102,7 @@ export function usePage(): void {
     Shop.seen.echoed = []
     uncaught = []
     page = await browser.newPage()
+    await page.addInitScript(removeWhatSafariLacks)
     page.on('pageerror', (error) => uncaught.push(error))
   })
   afterEach(async () => {

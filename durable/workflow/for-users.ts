@@ -1,0 +1,23 @@
+// Keeps the unforeseen errors of runs from the users who see their states.
+import { hideErrors, logIfUnforeseen } from '../../rpc/codec/hide-errors.ts'
+import type { Kind } from '../entity/kind.ts'
+import type { RunState } from './run-state.ts'
+
+const IN_LOG = "the service's log says why"
+
+/** Call it before a run's error is stored, which then has the id of this log line. */
+export function logForUsers(kind: Kind, key: string, error: unknown): void {
+  if (kind.allow !== undefined) logIfUnforeseen(kind, `the run ${JSON.stringify(key)} of ${kind.name}`, error)
+}
+
+/** The state that a user gets, or from which `view` makes theirs. */
+export function runForUser(state: RunState): RunState {
+  const { error, waitingFor, problem } = state
+  const hidden = error === undefined ? undefined : hideErrors(error)
+  return {
+    ...state,
+    ...(hidden !== undefined && { error: hidden.shown }),
+    ...(waitingFor?.isUnforeseen === true && { waitingFor: { ...waitingFor, error: `it has failed: ${IN_LOG}` } }),
+    ...(problem !== undefined && { problem: `it cannot go on: ${IN_LOG}` }),
+  }
+}

@@ -1,0 +1,40 @@
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
+import { sourceOf } from '../../node/errors/error-source.ts'
+import { RemoteActorError, showActor } from '../../node/errors/errors.ts'
+import { wasRefused } from '../../rpc/caller/refusals.ts'
+import { hideErrors, logHidden } from '../../rpc/codec/hide-errors.ts'
+import type { PageSettings } from './page-options.ts'
+
+type ShowError = PageSettings['showError']
+
+export interface FailedRequest {
+  readonly functionId: string
+  readonly user: string
+  /** The user's quota, so that one user's failures do not keep another's out of the log. */
+  readonly source: object
+}
+
+/** Returns the error of a user's request as the page may see it, and logs it if that leaves something out. */
+export function screenFailure(error: unknown, request: FailedRequest, showError: ShowError): unknown {
+  // The gateway's own errors, and refusals, come before any code of the application has run.
+  if (!(error instanceof RemoteActorError) || wasRefused(error)) return error
+  const { cause, origin, path } = error
+  const hidden = hideErrors(cause, (one) => !isShown(one, showError))
+  if (hidden === undefined) return error
+  const what = `${request.functionId} in ${showActor(origin)}, for the user ${JSON.stringify(request.user)},`
+  logHidden(request.source, what, hidden.id, cause)
+  return new RemoteActorError(origin, path, hidden.shown, '')
+}
+
+function isShown(error: Error, showError: ShowError): boolean {
+  const source = sourceOf(error)
+  // A page needs these to decide whether to try again.
+  if (source === 'request') return true
+  try {
+    const answer: unknown = showError(error)
+    return answer === undefined ? source === 'app' : answer === true
+  } catch (fault) {
+    warnRarely(showError, 'pages', "an error was hidden from a page, because 'showError' has failed", fault)
+    return false
+  }
+}
