@@ -47,7 +47,7 @@ export type Command =
       readonly windowMs: number
     }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
-  | { readonly type: 'pages'; readonly what: 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }
+  | { readonly type: 'pages'; readonly what: 'edits' | 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }
   | { readonly type: 'deploy'; readonly windowMs: number; readonly logsRequests: boolean }
   | { readonly type: 'start' }
   | { readonly type: 'topic'; readonly what: 'records' | 'bytes' | 'single'; readonly windowMs: number }

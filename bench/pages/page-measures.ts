@@ -4,6 +4,13 @@ import type { Measure, RowPlan } from '../runner/measure.ts'
 type What = Extract<Command, { type: 'pages' }>['what']
 
 export const PAGE_MEASURES: readonly Measure[] = [
+  measure('edits', [
+    row('burst-actor', '200 calls at once to one key: from an actor', 'ms'),
+    row('burst-page', '  from a page', 'ms'),
+    row('burst-over', '    over the actor', '×', 1.5),
+    row('view-bytes', 'a large view', 'bytes'),
+    row('tick-bytes', '  a small change of it', 'bytes', 2_000),
+  ]),
   measure('idle', [
     ...besideSocketIo('idle', 'idle CPU with 2,000 pages', '%', 3),
     ...besideSocketIo('resident', 'resident memory for each page', 'kB', 3),
@@ -30,6 +37,8 @@ function besideSocketIo(cost: string, name: string, unit: string, atMost?: numbe
     row(`${cost}-users-over`, '    over Socket.IO', '×', atMost),
     row(`${cost}-invited`, '  invited pages', unit),
     row(`${cost}-invited-over`, '    over Socket.IO', '×', atMost),
+    row(`${cost}-subscribed`, '  invited pages with a topic', unit),
+    row(`${cost}-subscribed-over`, '    over Socket.IO', '×', atMost),
   ]
 }
 

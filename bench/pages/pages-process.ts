@@ -44,6 +44,7 @@ async function openGreenroom(address: string, { user, keys }: Page): Promise<voi
     for await (const board of mesh.entity<Board>('board', key).watch()) receive(board)
   }
   for (const key of keys) watch(key).catch(fail)
+  if (system === 'subscribed') (await mesh.topic('news').subscribe()).next().catch(fail)
 }
 
 async function openSocketIo(address: string, { keys }: Page): Promise<void> {

@@ -1,6 +1,7 @@
 // Measures what pages that watch one key cost their gateway and the member, beside a room of Socket.IO.
 import { type Command, type Reading, serve } from '../driver.ts'
 import { Audience, IS_BRIEF, KEYS } from './audience.ts'
+import { burstTimes, tickBytes } from './one-page.ts'
 import { installProject } from './project.ts'
 import { Site } from './site.ts'
 import type { System } from './workload.ts'
@@ -15,13 +16,14 @@ const AUDIENCES = {
   'socket.io': ['socket.io', FEW],
   users: ['users', FEW],
   invited: ['invited', FEW],
+  subscribed: ['subscribed', FEW],
   many: ['users', MANY],
 } as const satisfies Record<string, readonly [System, number]>
 
 type Name = keyof typeof AUDIENCES
 type Costs = Record<string, number>
 
-const RIVALS: readonly Name[] = ['socket.io', 'users', 'invited']
+const RIVALS: readonly Name[] = ['socket.io', 'users', 'invited', 'subscribed']
 
 using project = await installProject('socket.io@4.8.4', 'socket.io-client@4.8.4')
 await using sites = new AsyncDisposableStack()
@@ -32,6 +34,8 @@ async function measure(command: Command): Promise<Reading> {
   if (command.type !== 'pages') throw new Error(`pages do not measure '${command.type}'`)
   const turnMs = CHANGE_WINDOWS * command.windowMs
   switch (command.what) {
+    case 'edits':
+      return await editsOfOnePage(turnMs)
     case 'idle':
       return overSocketIo(await idleCosts(await runOnly(RIVALS)))
     case 'change':
@@ -57,6 +61,12 @@ async function runOnly(names: readonly Name[]): Promise<Audience[]> {
     return audience
   }
   return await Promise.all(names.map(async (name) => running.get(name) ?? (await start(name))))
+}
+
+async function editsOfOnePage(turnMs: number): Promise<Reading> {
+  await runOnly([])
+  await using site = await Site.start(project, 'users')
+  return { ...(await burstTimes(site, turnMs)), ...(await tickBytes(site)) }
 }
 
 async function idleCosts(audiences: readonly Audience[]): Promise<Costs[]> {

@@ -1,10 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Editor } from './editor-process.ts'
 import type { Page, Pages } from './pages-process.ts'
 import type { Project } from './project.ts'
 import { Remote } from './remote.ts'
-import type { Server, System } from './workload.ts'
+import type { Gateway, System } from './workload.ts'
 
 const PAGES_PER_PROCESS = 2_000
 const TEXT = 'x'.repeat(64)
@@ -26,8 +27,8 @@ export interface Crowd extends AsyncDisposable {
 /** The server of one system, with its pages in other processes. */
 export class Site implements AsyncDisposable {
   readonly #system: System
-  readonly server: Remote<Server>
-  readonly #pagesProgram: string
+  readonly server: Remote<Gateway>
+  readonly #programs: string
   readonly #resources: AsyncDisposableStack
   #users = 0
   #changes = 0
@@ -39,14 +40,14 @@ export class Site implements AsyncDisposable {
     const programs = join(project.folder, 'bench', 'pages')
     const program = join(programs, system === 'socket.io' ? 'socket-io-process.ts' : 'gateway-process.ts')
     const env = { XDG_RUNTIME_DIR: folder, XDG_STATE_HOME: folder }
-    const server = resources.use(await Remote.start<Server>(program, [system, folder], env))
-    return new Site(system, server, join(programs, 'pages-process.ts'), resources.move())
+    const server = resources.use(await Remote.start<Gateway>(program, [system, folder], env))
+    return new Site(system, server, programs, resources.move())
   }
 
-  private constructor(system: System, server: Remote<Server>, pagesProgram: string, resources: AsyncDisposableStack) {
+  private constructor(system: System, server: Remote<Gateway>, programs: string, resources: AsyncDisposableStack) {
     this.#system = system
     this.server = server
-    this.#pagesProgram = pagesProgram
+    this.#programs = programs
     this.#resources = resources
   }
 
@@ -57,7 +58,9 @@ export class Site implements AsyncDisposable {
     this.#users += count
     const processes: Remote<Pages>[] = []
     while (processes.length * PAGES_PER_PROCESS < count)
-      processes.push(this.#resources.use(await Remote.start<Pages>(this.#pagesProgram, [this.#system])))
+      processes.push(
+        this.#resources.use(await Remote.start<Pages>(join(this.#programs, 'pages-process.ts'), [this.#system])),
+      )
     const inEach = async (act: (remote: Remote<Pages>) => Promise<void>): Promise<void> => {
       await Promise.all(processes.map(act))
     }
@@ -73,6 +76,10 @@ export class Site implements AsyncDisposable {
     await inEach((remote) => remote.call('open', address, pages.splice(0, PAGES_PER_PROCESS), spreadMs))
     await crowd.caughtUp()
     return crowd
+  }
+
+  async openEditor(): Promise<Remote<Editor>> {
+    return await Remote.start<Editor>(join(this.#programs, 'editor-process.ts'), [await this.server.call('address')])
   }
 
   /** Opens frozen pages. Large changes of a second key, `BACKLOG_KEY`, use up what the gateway may send them. */
