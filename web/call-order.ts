@@ -17,7 +17,7 @@ export type SendAttempt<Reply> = (order: CallOrder) => Promise<Reply | null>
 
 interface Call {
   readonly token: string
-  /** Its position among the calls to its key. */
+  /** Its position among the page's calls. */
   readonly number: number
   isInFlight: boolean
   wasSent: boolean
@@ -33,7 +33,6 @@ class KeyCalls {
   failed: (Call & { readonly at: number })[] = []
   /** How many of the oldest may be in flight. */
   window = PAGE_KEY_WINDOW
-  made = 0
 
   orderOf(call: Call): CallOrder {
     let before: Call | undefined
@@ -51,6 +50,8 @@ export class OrderedCalls {
   readonly #keys = new Map<string, KeyCalls>()
   /** The keys whose next call waits only for the limit of the whole page. */
   readonly #blocked = new Set<KeyCalls>()
+  readonly #tokenPrefix = randomText()
+  #made = 0
   #unanswered = 0
   #inFlight = 0
 
@@ -86,8 +87,8 @@ export class OrderedCalls {
         `${PAGE_UNANSWERED_CALLS} calls of entities wait in this page: await some, or put several changes into one call`,
       )
     const key = this.#keys.get(path) ?? new KeyCalls()
-    key.made += 1
-    const call = { token: randomToken(), number: key.made, isInFlight: false, wasSent: false }
+    this.#made += 1
+    const call = { token: `${this.#tokenPrefix}-${this.#made}`, number: this.#made, isInFlight: false, wasSent: false }
     this.#keys.set(path, key)
     key.unanswered.add(call)
     this.#unanswered += 1
@@ -169,6 +170,6 @@ export class OrderedCalls {
 }
 
 /** `randomUUID` is missing on pages without HTTPS. */
-function randomToken(): string {
+function randomText(): string {
   return Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join('-')
 }

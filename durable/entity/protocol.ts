@@ -30,7 +30,7 @@ export const PRESENCE = '$presence'
 
 /** The place of a page's call among its calls to the same key. */
 export type CallOrder = readonly [
-  /** Random, and the same in all attempts. */
+  /** Unique, and the same in all attempts. */
   token: string,
   /** The token of the call that must commit first. */
   after: string | null,

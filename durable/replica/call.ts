@@ -68,7 +68,9 @@ export function withCheckedArguments(call: Call): Call | Promise<Call> {
 }
 
 function orderOf([token, after, closes, isNew]: CallOrder, user: string | undefined): Order {
-  const idOf = (one: string): string => (user === undefined ? `t${one}` : `ut${ownId(user, one)}`)
+  // A page's tokens stay next to each other in the store's index, which a hash of each would undo.
+  const prefix = user === undefined ? 't' : `ut${ownId(user, '')}`
+  const idOf = (one: string): string => prefix + one
   // One write must not have a receipt twice.
   const others = [...new Set(closes)].filter((one) => one !== token)
   return { token: idOf(token), after: after === null ? undefined : idOf(after), closes: others.map(idOf), isNew }

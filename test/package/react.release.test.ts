@@ -1,9 +1,8 @@
 // docs/recipes/react.md, in the installed package and in real browsers.
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { hasChromium, hasFirefox, launchBrowser, launchFirefox } from '../support/browser.ts'
+import { type AnyPage, hasChromium, hasFirefox, launchBrowser, launchFirefox } from '../support/browser.ts'
 import { deadline } from '../support/headroom.ts'
 import { checkout, execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startProgram } from '../support/program.ts'
@@ -20,6 +19,9 @@ const PACKAGES = [
   '@types/react@19.3.4',
   '@types/react-dom@19.3.0',
 ]
+/** Firefox also reports each refused WebSocket to the driver as a page's error. */
+const COLLECT_UNCAUGHT = `globalThis.uncaught = []
+for (const type of ['error', 'unhandledrejection']) addEventListener(type, (event) => uncaught.push(String(event.reason ?? event.error)))`
 const patiently = { timeout: deadline(30_000), interval: 50 }
 let project: string
 
@@ -48,15 +50,17 @@ test("the build has none of the server's code", async () => {
   expect(await readFile(join(project, 'dist/assets', file!), 'utf8')).not.toContain('the list is full')
 })
 
-async function add(page: Page, text: string): Promise<void> {
-  await page.getByLabel('New item').fill(text)
-  await page.getByRole('button').click()
+async function add(page: AnyPage, text: string): Promise<void> {
+  await page.bringToFront()
+  await page.click('input[name=text]')
+  await page.keyboard.type(text)
+  await page.click('button')
 }
 
-const untilItems = (page: Page, ...items: string[]) =>
-  expect.poll(() => page.locator('label').allTextContents(), patiently).toEqual(items)
-const untilOutput = (page: Page, text: string) =>
-  expect.poll(() => page.locator('output').textContent(), patiently).toContain(text)
+const textsOf = (page: AnyPage, selector: string) =>
+  page.evaluate(`Array.from(document.querySelectorAll('${selector}'), (one) => one.textContent)`)
+const untilTexts = (page: AnyPage, selector: string, ...texts: unknown[]) =>
+  expect.poll(() => textsOf(page, selector), patiently).toEqual(texts)
 
 describe.each([
   ['chromium', hasChromium, launchBrowser, 'dev'],
@@ -75,27 +79,27 @@ describe.each([
       await server.waitForLine('listening', 30_000)
       const link = /http\S+/.exec(await vite.waitForLine('Local:', 30_000))![0]
       await using browser = await launch()
-      const [one, other] = [await browser.newPage(), await browser.newPage()]
-      const uncaught: Error[] = []
+      const [one, other]: [AnyPage, AnyPage] = [await browser.newPage(), await browser.newPage()]
       for (const page of [one, other]) {
-        page.setDefaultTimeout(patiently.timeout)
-        page.on('pageerror', (error) => uncaught.push(error))
         await page.goto(link)
+        await untilTexts(page, 'button', 'Add')
+        await page.evaluate(COLLECT_UNCAUGHT)
       }
 
       await add(one, ' tea ')
-      await untilItems(other, 'tea')
-      await other.getByLabel('tea').click()
-      await expect.poll(() => one.getByLabel('tea').isChecked(), patiently).toBe(true)
+      await untilTexts(other, 'label', 'tea')
+      await other.bringToFront()
+      await other.click('label')
+      await untilTexts(one, 'label:has(:checked)', 'tea')
       await add(one, ' ')
-      await untilOutput(one, 'argument 1')
+      await untilTexts(one, 'output', expect.stringContaining('argument 1'))
 
       server.kill('SIGKILL')
-      await untilOutput(one, 'Reconnecting')
+      await untilTexts(one, 'output', 'Reconnecting…')
       for (const text of ['milk', 'jam', 'bread']) await add(one, text)
       await startProgram('server.ts', options)
-      for (const page of [one, other]) await untilItems(page, 'tea', 'milk', 'jam', 'bread')
-      expect(uncaught).toEqual([])
+      for (const page of [one, other]) await untilTexts(page, 'label', 'tea', 'milk', 'jam', 'bread')
+      for (const page of [one, other]) expect(await page.evaluate('uncaught')).toEqual([])
     },
   )
 })

@@ -33,8 +33,7 @@ test("the example and the guide type-check without Node's types", async () => {
   // The guide's entity is not in the example.
   const cart = `export interface Cart { items: string[] }
 declare function add(self: import('greenroom').Self<Cart>, item: string): void
-declare const entity: typeof import('greenroom').entity
-export const carts = entity(import.meta, 'cart', { add }, { initial: (): Cart => ({ items: [] }) })`
+export declare const carts: import('greenroom').TypedKind<'cart', { add: typeof add }, Cart>`
   await appendFile(join(project, 'shop.ts'), cart)
   const wrong = ["await shop.run(price, 'two')", 'for await (const step of shop.run(brew, 2)) step.trim()']
   await writeFile(

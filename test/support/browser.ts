@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { delimiter, join } from 'node:path'
-import { type Browser, chromium, firefox } from 'playwright-core'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import { INSTALL_MS, installTools } from './installed.ts'
 
 function pathOf(program: string): string | undefined {
   const files = (process.env['PATH'] ?? '').split(delimiter).map((folder) => join(folder, program))
@@ -36,9 +38,26 @@ export async function launchBrowser(args: readonly string[] = [], wrapper?: stri
   })
 }
 
-/** Starts Debian's Firefox over WebDriver BiDi. It resolves every name to the loopback interface. The caller closes it. */
-export async function launchFirefox(): Promise<Browser> {
+/** What the pages of Playwright and Puppeteer have in common. */
+export type AnyPage = Pick<Page, 'goto' | 'bringToFront' | 'click' | 'keyboard' | 'evaluate'>
+
+interface AnyBrowser extends AsyncDisposable {
+  newPage(): Promise<AnyPage>
+}
+
+/**
+ * Starts Debian's Firefox with Puppeteer, because Playwright needs commands that it lacks. It resolves every name to the
+ * loopback interface. The caller closes it.
+ */
+export async function launchFirefox(): Promise<AnyBrowser> {
   if (firefoxPath === undefined) throw new Error('firefox-esr is not on the PATH: apt-get install firefox-esr')
-  const firefoxUserPrefs = { 'network.dns.forceResolve': '127.0.0.1', 'network.proxy.type': 0, 'network.trr.mode': 5 }
-  return await firefox.launch({ channel: 'moz-firefox', executablePath: firefoxPath, firefoxUserPrefs })
+  const load = createRequire(join(await installTools('puppeteer-core@26.3.0'), 'package.json'))
+  const puppeteer = load('puppeteer-core') as { launch(options: object): Promise<AnyBrowser> }
+  const extraPrefsFirefox = { 'network.dns.forceResolve': '127.0.0.1', 'network.proxy.type': 0, 'network.trr.mode': 5 }
+  return await puppeteer.launch({
+    browser: 'firefox',
+    executablePath: firefoxPath,
+    extraPrefsFirefox,
+    timeout: INSTALL_MS,
+  })
 }
