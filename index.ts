@@ -111,6 +111,7 @@ export type {
   EntityScheduleOptions,
 } from './durable/entity/entity-options.ts'
 export type {
+  AnyFields,
   EntityFilter,
   EntityQuery,
   Erased,

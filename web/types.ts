@@ -191,14 +191,15 @@ export interface WebEntity<State, Functions = unknown> {
    * @throws LimitExceeded if 10,000 calls of this page are unanswered
    * @throws GreenroomError `NO_MEMBER`, or `LOGIN_REFUSED` or `INVITATION_REFUSED` once the status is `closed`
    */
-  run<Name extends keyof Functions & string>(
-    name: Name,
-    ...args: Functions[Name] extends (self: never, ...args: infer Args) => unknown ? Args : never
-  ): Promise<Functions[Name] extends (...args: never) => infer Result ? Awaited<Result> : never>
   run<Args extends unknown[], Result>(
     fn: Named<(self: never, ...args: Args) => Result>,
     ...args: NoInfer<Args>
   ): Promise<Awaited<Result>>
+  // The compiler explains a mistake by the last overload.
+  run<Name extends keyof Functions & string>(
+    name: Name,
+    ...args: Functions[Name] extends (self: never, ...args: infer Args) => unknown ? Args : never
+  ): Promise<Functions[Name] extends (...args: never) => infer Result ? Awaited<Result> : never>
   /** Returns the committed state, without waiting for a running call. It needs `call KIND#$read`, and throws as {@link run} does. */
   read(): Promise<State>
   /**

@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto'
+import { withoutSources } from '../../node/errors/error-source.ts'
 import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
@@ -67,7 +68,7 @@ export class Turn extends CancelScope {
   idOf(path: string, name: string, args: readonly unknown[]): string {
     const { of } = this
     const values = args.map((arg) => (isPortal(arg) ? null : arg))
-    const text = pack([of.path, of.name, of.callId, path, name, values], 'args')
+    const text = withoutSources(() => pack([of.path, of.name, of.callId, path, name, values], 'args'))
     const hash = createHash('sha256').update(text, 'latin1').digest('base64url').slice(0, 27)
     this.#made ??= new Map()
     const count = (this.#made.get(hash) ?? 0) + 1

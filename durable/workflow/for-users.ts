@@ -1,4 +1,6 @@
 // Keeps the unforeseen errors of runs from the users who see their states.
+import { GreenroomError } from '../../node/errors/errors.ts'
+import { isError } from '../../node/errors/is-error.ts'
 import { hideErrors, logIfUnforeseen } from '../../rpc/codec/hide-errors.ts'
 import type { Kind } from '../entity/kind.ts'
 import type { RunState } from './run-state.ts'
@@ -14,9 +16,13 @@ export function logForUsers(kind: Kind, key: string, error: unknown): void {
 export function runForUser(state: RunState): RunState {
   const { error, waitingFor, problem } = state
   const hidden = error === undefined ? undefined : hideErrors(error)
+  // Only an error is stored with its id.
+  const shown = isError(error)
+    ? hidden?.shown
+    : hidden && new GreenroomError('INTERNAL_ERROR', `it has failed: ${IN_LOG}`)
   return {
     ...state,
-    ...(hidden !== undefined && { error: hidden.shown }),
+    ...(shown !== undefined && { error: shown }),
     ...(waitingFor?.isUnforeseen === true && { waitingFor: { ...waitingFor, error: `it has failed: ${IN_LOG}` } }),
     ...(problem !== undefined && { problem: `it cannot go on: ${IN_LOG}` }),
   }

@@ -6,7 +6,7 @@ import { Cancelled, describeCauses, describeError, InvalidArgument } from '../..
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { placeInProgram } from '../../node/errors/stack-place.ts'
-import { hideErrors } from '../../rpc/codec/hide-errors.ts'
+import { hasUnforeseen } from '../../rpc/codec/hide-errors.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isClockFaked, startTimer, stopTimer } from '../../node/scopes/clock.ts'
@@ -169,7 +169,7 @@ export class StepAttempt {
       .slice(0, MAX_ERROR_LENGTH)
       .toWellFormed()
     this.#warn(`has failed in attempt ${this.#number}, and is tried again in ${delayMs} ms: ${text}`)
-    const failed = { count, attempt: this.#number, error: text, isUnforeseen: hideErrors(error) !== undefined }
+    const failed = { count, attempt: this.#number, error: text, isUnforeseen: hasUnforeseen(error) }
     return { failed, since: this.#since, delayMs }
   }
 

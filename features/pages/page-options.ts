@@ -36,7 +36,8 @@ export interface AcceptPagesOptions {
   ) => PageLogin | undefined | null | Promise<PageLogin | undefined | null>
   /**
    * Decides whether a page gets an error that a function has thrown. It is asked about each `cause` too, and must be
-   * synchronous. `false` replaces the error with one of the code `INTERNAL_ERROR`, and logs it under that one's `id`.
+   * synchronous. It gets a thrown value that is no `Error` as the `cause` of one.
+   * `false` replaces the error with one of the code `INTERNAL_ERROR`, and logs it under that one's `id`.
    * `undefined` keeps the default. **A bundled server needs it,** because its packages look like your own code. Default: an
    * error of your own code is shown, and one of a package or of Node is not.
    */

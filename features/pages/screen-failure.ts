@@ -1,6 +1,7 @@
-import { warnRarely } from '../../node/actor/warn-rarely.ts'
+import { warnRarely, warnWhole } from '../../node/actor/warn-rarely.ts'
 import { sourceOf } from '../../node/errors/error-source.ts'
 import { RemoteActorError, showActor } from '../../node/errors/errors.ts'
+import { isError } from '../../node/errors/is-error.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { hideErrors, logHidden } from '../../rpc/codec/hide-errors.ts'
 import type { PageSettings } from './page-options.ts'
@@ -20,18 +21,25 @@ export function screenFailure(error: unknown, request: FailedRequest, showError:
   if (!(error instanceof RemoteActorError) || wasRefused(error)) return error
   const { cause, origin, path } = error
   const hidden = hideErrors(cause, (one) => !isShown(one, showError))
-  if (hidden === undefined) return error
   const what = `${request.functionId} in ${showActor(origin)}, for the user ${JSON.stringify(request.user)},`
+  if (hidden === undefined) {
+    // These are usually bugs, of which only the user would learn.
+    if (cause instanceof TypeError || cause instanceof ReferenceError)
+      warnWhole(request.source, 'pages', `${what} has failed:`, cause)
+    return error
+  }
   logHidden(request.source, what, hidden.id, cause)
   return new RemoteActorError(origin, path, hidden.shown, '')
 }
 
-function isShown(error: Error, showError: ShowError): boolean {
-  const source = sourceOf(error)
+function isShown(thrown: unknown, showError: ShowError): boolean {
+  const source = sourceOf(thrown)
   // A page needs these to decide whether to try again.
   if (source === 'request') return true
   try {
-    const answer: unknown = showError(error)
+    const answer: unknown = showError(
+      isError(thrown) ? thrown : new Error('a value that is no Error', { cause: thrown }),
+    )
     return answer === undefined ? source === 'app' : answer === true
   } catch (fault) {
     warnRarely(showError, 'pages', "an error was hidden from a page, because 'showError' has failed", fault)

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
 import { GreenroomError, LimitExceeded } from './errors.ts'
+import { isError } from './is-error.ts'
 import { isInPackage } from './stack-place.ts'
 
 /**
@@ -29,14 +30,24 @@ const REQUEST_CODES: ReadonlySet<string> = new Set([
 ])
 /** Assertions and native code raise these with the application's line at the top of the stack. */
 const NATIVE_CODE = /^(?:ERR_(?:ASSERTION|SQLITE_|OSSL_|CRYPTO_|INVALID_ARG_|INVALID_URL)|SQLITE_)/
+/** So do these packages, which remove their own lines from the stack. */
+const PACKAGES_NAME = /^(?:\$?ZodError|AssertionError)$/
 const FRAME = '\n    at '
 const ID_BYTES = 6
 
 const sources = new WeakMap<Error, ErrorSource>()
-const ids = new WeakMap<Error, string>()
+const ids = new WeakMap<object, string>()
+let isSilent = false
 
-export function sourceOf(error: Error): ErrorSource {
-  return sources.get(error) ?? classify(error, error.stack)
+export function sourceOf(thrown: unknown): ErrorSource {
+  try {
+    if (isError(thrown)) return sources.get(thrown) ?? classify(thrown, thrown.stack)
+    // Other values have no stack. Some database clients give their errors as plain objects.
+    return isObject(thrown) && 'message' in thrown ? 'unforeseen' : 'app'
+  } catch {
+    // A getter or a proxy has thrown.
+    return 'unforeseen'
+  }
 }
 
 /** Lets users see an error of greenroom that is only about their own request. */
@@ -46,22 +57,48 @@ export function aboutRequest<T>(error: T): T {
 }
 
 /** The id under which an error is logged. It is the same in every actor that the error reaches afterwards. */
-export function idOfError(error: Error): string {
-  if (!ids.has(error)) ids.set(error, randomBytes(ID_BYTES).toString('hex'))
-  return ids.get(error)!
+export function idOfError(thrown: unknown): string {
+  const id = describeId(thrown).id ?? randomBytes(ID_BYTES).toString('hex')
+  noteId(thrown, id)
+  return id
+}
+
+/** Runs `encode` without sources and ids, which differ between equal errors and between releases. */
+export function withoutSources<T>(encode: () => T): T {
+  isSilent = true
+  try {
+    return encode()
+  } finally {
+    isSilent = false
+  }
 }
 
 /** The fields to send with an error. */
 export function describeSource(error: Error): { source?: ErrorSource; id?: string } {
-  const id = ids.get(error)
-  return { source: sourceOf(error), ...(id !== undefined && { id }) }
+  return isSilent ? {} : { source: sourceOf(error), ...describeId(error) }
+}
+
+/** The field to send with any thrown value. */
+export function describeId(thrown: unknown): { id?: string } {
+  const id = isObject(thrown) && !isSilent ? ids.get(thrown) : undefined
+  return id === undefined ? {} : { id }
 }
 
 /** Reverses {@link describeSource}. Releases before 0.5.0 send neither field. @param stack empty if none was sent */
 export function noteSource(error: Error, { source, id }: Record<string, unknown>, stack: string): void {
   const isKnown = source === 'app' || source === 'request' || source === 'unforeseen'
   sources.set(error, isKnown ? source : guess(error, stack))
-  if (typeof id === 'string' && /^[0-9a-f]{1,32}$/.test(id)) ids.set(error, id)
+  noteId(error, id)
+}
+
+/** Reverses {@link describeId}. */
+export function noteId<T>(thrown: T, id: unknown): T {
+  if (isObject(thrown) && typeof id === 'string' && /^[0-9a-f]{1,32}$/.test(id)) ids.set(thrown, id)
+  return thrown
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null
 }
 
 /** Without a stack, only an error that has nothing but a message passes for the application's. */
@@ -74,7 +111,8 @@ function classify(error: Error, stack: unknown): ErrorSource {
   if (error instanceof LimitExceeded && error.limit === 'MAX_INDEXED_BYTES') return 'unforeseen'
   if (error instanceof GreenroomError && REQUEST_CODES.has(error.code)) return 'request'
   const frame = topFrame(error, stack)
-  if (frame === undefined || isInPackage(frame) || isNative(error)) return 'unforeseen'
+  if (frame === undefined || isInPackage(frame) || isNative(error) || PACKAGES_NAME.test(error.name))
+    return 'unforeseen'
   return error instanceof GreenroomError && isInLibrary(frame) ? 'unforeseen' : 'app'
 }
 

@@ -1,5 +1,5 @@
 import { classId, type ErrorClass, errorClass } from '../../node/errors/error-classes.ts'
-import { describeSource, type ErrorSource, noteSource } from '../../node/errors/error-source.ts'
+import { describeId, describeSource, type ErrorSource, noteId, noteSource } from '../../node/errors/error-source.ts'
 import { type ActorRef, describeError, ProtocolError, RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { ErrorValue, replaceErrors } from './error-value.ts'
@@ -39,7 +39,7 @@ interface EncodedError {
   /** Set once it has been logged. */
   id?: string
 }
-type EncodedThrown = { error: EncodedError } | { value: unknown }
+type EncodedThrown = { error: EncodedError } | { value: unknown; id?: string }
 
 /** A failure on the wire: the thrown value, its origin, and the actors that it passed through. */
 export interface EncodedFailure {
@@ -58,8 +58,8 @@ interface Budget {
   readonly depth: number
   readonly props: boolean
   readonly stacks: boolean
-  /** Replaces each error before it is encoded. */
-  readonly replace?: (error: Error) => Error
+  /** Replaces each error, or value in an error's place, before it is encoded. */
+  readonly replace?: (thrown: unknown) => unknown
 }
 
 const newBudget = (fidelity: Fidelity, stacks: boolean): Budget =>
@@ -117,8 +117,8 @@ export function decodeErrorValue(wire: unknown, meter: HeapMeter): unknown {
   return decodeThrown(wire, 0, { errors: MAX_ERROR_PARTS, meter }, 'at another actor')
 }
 
-/** Copies a thrown value as it would be sent, without stacks. `replace` gets each error in it, outermost first. */
-export function mapErrors(thrown: unknown, replace: (error: Error) => Error): unknown {
+/** Copies a thrown value as it would be sent, without stacks. `replace` gets it, and each cause and error in it. */
+export function mapErrors(thrown: unknown, replace: (thrown: unknown) => unknown): unknown {
   return decodeErrorValue(encodeThrown(thrown, 0, { ...newBudget('full', false), replace }), new HeapMeter())
 }
 
@@ -132,18 +132,18 @@ function sentStack(wire: unknown): string {
 }
 
 function encodeThrown(given: unknown, depth: number, budget: Budget, stack?: string): EncodedThrown {
-  if (!isError(given)) {
-    const sent = budget.props ? portable(given, depth, budget) : undefined
-    return sent ?? { value: safeText(() => describeError(given), budget) }
-  }
   const thrown = budget.replace?.(given) ?? given
+  if (!isError(thrown)) {
+    const sent = budget.props ? portable(thrown, depth, budget) : undefined
+    return { ...(sent ?? { value: safeText(() => describeError(thrown), budget) }), ...describeId(thrown) }
+  }
   budget.errors -= 1
   const error: EncodedError = {
     classes: classChain(thrown),
     name: attempt(() => String(thrown.name))?.slice(0, budget.text) ?? '',
     message: safeText(() => thrown.message, budget),
     props: budget.props ? ownProperties(thrown, depth, budget) : {},
-    ...(attempt(() => describeSource(thrown)) ?? { source: 'unforeseen' }),
+    ...describeSource(thrown),
   }
   if (!isPlain(error.message)) error.exactMessage = new Uint8Array(Buffer.from(error.message, 'utf16le'))
   if (budget.stacks) error.stack = safeText(() => stack ?? thrown.stack ?? '', budget)
@@ -174,7 +174,7 @@ function decodeThrown(
   where: string,
 ): unknown {
   const thrown = record(wire)
-  if (!('error' in thrown)) return thrown['value']
+  if (!('error' in thrown)) return noteId(thrown['value'], thrown['id'])
   if (depth > MAX_ERROR_DEPTH) throw new ProtocolError('an error is nested too deep')
   if (--budget.errors < 0) throw new ProtocolError(`an error has more than ${MAX_ERROR_PARTS} errors in it`)
   const encoded = record(thrown['error'])

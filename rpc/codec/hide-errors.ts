@@ -11,22 +11,26 @@ export interface Hidden {
   readonly id: string
 }
 
-function isUnforeseen(error: Error): boolean {
-  return sourceOf(error) === 'unforeseen'
+function isUnforeseen(thrown: unknown): boolean {
+  return sourceOf(thrown) === 'unforeseen'
 }
 
 /**
  * Copies a thrown value with a plain failure in place of each hidden error, at any depth, and of each error that quotes one.
  * Returns undefined if nothing is hidden.
  */
-export function hideErrors(thrown: unknown, isHidden: (error: Error) => boolean = isUnforeseen): Hidden | undefined {
+export function hideErrors(thrown: unknown, isHidden: (part: unknown) => boolean = isUnforeseen): Hidden | undefined {
   const hidden = errorsIn(thrown).filter(isHidden)
-  if (hidden[0] === undefined) return undefined
+  if (hidden.length === 0) return undefined
   const id = idOfError(hidden[0])
-  const quotesHidden = (error: Error): boolean =>
-    errorsIn(error).some((inner) => hidden.includes(inner) && inner.message !== '' && quotes(error, inner))
+  const quotesHidden = (error: unknown): boolean =>
+    errorsIn(error).some((inner) => hidden.includes(inner) && quotes(error, inner))
   const shown = mapErrors(thrown, (error) => (hidden.includes(error) || quotesHidden(error) ? plainFailure(id) : error))
   return { shown, id }
+}
+
+export function hasUnforeseen(thrown: unknown): boolean {
+  return errorsIn(thrown).some(isUnforeseen)
 }
 
 /** Gives an unforeseen error its id, and logs it with its stack. @param source what shares the log's rate limit */
@@ -44,13 +48,18 @@ function plainFailure(id: string): Error {
   return Object.assign(error, { id })
 }
 
-function quotes(outer: Error, inner: Error): boolean {
-  return String(outer.message).includes(inner.message)
+function quotes(outer: unknown, inner: unknown): boolean {
+  return messageOf(inner) !== '' && messageOf(outer).includes(messageOf(inner))
 }
 
-/** The value itself if it is an error, and all errors that would be sent with it. */
-function errorsIn(thrown: unknown): Error[] {
-  const errors = new Set<Error>()
+function messageOf(thrown: unknown): string {
+  const message = typeof thrown === 'string' ? thrown : (thrown as Partial<Error> | undefined)?.message
+  return typeof message === 'string' ? message : ''
+}
+
+/** The value itself, and all causes and errors that would be sent with it. */
+function errorsIn(thrown: unknown): unknown[] {
+  const errors = new Set<unknown>()
   mapErrors(thrown, (error) => {
     errors.add(error)
     return error

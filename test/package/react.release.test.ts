@@ -40,7 +40,11 @@ test('the page type-checks, and a wrong name or argument does not', async () => 
   await writeFile(join(project, 'wrong.tsx'), [app, ...lines].join('\n'))
   await writeFile(
     join(project, 'check.json'),
-    JSON.stringify({ extends: './tsconfig.json', files: ['wrong.tsx', 'server.ts'] }),
+    JSON.stringify({
+      extends: './tsconfig.json',
+      compilerOptions: { declaration: true },
+      files: ['wrong.tsx', 'server.ts'],
+    }),
   )
   expect(await execute(join(checkout, 'node_modules/.bin/tsc'), ['-p', 'check.json'], project)).toBe('')
 })

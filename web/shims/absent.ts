@@ -14,6 +14,14 @@ export function describeSource(): object {
   return {}
 }
 
+export function describeId(): object {
+  return {}
+}
+
+export function noteId<T>(thrown: T): T {
+  return thrown
+}
+
 export function aboutRequest<T>(error: T): T {
   return error
 }

@@ -13,7 +13,8 @@ function TodoList(): ReactNode {
 
   function save(call: Promise<unknown>): void {
     setProblem('')
-    call.catch((failure: Error) => setProblem(failure.message))
+    // If the function has thrown, its error is the cause.
+    call.catch((failure: Error) => setProblem((failure.cause instanceof Error ? failure.cause : failure).message))
   }
 
   if (state === undefined) return <p>{error?.message ?? 'Loading…'}</p>

@@ -5,6 +5,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { inspect } from 'node:util'
 import * as v from 'valibot'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { z } from 'zod'
 import { entity, expose, type Self, waitForActor, workflow } from '../../../index.ts'
 import { openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { joinMesh, type WebMesh } from '../../../web/index.ts'
@@ -28,6 +29,9 @@ const ofPackage = (): Error => caught(() => v.parse(v.number(), SECRET))
 const UNFORESEEN = {
   'an assertion': () => caught(() => assert.equal(SECRET, 'a two')),
   'a package': ofPackage,
+  'a package that trims its stack': () => caught(() => z.record(z.string(), z.number()).parse({ [SECRET]: '' })),
+  'a plain object': () => ({ message: 'duplicate key', details: SECRET }),
+  'a plain cause': () => new Error('the move has failed', { cause: { message: SECRET } }),
   'a file': () => caught(() => readFileSync(`/${SECRET}`)),
   'JSON.parse': () => caught(() => JSON.parse(SECRET)),
   'a database': () => {
@@ -39,7 +43,7 @@ const UNFORESEEN = {
   'a property': () => Object.assign(new Error('the move has failed'), { details: [{ error: ofPackage() }] }),
   'one of several': () => new AggregateError([new Error('mine'), ofPackage()]),
 }
-type Fault = keyof typeof UNFORESEEN | 'own'
+type Fault = keyof typeof UNFORESEEN | 'own' | 'own value' | 'bug'
 
 class SoldOut extends Error {
   override name = 'SoldOut'
@@ -47,6 +51,8 @@ class SoldOut extends Error {
 }
 
 function fail(fault: Fault): never {
+  if (fault === 'bug') throw new TypeError('seats is not a function')
+  if (fault === 'own value') throw { reason: 'full' }
   throw fault === 'own' ? new SoldOut('no seat is left') : UNFORESEEN[fault]()
 }
 async function* failLater(fault: Fault): AsyncGenerator<number> {
@@ -126,8 +132,9 @@ describe.each(Object.entries(ROUTES))('from %s', (_route, request) => {
     for (const fault of Object.keys(UNFORESEEN) as Fault[]) {
       const text = inspect(await failureOf(request(page, fault)), { depth: 20 })
       expect({ fault, text }).toEqual({ fault, text: expect.stringContaining('INTERNAL_ERROR') })
-      const [, id] = /under the id (\w+)/.exec(text)!
-      expect(log.text().slice(log.text().indexOf(id!))).toContain(SECRET)
+      // A run stores a plain object without an id, so its key serves as one.
+      const [, id = JSON.stringify(fault)] = /under the id (\w+)/.exec(text) ?? []
+      expect(log.text().slice(log.text().indexOf(id))).toContain(SECRET)
     }
     expect(valve.received()).not.toContain(SECRET)
   })
@@ -167,6 +174,12 @@ test('an error of greenroom names no hidden field', async () => {
   expect(log.text()).toContain(SECRET)
 })
 
+test("a bug in the application's own code is shown, and logged", async () => {
+  await using opened = await openPage()
+  await expect(ROUTES['an entity'](opened.page, 'bug')).rejects.toThrow('seats is not a function')
+  expect(opened.log.text()).toContain('seats is not a function')
+})
+
 test('an actor gets every error whole', async () => {
   await expect(mesh.act(() => games.get('one').run(move, 'a package'))).rejects.toThrow(SECRET)
 })
@@ -174,6 +187,8 @@ test('an actor gets every error whole', async () => {
 test.each([
   ['shows a package', (error: Error) => error.name === 'ValiError', 'a package', { name: 'ValiError' }],
   ['hides an own error', () => false, 'own', { code: 'INTERNAL_ERROR' }],
+  ['hides a value that is no error', () => false, 'own value', { code: 'INTERNAL_ERROR' }],
+  ['leaves such a value to the default', () => undefined, 'own value', { reason: 'full' }],
   ['leaves the default', () => undefined, 'own', { name: 'SoldOut' }],
   ['hides when it throws', () => assert.fail(), 'own', { code: 'INTERNAL_ERROR' }],
   ['hides when it is async', (async () => true) as never, 'a package', { code: 'INTERNAL_ERROR' }],
