@@ -161,7 +161,7 @@ describe.skipIf(!hasChromium)('entities in a page (needs chromium)', () => {
       expect(errors).toEqual(
         [
           /^NotExposed.*cart#missing/,
-          /stream/,
+          /does not return a value/,
           /not a function of this entity/,
           /id is empty/,
           /1,?024/,
