@@ -1,7 +1,7 @@
 // Asks the hosts what they run, and says how to reach each.
 import type { MemberSnapshot } from '../../discovery/shell/snapshot.ts'
 import { showName } from '../../node/actor/show-name.ts'
-import { NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
+import { NotExposed, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
@@ -109,7 +109,9 @@ async function requireBuiltin(
 
 /** Whether a call failed because the host's release is older than the built-in. */
 export function lacksBuiltin(error: unknown): boolean {
-  return error instanceof RemoteActorError && error.cause instanceof NotExposed
+  const cause = error instanceof RemoteActorError ? error.cause : undefined
+  // A host that requires grants knows no right for such a built-in, and refuses it as one for its own tree.
+  return cause instanceof NotExposed || (cause instanceof NotGranted && cause.right === undefined)
 }
 
 /** False also if the host does not say. */
