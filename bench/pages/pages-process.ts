@@ -22,6 +22,7 @@ const system = process.argv[2] as System
 const load = createRequire(import.meta.url)
 
 let watches = 0
+const subscribing: Promise<void>[] = []
 /** How many watches have received each change. */
 const receivers = new Map<number, number>()
 let onBoard: (() => void) | undefined
@@ -44,7 +45,13 @@ async function openGreenroom(address: string, { user, keys }: Page): Promise<voi
     for await (const board of mesh.entity<Board>('board', key).watch()) receive(board)
   }
   for (const key of keys) watch(key).catch(fail)
-  if (system === 'subscribed') (await mesh.topic('news').subscribe()).next().catch(fail)
+  if (system === 'subscribed')
+    subscribing.push(
+      mesh
+        .topic('news')
+        .subscribe()
+        .then((news) => void news.next().catch(fail), fail),
+    )
 }
 
 async function openSocketIo(address: string, { keys }: Page): Promise<void> {
@@ -68,6 +75,7 @@ const functions = {
       watches += page.keys.length
       await openPage(address, page)
     }
+    await Promise.all(subscribing.splice(0))
   },
 
   /** Waits until every watch has received this very change, and returns their number. */

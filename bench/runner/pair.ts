@@ -35,7 +35,7 @@ export const PAIRS = {
 export type PairName = keyof typeof PAIRS
 
 /** Timeout for a pair's start and for each command. `ship` builds and installs the package as it starts. */
-const TIMEOUT_MS = 240_000
+const TIMEOUT_MS = 600_000
 /** Time that a disconnected pair has to exit before it is killed. `ship` has many files to remove. */
 const END_MS = 60_000
 
