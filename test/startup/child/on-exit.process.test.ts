@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { currentActor, findActor, joinMesh, openNursery, run, shield, sleep, waitForActor } from '../../../index.ts'
+import { openTestMesh } from '../../../testing/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { within } from '../../support/within.ts'
@@ -73,7 +74,24 @@ test('a root runs its onExit handlers after its tasks and its main function', as
   expect(log).toEqual(['task', 'main', 'released'])
 })
 
-test('a cancelled actor can start actors in onExit, and start and find them behind a shield', async () => {
+// The handlers have only a second, in which a busy machine cannot start a thread. A test mesh needs none.
+test('an actor can start and call another in onExit', async () => {
+  let wasHelped = false
+  await using mesh = await openTestMesh()
+  const leaving = await mesh.startActor('leaving')
+  const callAnother = async (): Promise<void> =>
+    await openPatientNursery(async (nursery) => {
+      const helper = await nursery.startActor('helper', { modules: [holding] })
+      await helper.run(isHolding)
+      wasHelped = true
+      nursery.cancel()
+    })
+  await leaving.act(() => currentActor().onExit(callAnother))
+  await leaving.leave()
+  expect(wasHelped).toBe(true)
+})
+
+test('a cancelled actor can start and find actors behind a shield', async () => {
   let helped = 0
   const callAnother = async (): Promise<void> =>
     await openPatientNursery(async (nursery) => {
@@ -93,7 +111,6 @@ test('a cancelled actor can start actors in onExit, and start and find them behi
   const stop = new AbortController()
   const end = run(
     async () => {
-      currentActor().onExit(callAnother)
       setImmediate(() => stop.abort())
       try {
         await sleep(600_000)
@@ -105,7 +122,7 @@ test('a cancelled actor can start actors in onExit, and start and find them behi
     { signal: stop.signal },
   )
   await expect(end).rejects.toMatchObject({ name: 'AbortError' })
-  expect(helped).toBe(3)
+  expect(helped).toBe(2)
 })
 
 test('a nursery that onExit leaves open ends with the actor', async () => {
