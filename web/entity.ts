@@ -1,5 +1,5 @@
 import { type CallOrder, ENTITY_CALL_MS, PRESENCE, READ, WATCH } from '../durable/entity/protocol.ts'
-import { showKey } from '../durable/entity/show-key.ts'
+import { showKey } from '../node/actor/show-key.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../node/input/read-options.ts'

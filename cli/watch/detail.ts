@@ -1,5 +1,6 @@
 import type { ActorTree, ActorVitals, ChildTree, FunctionStats } from '../../index.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
+import { showCalled } from '../../node/actor/show-key.ts'
 import type { ActorView } from '../model/mesh-model.ts'
 import {
   labelsOf,
@@ -150,8 +151,8 @@ function errorLines({ errors }: ActorView, now: number): Line[] {
 function treeLines(tree: ActorTree, now: number, columns: number): Line[] {
   const age = (since: number): string => showMs(Math.max(0, now - since))
   const waits = tree.waits.map(({ what, since }) => plain(`  ${visible(what)}, for ${age(since)}`))
-  const serves = tree.serves.map(({ functionId, caller, since }) =>
-    plain(`  ${visible(functionId)} for ${showName(caller)}, for ${age(since)}`),
+  const serves = tree.serves.map(({ caller, since, ...call }) =>
+    plain(`  ${visible(showCalled(call))} for ${showName(caller)}, for ${age(since)}`),
   )
   const children = tree.nurseries.flatMap((nursery) => [
     ...nursery.children.map((child) => childLine(child, age)),

@@ -3,6 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
+import { noteServedKey } from '../../rpc/callee/task.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { type AnyFunction, expose, type ExposedModule } from '../../rpc/functions/exposed.ts'
 import type { Replica } from '../replica/replica.ts'
@@ -98,6 +99,7 @@ async function* serveList(kind: Kind, routed: unknown): AsyncGenerator<unknown, 
 export function handleOf(kind: Kind, to: unknown): Handle<unknown> {
   refuseUser()
   const { key, ...options } = readAddress(to)
+  noteServedKey(key)
   return new Handle(kind, key, { ...NO_OPTIONS, ...options })
 }
 

@@ -7,6 +7,7 @@ import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../..
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
+import { noteServedKey } from '../../rpc/callee/task.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { EntityClient } from '../entity/client/client.ts'
 import { type Kind, kinds } from '../entity/kind.ts'
@@ -196,6 +197,7 @@ export class Replica {
     checkEnvelope(envelope)
     const call = callOf(kind, name, envelope, args, currentUser())
     const { key, user, lastRun, isRepeat, receipt } = call
+    noteServedKey(key)
     const { purger } = this.#replicaStore
     if (lastRun > purger.now() + MAX_EXPIRY_MS)
       throw new InvalidArgument(`the caller's clock is days ahead of that of ${this.#runtime.self.name}: correct one`)
@@ -222,6 +224,7 @@ export class Replica {
 
   /** Returns the committed state. It does not wait for the key's running call. */
   async read(kind: Kind, key: unknown): Promise<Reply> {
+    noteServedKey(key)
     const user = currentUser()
     const refusal = this.#refuse(kind, user)
     if (refusal !== undefined) return refusal
@@ -236,6 +239,7 @@ export class Replica {
   }
 
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
+    noteServedKey(key)
     const refusal = this.#refuse(kind)
     if (refusal !== undefined) yield refusal
     else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
@@ -243,6 +247,7 @@ export class Replica {
 
   /** @param isForwarded whether another replica asks for a step that runs here, which a drain waits for anyway */
   async *follow(kind: Kind, key: unknown, user: string | undefined, isForwarded: boolean): AsyncGenerator<Reply, void> {
+    noteServedKey(key)
     const ref = { kind, key: key as string, path: pathOf(kind.name, key) }
     const refusal = this.#refuse(kind, user)
     if (refusal !== undefined) yield refusal

@@ -25,6 +25,7 @@ export async function* followRun(
   const draining = new CancelScope()
   const participant = { onBegin: async (): Promise<void> => draining.cancel('this actor is draining') }
   const scope = new CallScope(currentScope(), draining, NO_OPTIONS, `following a run of '${workflow}'`)
+  scope.key = key
   const open = (portal: Member['portal']): AsyncIterable<unknown> => portal.stream(functionId, [key])
   const filter = new EmittedFilter()
   drain?.participants.add(participant)

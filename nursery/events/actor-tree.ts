@@ -45,11 +45,15 @@ export interface PendingWait {
   readonly since: number
   /** The callee, if the operation is a call. */
   readonly actor?: ActorRef
+  /** The key of the entity or workflow run that is called, cut to 100 characters. */
+  readonly key?: string
 }
 
 /** An incoming call in progress. */
 export interface ServedCall {
   readonly functionId: string
+  /** The key of the entity or workflow run that is called, cut to 100 characters. */
+  readonly key?: string
   /** The name is empty if the caller is not a known actor of the mesh. */
   readonly caller: ActorRef
   readonly since: number

@@ -1,7 +1,8 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { readOptions, type OptionTypes } from '../../node/input/read-options.ts'
 import { namedWaits } from '../../node/scopes/waits.ts'
-import { ask } from '../../rpc/functions/define-builtin.ts'
+import { calledKey } from '../../rpc/caller/call-scope.ts'
+import { ask, isBuiltin } from '../../rpc/functions/define-builtin.ts'
 import { TREE } from '../events/builtins.ts'
 import { Portal } from '../../rpc/caller/portal.ts'
 import { type ActorRuntime, currentRuntime, type LiveNursery } from '../runtime/actor-runtime.ts'
@@ -25,6 +26,7 @@ import { type ChildRecorder, whyCancelled } from '../events/report.ts'
 import { guardedOnOpenHost } from '../process/hosted-owners.ts'
 import { wallClock } from './wall-clock.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
+import { cutKey, showCalled } from '../../node/actor/show-key.ts'
 
 /** Children get this share of their parent's timeout, so the parent has time to report those that do not answer. */
 const SHARE_BELOW = 0.75
@@ -107,11 +109,16 @@ export async function describeActor(runtime: ActorRuntime, bounds: TreeBounds): 
 
 function waitsOf({ rpc }: ActorRuntime): PendingWait[] {
   const since = wallClock()
-  const calls = rpc.activeCalls().made.map((call): PendingWait => ({
-    what: truncate(`calling ${call.functionId} in ${call.actor.name}`, MAX_TREE_TEXT),
-    since: since(call.since),
-    actor: { name: call.actor.name, id: call.actor.id },
-  }))
+  const calls = rpc.activeCalls().made.map((call): PendingWait => {
+    const { functionId, scope, actor } = call
+    const key = isBuiltin(functionId) ? undefined : calledKey(scope)
+    return {
+      what: truncate(`calling ${showCalled({ functionId, key })} in ${actor.name}`, MAX_TREE_TEXT),
+      since: since(call.since),
+      actor: { name: actor.name, id: actor.id },
+      ...(key !== undefined && { key: cutKey(key) }),
+    }
+  })
   const waits = namedWaits().map((wait): PendingWait => ({
     what: truncate(wait.what, MAX_TREE_TEXT),
     since: since(wait.since),
@@ -127,6 +134,7 @@ function servesOf({ rpc, discovery }: ActorRuntime): ServedCall[] {
       const name = discovery.state.registry.get(call.peer)?.name ?? ''
       return {
         functionId: truncate(call.functionId, MAX_TREE_TEXT),
+        ...(call.key !== undefined && { key: cutKey(call.key) }),
         caller: { name, id: call.peer },
         since: since(call.since),
       }

@@ -1,3 +1,4 @@
+import { showCalled } from '../../node/actor/show-key.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { ActorTree, ChildTree, EndedChild, NurseryTree } from '../events/actor-tree.ts'
 import { showGiven } from '../../node/input/read-options.ts'
@@ -28,8 +29,8 @@ function actorBranches(tree: ActorTree): Branch[] {
   const { waits, serves, nurseries, leftOut } = tree
   return [
     ...waits.map(({ what, since }) => leaf(`is ${oneLine(what)} (${age(tree, since)})`)),
-    ...serves.map(({ functionId, caller, since }) =>
-      leaf(`runs ${oneLine(functionId)} for ${oneLine(caller.name) || showId(caller.id)} (${age(tree, since)})`),
+    ...serves.map(({ caller, since, ...call }) =>
+      leaf(`runs ${oneLine(showCalled(call))} for ${oneLine(caller.name) || showId(caller.id)} (${age(tree, since)})`),
     ),
     ...joinPools(nurseries).map((nursery) => nurseryBranch(tree, nursery)),
     ...more(leftOut),

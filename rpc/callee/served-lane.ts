@@ -125,8 +125,8 @@ export class ServedLane {
   }
 
   *activeCalls(): Generator<CallServed> {
-    for (const { functionId, began } of this.#tasks.values())
-      if (began !== undefined) yield { functionId, peer: this.#peer, since: began.at }
+    for (const { functionId, key, began } of this.#tasks.values())
+      if (began !== undefined) yield { functionId, key, peer: this.#peer, since: began.at }
   }
 
   tasks(): Iterable<Task> {

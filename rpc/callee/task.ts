@@ -17,6 +17,8 @@ export class Task extends CancelScope {
   readonly span: TraceSpan | undefined
   /** The user for whom the peer has called. */
   user: string | undefined
+  /** The key of the entity that is called, for trees. */
+  key: string | undefined
   /** `counter` and `began` are unset for built-ins. */
   counter: CallCounter | undefined
   began: BatchTime | undefined
@@ -63,6 +65,12 @@ export class Task extends CancelScope {
     this.heap?.close()
     super.close()
   }
+}
+
+/** Notes which entity the running call is for. Call it in the exposed function, before that opens a scope. */
+export function noteServedKey(key: unknown): void {
+  const task = currentScope()
+  if (task instanceof Task && typeof key === 'string') task.key = key
 }
 
 /** Wraps an exposed function, so that its calls wait for `released`. Each can be cancelled meanwhile. */

@@ -12,6 +12,8 @@ import { HoldableTimer } from '../../node/scopes/holds.ts'
  * timeout can cancel it.
  */
 export class CallScope extends CancelScope implements ExplainingScope {
+  /** The key of the entity that is called, for trees. */
+  key: string | undefined
   readonly #unlink: (() => void)[] = []
   #translated: { reason: Cancelled; error: unknown } | undefined
 
@@ -64,4 +66,10 @@ export class CallScope extends CancelScope implements ExplainingScope {
     this.#translated = { reason, error }
     this.cancel(reason)
   }
+}
+
+/** The key of the entity for which a request is made in this scope, if any. */
+export function calledKey(scope: CancelScope | undefined): string | undefined {
+  const calls = scope?.lineage().filter((one) => one instanceof CallScope)
+  return calls?.find(({ key }) => key !== undefined)?.key
 }

@@ -251,8 +251,8 @@ export class Lane implements CallLane {
   /** Lists the sent and queued calls. */
   *activeCalls(): Generator<CallMade> {
     for (const calls of [this.#inFlight.all(), this.#queue.members()])
-      for (const { functionId, began } of calls)
-        if (began !== undefined) yield { functionId, actor: this.peer, since: began.at }
+      for (const { functionId, began, scope } of calls)
+        if (began !== undefined) yield { functionId, scope, actor: this.peer, since: began.at }
   }
 
   /** Asks the whole actor to end. The outcome is its acknowledgement. */

@@ -1,3 +1,4 @@
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRef } from '../../node/errors/errors.ts'
 import type { ActorStats, CallStats, FunctionStats } from '../../node/actor/actor-stats.ts'
 import { LatencyHistogram } from './latency-histogram.ts'
@@ -260,6 +261,7 @@ function readFunction({ id, kind, calls }: CountedFunction): FunctionStats {
 /** An outgoing call that has no outcome yet. */
 export interface CallMade {
   readonly functionId: string
+  readonly scope: CancelScope | undefined
   readonly actor: ActorRef
   /** On the clock of `performance.now()`. */
   readonly since: number
@@ -268,6 +270,8 @@ export interface CallMade {
 /** An incoming call that is running. */
 export interface CallServed {
   readonly functionId: string
+  /** Set for a call of an entity. */
+  readonly key?: string | undefined
   /** Peer id of the caller. */
   readonly peer: string
   /** On the clock of `performance.now()`. */

@@ -1,4 +1,5 @@
 import { gatewayLinkOf } from '../../../features/guest/feature.ts'
+import { showKey } from '../../../node/actor/show-key.ts'
 import { Condition } from '../../../node/async/condition.ts'
 import { NotExposed } from '../../../node/errors/errors.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
@@ -32,7 +33,6 @@ import {
   WATCH,
 } from '../protocol.ts'
 import type { Erased, EraseOptions } from '../query-types.ts'
-import { showKey } from '../show-key.ts'
 import { newId, Turn } from '../turn.ts'
 import { Attempts, purposeOf } from './attempts.ts'
 import { CallWindow } from './call-window.ts'
@@ -103,6 +103,7 @@ export class EntityClient {
     // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
     const doing = parent === undefined ? `calling ${functionId} of ${showKey(key)}` : `calling ${functionId}`
     const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, doing)
+    scope.key = key
     const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
     // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.
     let round = 0
@@ -165,6 +166,7 @@ export class EntityClient {
 
   async read(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
     const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `reading an entity '${kind}'`)
+    scope.key = key
     try {
       return await this.#read(kind, key, scope)
     } catch (error) {
@@ -181,6 +183,7 @@ export class EntityClient {
   /** @param endsAtDrain set for another actor's watch, which would hold up this actor's drain */
   async *watch(watched: Watched, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
     const scope = new CallScope(currentScope(), NEVER, options, `watching an entity '${watched.kind}'`)
+    scope.key = watched.key
     const changed = new Condition()
     let newest: readonly [unknown] | undefined
     let last: string | undefined
