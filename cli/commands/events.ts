@@ -5,6 +5,7 @@ import { CommandError, EXIT } from '../command-error.ts'
 import { MIN_ID_CHARACTERS, possibleNames, splitNames } from '../mesh/find-one.ts'
 import { withMesh } from '../mesh/with-mesh.ts'
 import type { MeshView } from '../mesh/mesh-view.ts'
+import { InstanceHosts } from '../model/instance-hosts.ts'
 import { showEvent } from '../output/show-event.ts'
 import { showTime } from '../output/text.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
@@ -37,17 +38,22 @@ export async function events(typed: readonly string[], options: InspectOptions['
       ...(timeout === undefined ? {} : { timeoutMs: timeout }),
     })
     const isWanted = (event: MeshEvent): boolean => type === undefined || type.includes(event.type)
+    const sentences = new Sentences(meshView, timeout)
     const print = async (event: MeshEvent): Promise<void> => {
       if (isWanted(event))
-        await (output.json ? output.item(event) : output.line(`${showTime(event.at)} ${showEvent(event)}`))
+        await (output.json ? output.item(event) : output.line(`${showTime(event.at)} ${await sentences.of(event)}`))
       // Even with --type, say which root's events are missing.
-      else if (event.type === 'silent' && !output.json) output.note(showEvent(event))
+      else if (event.type === 'silent' && !output.json) output.note(await sentences.of(event))
     }
     if (follow) {
-      for await (const event of all) await print(event)
+      for await (const event of all) {
+        sentences.instances.takeEvent(event)
+        await print(event)
+      }
       return EXIT.done
     }
     const past = await Array.fromAsync(all)
+    for (const event of past) sentences.instances.takeEvent(event)
     // Gaps do not count towards --recent.
     const gaps = past.filter((event) => event.type === 'silent')
     const known = past.filter((event) => event.type !== 'silent' && isWanted(event))
@@ -60,11 +66,38 @@ export async function events(typed: readonly string[], options: InspectOptions['
   })
 }
 
-/** Completes the id suffixes of actors that have ended, from the events that name them. */
-async function idsOfGone({ observer }: MeshView, gone: readonly string[], timeoutMs?: number): Promise<string[]> {
-  if (gone.length === 0) return []
+/** Words events, and names each instance with its host. */
+class Sentences {
+  readonly instances = new InstanceHosts()
+  readonly #meshView: MeshView
+  readonly #timeoutMs: number | undefined
+  #hasReadPast = false
+
+  constructor(meshView: MeshView, timeoutMs: number | undefined) {
+    this.#meshView = meshView
+    this.#timeoutMs = timeoutMs
+    this.instances.takeMembers(meshView.members())
+  }
+
+  async of(event: MeshEvent): Promise<string> {
+    // Only the `up` and `down` of an ended instance name its host, and a filter or --recent may have left those out.
+    if (!this.#hasReadPast && this.instances.lacksRootOf(event)) {
+      this.#hasReadPast = true
+      for (const past of await readPast(this.#meshView, this.#timeoutMs)) this.instances.takeEvent(past)
+    }
+    return showEvent(this.instances.withHosts(event))
+  }
+}
+
+async function readPast({ observer }: MeshView, timeoutMs: number | undefined): Promise<MeshEvent[]> {
   const request = { recent: MAX_RECENT_EVENTS, follow: false, ...(timeoutMs === undefined ? {} : { timeoutMs }) }
-  const past = await Array.fromAsync(observer.events(request))
+  return await Array.fromAsync(observer.events(request))
+}
+
+/** Completes the id suffixes of actors that have ended, from the events that name them. */
+async function idsOfGone(meshView: MeshView, gone: readonly string[], timeoutMs?: number): Promise<string[]> {
+  if (gone.length === 0) return []
+  const past = await readPast(meshView, timeoutMs)
   const named = past.flatMap((event) => Object.values(event).filter(isRef))
   return [...new Set(gone.flatMap((one) => filterByIdEnd(named, one, MIN_ID_CHARACTERS)).map(({ id }) => id))]
 }

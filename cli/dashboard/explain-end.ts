@@ -1,4 +1,5 @@
 import { explainActor, GreenroomError } from '../../index.ts'
+import { InstanceHosts } from '../model/instance-hosts.ts'
 import { showHistoryGap } from '../output/show-entry.ts'
 import type { Ref, TimelineRow, Why } from './messages.ts'
 import { refOf } from './ref-of.ts'
@@ -10,13 +11,15 @@ const HOW_TO_RECORD = "causes need a history, which 'greenroom up' and programs 
  * Explains an actor's end from the history, or else from the live events.
  *
  * @param mesh undefined if it has no history
+ * @param instances names the hosts of instances, which entries do not record
  */
 export async function explainEnd(
   mesh: string | undefined,
   events: readonly TimelineRow[],
   given: string,
+  instances: InstanceHosts = new InstanceHosts(),
 ): Promise<Why> {
-  const recorded = mesh === undefined ? undefined : await fromHistory(mesh, given)
+  const recorded = mesh === undefined ? undefined : await fromHistory(mesh, given, instances)
   // Of several actors with the given name, the last to end.
   const named = events
     .flatMap(({ parts, ended }) => parts.filter((part): part is Ref => refersTo(part, given) && part.id === ended))
@@ -28,10 +31,11 @@ export async function explainEnd(
   return { actor, state: chain.length > 0 ? 'ended' : 'unknown', chain, complete: false, gaps: [gap] }
 }
 
-async function fromHistory(mesh: string, given: string): Promise<Why | undefined> {
+async function fromHistory(mesh: string, given: string, instances: InstanceHosts): Promise<Why | undefined> {
   try {
     const { actor, state, chain, complete, gaps } = await explainActor(given, { mesh })
-    return { actor: refOf(actor), state, chain: chain.map(entryRow), complete, gaps: gaps.map(showHistoryGap) }
+    const rows = chain.map((entry) => entryRow(entry, instances))
+    return { actor: refOf(actor), state, chain: rows, complete, gaps: gaps.map(showHistoryGap) }
   } catch (error) {
     if (error instanceof GreenroomError && error.code === 'NOT_IN_HISTORY') return undefined
     throw error

@@ -50,7 +50,7 @@ export class PageFeed {
 
   /** The recent events, oldest first. */
   events(): TimelineRow[] {
-    return this.model.events.map((event) => eventRow(event, this.model.repeat(event)))
+    return this.model.events.map((event) => eventRow(event, this.model.repeat(event), this.model.instances))
   }
 
   pollSoon(): void {

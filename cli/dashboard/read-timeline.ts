@@ -1,5 +1,6 @@
 import { readHistory } from '../../index.ts'
 import { Ring } from '../../node/async/ring.ts'
+import { InstanceHosts } from '../model/instance-hosts.ts'
 import { MAX_MODEL_EVENTS } from '../model/mesh-model.ts'
 import { showHistoryGap } from '../output/show-entry.ts'
 import type { Timeline, TimelineQuery, TimelineRow } from './messages.ts'
@@ -17,11 +18,13 @@ const MIN_SPAN_MS = 10_000
  * Reads one page of the history, with counts for the whole span. Falls back to the live events if nothing is recorded.
  *
  * @param mesh undefined if it has no history
+ * @param instances names the hosts of instances, which entries do not record
  */
 export async function readTimeline(
   mesh: string | undefined,
   events: readonly TimelineRow[],
   query: TimelineQuery,
+  instances: InstanceHosts = new InstanceHosts(),
 ): Promise<Timeline> {
   const { spanMs, actor, live } = query
   const since = spanMs === undefined ? 0 : Date.now() - spanMs
@@ -33,7 +36,7 @@ export async function readTimeline(
       if ('missing' in item) {
         gaps.push(showHistoryGap(item))
         isOff ||= item.missing === 'off'
-      } else collector.add(entryRow(item))
+      } else collector.add(entryRow(item, instances))
     }
     if (!isOff || !collector.isEmpty) return collector.result(false, gaps)
   }

@@ -54,11 +54,17 @@ export class Routes {
       }
       case 'POST /history': {
         const query = await readBody<TimelineQuery>(request, TIMELINE)
-        return await this.#query(response, async () => await readTimeline(stored, this.#feed?.events() ?? [], query))
+        return await this.#query(
+          response,
+          async () => await readTimeline(stored, this.#feed?.events() ?? [], query, this.#feed?.model.instances),
+        )
       }
       case 'POST /why': {
         const { actor } = await readBody<{ actor: string }>(request, WHY, 'actor')
-        return await this.#query(response, async () => await explainEnd(stored, this.#feed?.events() ?? [], actor))
+        return await this.#query(
+          response,
+          async () => await explainEnd(stored, this.#feed?.events() ?? [], actor, this.#feed?.model.instances),
+        )
       }
       case 'POST /act': {
         this.#checkMayAct()

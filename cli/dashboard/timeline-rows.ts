@@ -1,6 +1,7 @@
 // Turns live events and history entries into rows of the timeline.
 import type { HistoryEntry, MeshEvent } from '../../index.ts'
 import { isRef } from '../../nursery/events/observed.ts'
+import type { InstanceHosts } from '../model/instance-hosts.ts'
 import type { Repeat } from '../model/repeats.ts'
 import { describeEntry } from '../output/show-entry.ts'
 import { showEvent } from '../output/show-event.ts'
@@ -54,26 +55,29 @@ const ENDINGS = new Set([
 /** The types of an operator's acts. */
 export const ACT_TYPES: ReadonlySet<string> = new Set(['act', 'code', 'deployed', 'undeployed'])
 
-const rows = new WeakMap<MeshEvent, TimelineRow>()
+/** A row is worded again at a new `revision` of the instances, because a later event may name a host. */
+const rows = new WeakMap<MeshEvent, { readonly row: TimelineRow; readonly revision: number }>()
 let serial = 0
 
-export function entryRow(entry: HistoryEntry): TimelineRow {
+export function entryRow(entry: HistoryEntry, instances: InstanceHosts): TimelineRow {
   const { id, at, type, subject, act, what, data } = entry
-  const parts = withLinks(describeEntry(entry), entry)
+  const parts = withLinks(describeEntry, entry, instances)
   return { id, at, parts, ...classify(type, act ?? what, subject, Number(data?.['term'])) }
 }
 
-export function eventRow(event: MeshEvent, repeat: Repeat | undefined): TimelineRow {
-  let row = rows.get(event)
+export function eventRow(event: MeshEvent, repeat: Repeat | undefined, instances: InstanceHosts): TimelineRow {
+  const { revision } = instances
+  const known = rows.get(event)
+  let row = known?.revision === revision ? known.row : undefined
   if (row === undefined) {
     const { act, outcome, why, child, target, actor, term } = event as unknown as Record<string, unknown>
     row = {
-      id: `${Math.round(event.at)}-${String(serial++).padStart(12, '0')}`,
+      id: known?.row.id ?? `${Math.round(event.at)}-${String(serial++).padStart(12, '0')}`,
       at: event.at,
-      parts: withLinks(sentenceOf(event), event),
+      parts: withLinks(sentenceOf, event, instances),
       ...classify(event.type, String(act ?? outcome ?? why), [child, target, actor].find(isRef), Number(term)),
     }
-    rows.set(event, row)
+    rows.set(event, { row, revision })
   }
   return repeat === undefined ? row : { ...row, parts: [...row.parts, ` (${repeat.times} times)`] }
 }
@@ -112,16 +116,23 @@ function classify(
   }
 }
 
-/** Splits a sentence at the actors that the fields of its source name. */
-function withLinks(sentence: string, source: MeshEvent | HistoryEntry): TimelineRow['parts'] {
-  let parts: (string | Ref)[] = [sentence]
+/** Words an event or entry, and splits the sentence at the actors that its fields name. */
+function withLinks<Source extends MeshEvent | HistoryEntry>(
+  describe: (source: Source) => string,
+  source: Source,
+  instances: InstanceHosts,
+): TimelineRow['parts'] {
+  let parts: (string | Ref)[] = [describe(instances.withHosts(source))]
   for (const [field, ref] of Object.entries(source)) {
     if (!isRef(ref) || ref.id === '') continue
     // An operator is no member, and so has no page.
     const link = ACT_TYPES.has(source.type) && field === 'by' ? refOf(ref).name : refOf(ref)
+    // The host stays outside the link, because filters compare a link's name.
+    const host = instances.hostOf(ref.id)
+    const where = host === undefined ? '' : ` on ${visible(host)}`
     parts = parts.flatMap((part) =>
       typeof part === 'string'
-        ? part.split(showRef(ref)).flatMap((text, i) => (i === 0 ? [text] : [link, text]))
+        ? part.split(showRef(instances.named(ref))).flatMap((text, i) => (i === 0 ? [text] : [link, where, text]))
         : [part],
     )
   }

@@ -1,5 +1,6 @@
 import type { ActorVitals, ArbiterSnapshot, MemberSnapshot, MeshEvent } from '../../index.ts'
 import type { ErrorsView } from '../mesh/read-errors.ts'
+import { InstanceHosts } from './instance-hosts.ts'
 import { type Rates, ratesBetween } from './rates.ts'
 import { type Repeat, REPEAT_MS, repeatKey } from './repeats.ts'
 import type { TopOrder } from '../input/choices.ts'
@@ -50,6 +51,7 @@ export class MeshModel {
   /** The latest stored event for each repeat key. */
   readonly #latest = new Map<string, MeshEvent>()
   #polled = new Map<MeshPoll<unknown>, unknown>()
+  #instances = new InstanceHosts()
 
   /** The oldest first. */
   get actors(): readonly ActorView[] {
@@ -67,6 +69,10 @@ export class MeshModel {
   /** Oldest first, at most 500. Only the latest of repeated events is kept. */
   get events(): readonly MeshEvent[] {
     return this.#events
+  }
+
+  get instances(): InstanceHosts {
+    return this.#instances
   }
 
   /** How often an event has repeated recently; undefined if it has not. */
@@ -93,6 +99,7 @@ export class MeshModel {
     copy.#events.push(...this.#events)
     copy.#gone.push(...this.#gone)
     copy.#repeats = this.#repeats
+    copy.#instances = this.#instances
     return copy
   }
 
@@ -100,6 +107,7 @@ export class MeshModel {
   takeMembers(members: readonly MemberSnapshot[], arbiter: ArbiterSnapshot | null, at: number): void {
     const before = this.#actors
     this.#arbiter = arbiter
+    this.#instances.takeMembers(members)
     this.#actors = new Map(
       members.map((member) => {
         const known = before.get(member.id)
@@ -107,9 +115,11 @@ export class MeshModel {
         return [member.id, { ...(same ?? UNKNOWN), member, arbiter: member.id === arbiter?.id }]
       }),
     )
-    for (const { member } of before.values())
-      if (!this.#actors.has(member.id))
-        this.#noteGone({ name: member.name, id: member.id, at, why: 'it is not there any more', source: MISSED })
+    for (const { member } of before.values()) {
+      if (this.#actors.has(member.id)) continue
+      const { name, id } = this.#instances.named(member)
+      this.#noteGone({ name, id, at, why: 'it is not there any more', source: MISSED })
+    }
   }
 
   takeVitals(id: string, vitals: ActorVitals, at: number): void {
@@ -140,11 +150,12 @@ export class MeshModel {
 
   /** Inserts an event in time order. Past events arrive grouped by actor. */
   takeEvent(event: MeshEvent): void {
+    this.#instances.takeEvent(event)
     const latest = this.#joinRepeats(event)
     const after = this.#events.findLastIndex(({ at }) => at <= latest.at)
     this.#events.splice(after + 1, 0, latest)
     if (this.#events.length > MAX_MODEL_EVENTS) this.#forget(this.#events.shift()!)
-    const gone = goneOf(event)
+    const gone = goneOf(this.#instances.withHosts(event))
     if (gone !== undefined) this.#noteGone(gone)
   }
 

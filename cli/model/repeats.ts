@@ -1,3 +1,4 @@
+import { hostIdIn } from '../../discovery/records/instance-group.ts'
 import type { MeshEvent } from '../../index.ts'
 
 /** Milliseconds within which an equivalent event counts as a repetition. */
@@ -20,8 +21,11 @@ export function repeatKey(event: MeshEvent): string | undefined {
     case 'act':
       return JSON.stringify(['act', event.act, event.by.name, event.target.name, event.what, event.why])
     case 'up':
-    case 'down':
-      return JSON.stringify([event.type, event.actor.name, event.actor.parent, 'why' in event ? event.why : ''])
+    case 'down': {
+      // The instances of a deployment have the same name on every host.
+      const { name, parent, groups } = event.actor
+      return JSON.stringify([event.type, name, parent ?? hostIdIn(groups), 'why' in event ? event.why : ''])
+    }
     case 'lagged':
     case 'silent':
       return JSON.stringify([event.type, event.actor?.id])

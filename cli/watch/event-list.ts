@@ -11,7 +11,7 @@ export function eventRows(model: MeshModel, filter: string): GridRow<MeshEvent>[
   const wanted = filter.normalize().toLowerCase()
   return model.events
     .map((event) => ({ key: keyOf(event), value: event }))
-    .filter(({ value }) => wanted === '' || showEvent(value).normalize().toLowerCase().includes(wanted))
+    .filter(({ value }) => wanted === '' || sentenceOf(model, value).normalize().toLowerCase().includes(wanted))
     .toReversed()
 }
 
@@ -30,7 +30,11 @@ function isNotable(event: MeshEvent): boolean {
 export function eventText(model: MeshModel, event: MeshEvent): string {
   const repeat = model.repeat(event)
   const often = repeat === undefined ? '' : `${repeat.times} times in ${showMs(event.at - repeat.since)}: `
-  return often + showEvent(event)
+  return often + sentenceOf(model, event)
+}
+
+function sentenceOf(model: MeshModel, event: MeshEvent): string {
+  return showEvent(model.instances.withHosts(event))
 }
 
 export function eventColumns(model: MeshModel, now: number): readonly GridColumn<MeshEvent>[] {

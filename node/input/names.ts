@@ -10,13 +10,18 @@ export function readPrinted(text: string): { readonly name: string; readonly idE
   return idEnd === undefined ? undefined : { name: name.trim(), idEnd }
 }
 
+/** Whether a name that stands before an id is an actor's. Events add an instance's host, as in `chat on alpha`. */
+export function isPrintedName(printed: string, name: string): boolean {
+  return sameName(printed, name) || printed.normalize().startsWith(`${name.normalize()} on `)
+}
+
 /** The actors whose id ends as given, in at least `minLength` characters. A name before the id must match too. */
 export function filterByIdEnd<
   T extends { readonly name: string; readonly id: string; readonly parent?: string | null },
 >(actors: readonly T[], given: string, minLength: number): T[] {
   const { name, idEnd } = readPrinted(given) ?? { name: '', idEnd: given }
   if (idEnd.length < minLength) return []
-  const named = name === '' ? actors : filterByName(actors, name, (actor) => actor.name)
+  const named = name === '' ? actors : actors.filter((actor) => isPrintedName(name, actor.name))
   const found = named.filter(({ id }) => id.endsWith(idEnd))
   // `logs` shows what an actor has printed beside the id of its parent.
   return found.length > 0 || name === '' ? found : named.filter(({ parent }) => parent?.endsWith(idEnd) === true)

@@ -59,7 +59,12 @@ test("commands tie a folder's instance to its host, and explain its end", async 
   await command(0, 'deploy', site.write('two', { routes }))
   await untilGone(first!.id)
   const [second] = await actorsWhere('name=site')
-  const replaced = await command(0, 'why', first!.id)
+  const printed = `site on alpha (${first!.id.slice(-8)})`
+  expect(await stdout('events', printed)).toContain(`${printed} is gone`)
+  expect(JSON.parse(await stdout('events', first!.id, '--type', 'down', '--json'))).toMatchObject({
+    actor: { name: 'site' },
+  })
+  const replaced = await command(0, 'why', printed)
   expect(replaced.stdout).toMatch(RegExp(`first cause: alpha .* drained site .*replaced by version ${second!.version}`))
   expect(replaced.stderr).toBe('')
   expect(await stdout('history', '--type', 'up')).not.toMatch(/site \(\w+\) saw/)

@@ -2,7 +2,7 @@ import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOp
 import { type MeshCommandOptions, withMeshName } from '../../../cli/mesh/with-mesh.ts'
 import { describeEntry, showActor, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'
 import { shortId, visible } from '../../../cli/output/text.ts'
-import { readPrinted, sameName } from '../../../node/input/names.ts'
+import { isPrintedName, readPrinted } from '../../../node/input/names.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 
 /** Prints why an actor ended, or a deployment was reverted. Returns the exit code. */
@@ -30,7 +30,7 @@ async function explainTyped(actor: string, source: HistorySourceOptions): Promis
     const { name, idEnd } = readPrinted(unquote(actor)) ?? { name: '', idEnd: unquote(actor) }
     if (idEnd === actor) throw error
     const explanation = await explainActor(idEnd, source)
-    if (name !== '' && !sameName(explanation.actor.name, name)) throw error
+    if (name !== '' && !isPrintedName(name, explanation.actor.name)) throw error
     return explanation
   }
 }
