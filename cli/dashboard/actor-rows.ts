@@ -1,5 +1,5 @@
 // Turns the model's actors into the rows that a page shows. Control characters are escaped here.
-import { withoutDeploymentGroups } from '../../discovery/records/instance-group.ts'
+import { hostIdIn, withoutDeploymentGroups } from '../../discovery/records/instance-group.ts'
 import type { ActorVitals, FunctionDescription } from '../../index.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
@@ -33,6 +33,7 @@ export function actorRow(actor: ActorView): ActorRow {
     ...refOf(member),
     parent: member.parent,
     root: member.root,
+    deployedOn: member.parent === null ? hostIdIn(member.groups) : undefined,
     startedAt: member.incarnation,
     tags: member.tags.map(visible),
     groups: withoutDeploymentGroups(member.groups).map(visible),

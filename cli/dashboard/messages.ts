@@ -19,6 +19,8 @@ export type Tone = 'good' | 'warn' | 'bad' | 'dim' | 'arbiter'
 export interface ActorRow extends Ref {
   readonly parent: string | null
   readonly root: string
+  /** The id of its host, if it is the root of a deployed folder's instance. */
+  readonly deployedOn?: string | undefined
   readonly startedAt: number
   readonly tags: readonly string[]
   readonly groups: readonly string[]

@@ -5,10 +5,12 @@ export interface TreeRow {
   readonly depth: number
 }
 
-/** A root and its descendants. */
+/** A root and its descendants, with the instances of deployed folders that it runs. */
 export interface Host {
   readonly root: ActorRow
-  /** The root first, and each actor below its parent. */
+  /** The roots of its instances. */
+  readonly instances: readonly ActorRow[]
+  /** The root first, each actor below its parent, and each instance below the root. */
   readonly tree: readonly TreeRow[]
   readonly totals: Totals
 }
@@ -31,8 +33,8 @@ export function byName(a: { name: string }, b: { name: string }): number {
 
 /** Sorted by name, so that a restarted root or actor keeps its place. */
 export function hostsOf(actors: readonly ActorRow[]): Host[] {
-  const ids = new Set(actors.map(({ id }) => id))
-  const children = Map.groupBy(actors, ({ parent }) => (parent !== null && ids.has(parent) ? parent : ''))
+  const known = new Map(actors.map((actor) => [actor.id, actor]))
+  const children = Map.groupBy(actors, (actor) => (known.get(actor.parent ?? '') ?? hostOf(actor, known))?.id ?? '')
   const below = (id: string): ActorRow[] => children.get(id)?.sort(byName) ?? []
   const walk = (actor: ActorRow, depth: number): TreeRow[] => [
     { actor, depth },
@@ -40,8 +42,20 @@ export function hostsOf(actors: readonly ActorRow[]): Host[] {
   ]
   return below('').map((root) => {
     const tree = walk(root, 0)
-    return { root, tree, totals: totalsOf(tree.map(({ actor }) => actor)) }
+    const instances = below(root.id).filter(isInstance)
+    return { root, instances, tree, totals: totalsOf(tree.map(({ actor }) => actor)) }
   })
+}
+
+export function isInstance({ deployedOn }: ActorRow): boolean {
+  return deployedOn !== undefined
+}
+
+/** The host of an instance, unless it is unknown or gone. */
+export function hostOf({ deployedOn }: ActorRow, actors: ReadonlyMap<string, ActorRow>): ActorRow | undefined {
+  const host = actors.get(deployedOn ?? '')
+  // Any actor can join the group that names a host, and a cycle would hide its actors.
+  return host?.parent === null && !isInstance(host) ? host : undefined
 }
 
 export function totalsOf(actors: readonly ActorRow[]): Totals {

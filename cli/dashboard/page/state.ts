@@ -8,10 +8,11 @@ import {
   MAX_PAGE_LOG_LINES,
   type MeshStatus,
   type Reading,
+  type Ref,
   type TimelineRow,
   type Update,
 } from '../messages.ts'
-import { hostsOf, type Totals, totalsOf } from './hosts.ts'
+import { hostOf, hostsOf, type Totals, totalsOf } from './hosts.ts'
 import { notify } from './parts/toasts.tsx'
 import { route } from './route.ts'
 
@@ -45,12 +46,12 @@ export const readings: Map<string, readonly Reading[]> = new Map()
 export const isLive = computed(() => connection.value === 'open' && status.value.state === 'live')
 export const hosts = computed(() => hostsOf([...actors.value.values()]))
 export const totals = computed(() => totalsOf([...actors.value.values()]))
-/** Roots that have just gone, unless one of the same name has replaced them. */
+/** Roots that have just gone, unless one of the same name has replaced them. An instance goes as a child does. */
 export const departedHosts = computed(() => {
   const recent = departed.value.filter(({ parent, goneAt }) => parent === null && now.value - goneAt < DEPARTED_MS)
-  const byName = new Map(recent.map((root) => [root.name, root]))
+  const byName = new Map(recent.filter((root) => !hostOf(root, actors.value)).map((root) => [root.name, root]))
   for (const { root } of hosts.value) byName.delete(root.name)
-  return hostsOf([...byName.values()])
+  return [...byName.values()].flatMap((root) => hostsOf([root]))
 })
 /** The actor whose page is open. The address gives its id or its name. */
 export const openedId = computed(() => {
@@ -59,6 +60,13 @@ export const openedId = computed(() => {
   const isNamed = ({ name }: ActorRow): boolean => name === given
   return ([...actors.value.values()].find(isNamed) ?? departed.value.findLast(isNamed))?.id ?? given
 })
+
+/** Names an instance with its host, such as `chat on alpha`. */
+export function nameWithHost({ name, id }: Ref): string {
+  const actor = actors.value.get(id)
+  const host = actor && hostOf(actor, actors.value)
+  return host === undefined ? name : `${name} on ${host.name}`
+}
 
 export function applyUpdate(update: Update): void {
   batch(() => {
@@ -78,7 +86,7 @@ export function applyUpdate(update: Update): void {
 
 function applyArbiter(next: Update['arbiter']): void {
   if (next && arbiter.value !== undefined && next.id !== arbiter.value?.id)
-    notify(`${next.name} was elected arbiter in term ${next.term}`, 'arbiter')
+    notify(`${nameWithHost(next)} was elected arbiter in term ${next.term}`, 'arbiter')
   arbiter.value = next
 }
 

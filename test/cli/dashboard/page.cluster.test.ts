@@ -4,6 +4,7 @@ import { observeMesh } from '../../../index.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { idOf, LargeMesh } from './support/large-mesh.ts'
 import { openPage } from './support/open-page.ts'
 import { region, search, shows } from './support/read-page.ts'
 
@@ -40,5 +41,30 @@ describe.skipIf(!hasChromium)('the dashboard in Chromium', () => {
     await page.setViewportSize({ width: 360, height: 700 })
     for (const table of await page.locator('table').all()) expect((await table.boundingBox())!.width).toBeLessThan(360)
     expect(await page.context().cookies()).toEqual([])
+  })
+
+  test('draws an instance in its host, and as a root of its own without one', async () => {
+    // The first root is the arbiter.
+    const mesh = new LargeMesh(5, 2)
+    const hosts = { 'host-1': 'host-2', 'host-3': 'host-4', 'host-5': 'unknown' }
+    for (const [instance, host] of Object.entries(hosts)) {
+      const root = mesh.members.find(({ name }) => name === instance)!
+      Object.assign(root, { name: 'chat', groups: [`greenroom:instance-on:${idOf(host)}`] })
+    }
+    await using browser = await launchBrowser()
+    const options = { mesh: 'large', act: false, intervalMs: 250, connect: mesh.connect }
+    await using dashboard = await serveDashboard(':0', options)
+    const page = await openPage(browser, dashboard.url)
+    await page.setViewportSize({ width: 1_500, height: 900 })
+    await shows(region(page, 'Arbiter'), 'chat on host-2')
+    await shows(region(page, 'Actors'), /5 trees, 2 of them/)
+    expect(await page.locator('.node .name').allTextContents()).toEqual(['chat', 'host-2', 'host-4'])
+    const host = page.locator('.map svg > g', { has: page.locator('.name', { hasText: 'host-2' }) })
+    await host.locator('.leaf.arbiter .instance').waitFor()
+    expect(await host.locator('.leaf text').allTextContents()).toEqual(['chat', 'worker-1-1', 'worker-2-1'])
+    await page.locator('.link title', { hasText: 'chat on host-4' }).first().waitFor({ state: 'attached' })
+    // A narrow map has no trees.
+    await page.setViewportSize({ width: 500, height: 900 })
+    await host.locator('.node.arbiter').waitFor()
   })
 })

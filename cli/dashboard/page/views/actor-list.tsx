@@ -54,6 +54,10 @@ const COLUMNS: readonly Column<TreeRow>[] = [
   numeric('Age', ({ actor }) => now.value - actor.startedAt, duration),
 ]
 
+function treeOfInstance(hostTree: readonly TreeRow[], id: string): TreeRow[] {
+  return hostTree.filter(({ actor }) => actor.root === id).map(({ actor, depth }) => ({ actor, depth: depth - 1 }))
+}
+
 export function ActorList(): VNode {
   const { q, host, only, sort } = route.value.choices
   const matches = actorMatcher(q)
@@ -62,7 +66,7 @@ export function ActorList(): VNode {
     (only !== 'unhealthy' || isUnhealthy(actor)) &&
     (only !== 'failing' || Boolean(actor.reading?.failed)) &&
     (only !== 'hosts' || actor.parent === null)
-  const all = hosts.value.flatMap(({ root, tree }) => (!host || root.id === host ? tree : []))
+  const all = hosts.value.flatMap(({ root, tree }) => (!host || root.id === host ? tree : treeOfInstance(tree, host)))
   const rows = q || only || sort ? all.filter(isWanted).map(({ actor }) => ({ actor, depth: 0 })) : all
   const { size } = actors.value
   const { measured } = totals.value

@@ -9,7 +9,7 @@ import { Icon } from '../parts/icon.tsx'
 import { Sparkline } from '../parts/sparkline.tsx'
 import { paged } from '../parts/table.tsx'
 import { href } from '../route.ts'
-import { actors, arbiter, events, hosts, readings, totals, trend } from '../state.ts'
+import { actors, arbiter, events, hosts, nameWithHost, readings, totals, trend } from '../state.ts'
 import { MeshMap } from './mesh-map.tsx'
 
 const HOSTS_A_PAGE = 12
@@ -56,7 +56,9 @@ function Tiles(): VNode {
   const partial = measured < size ? `${count(measured)} of ${count(size)} actors measured` : undefined
   const known = (value: number): number | undefined => (measured > 0 ? value : undefined)
   const leader = actors.value.get(arbiter.value?.id ?? '')
-  const hostsNote = `in ${plural(hosts.value.length, 'tree')}`
+  const instances = hosts.value.flatMap((host) => host.instances).length
+  const inHosts = instances === 0 ? '' : `, ${count(instances)} of them inside a host`
+  const hostsNote = `in ${plural(hosts.value.length + instances, 'tree')}${inHosts}`
   return (
     <div class="tiles">
       <Tile
@@ -67,7 +69,7 @@ function Tiles(): VNode {
             <span class="arbiter toned">
               <Icon name="crown" />
             </span>{' '}
-            {leader?.name ?? 'None'}
+            {leader ? nameWithHost(leader) : 'None'}
           </>
         }
         note={
@@ -162,6 +164,7 @@ function HostCard({ host: { root, tree, totals: sums } }: { host: Host }): VNode
           <li key={actor.id}>
             <span class="branch" data-depth={depth - 1} style={{ '--depth': depth - 1 }}>
               <ActorLink actor={actor} />
+              <ArbiterBadge id={actor.id} />
             </span>
             {isUnhealthy(actor) ? (
               <Badge tone={actor.tone}>{actor.health}</Badge>

@@ -9,7 +9,7 @@ const STALE_HOSTS = 3
 export const hostingPage: FeaturePage = { MapNotes: StaleHosts, ActorNotes: StaleCode }
 
 function StaleHosts(): VNode {
-  const roots: HostingRow[] = hosts.value.map(({ root }) => root)
+  const roots: HostingRow[] = hosts.value.flatMap(({ root, instances }) => [root, ...instances])
   const shown = roots.filter(({ staleCode }) => staleCode !== undefined).slice(0, STALE_HOSTS)
   return (
     <>
