@@ -28,6 +28,6 @@ export type {
 } from './index.ts'
 
 // # Grants
-// Rights that limit what a member may do. See docs/operations/grants.md.
+// Rights that limit what a member may do. See docs/guides/guests.md#grants.
 export { acceptGrant, issueGrant, listGrants, machineId, revokeGrant } from './index.ts'
 export type { GrantInfo, GrantMeshOptions, GrantOptions, IssuedGrant, RevokeOptions, RevokeResult } from './index.ts'

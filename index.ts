@@ -4,7 +4,7 @@ import './node/system/check-launcher.ts'
 // The pages that docs/reference/api.md lists are generated from these exports. Each `# Title` below starts one.
 
 // # Roots
-// A root is the actor that a program starts as. See docs/start/concepts.md and docs/guides/embedding.md.
+// A root is the actor that a program starts as. See docs/start/concepts.md and docs/guides/actors.md.
 export { run, type RunOptions } from './startup/root/run.ts'
 export { joinMesh, type JoinedMesh } from './startup/root/join-mesh.ts'
 export { currentActor, type Actor } from './node/actor/current-actor.ts'
@@ -82,13 +82,13 @@ export type {
 } from './patterns/pool/pool-types.ts'
 
 // # Services
-// See docs/guides/services.md.
+// See docs/guides/finding.md#services.
 export { type Service, service, type ServiceResult, type ServiceStream } from './patterns/service/service.ts'
 export type { ServiceOptions } from './patterns/service/service-options.ts'
 export { onDrain } from './nursery/runtime/on-drain.ts'
 
 // # Deployments
-// See docs/operations/deployments.md.
+// See docs/operations/deploying.md.
 export { deferReady } from './deploy/actor/defer-ready.ts'
 
 // # Entities
@@ -141,7 +141,7 @@ export type {
 export type { Emitted, RunFields, RunState, RunStatus } from './durable/workflow/run-state.ts'
 
 // # Users
-// See docs/guides/users.md.
+// See docs/guides/pages.md.
 export { acceptPages, endSessions } from './features/pages/accept-pages.ts'
 export type { AcceptedPages, AcceptPagesOptions, PageLogin } from './features/pages/page-options.ts'
 export { currentUser } from './rpc/callee/current-user.ts'
@@ -152,7 +152,7 @@ export type { TopicSubscribeOptions } from './patterns/topic/subscription.ts'
 export { topic, type Topic } from './patterns/topic/topic.ts'
 
 // # Cancellation
-// See docs/guides/cancellation.md.
+// See docs/guides/calls.md#cancellation.
 export {
   cancelScope,
   failAfter,

@@ -66,7 +66,7 @@ export type {
 
 // # History
 // The signed record of what happened. The functions that read it also work outside an actor. See
-// docs/operations/history.md.
+// docs/operations/observing.md#history.
 export { explainActor, readHistory, recordHistory, verifyHistory } from './index.ts'
 export type {
   HistoryEntry,

@@ -3,7 +3,7 @@
 
 // # Stores
 // The interface between entities and a database. You need it only to write
-// docs/operations/stores.md#a-store-of-your-own.
+// docs/reference/stores.md#a-store-of-your-own.
 export { StoreFailed } from './index.ts'
 export type {
   Store,

@@ -2,7 +2,7 @@
 // A remote stream is a plain async iterable, so `pipe` composes it with ordinary generators.
 import assert from 'node:assert/strict'
 import { pipe } from 'it-pipe'
-import { type Context, expose, openNursery, run } from '../index.ts'
+import { type Context, expose, openNursery, run } from 'greenroom'
 
 /** Runs in the two streamers. */
 export async function* streamData(count: number): AsyncGenerator<number> {

@@ -1,7 +1,7 @@
 // Reads an endless stream from another process and cancels it after one second (or the given milliseconds).
 // The cancellation stops the remote generator and ends its actor.
 import assert from 'node:assert/strict'
-import { expose, moveOnAfter, openNursery, run, sleep } from '../index.ts'
+import { expose, moveOnAfter, openNursery, run, sleep } from 'greenroom'
 
 export async function* streamForever(): AsyncGenerator<string> {
   for (;;) {

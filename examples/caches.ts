@@ -1,5 +1,5 @@
 // Selects cache actors by tag and group, and broadcasts one call to all of them.
-import { broadcast, currentActor, expose, findActors, groupMembers, openNursery, run, waitForActor } from '../index.ts'
+import { broadcast, currentActor, expose, findActors, groupMembers, openNursery, run, waitForActor } from 'greenroom'
 
 const pages = new Map([
   ['/home', 'Welcome'],

@@ -3,7 +3,7 @@
 //   node examples/chat.ts donny --listen /ip4/0.0.0.0/tcp/4001     on several machines
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
-import { broadcast, currentActor, currentSignal, expose, openNursery, run, watchGroup } from '../index.ts'
+import { broadcast, currentActor, currentSignal, expose, openNursery, run, watchGroup } from 'greenroom'
 
 export function hear(from: string, line: string): void {
   console.log(`${from}: ${line}`)

@@ -8,7 +8,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { parseArgs } from 'node:util'
 import { gzipSync } from 'node:zlib'
-import { expose, openPool, type Pool, run, sleep } from '../index.ts'
+import { expose, openPool, type Pool, run, sleep } from 'greenroom'
 
 interface Entry {
   readonly name: string

@@ -1,5 +1,5 @@
 // A context: one call, many messages. Several tasks of the callee send on it at the same time.
-import { type Context, type ContextStream, expose, openNursery, run, sleep } from '../index.ts'
+import { type Context, type ContextStream, expose, openNursery, run, sleep } from 'greenroom'
 
 async function streamer(stream: ContextStream<string, unknown>, source: string, rate: number): Promise<void> {
   for (let issue = 1; issue <= 3; issue++) {

@@ -1,7 +1,7 @@
 // Embeds an actor in a CommonJS script. CommonJS has no import.meta, so the module passes its own URL to expose().
 //   node examples/embedded.cjs
 const { pathToFileURL } = require('node:url')
-const { expose, joinMesh, openNursery } = require('../index.ts')
+const { expose, joinMesh, openNursery } = require('greenroom')
 
 function count(text) {
   return text.split(/\s+/).length

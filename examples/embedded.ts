@@ -1,6 +1,6 @@
 // Embeds an actor in a plain script. The script keeps control of its signals and its exit.
 //   node examples/embedded.ts
-import { expose, joinMesh, openNursery } from '../index.ts'
+import { expose, joinMesh, openNursery } from 'greenroom'
 
 export function count(text: string): number {
   return text.split(/\s+/).length

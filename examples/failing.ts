@@ -1,6 +1,6 @@
 // One actor fails: the nursery cancels its three siblings and throws the error to the caller.
 import assert, { AssertionError } from 'node:assert/strict'
-import { expose, openNursery, RemoteActorError, run } from '../index.ts'
+import { expose, openNursery, RemoteActorError, run } from 'greenroom'
 
 export function assertErr(): void {
   assert(false)

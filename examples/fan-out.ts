@@ -1,5 +1,5 @@
 // Shares one remote stream among local consumers. A slow consumer gets a Lagged error that counts its missed items.
-import { expose, fanOut, Lagged, openNursery, run, sleep, type Subscription } from '../index.ts'
+import { expose, fanOut, Lagged, openNursery, run, sleep, type Subscription } from 'greenroom'
 
 export async function* frames(count: number): AsyncGenerator<number> {
   for (let frame = 1; frame <= count; frame++) {

@@ -12,7 +12,7 @@ import {
   type RemoteActorError,
   run,
   waitForActor,
-} from '../index.ts'
+} from 'greenroom'
 
 let value = 0
 let highest: FencingToken | undefined

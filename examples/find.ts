@@ -1,5 +1,5 @@
 // Looks up the mesh's elected arbiter, and an actor by name.
-import { currentActor, expose, findActor, getArbiter, openNursery, run } from '../index.ts'
+import { currentActor, expose, findActor, getArbiter, openNursery, run } from 'greenroom'
 
 export function whereAreYou(): string {
   return `${currentActor().name} runs in process ${process.pid}`

@@ -2,7 +2,7 @@
 //   node examples/greeters.ts rex --listen /ip4/0.0.0.0/tcp/4001     on one host, and as odeon on another
 //   node examples/greeters.ts client                                 anywhere in the mesh
 import { parseArgs } from 'node:util'
-import { ActorDied, currentActor, DeadlineExceeded, expose, findActors, run, sleep } from '../index.ts'
+import { ActorDied, currentActor, DeadlineExceeded, expose, findActors, run, sleep } from 'greenroom'
 
 export function greet(guest: string): string {
   return `Hello ${guest}, this is ${String(currentActor().statespace['house'])}`

@@ -20,7 +20,7 @@ import {
   runOnArbiter,
   sleep,
   waitForActor,
-} from '../index.ts'
+} from 'greenroom'
 
 interface Job {
   readonly id: number

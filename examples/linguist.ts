@@ -1,5 +1,5 @@
 // Runs one function in another process. The nursery ends when the function has returned.
-import { expose, openNursery, run } from '../index.ts'
+import { expose, openNursery, run } from 'greenroom'
 
 export function cellarDoor(): string {
   return "Dang that's beautiful"

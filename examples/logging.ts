@@ -1,5 +1,5 @@
 // Prints log lines from a parent and its child at the 'trace' level, which includes greenroom's own lines.
-import { currentActor, expose, getConsoleLog, openNursery, run } from '../index.ts'
+import { currentActor, expose, getConsoleLog, openNursery, run } from 'greenroom'
 
 export function whisper(): void {
   currentActor().log.trace('a line from the child')

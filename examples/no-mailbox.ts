@@ -1,5 +1,5 @@
 // An actor has no mailbox: its calls interleave unless it queues them. To balance load, limit the calls in flight.
-import { expose, openNursery, type Portal, run, sleep } from '../index.ts'
+import { expose, openNursery, type Portal, run, sleep } from 'greenroom'
 
 let visits = 0
 

@@ -1,5 +1,5 @@
 // Observes a mesh: lists its members, reads logs, kills an actor and follows the resulting events.
-import { currentActor, expose, observeMesh, openNursery, run } from '../index.ts'
+import { currentActor, expose, observeMesh, openNursery, run } from 'greenroom'
 
 export function warn(text: string): void {
   currentActor().log.warn(text)

@@ -1,7 +1,7 @@
 // Streams in both directions: the argument and the result are both plain async iterables.
 // `pipe` puts a remote step between two local ones, with backpressure through all three.
 import { pipe } from 'it-pipe'
-import { expose, openNursery, run } from '../index.ts'
+import { expose, openNursery, run } from 'greenroom'
 
 /** Runs in the actor. `lines` streams from the caller. */
 export async function* upper(lines: AsyncIterable<string>): AsyncGenerator<string> {

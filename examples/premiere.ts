@@ -16,7 +16,7 @@ import {
   waitForActor,
   watchActors,
   watchArbiter,
-} from '../index.ts'
+} from 'greenroom'
 import { aggregate, aggregator } from './aggregator.ts'
 import { cast, countDown, processId, sayHello } from './premiere/cast.ts'
 import { Company } from './premiere/company.ts'

@@ -1,5 +1,5 @@
 // Two actors, each in its own process, find each other by name and say hello.
-import { currentActor, expose, openNursery, run, waitForActor } from '../index.ts'
+import { currentActor, expose, openNursery, run, waitForActor } from 'greenroom'
 
 export async function hi(): Promise<string> {
   return `Hi my name is ${currentActor().name}`

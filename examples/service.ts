@@ -4,7 +4,7 @@
 // The service owns the process: greenroom handles no signals, and leaves the mesh when Fastify closes.
 import { parseArgs } from 'node:util'
 import fastify from 'fastify'
-import { currentActor, expose, failAfter, findActors, getArbiter, joinMesh } from '../index.ts'
+import { currentActor, expose, failAfter, findActors, getArbiter, joinMesh } from 'greenroom'
 
 let visits = 0
 

@@ -3,7 +3,7 @@
 //   node examples/standalone.ts my-mesh          in another; starts the first one if it is not running
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { currentActor, expose, failAfter, findActor, run, sleep, waitForActor } from '../index.ts'
+import { currentActor, expose, failAfter, findActor, run, sleep, waitForActor } from 'greenroom'
 
 export function welcome(guest: string): string {
   return `Welcome ${guest}, my name is ${currentActor().name} and I am another program`

@@ -1,6 +1,6 @@
 // The statespace is an actor's initial state. The actor gets a copy, so its parent does not see changes.
 import assert from 'node:assert/strict'
-import { currentActor, expose, openNursery, run } from '../index.ts'
+import { currentActor, expose, openNursery, run } from 'greenroom'
 
 const statespace = { doggy: 10 }
 

@@ -1,5 +1,5 @@
 // A supervisor restarts a worker that dies on every third job. The same portal reaches the restarted worker.
-import { ActorDied, expose, openNursery, run } from '../index.ts'
+import { ActorDied, expose, openNursery, run } from 'greenroom'
 
 let done = 0
 

@@ -1,5 +1,5 @@
 // A daemon actor serves calls until it is cancelled. Without the cancel, the nursery would wait for ever.
-import { expose, openNursery, run } from '../index.ts'
+import { expose, openNursery, run } from 'greenroom'
 
 /** Runs in frank's process. */
 export function movieTheatreQuestion(): string {

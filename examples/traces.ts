@@ -2,7 +2,7 @@
 import { context, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
-import { expose, type Nursery, openNursery, type Portal, run, waitForActor } from '../index.ts'
+import { expose, type Nursery, openNursery, type Portal, run, waitForActor } from 'greenroom'
 
 // Every actor imports this module, so each gets an SDK. A real service would export its spans to a collector.
 const exporter = new InMemorySpanExporter()

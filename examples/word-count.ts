@@ -4,7 +4,7 @@
 // The `host` command runs a hosting root: it starts actors for other members, as `greenroom up --allow-spawn` does.
 import { readFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
-import { expose, failAfter, groupMembers, openNursery, type Portal, run, sleep } from '../index.ts'
+import { expose, failAfter, groupMembers, openNursery, type Portal, run, sleep } from 'greenroom'
 
 /** Runs in the counters. */
 export function countWords(lines: readonly string[]): Map<string, number> {

@@ -2,10 +2,10 @@ import { isSuppressed } from '../node/scopes/cancellation-errors.ts'
 import { describeError, RemoteActorError, showActor } from '../node/errors/errors.ts'
 import { isError } from '../node/errors/is-error.ts'
 
-/** Lines in a failed nursery's message. @limit Supervision */
+/** Lines in a failed nursery's message. @limit Internal */
 // The last line counts the omitted failures.
 export const MAX_TREE_LINES = 200
-/** Causes shown for each failure. @limit Supervision */
+/** Causes shown for each failure. @limit Internal */
 export const MAX_TREE_CAUSES = 8
 
 export interface Failure {

@@ -6,7 +6,7 @@ import type { ActorRuntime } from './runtime/actor-runtime.ts'
 import type { TaskGroup } from './task-group.ts'
 import type { ChildRecorder } from './events/report.ts'
 
-/** A finished one-shot stays up to this long for the one-shots beside it, which may still call it. @limit Actors */
+/** A finished one-shot stays up to this long for the one-shots beside it, which may still call it. @limit Internal */
 // They may be about to call it, as when two actors greet each other.
 export const LINGER_MS = 5_000
 

@@ -32,7 +32,7 @@ import { type AnyArguments, readSetup, SETUP_OPTIONS, type SetupOptions } from '
 export const CANCEL_GRACE_MS = 1_000
 /**
  * The default `graceMs` shrinks by this factor at each level of a tree, down to this minimum.
- * @limit Actors, with MIN_GRACE_MS
+ * @limit Internal, with MIN_GRACE_MS
  */
 // A parent needs time to kill its own children.
 export const GRACE_PER_LEVEL = 0.75
@@ -56,16 +56,30 @@ export interface NurseryOptions {
   readonly maxRestarts?: number
   /** The window for `maxRestarts` in milliseconds, 1 to 2^31-1. Default 5,000. */
   readonly withinMs?: number
-  /** The delay before a restart. It doubles for each consecutive restart, with jitter. Default 50 to 5,000 ms. */
+  /**
+   * The delay before a restart. It doubles for each consecutive restart, with jitter. Default 50 to 5,000 ms.
+   *
+   * Each wait is shortened at random by up to half. It is reset when a child has lived longer than `withinMs`.
+   */
   readonly backoff?: Backoff
   /**
    * Milliseconds from cancelling a child to SIGTERM, 0 to 2^31-1. SIGKILL follows after another quarter of that time; 0
    * kills at once. Default 1,000, times 0.75 for each level below a root's children.
+   *
+   * - If you give an actor a shorter period, the defaults of its descendants become shorter too.
+   * - A one-shot that finishes by itself gets the default period to exit, also if this is 0.
+   * - An actor that is still booting is killed at once.
+   * - If an actor does not acknowledge `portal.cancelActor()` in time, its parent stops it by force, even if the
+   *   requester has stopped waiting.
+   * - If the parent itself was delayed, it checks whether the child has exited before it takes the next step.
+   * - Calls and `onExit` handlers that are cut off when the period ends are logged.
    */
   readonly graceMs?: number
   /**
    * Milliseconds that a child may take to start, 1 to 2^31-1. Default 60,000. Many children may boot at once on few
    * cores. A child's `setup` comes afterwards, and has its own timeout.
+   *
+   * Time in which the parent's event loop was blocked does not count.
    */
   readonly bootTimeoutMs?: number
 }

@@ -84,6 +84,10 @@ export interface Nursery {
    *
    * A cancel point. Cancelling the start, for example with `failAfter`, stops the new process.
    *
+   * A call in flight when the actor is stopped because a sibling has failed rejects with a `RemoteActorError` whose
+   * `cause` is `Cancelled`. A stream or context that had not yet begun goes to the next process, unless one of its
+   * arguments is a stream.
+   *
    * @param name 1 to 256 bytes; need not be unique
    * @returns a portal, once the actor is running and its `setup` has returned
    * @throws BootFailed if the actor fails to start, or its `setup` fails; the first start is never retried
@@ -111,6 +115,15 @@ export interface Nursery {
  *
  * The first failure of the body or a child cancels the rest at once. The error is thrown after all processes have
  * exited. With a restart `strategy`, the nursery instead supervises its actors as an Erlang supervisor does.
+ *
+ * - The nursery includes every error that was thrown: simultaneous ones, equal ones, and those from clean-up code. A
+ *   child that would have failed later, but was cancelled first, counts as cancelled.
+ * - The nursery never includes its own cancellation, or the death of an actor that it has killed.
+ * - Within one function, JavaScript lets an error in a `finally` block replace the earlier error, so the nursery sees
+ *   only the later one. `await using` keeps both in a `SuppressedError`, and the nursery's message shows both.
+ * - A task that fails makes its nursery fail, even if nobody reads its `result()`.
+ * - If you do not await `openNursery`, that nursery ends with the actor. An error that it throws is an unhandled
+ *   rejection.
  *
  * @throws the error itself after one failure, or an `AggregateError` after several, in order of occurrence. Errors
  *   thrown during cancellation, such as in `finally`, are included, and the message shows them as a tree.

@@ -1,6 +1,6 @@
 import * as v from '../node/input/shapes.ts'
 
-/** A disk with less free space counts as full. @limit Deployments */
+/** A disk with less free space counts as full. @limit Internal */
 const FULL_DISK_BYTES = 4 * 2 ** 20
 
 export const INSTANCE_STATES = ['running', 'unhealthy', 'starting', 'restarting'] as const

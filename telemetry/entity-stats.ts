@@ -1,4 +1,4 @@
-/** A schedule has a backlog once its last run was unfinished at this many times in a row. @limit Entities */
+/** A schedule has a backlog once its last run was unfinished at this many times in a row. @limit Internal */
 export const BACKLOG_TIMES = 3
 
 /** One replica's part of a kind of entity. The counts of calls, commits and timers are totals since it started. */

@@ -1,7 +1,7 @@
 import { MAX_MEASURED_FUNCTIONS } from './metrics.ts'
 import type { ActorReading } from './reading.ts'
 
-/** Functions with their own series, per scrape. @limit Telemetry */
+/** Functions with their own series, per scrape. @limit Internal */
 export const MAX_SCRAPED_FUNCTIONS = 5_000
 
 interface Share {

@@ -22,7 +22,7 @@ export interface Metric {
   readonly read: (reading: ActorReading) => Series
 }
 
-/** Functions with their own series, per actor. Later ones are summed as `*`. @limit Telemetry */
+/** Functions with their own series, per actor. Later ones are summed as `*`. @limit Internal */
 export const MAX_MEASURED_FUNCTIONS = 500
 
 /** Calls per second from which a hot key has a series. Otherwise an even load would add new series at each scrape. */

@@ -49,7 +49,7 @@ export interface TopicStats {
 /** The figures of a pool, service or topic, as listed in an actor's vitals. */
 export type PatternStats = PoolStats | ServiceStats | TopicStats
 
-/** Pools, services and topics with their own series, per actor. Later ones are summed as `*`. @limit Telemetry */
+/** Pools, services and topics with their own series, per actor. Later ones are summed as `*`. @limit Internal */
 export const MAX_MEASURED_PATTERNS = 500
 
 /** The figures that count events. The others describe the present, and are 0 once an entry is removed. */

@@ -19,9 +19,9 @@ import type { SpanAttributes, SpanOutcome, SpanStart, TraceSpan, Tracing } from 
 import { isError } from '../node/errors/is-error.ts'
 import { truncate } from '../node/actor/safe-text.ts'
 
-/** Maximum characters in a span's message or reason. @limit Telemetry */
+/** Maximum characters in a span's message or reason. @limit Internal */
 export const MAX_SPAN_TEXT = 1_000
-/** Maximum characters in a span's stack. @limit Telemetry */
+/** Maximum characters in a span's stack. @limit Internal */
 export const MAX_SPAN_STACK = 8_192
 /** The longest `tracestate` that is sent, in characters. A longer one is omitted, as W3C Trace Context allows. */
 const MAX_TRACE_STATE = 512

@@ -105,6 +105,10 @@ export class ChaosFailed extends GreenroomError {
  *
  * If the surrounding scope is cancelled, as when a kill fails the nursery, the seed and the schedule go to stderr.
  *
+ * The invariant is checked every 20 ms. The same seed, options and actor names give the same schedule, although your
+ * program's timing may differ. In a test mesh, all actors share one thread, so a freeze only silences the actor's
+ * connections. Run only one schedule at a time in a mesh, because a new partition or delay ends the previous one.
+ *
  * @throws ChaosFailed if the invariant fails, the mesh does not recover in time, or no fault could be injected
  * @throws GreenroomError `CHAOS_NOT_ALLOWED` if no root allows chaos, `NO_CHAOS_TARGET` if no actor can be hit
  * @throws NotGranted if no root takes faults, and one has refused for lack of the right `chaos`

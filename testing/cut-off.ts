@@ -12,6 +12,8 @@ let partitioned: readonly ActorRuntime[] | undefined
  * Connections stay open but deliver nothing, and new ones fail. Actors that start later reach both sides. Disposing of
  * the result heals the partition.
  *
+ * To let a lease expire meanwhile, call `fakeClock({ mesh: true })` before you open the test mesh.
+ *
  * @throws InvalidArgument when an argument is not a test actor, or there is a partition already
  * @example
  * ```ts

@@ -22,6 +22,10 @@ export interface FakeClockOptions {
   /**
    * Makes `advance` also skip the time of test meshes. That covers the leases, heartbeats, failure detection and
    * backoffs of test meshes that are opened afterwards. Between advances these run in real time. Default false.
+   *
+   * Healthy actors renew their leases on the way. Every heartbeat in that span really runs, so advance by seconds or
+   * minutes, not by days. Connection timeouts always use real time. Do not use it while the test's process is in a mesh
+   * with other processes: their time does not move, so they would look dead.
    */
   readonly mesh?: boolean
 }
@@ -49,6 +53,8 @@ export interface FakeClock extends Disposable {
  * test actor dead. `Date` and other timers are unchanged: fake them with your test runner.
  *
  * Modelled on Trio's `MockClock`.
+ *
+ * In a test that has neither a mesh nor a fake clock, `sleep` and cancel scopes follow the runner's fake timers.
  *
  * @throws InvalidArgument when a fake clock is already installed, or an option is invalid
  * @example

@@ -2,7 +2,7 @@ import '../node/system/check-node-version.ts'
 import '../node/system/check-launcher.ts'
 
 // # Testing
-// See docs/guides/testing.md and docs/guides/chaos.md.
+// See docs/guides/testing.md.
 export type { ChaosReport, Fault, FaultKind, FaultResult } from '../features/chaos/fault.ts'
 export { ChaosFailed, type ChaosOptions, runChaos } from './chaos.ts'
 export { cutOff } from './cut-off.ts'

@@ -146,6 +146,8 @@ function show({ pid, ppid, command }: LiveProcess): string {
  * Returns a check for leaked processes, sockets, handles and timers. It records the present ones, and the check waits
  * until no additional ones remain.
  *
+ * With jest, save the check in `beforeEach`, and call it in `afterEach`.
+ *
  * @param ms the timeout of the check in milliseconds; default 5,000
  * @returns the check to call after the test. It throws an Error that lists the leaks, and kills leaked processes.
  * @example

@@ -60,6 +60,10 @@ export interface TestMesh extends AsyncDisposable {
    * Like {@link act}, but calls are those of a page's user who has every right: `allow`, `view`, presence, `self.user` and
    * `currentUser()` apply.
    *
+   * - Read the first item of a watch inside `actAs`, because that is when the watch takes its user.
+   * - Call an exposed function through a portal, as a page does.
+   * - `read()` returns the user's view there, although TypeScript gives it the type of the whole state.
+   *
    * @throws InvalidArgument unless `user` has 1 to 256 characters
    * @example
    * ```ts
@@ -76,6 +80,16 @@ export interface TestMesh extends AsyncDisposable {
  *
  * Without options it opens no port and writes no file. With `mesh` or `history`, each root keeps its files in a temporary
  * folder, which is removed with the mesh.
+ *
+ * An actor starts in about 30 ms. These things differ from real processes:
+ *
+ * - Actors share module variables. Keep each actor's own state in its `statespace`.
+ * - Running code cannot be killed. `die()` and forced stops only close the actor's connections and cancel its scopes.
+ *   So the history of a root that you let `die()` still records its end.
+ * - Messages arrive without a turn of the event loop. An endless stream or loop of calls that never sleeps blocks all
+ *   timers, including its own timeout.
+ * - Uncaught errors go to the test runner.
+ * - Actors have no resource limits or standard output of their own.
  *
  * @param options those of the root named `test`. Its `mesh`, `profile`, `arbiter`, `history` and `store` are
  *   defaults for all roots

@@ -23,11 +23,26 @@ const REFUSED = {
   allowDebug: NO_DEBUGGER,
 } as const
 
-/** The options of `joinMesh`, except those for the network and the debugger. */
+/**
+ * The options of `joinMesh`, except those for the network and the debugger.
+ *
+ * - An address in `gateway` or `metrics` opens a real port. `gateway: true` does not.
+ * - `logLevel` and `preload` apply to the whole process. Disposing of the mesh restores the log level.
+ * - Options for the network or the debugger are refused, because there is no network and only one thread.
+ */
 export interface TestMeshOptions extends Omit<MeshOptions, keyof typeof REFUSED | 'join' | 'gateway'> {
   /**
    * The name of the mesh. Gateways, grants, invitations, bans, kept identities and declared electors need one. Give it
    * to `openTestMesh`. It never meets a real mesh or another test mesh of that name. Default: a private mesh.
+   *
+   * With `mesh` or `history`, each root runs on a simulated machine. That machine's files are in a temporary folder,
+   * which is removed with the mesh. Your real meshes and `GREENROOM_MESH` are not visible there. Roots with the same
+   * name, or with the same option `machine`, share a machine. So a root that you start again finds its kept identity,
+   * its grants and its history.
+   *
+   * Call `invite`, `issueGrant`, `readHistory` and `observeMesh` inside `act`, because the acting root decides which
+   * machine's files they use. Outside `act`, they use your real machine's files. The exception is
+   * `observeMesh({ join })` with a guest's invitation, which works anywhere in the process.
    */
   readonly mesh?: string
   /** `true` accepts guests in this process. Addresses open real ports, as for `joinMesh`. Default none. */

@@ -7,7 +7,7 @@ import { isRefusal } from '../rpc/guest/guest-protocol.ts'
 import { Connection } from './connection.ts'
 import type { Handshake } from './handshake.ts'
 
-/** The time for one attempt of a page to connect. @limit Pages */
+/** The time for one attempt of a page to connect. @limit Internal */
 export const PAGE_DIAL_MS = 20_000
 /** Milliseconds by which each address starts after the previous one (RFC 8305). */
 const STAGGER_MS = 250

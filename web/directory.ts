@@ -9,7 +9,7 @@ import type { WebPortal } from './types.ts'
 
 /** How often a page asks the member of a running call or watch for a sign of life. */
 const PROBE_MS = 2_000
-/** A replica that does not answer for this long loses a page's calls and watches to another. @limit Pages */
+/** A replica that does not answer for this long loses a page's calls and watches to another. @limit Internal */
 const PAGE_MEMBER_SILENCE_MS = 4_000
 
 interface Listed {

@@ -12,7 +12,7 @@ import { PagePortal } from './portal.ts'
 import type { Session } from './session.ts'
 import type { WebEntities, WebEntityOptions, WebPortal } from './types.ts'
 
-/** Entities that a page asks for at a time. After a lost connection it asks for those again. @limit Pages */
+/** Entities that a page asks for at a time. After a lost connection it asks for those again. @limit Internal */
 const LIST_SLICE = 250
 /** A query may wait for a repair as long as a call waits, and its own error then says more than a timeout. */
 const QUERY_MS = ENTITY_CALL_MS + 10_000

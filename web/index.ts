@@ -2,7 +2,7 @@
 import * as errors from '../node/errors/errors.ts'
 
 // # Browsers
-// For code that runs in a web page. See docs/guides/browsers.md and docs/guides/users.md.
+// For code that runs in a web page. See docs/guides/pages.md and docs/guides/guests.md.
 export { registerError } from '../node/errors/error-classes.ts'
 export {
   ActorDied,

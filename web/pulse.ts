@@ -1,14 +1,14 @@
 import type { Muxer } from './handshake.ts'
 import type { Socket } from './socket.ts'
 
-/** How often a page checks that it has had input. @limit Pages */
+/** How often a page checks that it has had input. @limit Internal */
 export const PAGE_PING_MS = 5_000
-/** A page reconnects after this many checks without input. After half as many, it sends a ping. @limit Pages */
+/** A page reconnects after this many checks without input. After half as many, it sends a ping. @limit Internal */
 // Time is no measure, because hidden tabs delay timers.
 export const PAGE_SILENT_PINGS = 4
-/** A page also sends a ping if it has had no input this long after a request. @limit Pages */
+/** A page also sends a ping if it has had no input this long after a request. @limit Internal */
 const PAGE_ANSWER_MS = 1_000
-/** If a ping has no answer for this long, the page dials again, and keeps the connection that answers first. @limit Pages */
+/** If a ping has no answer for this long, the page dials again, and keeps the connection that answers first. @limit Internal */
 const PAGE_DOUBT_MS = 2_000
 /** A ping waits behind an upload, which is given the time that it needs at 64 kbit/s. */
 const SLOW_BYTES_PER_MS = 8

@@ -4,10 +4,10 @@ import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import type { Connection } from './connection.ts'
 import { PAGE_DIAL_MS } from './dial.ts'
 
-/** Longest pause before a reconnect. @limit Pages */
+/** Longest pause before a reconnect. @limit Internal */
 const PAGE_MAX_BACKOFF_MS = 10_000
 const FIRST_BACKOFF_MS = 200
-/** The least time for an attempt to reconnect. It doubles after each that runs out of it. @limit Pages */
+/** The least time for an attempt to reconnect. It doubles after each that runs out of it. @limit Internal */
 // One that began on the old network never ends, and a browser opens only one WebSocket to a host at a time.
 const PAGE_REDIAL_MS = 4_000
 

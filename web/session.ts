@@ -9,7 +9,7 @@ import type { WebStatus, WebStatusListener } from './types.ts'
 
 /** Default `offlineWaitMs`. @limit Option */
 export const PAGE_OFFLINE_WAIT_MS = 30_000
-/** A page whose `url` is a function closes after this many refused logins in a row. @limit Pages */
+/** A page whose `url` is a function closes after this many refused logins in a row. @limit Internal */
 // A token can expire on its way.
 export const PAGE_LOGIN_ATTEMPTS = 3
 /** A connection that is replaced this young may only have been slow, so the next gets twice the time to answer. */

@@ -5,7 +5,7 @@ import { followKey, type KeyWatch } from './follow-key.ts'
 import type { MeshParts } from './mesh-parts.ts'
 import type { WebSnapshot, WebStore } from './types.ts'
 
-/** A store keeps its watch this long after its last subscriber, so that a component can mount again. @limit Pages */
+/** A store keeps its watch this long after its last subscriber, so that a component can mount again. @limit Internal */
 const STORE_LINGER_MS = 1_000
 
 type Watched = Pick<KeyWatch, 'kind' | 'name' | 'key'>

@@ -52,7 +52,29 @@ export type WebStatus = 'connected' | 'reconnecting' | 'closed'
 /** `error` says why the page is not connected, unless it left by itself. */
 export type WebStatusListener = (status: WebStatus, error: Error | undefined) => void
 
-/** A page's connection to a mesh, as a user or a guest. Disposing it is the same as `close()`. */
+/**
+ * A page's connection to a mesh, as a user or a guest. Disposing it is the same as `close()`.
+ *
+ * `joinMesh` tries to connect only once. When the connection is lost later, calls of exposed functions, streams and
+ * contexts are cancelled in the actor and reject with `ActorDied`, unless they have `retry`. New calls wait in order
+ * for the reconnect. Subscriptions continue, without the messages in between.
+ *
+ * The pauses between attempts grow. The page tries at once when the browser comes online, or when the tab is shown
+ * again. After a change of network, the old connection only falls silent. If a request has no answer for 3 s, the page
+ * therefore dials again, and keeps whichever connection answers first. A page that only watches notices within 17 s, or
+ * sooner if the browser reports the change. A hidden tab takes longer.
+ *
+ * A page differs from Node in these ways:
+ *
+ * - A page cannot serve functions or start actors, and has no services or broadcasts. It saves nothing in the browser.
+ * - It has no cancel scopes, because browsers cannot carry one across an `await`. To cancel a call, give it a signal or
+ *   a timeout. Closing the tab cancels all of the page's calls in the actors that run them.
+ * - It sends the same values. In addition, a proxy of an object or array, such as Vue's reactive state, is sent as its
+ *   data. To upload a file, pass `file.stream()` as an argument.
+ * - Give `registerError` an id, in the page and in Node, because bundlers rename classes.
+ * - TypeScript needs `skipLibCheck`. A content security policy must allow the service or gateway in `connect-src`, and
+ *   does not need `unsafe-eval`.
+ */
 export interface WebMesh extends Disposable {
   /** The name of the mesh. */
   readonly name: string
@@ -176,7 +198,19 @@ export interface WebEntityOptions {
   readonly id?: string
 }
 
-/** One key of an entity, as a page sees it. It holds nothing open. */
+/**
+ * One key of an entity, as a page sees it. It holds nothing open.
+ *
+ * After a failure:
+ *
+ * - If the connection is lost, the replica drains or dies, or the database is down, a call is repeated until its
+ *   `timeoutMs`. A watch waits for as long as it takes, and continues with the current state, which may be the same
+ *   again.
+ * - If the replica is frozen, both move to another within about 6 s.
+ * - If no actor serves the kind, both fail with `NO_MEMBER` after 10 s. If the store has a lasting fault, such as a
+ *   wrong password, both throw `RemoteActorError`. A watch that has already begun keeps waiting instead, and a call
+ *   that may already have run is repeated until its timeout.
+ */
 export interface WebEntity<State, Functions = unknown> {
   readonly kind: string
   readonly key: string
@@ -184,6 +218,9 @@ export interface WebEntity<State, Functions = unknown> {
    * Calls a function as one transaction. A page's calls to one key commit in the order in which they were made. If the
    * connection or the replica is lost, a call is repeated and commits once. After a timeout or a cancel it has committed once
    * or not at all; give an `id` to repeat it safely. When it resolves, the page's watches of the key show its change.
+   *
+   * Each single attempt has 30 s, even if `timeoutMs` is longer. Prefer a watch to polling with `run`: each call from a
+   * page has an id, so the store keeps its result for 24 hours, even if the call changes nothing.
    *
    * @throws NotGranted if the right is missing, or the entity's `allow` refuses
    * @throws RemoteActorError if the function threw or the store failed; `cause` is the error

@@ -4,9 +4,9 @@ import type { PatternStats } from '../../telemetry/pattern-stats.ts'
 
 /** Milliseconds between two lines of an idle live stream. A page reconnects after four are missing. @limit Internal */
 export const PAGE_HEARTBEAT_MS = 5_000
-/** Actors in view on one page that the dashboard polls before the others. @limit Dashboard */
+/** Actors in view on one page that the dashboard polls before the others. @limit Internal */
 export const MAX_VISIBLE_ACTORS = 256
-/** Log lines shown, or queued, per page. @limit Dashboard */
+/** Log lines shown, or queued, per page. @limit Internal */
 export const MAX_PAGE_LOG_LINES = 1_000
 
 export interface Ref {

@@ -13,9 +13,9 @@ import { DRAIN_WAIT_MS, END_MS } from '../mesh/act-timeouts.ts'
 import { visible } from '../output/text.ts'
 import { FEATURE_ROUTES } from '../views/features.ts'
 
-/** Pages visible at once. @limit Dashboard */
+/** Pages visible at once. @limit Internal */
 export const MAX_DASHBOARD_PAGES = 32
-/** Concurrent history queries and actions. @limit Dashboard */
+/** Concurrent history queries and actions. @limit Internal */
 const MAX_DASHBOARD_TASKS = 16
 /** Milliseconds that a history query may take. @limit Internal */
 const DASHBOARD_QUERY_MS = 60_000

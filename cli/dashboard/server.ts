@@ -14,7 +14,7 @@ import { guard, HttpError, SECURITY_HEADERS } from './guard.ts'
 import { readDashboardAddress } from './read-address.ts'
 import { type DashboardOptions, Routes } from './routes.ts'
 
-/** HTTP connections to the dashboard. @limit Dashboard */
+/** HTTP connections to the dashboard. @limit Internal */
 // Further ones are closed.
 const MAX_DASHBOARD_CONNECTIONS = 256
 /** Milliseconds that a request may take to arrive. @limit Internal */

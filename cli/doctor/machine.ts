@@ -134,7 +134,7 @@ export async function judgeBoot(): Promise<Finding> {
   return note(
     'boot',
     `actors load the installed modules, because ${reason}`,
-    'this is safe, but each start takes longer; see "Updating dependencies" in docs/start/install.md',
+    'this is safe, but each start takes longer; see "Updating dependencies" in docs/reference/launching.md',
   )
 }
 

@@ -9,7 +9,7 @@ import type { MeshView } from './mesh-view.ts'
 /**
  * How long `logs --follow --where` holds a line of an actor that is not listed yet. It then tests only the actor's name.
  *
- * @limit Tests and the command
+ * @limit Internal
  */
 const UNLISTED_MS = 2_000
 /** Least time between two readings of the list of actors. */

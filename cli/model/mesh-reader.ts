@@ -8,9 +8,9 @@ import { MeshModel } from './mesh-model.ts'
 export const MAX_ASKED_A_ROUND = 64
 /** Maximum off-screen actors polled per round, least recently polled first. */
 export const MAX_UNSEEN_A_ROUND = 8
-/** Requests that `watch` and `top --follow` send to one tree each second. @limit Observing */
+/** Requests that `watch` and `top --follow` send to one tree each second. @limit Internal */
 export const MAX_ASKED_A_SECOND_A_HOST = 2
-/** Requests that `watch` and `top --follow` send to one tree in a burst. @limit Observing */
+/** Requests that `watch` and `top --follow` send to one tree in a burst. @limit Internal */
 // The first round covers all of a small root.
 export const MAX_ASKED_AT_ONCE_A_HOST = 8
 /** Milliseconds between refreshes of the member list when no event signals a change. */

@@ -9,7 +9,7 @@ import { LEAVE_CHANNEL, type LeaveRequest } from '../preload/messages.ts'
 
 /**
  * After its drain, a deployed folder without a SIGTERM handler has this long to stop its children.
- * @limit Deployments
+ * @limit Internal
  */
 const DEPLOYED_LEAVE_MS = 2_000
 

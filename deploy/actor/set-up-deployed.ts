@@ -14,7 +14,7 @@ import { untilChildrenStarted } from './starting-children.ts'
 import type { DeployedStart } from '../builtins.ts'
 import { scaled, SETTLE_MS } from '../waits.ts'
 
-/** A deployed actor whose children are still starting joins its groups after this much more time. @limit Deployments */
+/** A deployed actor whose children are still starting joins its groups after this much more time. @limit Internal */
 // Their set-up may call those groups, and waits 10 s for a member by default.
 const JOIN_DELAY_MS = 5_000
 

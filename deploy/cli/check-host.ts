@@ -3,7 +3,7 @@ import { type Finding, ok, problem, warning } from '../../cli/views/finding.ts'
 import type { ActorVitals, MemberSnapshot } from '../../index.ts'
 import { type DeployStats, hasFullDisk, readDeployStats } from '../../telemetry/deploy-stats.ts'
 
-/** `doctor` warns of a host's disk that has less free space than both of these. @limit Deployments, with LOW_DISK_SHARE */
+/** `doctor` warns of a host's disk that has less free space than both of these. @limit Internal, with LOW_DISK_SHARE */
 const LOW_DISK_BYTES = 2 ** 30
 const LOW_DISK_SHARE = 0.1
 

@@ -11,7 +11,7 @@ import { findHost } from '../policy/placement.ts'
 import { readDeployments } from '../records/shapes.ts'
 import { withStoreFaults } from './with-store-faults.ts'
 
-/** Time between two requests of a live view for the deployments of a root with `allowCode`. @limit Observing */
+/** Time between two requests of a live view for the deployments of a root with `allowCode`. @limit Internal */
 const DEPLOYMENTS_POLL_MS = 2_000
 /** Departed hosts whose deployments are still shown. The oldest is dropped first. */
 const MAX_DEPARTED_HOSTS = 100

@@ -9,7 +9,7 @@ import { UNREADY_DEPLOYMENTS } from '../builtins.ts'
 import { UNREADY, type Unready } from '../records/unready.ts'
 import { lacksBuiltin } from '../rollout/hosts.ts'
 
-/** How long `health` and systemd wait for the deployments of a host that has just started. @limit Deployments */
+/** How long `health` and systemd wait for the deployments of a host that has just started. @limit Internal */
 export const HOST_READY_MS = 120_000
 const READY_POLL_MS = 200
 

@@ -5,7 +5,7 @@ import type { ReleaseContext } from '../process/release-context.ts'
 import type { Symptom } from './decide-restart.ts'
 import { healthStatus } from './health-request.ts'
 
-/** A request for `--health` that takes longer has failed. @limit Deployments */
+/** A request for `--health` that takes longer has failed. @limit Internal */
 const HEALTH_TIMEOUT_MS = 5_000
 
 /** How servers answer a request for a host or a scheme that is not theirs. */

@@ -9,7 +9,7 @@ import { DEPLOYMENTS } from '../builtins.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import { INSTANCE_STATUS } from '../records/instance-status.ts'
 
-/** Other hosts that a host without a healthy instance asks about theirs. @limit Deployments */
+/** Other hosts that a host without a healthy instance asks about theirs. @limit Internal */
 const MAX_HEALTH_PEERS = 4
 /** How long it waits for their answers, and how long all of its instances use those. @limit Internal */
 const HEALTH_PEERS_MS = 2_000

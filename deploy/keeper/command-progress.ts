@@ -4,7 +4,7 @@ import type { DeployOutcome, DeployProgress } from '../records/deployment.ts'
 
 /**
  * Characters of a release command's output that wait for a slow `deploy`. Beyond that, the oldest lines are skipped.
- * @limit Deployments
+ * @limit Internal
  */
 // A stuck terminal must not hold up a migration, which may have locked a table.
 const MAX_WAITING_OUTPUT = 4 * 2 ** 20

@@ -10,7 +10,7 @@ import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { askWithin, reasonOf } from '../../nursery/inspect/ask-all.ts'
 import type { Host } from '../policy/placement.ts'
 
-/** How long a host waits for another one's plans or state. @limit Deployments */
+/** How long a host waits for another one's plans or state. @limit Internal */
 export const PEER_ANSWER_MS = 10_000
 
 export function ownHost({ self, discovery }: ActorRuntime): Host {

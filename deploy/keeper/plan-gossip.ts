@@ -29,7 +29,7 @@ const FEW_HOSTS = 16
 /**
  * In a mesh of over 16 hosts, a host that runs no deployment delays fetching a changed plan. The delay grows by this
  * much for each further host.
- * @limit Deployments
+ * @limit Internal
  */
 const PLAN_DELAY_PER_HOST_MS = 200
 /** A host waits this many times as long before it announces a digest that it has fetched. */

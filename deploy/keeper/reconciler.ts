@@ -32,7 +32,7 @@ import { keeperTask } from './keeper-task.ts'
 
 /**
  * If a host had to stop its working release for a new one that then did not start, it waits this long to try again.
- * @limit Deployments
+ * @limit Internal
  */
 const STOP_FIRST_RETRY_MS = 3_600_000
 

@@ -18,7 +18,7 @@ import { announcedBy, MAX_PEERS_TRIED } from './plan-gossip.ts'
 /** Releases that a host fetches at a time, and those that wait. @limit Deployments, with MAX_WAITING_FETCHES */
 const MAX_FETCHES = 8
 const MAX_WAITING_FETCHES = 1_024
-/** The time for copying one release from host to host. A stalled copy ends much sooner. @limit Deployments */
+/** The time for copying one release from host to host. A stalled copy ends much sooner. @limit Internal */
 const FETCH_MS = 3_600_000
 
 /** Copies releases, with their code and variables, between hosts. */

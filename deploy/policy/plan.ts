@@ -2,7 +2,7 @@
 // of times, with the same result. So no host needs to lead. docs/internals/rollouts.md explains the whole protocol.
 import type { Condition } from '../../discovery/lookup/conditions.ts'
 
-/** Good releases that a host keeps for rollbacks. @limit Deployments */
+/** Good releases that a host keeps for rollbacks. @limit Internal */
 const KEPT_RELEASES = 5
 /** A plan lists this many of the latest rollouts, and those of kept releases up to the second number. @limit Internal, with MAX_ROLLOUTS */
 const RECENT_ROLLOUTS = 20

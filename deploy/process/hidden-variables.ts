@@ -3,7 +3,7 @@ import { projectPath } from '../../features/code/user-paths.ts'
 import type { Release, Variables } from '../records/deployment.ts'
 import { spellingsOf } from './value-spellings.ts'
 
-/** A variable's value is hidden in output from this many characters on. @limit Deployments */
+/** A variable's value is hidden in output from this many characters on. @limit Internal */
 // Shorter ones, such as `true` or `8080`, occur in any text.
 const MIN_HIDDEN_VALUE = 6
 /** Their values are everyday words, and no secrets. */

@@ -3,9 +3,9 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { memoryMeter, type Measured } from './memory-meter.ts'
 
-/** How often an instance with a memory limit is measured. @limit Deployments */
+/** How often an instance with a memory limit is measured. @limit Internal */
 const MEMORY_CHECK_MS = 500
-/** An instance that uses this many times its `--memory` is killed, instead of being replaced. @limit Deployments */
+/** An instance that uses this many times its `--memory` is killed, instead of being replaced. @limit Internal */
 export const MEMORY_KILL_FACTOR = 2
 /** How long an instance may take to free its garbage, before its memory counts. @limit Internal */
 const COLLECT_GARBAGE_MS = 3_000

@@ -5,10 +5,10 @@ import { hasProcFiles, listProcesses, type ProcessStat, readProcFile } from './p
 /** Holds a random value for each instance. Its helpers inherit it, also those that leave its process group. */
 export const MARKER_VARIABLE = 'GREENROOM_PROCESS_TREE'
 
-/** Processes that an instance or its root leaves behind get SIGTERM this long after its end. @limit Deployments */
+/** Processes that an instance or its root leaves behind get SIGTERM this long after its end. @limit Internal */
 // Above ORPHAN_GRACE_MS, because a SIGTERM handler could cut an orphaned actor's clean-up short.
 const HELPER_EXIT_MS = 450
-/** Processes that an instance or its root has left behind get SIGKILL this long after SIGTERM. @limit Deployments */
+/** Processes that an instance or its root has left behind get SIGKILL this long after SIGTERM. @limit Internal */
 const HELPER_GRACE_MS = 1_000
 /** The wait for killed processes. One that hangs in the kernel is then given up. @limit Internal */
 const HELPER_KILL_MS = 5_000

@@ -8,7 +8,7 @@ import type { RunProcessOptions } from './run-process-types.ts'
 
 /** Each output of a program that `runProcess` returns. @limit Values */
 const MAX_PROCESS_OUTPUT_BYTES = 64 * 1024 * 1024
-/** Characters of each output that `ProcessFailed` quotes. @limit Values */
+/** Characters of each output that `ProcessFailed` quotes. @limit Internal */
 const LAST_OUTPUT_LENGTH = 2_000
 
 /** Reads one output of a program. The program waits while the destination does. */

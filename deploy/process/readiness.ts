@@ -9,7 +9,7 @@ import { portOf, showAddress } from './shared-sockets.ts'
 
 /** Time between two looks at a starting instance. @limit Internal */
 const READY_POLL_MS = 50
-/** Time between two requests for `--health`. @limit Deployments */
+/** Time between two requests for `--health`. @limit Internal */
 const HEALTH_RETRY_MS = 250
 
 /** Finds out when one process can take over. */

@@ -7,7 +7,7 @@ import * as shape from '../../node/input/shapes.ts'
 import { splitHostPort } from '../../node/network/read-addresses.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 
-/** How long `proxy --follow` waits for an answer of Caddy. @limit Deployments */
+/** How long `proxy --follow` waits for an answer of Caddy. @limit Internal */
 const CADDY_ANSWER_MS = 60_000
 
 const REFUSAL = shape.object({ error: shape.string })

@@ -1,4 +1,4 @@
-// The deployment records of a host: one file for each. docs/operations/deployments.md describes the format.
+// The deployment records of a host: one file for each. docs/internals/rollouts.md describes the format.
 import { rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { unescape } from 'node:querystring'
@@ -21,7 +21,7 @@ import { STORED_RECORD } from './shapes.ts'
 const RECORD_FORMAT = 2
 /** One record. A larger one counts as damaged. @limit Internal */
 const MAX_RECORD_BYTES = 64 * 2 ** 20
-/** Disk space that a host sets aside, so that it can record an undeploy when its disk is full. @limit Deployments */
+/** Disk space that a host sets aside, so that it can record an undeploy when its disk is full. @limit Internal */
 const RESERVE_BYTES = 2 ** 20
 const FORMAT = shape.object({ format: shape.count })
 const FILE_NAME = /^((?:[a-z0-9_-]|%[0-9A-F]{2})+)\.json$/

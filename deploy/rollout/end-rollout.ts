@@ -17,11 +17,11 @@ import { migrationWarning } from './migration-warning.ts'
 import { failureOn } from './rollout-error.ts'
 import type { ChangedHost } from './trial-watch.ts'
 
-/** How long a command waits for a host to record a verdict. @limit Deployments */
+/** How long a command waits for a host to record a verdict. @limit Internal */
 const VERDICT_MS = 10_000
 /**
  * How long a command waits for the other hosts of `--keep`. After that, they catch up without it.
- * @limit Deployments
+ * @limit Internal
  */
 const OTHER_HOSTS_MS = 120_000
 

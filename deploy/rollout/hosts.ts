@@ -19,11 +19,11 @@ import type { HostRef, Selector } from '../policy/plan.ts'
 import { readDeployments, readVariables } from '../records/shapes.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
 
-/** How long a command waits for a host's list of deployments. @limit Deployments */
+/** How long a command waits for a host's list of deployments. @limit Internal */
 const LIST_MS = 5_000
 /** The same after Ctrl-C, which leaves the command little time. */
 export const LAST_ANSWER_MS = 400
-/** How long a command waits for one host's change, besides its starts and drains. @limit Deployments */
+/** How long a command waits for one host's change, besides its starts and drains. @limit Internal */
 // It may wait for another change, and copy a large project.
 const CHANGE_MS = 600_000
 

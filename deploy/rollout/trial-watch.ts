@@ -10,7 +10,7 @@ import type { InstanceStatus } from '../records/instance-status.ts'
 import { readDeployments, readVerdict } from '../records/shapes.ts'
 import { scaled, TRIAL_POLL_MS } from '../waits.ts'
 
-/** During a trial, a host that does not answer a check within this time interrupts the rollout. @limit Deployments */
+/** During a trial, a host that does not answer a check within this time interrupts the rollout. @limit Internal */
 const TRIAL_ANSWER_MS = 30_000
 
 const isUnhealthy = ({ state }: InstanceStatus): boolean => state === 'unhealthy'

@@ -17,7 +17,7 @@ import { type CopyUser, ReleaseFiles } from './release-files.ts'
 import type { RunningRelease } from './running-release.ts'
 import { MAX_DEPLOYMENTS } from '../records/shapes.ts'
 
-/** Failed first deploys whose output a root keeps for `logs`. The oldest goes. @limit Deployments */
+/** Failed first deploys whose output a root keeps for `logs`. The oldest goes. @limit Internal */
 const MAX_FAILED_OUTPUTS = 8
 
 /** A release that is to run. */

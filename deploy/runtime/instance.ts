@@ -18,11 +18,11 @@ import { scaled, UNHEALTHY_DRAIN_MS } from '../waits.ts'
 
 /**
  * The first and the longest delay before a deployed instance is restarted.
- * @limit Deployments, with DEPLOYED_BACKOFF_MAX_MS
+ * @limit Internal, with DEPLOYED_BACKOFF_MAX_MS
  */
 const DEPLOYED_BACKOFF_MS = 100
 const DEPLOYED_BACKOFF_MAX_MS = 30_000
-/** Connections wait at least this long for a restart. After that, a failed start closes the port. @limit Deployments */
+/** Connections wait at least this long for a restart. After that, a failed start closes the port. @limit Internal */
 const RESTART_PATIENCE_MS = 5_000
 
 const RESTARTS = {

@@ -8,7 +8,7 @@ import { readPrivateFile, replacePrivateFile } from '../../node/files/private-fi
 import * as v from '../../node/input/shapes.ts'
 import { MAX_ROSTER, openRotation } from './rotation.ts'
 
-/** The ledger file, which holds a mesh's bans and rotations. @limit Membership */
+/** The ledger file, which holds a mesh's bans and rotations. @limit Internal */
 const MAX_LEDGER_FILE_BYTES: number = 12 * 1024 * 1024
 const VERSION = 1
 

@@ -16,12 +16,12 @@ import {
 } from './rotation.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 
-/** Old secrets accepted from members that missed a rotation. @limit Membership */
+/** Old secrets accepted from members that missed a rotation. @limit Internal */
 export const MAX_FORMER_SECRETS = 3
-/** How long an old secret is accepted from a member that missed a rotation. @limit Membership */
+/** How long an old secret is accepted from a member that missed a rotation. @limit Internal */
 // After that, an absent member needs a new invitation.
 export const RENEW_MS: number = 7 * 24 * 3_600_000
-/** How long an absent member is remembered. @limit Membership */
+/** How long an absent member is remembered. @limit Internal */
 export const KNOWN_MEMBER_MS: number = 30 * 24 * 3_600_000
 
 /** A secret that was replaced. */

@@ -16,7 +16,7 @@ import * as v from '../../node/input/shapes.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
 
-/** The membership file. @limit Membership */
+/** The membership file. @limit Internal */
 const MAX_MEMBERSHIP_BYTES = 64 * 1024
 const FOUNDED = 'founded:'
 

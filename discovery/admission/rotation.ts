@@ -6,7 +6,7 @@ import * as v from '../../node/input/shapes.ts'
 import { secretIdOf } from '../records/secret-proof.ts'
 import { type Envelope, openSigned, peerIdShape, signFields } from '../records/signing.ts'
 
-/** The most recently seen members that may fetch the new secret after a rotation. @limit Membership */
+/** The most recently seen members that may fetch the new secret after a rotation. @limit Internal */
 export const MAX_ROSTER = 4_096
 /** Maximum size of an encoded rotation. @limit Protocol */
 const MAX_ROTATION_BYTES = 512 * 1024
@@ -15,7 +15,7 @@ export const OVERLAP_MS = 60_000
 /** Range of `overlapMs`. @limit Option, with MAX_OVERLAP_MS */
 export const MIN_OVERLAP_MS = 1_000
 export const MAX_OVERLAP_MS = 3_600_000
-/** Earlier secrets that a rotation names as its predecessors. @limit Membership */
+/** Earlier secrets that a rotation names as its predecessors. @limit Internal */
 export const MAX_ANCESTORS = 4
 /** Milliseconds by which a rotation may be dated ahead of our clock: more than any wrong time zone. */
 const MAX_SKEW_MS = 48 * 3_600_000

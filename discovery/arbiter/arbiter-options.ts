@@ -7,7 +7,20 @@ import { readOptions, type OptionTypes, showGiven } from '../../node/input/read-
 import { splitList } from '../../node/input/unquote.ts'
 import { MAX_ELECTORS } from '../core/state/quorum.ts'
 
-/** How a mesh elects its arbiter. */
+/**
+ * How a mesh elects its arbiter.
+ *
+ * These rules apply to declared electors, whose entries are names of roots, so that a restarted process is still the
+ * same elector:
+ *
+ * - At the first start, every elector must hear from every other once. The log names those that are missing. From then
+ *   on, a majority is enough.
+ * - To replace an elector, start a root of the same name while all other electors are up. It does not need the old vote
+ *   file.
+ * - To change the list, restart all roots with the new one. Roots with different lists reject each other's votes, log
+ *   that, and emit an `electorate` event.
+ * - If the write of a vote fails, that vote is lost, but the process keeps running.
+ */
 export interface ArbiterOptions {
   /**
    * The electors, of which a majority must agree: up to 15 root names, or a count from 1 to 15. With a count, the first

@@ -15,6 +15,9 @@ export interface Arbiter {
   /**
    * Whether the arbiter sees fewer than half of the roots that it saw before, so another partition may have its own
    * arbiter. Always false with declared electors.
+   *
+   * Roots that have left normally do not count as missing. If the missing roots do not return, it is cleared after 10
+   * minutes with the profile `loopback`, 30 with `lan` and 60 with `wan`.
    */
   readonly provisional: boolean
 }

@@ -7,7 +7,7 @@ import { LOOK } from '../shell/builtins.ts'
 /**
  * After a revocation, ban or rotation, this many roots are asked which roots they have declared dead. Each has this
  * long to answer.
- * @limit Observing, with ASK_LOST_MS
+ * @limit Internal, with ASK_LOST_MS
  */
 const MAX_ASKED_FOR_LOST = 3
 const ASK_LOST_MS = 2_000

@@ -74,6 +74,10 @@ type ReturnsValue<F extends AnyFunction> = [ReturnType<F>] extends [never]
  * which calls them and returns their outcomes together. Each actor applies its own allow-list. The scope's cancellation
  * and deadline apply to every call.
  *
+ * If a forwarding root dies before it answers, all its calls reject with `ActorDied`, although they may have run. The
+ * results from one tree may total 64 MiB. To call the same few actors again and again, it is faster to keep their
+ * portals.
+ *
  * @param to an actor name or a selection; at most 10,000 actors
  * @param fn a function that returns one value; neither its result nor its arguments may be streams
  * @returns one outcome per actor, oldest first. Failed calls do not throw: `reason` is the error that a direct call

@@ -6,7 +6,7 @@ import type { Gone } from '../core/registry/change.ts'
 import type { CoreState } from '../core/state/state.ts'
 import { currentDiscovery, type Discovery, type Observation } from '../shell/discovery.ts'
 
-/** Discovery events kept per root. @limit Observing */
+/** Discovery events kept per root. @limit Internal */
 export const MAX_KEPT_NEWS = 128
 
 /** A change in the mesh as seen by this actor; plain data. An `ActorRef` has an empty name if its record is unknown. */

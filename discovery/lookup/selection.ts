@@ -31,6 +31,8 @@ export interface Conditions {
 /**
  * Selects actors by conditions or by a predicate. A predicate runs for every candidate and at every change, so it
  * should be fast and depend only on its argument.
+ *
+ * An unknown condition is an error. If the predicate throws, the look-up throws.
  */
 export type Where = Conditions | ((actor: ActorInfo) => boolean)
 

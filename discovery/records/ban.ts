@@ -7,7 +7,7 @@ import { type Envelope, openSigned, peerIdShape, signFields } from './signing.ts
 export const MAX_BANS = 1_024
 /** Characters per reason. @limit Option */
 export const MAX_BAN_REASON = 256
-/** An encoded ban. @limit Membership */
+/** An encoded ban. @limit Internal */
 const MAX_BAN_BYTES = 2_048
 const MAX_NAME_BYTES = 256
 

@@ -9,7 +9,7 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { Discovery } from '../shell/discovery.ts'
 import { webSocketEndpoint } from '../../node/network/transports/transport-addresses.ts'
 
-/** Addresses dialled per DNS name. @limit Membership */
+/** Addresses dialled per DNS name. @limit Internal */
 export const MAX_PLACE_ADDRESSES = 64
 /** Concurrent dials. */
 const DIALS = 4

@@ -9,7 +9,7 @@ import { isProfileName, type ProfileName } from '../records/profile.ts'
 import type { ActorRecord } from '../records/record.ts'
 import type { Discovery } from './discovery.ts'
 
-/** How long a root waits for a root of 0.1.0 or 0.2.0 to report its profile. @limit Membership */
+/** How long a root waits for a root of 0.1.0 or 0.2.0 to report its profile. @limit Internal */
 // It is asked again on its next link.
 const ASK_PROFILE_MS = 60_000
 

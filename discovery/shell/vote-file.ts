@@ -15,7 +15,7 @@ import {
 import { lockForProcess, type ProcessLock } from '../../node/files/process-lock.ts'
 import * as v from '../../node/input/shapes.ts'
 
-/** The file in which an elector keeps its votes. @limit Membership */
+/** The file in which an elector keeps its votes. @limit Internal */
 export const MAX_VOTE_FILE_BYTES = 64 * 1024
 
 /** Where the votes of an elector are kept. */

@@ -8,7 +8,7 @@ import type { StoreResult, StoreWrite } from '../store/store.ts'
 
 /**
  * How often a command tries to change a key that replicas keep changing. It then fails without effect.
- * @limit Entities
+ * @limit Internal
  */
 export const MAX_OPERATOR_TRIES = 100
 /** The longest pause between two of them. It does not grow, because waiting makes a busy key no quieter. */

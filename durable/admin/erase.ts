@@ -12,7 +12,7 @@ import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
 import { claimOf } from '../store/timer-status.ts'
 import { descendantsOf, sendsAtDeletion } from '../workflow/erase-runs.ts'
 
-/** How often `erase` goes over its keys while calls keep writing them. It then fails with `ENTITY_BUSY`. @limit Entities */
+/** How often `erase` goes over its keys while calls keep writing them. It then fails with `ENTITY_BUSY`. @limit Internal */
 const MAX_ERASE_PASSES = 20
 /** A replica cancels an attempt at its next poll after the timer is gone. */
 const CANCEL_MS = 1.5 * ENTITY_POLL_MS

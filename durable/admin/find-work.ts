@@ -5,7 +5,7 @@ import { isWork } from '../store/pages.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
 import { isParked, PARKED_DUE } from '../store/timer-status.ts'
 
-/** Timers of a kind that a replica searches for those of one key, if its store cannot list them. @limit Dashboard */
+/** Timers of a kind that a replica searches for those of one key, if its store cannot list them. @limit Internal */
 const MAX_SEARCHED_TIMERS = 20_000
 
 /** Only pages are due later. */

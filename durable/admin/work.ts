@@ -2,7 +2,7 @@
 
 /** Failing and parked work in one answer of a replica. @limit Internal */
 export const WORK_PAGE = 10
-/** The command calls a timer or send overdue when it has been due this long. @limit Entities */
+/** The command calls a timer or send overdue when it has been due this long. @limit Internal */
 export const OVERDUE_MS = 60_000
 
 export const WORK_STATUSES = ['waiting', 'running', 'failing', 'parked'] as const

@@ -5,7 +5,7 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { askWithin } from '../../nursery/inspect/ask-all.ts'
 import { type EntityReplica, entityReplicas } from './store-faults.ts'
 
-/** Replicas of a kind that the dashboard asks in turn, and its wait for each. @limit Dashboard, with ASKED_REPLICA_MS */
+/** Replicas of a kind that the dashboard asks in turn, and its wait for each. @limit Internal, with ASKED_REPLICA_MS */
 const MAX_ASKED_REPLICAS = 8
 const ASKED_REPLICA_MS = 5_000
 

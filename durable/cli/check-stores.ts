@@ -113,7 +113,7 @@ function judgeWorking(replicas: readonly Examined[]): Finding[] {
 
 /** One finding for each store. Without a standby it is only a note, because a provider may replicate the disk instead. */
 function judgeStandbys(replicas: readonly Examined[]): Finding[] {
-  const cure = 'see "Failover" in docs/operations/postgresql.md'
+  const cure = 'see "Failover" in docs/operations/stores.md'
   const reports = replicas.flatMap((replica) => {
     const standby = replica.entities[0]?.standby
     return standby === undefined ? [] : [[storeOf(replica), standby] as const]

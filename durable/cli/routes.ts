@@ -21,7 +21,7 @@ import { askReplica, isTooOld, missingRight, whyUnanswered } from './ask-replica
 import { listKeys } from './list-keys.ts'
 import type { KeyList, KeyQuery, RepairRequest, StateAnswer, WorkQuery, WorkRow } from './messages.ts'
 
-/** Characters of an entity's state on the page. It says how many more there are. @limit Dashboard */
+/** Characters of an entity's state on the page. It says how many more there are. @limit Internal */
 const MAX_SHOWN_STATE = 100_000
 /** Deeper values show as their type, and longer lists end with the number of further items. */
 const STATE_FORMAT = { depth: 8, maxArrayLength: 1_000, breakLength: 60 } as const

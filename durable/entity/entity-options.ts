@@ -23,11 +23,22 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    * Returns the values by which entities can be found: strings, numbers, booleans, dates or null. They commit with the
    * state, and a call fails if this throws. It must be synchronous, depend only on the state, and return all its names
    * for the initial state too. When its text changes, the stored fields are computed again. Default: none.
+   *
+   * A row is *stale* if it lacks current fields. That happens when you add or change `fields`, append a migration,
+   * import entities, or write with `greenroom entities set`. A replica repairs stale rows in the background, and goes
+   * on after a restart.
+   *
+   * A query never leaves out a stale row. With fewer than 1,000, it computes their fields itself. With more, it waits
+   * for the repair, and after 30 s fails with `FIELDS_STALE`. A starting replica compares the first 1,000 entities with
+   * their stored fields, which finds most changes of a helper, but not all. If `fields` throws on a stored state,
+   * queries that cover its key fail with `FIELDS_FAILED`.
    */
   readonly fields?: (state: State) => Fields
   /**
    * Makes queries quick. Each index lists up to 8 fields: first those that a query compares for equality, and then the one
    * that it sorts by or gives a range. Up to 16 indexes. Default: none, so a query may read all of the kind's rows.
+   *
+   * An entity's key and the fields of one index may have 2,400 bytes together. A call that exceeds this fails.
    */
   readonly indexes?: readonly (readonly NoInfer<keyof Fields & string>[])[]
   /** Change it when `fields` gives other values although its text is the same, as after a change of a helper. Default: none. */
@@ -55,6 +66,14 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    * Decides whether the user of a page may make a request. It is called inside each call's transaction, and at each
    * change of a watched key. It must be synchronous, and only `true` allows. It does not apply to actors or invited
    * guests. Default: all users are refused.
+   *
+   * If it refuses, a call, read or watch throws `NotGranted`, and a list or count leaves that key out.
+   *
+   * - If `allow` or `view` throws, the user gets an error without details, and the replica logs the cause.
+   * - `allow` is also asked when a page repeats a call whose answer was lost. If the first run removed that very user
+   *   from the room, the repeat throws `NotGranted` although the call has committed.
+   * - A change that ends a user's access ends their watch at once, if a call in this mesh made it. A change from
+   *   outside, such as `greenroom entities set`, can take longer.
    */
   readonly allow?: (request: EntityRequest<State>) => boolean
   /**
@@ -89,7 +108,27 @@ export type EntityMigration<Name extends PropertyKey = string> =
       readonly args?: { readonly [Key in Name]?: (...old: any[]) => readonly unknown[] }
     }
 
-/** An entry of an entity's `retries`. It applies to timers, sends and schedules, and not to calls. */
+/**
+ * An entry of an entity's `retries`. It applies to timers, sends and schedules, and not to calls.
+ *
+ * A healthy mesh runs each attempt once, also during a deploy. These events use an attempt:
+ *
+ * - The replica crashes.
+ * - The replica is blocked, frozen or cut off. Silence proves no death, so the attempt stays with it until `timeoutMs`
+ *   and 10 s more have passed, or for 5 minutes of silence. It can still commit later, unless `otherwise` or another
+ *   attempt has begun.
+ * - The function ignores its timeout. It is abandoned 1 s later, and may go on running beside the next attempt, but
+ *   cannot commit.
+ * - The entity is changed during the run, by an operator or because the replica was silent for 15 s. The function is
+ *   cancelled.
+ *
+ * A planned stop that cuts an attempt off, and a store that is down at the commit, repeat the run with the same
+ * `self.attempt`. So does a conflict of a send whose function is quick and synchronous, and has no entry in `retries`
+ * or `limits`. A run whose commit is refused is logged, and `greenroom describe` and the metrics count it.
+ *
+ * A replica that lacks the function, or a migration of the state or the arguments, hands the work to another replica.
+ * If no replica can run the work, it is listed as failing. When the code is back, its attempts begin again from 1.
+ */
 export interface EntityRetryOptions<State, Args extends unknown[] = any[]> {
   /**
    * The number of attempts, the first included. An error, a timeout, a crash and a refused commit each use one. Default:
@@ -108,6 +147,9 @@ export interface EntityRetryOptions<State, Args extends unknown[] = any[]> {
   /**
    * A function of this kind that runs after the last attempt, with the same arguments and `callId`, and commits once.
    * Default: the work is parked.
+   *
+   * If it fails, it is retried according to its own entry in `retries`. The entity can clear a parked timer, or set it
+   * again.
    */
   readonly otherwise?: EntityFunction<State, Args>
 }
@@ -117,6 +159,18 @@ export interface EntityRetryOptions<State, Args extends unknown[] = any[]> {
 /**
  * An entry of an entity's `limits`. It applies to each attempt of a timer, send or schedule, and not to calls. Work waits
  * for it without using an attempt.
+ *
+ * Each replica takes an equal share of a limit, and spaces its runs evenly. It does not lend that share to others, so
+ * work on a few keys may not reach the limit.
+ *
+ * A limit is exact while the replicas stay the same. A draining replica keeps its share, and so does a lost one until
+ * the function's `timeoutMs` has passed. It can be exceeded in these cases:
+ *
+ * - A replica starts: It uses its share at once, while the others finish the runs that they have begun. With one old
+ *   and one new replica, that is up to 50%. A limit of 1 is not exceeded.
+ * - A share moves to another replica: That one does not know when the last run began, so `perMinute` can be exceeded by
+ *   one run for each replica.
+ * - A network partition outlasts `timeoutMs`, or 5 minutes: Each side that reaches the store uses the whole limit.
  */
 export interface EntityLimits {
   /** The most runs at a time. Default: no limit. */
@@ -125,20 +179,47 @@ export interface EntityLimits {
   readonly perMinute?: number
 }
 
-/** An entry of an entity's `schedules`. */
+/**
+ * An entry of an entity's `schedules`.
+ *
+ * Each scheduled time becomes a send, with its own retries. Deploys and changes of the clock have these effects:
+ *
+ * - A deploy changes the pattern: The new pattern applies from the start of the first new replica, and the old one
+ *   until the last old replica stops. A time that matches both patterns commits once.
+ * - A deploy removes the schedule: The schedule ends when the last old replica stops. Runs that are already in the
+ *   store still need their function. If you add the schedule again later, the gap counts as downtime, so one run
+ *   follows at once if a time was missed.
+ * - Summer time begins: A fixed time in the skipped hour, such as 02:30, runs when the gap ends. In a zone where the
+ *   gap ends at midnight, that day has no run.
+ * - Summer time ends: A fixed time in the repeated hour is due only the first time.
+ * - You export and import the store: The export leaves out how far each schedule has come. After the import, each
+ *   schedule begins with its next time.
+ *
+ * A pattern with `*` or a step in its time fields keeps its interval through both changes of
+ * the clock.
+ */
 export interface EntityScheduleOptions {
   /**
    * Minute, hour, day, month and weekday, such as `0 3 * * *`, with an optional field for seconds in front. A replica
    * with an invalid pattern fails to start. Required.
+   *
+   * `mon-fri` and `@daily` work too. AWS's patterns, whose sixth field is the year, are refused.
    */
   readonly cron: string
-  /** An IANA name, such as `Europe/Berlin`. Default: `UTC`. */
+  /**
+   * An IANA name, such as `Europe/Berlin`. Default: `UTC`.
+   *
+   * Misleading abbreviations, such as `BST`, are refused.
+   */
   readonly timeZone?: string
   /** The key of the entity that runs the function. Default: the function's name. */
   readonly key?: string
   /**
    * What happens to a time while the last run is still waiting, running or being retried. `skip` leaves it out, and
    * `queue` runs it afterwards. Default: `queue`.
+   *
+   * The log and `greenroom doctor` warn of runs that pile up. `greenroom describe` and the metrics count the skipped
+   * times.
    */
   readonly overlap?: 'skip' | 'queue'
 }

@@ -3,7 +3,23 @@ import type { WorkflowRun } from '../workflow/workflow-types.ts'
 import type { AnyFields, EntityFilter, EntityQuery, Erased, EraseOptions, FoundEntity } from './query-types.ts'
 import type { ListedFunction } from './type-checks.ts'
 
-/** A function of an entity. It may run twice, but commits once. */
+/**
+ * A function of an entity. It may run twice, but commits once.
+ *
+ * An `async` function holds its key until it returns, and other calls to that key wait. Pass `currentSignal()` to
+ * whatever it waits for, so that a cancel or a timeout can end the wait. Once its call is cancelled, the function can
+ * no longer commit. If it still runs 30 s later, it loses the key.
+ *
+ * A function that returns a promise starts only when the previous call to its key is durable. A synchronous function
+ * need not wait for that after its first run, so synchronous functions are much faster on one busy key.
+ *
+ * `CALL_CYCLE` comes at once if a chain of nested calls returns to one of its own keys. It takes a few seconds if
+ * separate calls wait for each other. These cycles are not detected, and end only when a call times out:
+ *
+ * - a cycle that passes through an exposed function of an ordinary actor;
+ * - a cycle through a timer that runs on another replica than its key's calls, as during a deploy;
+ * - a cycle whose calls are all still held back in their callers, because their keys are busy.
+ */
 // oxlint-disable-next-line typescript/no-explicit-any
 export type EntityFunction<State, Args extends unknown[] = any[], Result = unknown> = (
   self: Self<State>,
@@ -145,11 +161,24 @@ export interface Entity<State, Listed = any> {
   /**
    * Yields the state, and then committed states as it changes. A slow reader skips to the newest. If the replica that
    * serves the watch drains or dies, the watch continues at another.
+   *
+   * It throws after 30 s without a replica or without the store. A change from outside the mesh, such as
+   * `greenroom entities set`, takes up to a second to show for every 100 keys that are watched at the replica.
    */
   watch(): AsyncGenerator<State, void>
   /**
    * Yields the sorted names of the users whose pages watch this key, on all hosts, and again when they change. As with
    * {@link watch}, a slow reader skips to the newest list, and the stream outlives its replica.
+   *
+   * Only `watch()` makes a user present; following `presence()` does not. A user with several tabs is listed once.
+   * Actors and invited guests have no user name, and are not listed.
+   *
+   * The list is correct again a second after a tab closes or an instance ends, within 40 s after a page has lost its
+   * network, and within 30 s after an instance has frozen. When the key's replica ends, names may be missing until the
+   * watches have moved, usually within seconds.
+   *
+   * Each change sends the whole list to every follower, at most ten times a second. For a crowd of thousands, let one
+   * actor follow the presence and publish only the count.
    *
    * @example
    * ```ts
@@ -170,12 +199,17 @@ export interface EntityKind<State, Listed = any, Fields = AnyFields> extends Exp
   /**
    * Returns the handle of a key, without a call. Every key exists, with the initial state.
    *
+   * A key that has never changed, and has never had a timer or received a send, takes no room in the store.
+   *
    * @param key any text of up to 1,024 bytes
    */
   get(key: string): Entity<State, Listed>
   /**
    * Yields the stored entities in the order of their keys' UTF-8 bytes, or those that match a query on the kind's `fields`.
    * It sees every call that was acknowledged before it began. It reads page by page, so the result is not a snapshot.
+   *
+   * If a migration throws, the list yields the entities before that one, and then fails with an error that names the
+   * key. A cursor does not expire. An entity whose sorted field changes between two pages may come twice or not at all.
    *
    * @throws InvalidArgument if the query is malformed, or names a field that the kind lacks
    * @throws GreenroomError `FIELDS_STALE` after waiting 30 s for a repair of fields, or `FIELDS_FAILED`
@@ -201,7 +235,20 @@ export interface EntityKind<State, Listed = any, Fields = AnyFields> extends Exp
   /**
    * Removes states, fields, timers, the sends to these keys and the stored results of their calls, and cancels their
    * running timers and sends. A repeated call does not run again, but fails with `ERASED`. It has no timeout. If it is
-   * interrupted, run it again. For what remains, see docs/guides/queries.md#erasing.
+   * interrupted, run it again.
+   *
+   * These remain:
+   *
+   * - backups, exports, standbys' logs, and your own logs and history, which records the prefix or key of each
+   *   `erase()`;
+   * - copies in other entities, in the results of their calls, and in sends to them;
+   * - the key and the id of each recent call, until its receipt expires: about 24 hours for a call with an id;
+   * - old versions in the database's files, until it reuses the space or you run `vacuum full` (PostgreSQL) or `vacuum`
+   *   (SQLite);
+   * - states in the memory of replicas, until a key's next call or a restart. After the command, an async function can
+   *   see such a state once, in a run that does not commit.
+   *
+   * Under grants, erasing needs both `end` and `call KIND#$erase`. A user's page cannot erase.
    *
    * @throws InvalidArgument unless exactly one option is given, or if the prefix is empty
    * @throws RemoteActorError whose cause has the code `ENTITY_BUSY`, if calls keep writing these keys

@@ -20,6 +20,15 @@ import { Handle } from './handle.ts'
  * Calls to one key run in turn, and each commits once, whatever dies. But **a function may run twice**, so effects on
  * the outside world belong in a timer, keyed by `self.callId`. See docs/guides/entities.md.
  *
+ * TypeScript finds a misspelt function in the options, an `otherwise` with other arguments, and a last migration that
+ * does not return the state. It finds a function that `run` or `self.send` gets but the kind does not list, unless a
+ * listed one takes the same arguments. These checks need `entity` to infer its types, so annotate `self` instead of
+ * writing `entity<State>(…)`.
+ *
+ * An actor can serve up to 256 kinds, workflows and other modules, if their names fit into its record of 8 KiB. A
+ * replica with a `setup` function serves entities only after that has returned, so the `setup` can call an entity only
+ * if another replica serves it.
+ *
  * @param meta the module's own `import.meta`
  * @param kind 1 to 64 letters, digits, `_`, `.` or `-`. It is stored with the data, and is the functions' namespace.
  * @param functions by name. Timers store these names.

@@ -2,9 +2,9 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { EntityQuery } from './query-types.ts'
 
-/** The default timeout of a call, and of each attempt of a timer or send. @limit Entities */
+/** The default timeout of a call, and of each attempt of a timer or send. @limit Option */
 export const ENTITY_CALL_MS = 30_000
-/** The time for which an `id` makes a call idempotent, and the longest timeout of a call. @limit Entities */
+/** The time for which an `id` makes a call idempotent, and the longest timeout of a call. @limit Internal */
 export const IDEMPOTENT_MS = 24 * 60 * 60 * 1_000
 /** The longest delay of a timer or a retry: 100 years. @limit Option */
 export const MAX_DELAY_MS: number = 100 * 365.25 * 24 * 60 * 60 * 1_000
@@ -12,13 +12,13 @@ export const MAX_DELAY_MS: number = 100 * 365.25 * 24 * 60 * 60 * 1_000
 export const MAX_ENTITY_ID_BYTES = 256
 /** Nested calls in one chain. @limit Entities */
 export const MAX_NESTED_CALLS = 32
-/** How often the store is polled for timers, and for changes of watched keys. @limit Entities */
+/** How often the store is polled for timers, and for changes of watched keys. @limit Internal */
 export const ENTITY_POLL_MS = 1_000
-/** How often a gateway tells a replica that its watches are still wanted. @limit Pages */
+/** How often a gateway tells a replica that its watches are still wanted. @limit Internal */
 export const FEED_BEAT_MS = 5_000
 /** The unsuccessful calls to one key that a page's next call closes. @limit Internal */
 export const MAX_CLOSED_CALLS = 256
-/** For this long, a page's call that has failed cannot commit after a later one. @limit Pages */
+/** For this long, a page's call that has failed cannot commit after a later one. @limit Internal */
 export const ORDER_KEPT_MS = 10 * 60 * 1_000
 /** One gateway's watches of one kind at one replica. @limit Pages */
 export const MAX_FEED_WATCHES = 1_000_000

@@ -14,7 +14,7 @@ const FIRST_PAGE_PAUSE_MS = 50
 const MAX_PAGE_PAUSE_MS = 2_000
 /** How long an actor looks for a replica that can read a newer state. Gossip of a new replica takes a moment. */
 export const NEWER_REPLICA_MS = 3_000
-/** How long a page's call waits for the first replica of a kind. It then fails with `NO_MEMBER`. @limit Pages */
+/** How long a page's call waits for the first replica of a kind. It then fails with `NO_MEMBER`. @limit Internal */
 export const PAGE_REPLICA_WAIT_MS = 10_000
 
 /** Whether the replica, or the way to it, is gone or going. Another replica may then serve the call. */

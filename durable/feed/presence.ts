@@ -1,13 +1,13 @@
 import { pack } from '../store/format.ts'
 
-/** Users who arrive or leave within this time are announced together. @limit Pages */
+/** Users who arrive or leave within this time are announced together. @limit Internal */
 const PRESENCE_BATCH_MS = 100
 /**
  * The first list of `presence()` waits this long for watches that are still arriving, as after a change of replica.
- * @limit Pages
+ * @limit Internal
  */
 const PRESENCE_SETTLE_MS = 300
-/** A user stays listed this long after a watch has ended, so that a reconnect or a reload does not show. @limit Pages */
+/** A user stays listed this long after a watch has ended, so that a reconnect or a reload does not show. @limit Internal */
 const PRESENCE_LINGER_MS = 1_000
 
 class KeyPresence {

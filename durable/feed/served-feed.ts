@@ -24,7 +24,7 @@ import { type BatchValue, NewsBatch } from './news-batch.ts'
 import type { Presence } from './presence.ts'
 import { SharedState } from './shared-state.ts'
 
-/** A gateway's users no longer count as present when it has missed this many heartbeats. @limit Pages */
+/** A gateway's users no longer count as present when it has missed this many heartbeats. @limit Internal */
 const FEED_SILENT_BEATS = 4
 
 /** The kinds whose `allow` or `view` was seen to change its state. Each of their users gets a copy. */

@@ -6,7 +6,7 @@ import type { FieldStore, Store } from '../store/store.ts'
 import type { FieldValues, KindFields } from './kind-fields.ts'
 import { computeFields, describeRepair, loadRows, wholeKind } from './stale-rows.ts'
 
-/** How often a replica looks for stale fields, and reads their declaration. @limit Entities */
+/** How often a replica looks for stale fields, and reads their declaration. @limit Internal */
 export const FIELDS_POLL_MS = 2_000
 /** The pause after a repair of a few rows. An older replica may be writing more all the time. */
 const TRICKLE_MS = 100

@@ -1,7 +1,7 @@
 import { fromBytes } from '../store/format.ts'
 import type { StoreResult } from '../store/store.ts'
 
-/** The memory for idle entities in one replica. Others are read from the store again. @limit Entities */
+/** The memory for idle entities in one replica. Others are read from the store again. @limit Internal */
 export const ENTITY_CACHE_BYTES = 64 * 1024 * 1024
 /** What a map entry and its two strings take beside their characters. */
 const ENTRY_BYTES = 100

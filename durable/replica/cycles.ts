@@ -35,7 +35,7 @@ const PROBE_AFTER_MS = 100
 /** The first and the longest wait for a probe's return. The next probe then leaves. */
 const PROBE_RETURN_MS = 500
 const MAX_PROBE_RETURN_MS = 4_000
-/** Entities that one search for a call cycle passes in a row. A longer cycle ends at its deadline. @limit Entities */
+/** Entities that one search for a call cycle passes in a row. A longer cycle ends at its deadline. @limit Internal */
 const MAX_CYCLE_KEYS = 256
 /** Visits of probes that a replica remembers, so that it passes each on once. The oldest is forgotten. @limit Internal */
 const MAX_PROBE_VISITS = 4_096

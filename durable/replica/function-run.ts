@@ -15,7 +15,7 @@ import { type Changes, checkSize, Transaction, type TransactionContext } from '.
 /**
  * A function that ignores a cancel keeps its key for the first time in a timer, and for the second in a call. It is
  * then abandoned.
- * @limit Entities, with ABANDON_CALL_MS
+ * @limit Internal, with ABANDON_CALL_MS
  */
 const ABANDON_TIMER_MS = 1_000
 const ABANDON_CALL_MS = 30_000

@@ -19,10 +19,10 @@ import { StoreHealth } from './store-health.ts'
 /**
  * How often a replica checks that it shares its store with the next replica. It also checks when another becomes the
  * next.
- * @limit Entities
+ * @limit Internal
  */
 const COPY_CHECK_MS = 10_000
-/** How often a replica looks for pending migrations, and for other meshes in its store. @limit Entities */
+/** How often a replica looks for pending migrations, and for other meshes in its store. @limit Internal */
 const STORE_REVIEW_MS = 60_000
 
 /** A replica's store, with the work that keeps it in order. It shows the store's condition in the replica's groups. */

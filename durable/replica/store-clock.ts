@@ -7,7 +7,7 @@ import { storeTask } from './retry-log.ts'
 
 /** A replica whose clock differs from its store's by more than this runs no timers. @limit Entities */
 export const MAX_CLOCK_OFFSET_MS = 30_000
-/** How often a replica compares the two clocks. It also does so when its own has jumped. @limit Entities */
+/** How often a replica compares the two clocks. It also does so when its own has jumped. @limit Internal */
 const COMPARE_CLOCKS_MS = 60_000
 /** The same while they differ, so that a correction of either is noticed soon. */
 const COMPARE_AGAIN_MS = 2_000

@@ -10,7 +10,7 @@ import { storeTask } from './retry-log.ts'
 
 /** A replica tests its store when a request has failed or has run this long, and at most this often. */
 const SUSPECT_MS = 1_000
-/** A replica whose store does not take a test write in this time leaves its keys to the others. @limit Entities */
+/** A replica whose store does not take a test write in this time leaves its keys to the others. @limit Internal */
 const STORE_PROBE_MS = 3_000
 /** A request's failure stays a warning for this long, unless such a request succeeds before. */
 const WARNING_MS = 60_000

@@ -5,7 +5,7 @@ import type { Store } from '../store/store.ts'
 
 /**
  * Watched keys that a replica checks each second for changes from outside its mesh. The others wait their turn.
- * @limit Entities
+ * @limit Internal
  */
 export const WATCH_POLL_KEYS = 100
 /** Polls that check all watched keys after the replicas of a kind have changed. @limit Internal */

@@ -22,7 +22,7 @@ export interface OpenStoreOptions {
 
 /**
  * How long a starting replica waits for a store that is down or locked. It then fails with `STORE_FAILED`.
- * @limit Entities
+ * @limit Internal
  */
 const STORE_START_MS = 30_000
 const STORE_RETRY_MS = 500

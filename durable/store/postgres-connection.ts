@@ -13,7 +13,7 @@ import { CHECK_SERVER, Fault, faultOf, isFromServer } from './postgres-errors.ts
 import type { Settings } from './postgres-settings.ts'
 import { destroySocket, type Endpoint, sendCancel } from './postgres-socket.ts'
 
-/** How long a cancelled statement keeps its connection to PostgreSQL. The connection is then closed and replaced. @limit Entities */
+/** How long a cancelled statement keeps its connection to PostgreSQL. The connection is then closed and replaced. @limit Internal */
 const POSTGRES_CANCEL_MS = 5_000
 // A request is lost if it comes before the statement has started, as while that waits in PgBouncer's queue.
 /** The wait before a cancel request is repeated. @limit Internal */

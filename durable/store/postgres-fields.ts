@@ -11,7 +11,7 @@ import { conditionsSql, type Dialect, orderSql } from './query-sql.ts'
 import type { FieldLayout, StoreFilter, StoreQuery } from './store-queries.ts'
 import { type FieldStore, StoreFailed } from './store.ts'
 
-/** How long PostgreSQL may take to build an index of fields. It is then tried again. @limit Entities */
+/** How long PostgreSQL may take to build an index of fields. It is then tried again. @limit Internal */
 const INDEX_BUILD_MS = 6 * 60 * 60 * 1_000
 
 /** The forms of indexed queries that stay prepared. Any others are planned each time. @limit Internal */

@@ -15,9 +15,9 @@ import { readSettings, type Settings } from './postgres-settings.ts'
 import { showStore } from './store-url.ts'
 import { StoreFailed } from './store.ts'
 
-/** Connections of one actor to PostgreSQL, including those that are being opened or closed. Queries of fields have as many again, and building an index takes one more. @limit Entities */
+/** Connections of one actor to PostgreSQL, including those that are being opened or closed. Queries of fields have as many again, and building an index takes one more. @limit Internal */
 const POSTGRES_CONNECTIONS = 4
-/** The wait for one of an actor's connections to PostgreSQL to become free. Calls are then repeated until their deadline. @limit Entities */
+/** The wait for one of an actor's connections to PostgreSQL to become free. Calls are then repeated until their deadline. @limit Internal */
 const POSTGRES_QUEUE_MS = 5_000
 /** An unused connection is closed after this time. @limit Internal */
 const IDLE_MS = 10_000

@@ -5,7 +5,7 @@ import { migrate, pendingMigrations, type StoreSchema } from './migrations.ts'
 import { StoreFailed } from './store.ts'
 
 const HOUR_MS = 60 * 60 * 1_000
-/** A mesh counts as a user of a store for this long after one of its replicas last ran. @limit Entities */
+/** A mesh counts as a user of a store for this long after one of its replicas last ran. @limit Internal */
 const MESH_MEMORY_MS = 7 * 24 * HOUR_MS
 /** The migration that brings the list of meshes. */
 const MESHES_SINCE = 2

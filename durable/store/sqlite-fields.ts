@@ -18,7 +18,7 @@ import type { SqliteThread } from './sqlite-thread.ts'
 import type { FieldLayout, StoreFilter, StoreQuery } from './store-queries.ts'
 import { type FieldStore, StoreFailed } from './store.ts'
 
-/** The threads in which one actor queries SQLite. Further queries wait. @limit Entities */
+/** The threads in which one actor queries SQLite. Further queries wait. @limit Internal */
 const SQLITE_READERS = 4
 
 export class SqliteFields implements FieldStore, AsyncDisposable {

@@ -12,9 +12,9 @@ import type { SqliteDatabase, SqliteReply, SqliteSettings } from './sqlite-datab
 import { SQLITE_MIGRATIONS } from './sqlite-migrations.ts'
 import { StoreFailed } from './store.ts'
 
-/** How long SQLite waits for another process's lock. The call is then repeated until its deadline. @limit Entities */
+/** How long SQLite waits for another process's lock. The call is then repeated until its deadline. @limit Internal */
 const SQLITE_LOCK_MS = 5_000
-/** How long SQLite may take for one request. The call is then repeated until its deadline. @limit Entities */
+/** How long SQLite may take for one request. The call is then repeated until its deadline. @limit Internal */
 const SQLITE_REPLY_MS = 30_000
 
 const THREAD_CODE = `

@@ -5,11 +5,11 @@ import type { EntityClient } from '../entity/client/client.ts'
 import { kinds } from '../entity/kind.ts'
 import type { TimerClaim } from '../store/timer-status.ts'
 
-/** A living replica has this long after an attempt's timeout to record its failure. @limit Entities */
+/** A living replica has this long after an attempt's timeout to record its failure. @limit Internal */
 const CLAIM_GRACE_MS = 10_000
-/** An attempt stays with a silent replica until its timeout, but for at most this long a silence. @limit Entities */
+/** An attempt stays with a silent replica until its timeout, but for at most this long a silence. @limit Internal */
 const MAX_SILENT_ATTEMPT_MS = 300_000
-/** Calls wait for a key that a silent replica's attempt holds for at most this long a silence. @limit Entities */
+/** Calls wait for a key that a silent replica's attempt holds for at most this long a silence. @limit Internal */
 // It is half the default timeout of a call, so that calls outlast the loss of a host.
 const MAX_SILENT_HOLD_MS = 15_000
 /** A replica that nobody has asked about for this long may have answered in between. */

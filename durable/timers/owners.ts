@@ -14,7 +14,7 @@ import type { FoundTimer } from './work.ts'
 const POLLER_KEY = ''
 /**
  * One replica polls the store for all. Another polls for itself when it has not heard of a poll for this long.
- * @limit Entities
+ * @limit Internal
  */
 const POLLER_SILENCE_MS = 2_500
 /** A replica that takes no notices loses a timer that has stayed due this long. */

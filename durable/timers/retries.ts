@@ -20,7 +20,7 @@ import { StoreFailed, type TimerEntry } from '../store/store.ts'
 import { asGivenUp, isGivenUp, PARKED_DUE } from '../store/timer-status.ts'
 import { kindOf, retryOf, type Work } from './work.ts'
 
-/** The first and the longest default delay after a timer or send has failed. @limit Entities, with MAX_TIMER_RETRY_MS */
+/** The first and the longest default delay after a timer or send has failed. @limit Option, with MAX_TIMER_RETRY_MS */
 const TIMER_RETRY_MS = 1_000
 const MAX_TIMER_RETRY_MS = 3_600_000
 const MAX_ERROR_LENGTH = 500

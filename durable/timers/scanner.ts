@@ -14,7 +14,7 @@ const LOOK_AHEAD_MS = 1.5 * ENTITY_POLL_MS
 const LOOK_BACK_MS = ENTITY_POLL_MS
 /** A poll leaves a larger burst to a sweep, so that later timers are still found in time. @limit Internal */
 const MAX_POLL_PAGES = 10
-/** The shortest and longest time between two scans of all overdue timers. @limit Entities, with MAX_TIMER_SWEEP_MS */
+/** The shortest and longest time between two scans of all overdue timers. @limit Internal, with MAX_TIMER_SWEEP_MS */
 const TIMER_SWEEP_MS = 2_000
 const MAX_TIMER_SWEEP_MS = 600_000
 /** With this pause for each timer read, sweeps cost the same whatever the backlog. */

@@ -32,7 +32,7 @@ import { type FoundTimer, limitOf, type Work, workOf } from './work.ts'
 
 /**
  * Keys for which one replica runs timers and sends of one function at a time. Others of that function wait.
- * @limit Entities
+ * @limit Internal
  */
 const MAX_FIRING_KEYS = 1_024
 

@@ -3,7 +3,7 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { hasEnded, type RunState } from './run-state.ts'
 
-/** How long `result()` waits for a run's start, which may be a send that is on its way. @limit Workflows */
+/** How long `result()` waits for a run's start, which may be a send that is on its way. @limit Internal */
 const START_WAIT_MS = 30_000
 
 /** @throws the run's error, or GreenroomError `NO_SUCH_RUN` */

@@ -10,7 +10,7 @@ import type { Drivers } from './drivers.ts'
 /**
  * A replica aborts its steps after it has known for this long that it is cut off. With the time that it takes to notice, that
  * is less than DRIVER_SILENCE_MS.
- * @limit Workflows
+ * @limit Internal
  */
 const CUT_OFF_MS = 15_000
 const CHECK_MS = 1_000

@@ -7,9 +7,9 @@ import { count, synchronous } from '../entity/option-types.ts'
 import { MAX_DELAY_MS } from '../entity/protocol.ts'
 import type { Flow, WorkflowChanges, WorkflowLimits, WorkflowOptions } from './workflow-types.ts'
 
-/** The default `keepMs`. @limit Workflows */
+/** The default `keepMs`. @limit Option */
 const KEEP_MS = 7 * 24 * 60 * 60 * 1_000
-/** The largest `limits.atOnce`, and its default. @limit Workflows */
+/** The largest `limits.atOnce`, and its default. @limit Option */
 export const MAX_SLOTS = 10_000
 
 export interface Definition extends Pick<WorkflowOptions, 'args' | 'limits' | 'allow' | 'view'> {

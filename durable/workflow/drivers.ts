@@ -15,9 +15,9 @@ import type { LocalCalls, RunRef } from './local-calls.ts'
 import type { Finish } from './operations.ts'
 import { isSameReplica, type ReplicaId, type Run } from './run.ts'
 
-/** Runs of one workflow that are at work in one replica. Others wait in its memory: give a long queue `limits`. @limit Workflows */
+/** Runs of one workflow that are at work in one replica. Others wait in its memory: give a long queue `limits`. @limit Internal */
 const MAX_ACTIVE_RUNS = 10_000
-/** Waiting runs whose functions a replica keeps in memory, and for how long. @limit Workflows, with IDLE_RUN_MS */
+/** Waiting runs whose functions a replica keeps in memory, and for how long. @limit Internal, with IDLE_RUN_MS */
 const MAX_IDLE_RUNS = 1_000
 const IDLE_RUN_MS = 10_000
 /** How often running steps are checked for a cancel of which no notice has come. */

@@ -2,7 +2,7 @@ import { Condition } from '../../node/async/condition.ts'
 import { encodeValue } from './journal.ts'
 import type { Emitted } from './run-state.ts'
 
-/** The emitted values that a replica keeps of one run, and their encoded size. @limit Workflows, with MAX_EMITTED_BYTES */
+/** The emitted values that a replica keeps of one run, and their encoded size. @limit Internal, with MAX_EMITTED_BYTES */
 const MAX_EMITTED_VALUES = 100_000
 const MAX_EMITTED_BYTES = 8 * 1024 * 1024
 

@@ -10,7 +10,7 @@ import { baseNameOf, checkName, startId, treePrefix } from './names.ts'
 import type { StartOperation } from './operations.ts'
 import type { Outcome } from './run.ts'
 
-/** The failures of one nursery that its `AggregateError` holds. Its message counts all. @limit Workflows */
+/** The failures of one nursery that its `AggregateError` holds. Its message counts all. @limit Internal */
 const MAX_NURSERY_ERRORS = 100
 const NAMED_FAILURES = 5
 

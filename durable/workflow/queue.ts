@@ -7,7 +7,7 @@ import type { Queue, QueuedRun } from './run.ts'
 
 /** The runs at the head of a queue. It reads more when a quarter is left. */
 const MAX_NEXT = 128
-/** The keys of the runs that hold the slots of one tenant, in UTF-8. @limit Workflows */
+/** The keys of the runs that hold the slots of one tenant, in UTF-8. @limit Internal */
 const MAX_HOLDER_BYTES = 500_000
 /** While runs wait, the holders are asked this often whether they still exist. */
 const AUDIT_MS = 60_000

@@ -9,7 +9,7 @@ import { baseNameOf, childNameOf, joinId, treePrefix } from './names.ts'
 import { isOpen, type Run, showRun } from './run.ts'
 import { MAX_TREE_ROWS, type TreeRow } from './tree-rows.ts'
 
-/** A tree shows the last operations of each run, and this many children of each nursery. @limit Workflows, with SHOWN_CHILDREN */
+/** A tree shows the last operations of each run, and this many children of each nursery. @limit Internal, with SHOWN_CHILDREN */
 const SHOWN_OPERATIONS = 200
 const SHOWN_CHILDREN = 20
 const MAX_ERROR_LENGTH = 2_000

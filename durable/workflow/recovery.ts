@@ -5,9 +5,9 @@ import { retryStuck } from './requests.ts'
 import { DOUBT_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
 import { isOpen, isSameReplica } from './run.ts'
 
-/** A silent replica keeps its runs for this long. Its running steps then begin again elsewhere. @limit Workflows */
+/** A silent replica keeps its runs for this long. Its running steps then begin again elsewhere. @limit Internal */
 const DRIVER_SILENCE_MS = 30_000
-/** A run is stuck after it has lost this many replicas without progress. It is tried again with a growing delay. @limit Workflows */
+/** A run is stuck after it has lost this many replicas without progress. It is tried again with a growing delay. @limit Internal */
 const STUCK_AFTER_CRASHES = 5
 /** The replicas that a run remembers not to fit. */
 const MAX_MISFITS = 256

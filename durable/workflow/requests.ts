@@ -19,7 +19,7 @@ import { type Cancel, isOpen, type OpenNursery, type Outcome, type Parent } from
 /** The signals of one run that it has not received, and their different names. @limit Workflows, with MAX_SIGNAL_NAMES */
 const MAX_UNREAD_SIGNALS = 10_000
 const MAX_SIGNAL_NAMES = 100
-/** A signal, or an entity's cancel, for a key that nobody has started is kept for `keepMs`, but at least this long. @limit Workflows */
+/** A signal, or an entity's cancel, for a key that nobody has started is kept for `keepMs`, but at least this long. @limit Internal */
 const EARLY_KEEP_MS = 24 * 60 * 60 * 1_000
 /** Children that one commit cancels. */
 const TOLD_AT_ONCE = 2_000

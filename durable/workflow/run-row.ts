@@ -29,13 +29,13 @@ import {
 
 /**
  * How often a run's driver is checked: after its age, within these bounds. The end of a replica is noticed without that.
- * @limit Workflows, with MAX_DRIVER_CHECK_MS
+ * @limit Internal, with MAX_DRIVER_CHECK_MS
  */
 const DRIVER_CHECK_MS = 10_000
 const MAX_DRIVER_CHECK_MS = 300_000
 /** The same while it is in doubt. A probe finds a silent replica in less time. */
 export const DOUBT_CHECK_MS = 3_000
-/** A stuck run is tried again at least this often, also if no replica has changed. @limit Workflows */
+/** A stuck run is tried again at least this often, also if no replica has changed. @limit Internal */
 export const STUCK_RETRY_MS = 3_600_000
 
 /** What a transaction needs of the replica that runs it. */

@@ -7,7 +7,7 @@ import type { Drivers } from './drivers.ts'
 import { refOf, type RunRef } from './local-calls.ts'
 import type { RunFinder } from './run-finder.ts'
 
-/** Stuck runs of one workflow that the vitals count. @limit Workflows */
+/** Stuck runs of one workflow that the vitals count. @limit Internal */
 const MAX_COUNTED_STUCK = 1_000
 /** The vitals read them at most this often, and wait this long before they show the last ones known. */
 const READ_EVERY_MS = 2_000

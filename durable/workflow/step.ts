@@ -22,12 +22,12 @@ import type { StepOperation, StepResult } from './operations.ts'
 import type { Outcome, Run } from './run.ts'
 import type { FlowStep, StepRetry } from './workflow-types.ts'
 
-/** The default `attempts` and `timeoutMs` of a step. @limit Workflows, with STEP_TIMEOUT_MS */
+/** The default `attempts` and `timeoutMs` of a step. @limit Option, with STEP_TIMEOUT_MS */
 const STEP_ATTEMPTS = 3
 const STEP_TIMEOUT_MS = 3_600_000
 const FIRST_DELAY_MS = 1_000
 const MAX_RETRY_DELAY_MS = 3_600_000
-/** A step that ignores its timeout or a kill is abandoned after this long. After a cancel, its run waits for it. @limit Workflows */
+/** A step that ignores its timeout or a kill is abandoned after this long. After a cancel, its run waits for it. @limit Internal */
 const ABANDON_STEP_MS = 5_000
 const MAX_ERROR_LENGTH = 500
 /** Shared, because a stack for each would be much of a step's cost. */

@@ -1,7 +1,7 @@
 // A run with its operations and descendants, as the rows of a tree. The dashboard's page uses this file, so it imports no Node code.
 import type { RunStatus } from './run-state.ts'
 
-/** Rows in the tree of a run, also those that stand for omitted ones. @limit Workflows */
+/** Rows in the tree of a run, also those that stand for omitted ones. @limit Internal */
 export const MAX_TREE_ROWS = 2_000
 
 export const ROW_TYPES = ['run', 'step', 'sleep', 'receive', 'signal', 'nursery', 'omitted'] as const

@@ -10,9 +10,9 @@ import { Journal, type LoadTimer, PageMissing } from './journal.ts'
 import type { FoundRun, RunFinder } from './run-finder.ts'
 import { fieldsOf } from './run.ts'
 
-/** A trial replays the oldest and the newest waiting run of each shape, and this many running and queued ones. @limit Workflows */
+/** A trial replays the oldest and the newest waiting run of each shape, and this many running and queued ones. @limit Internal */
 const SAMPLED_RUNS = 20
-/** The time for those replays. If it is too short, the release warns and starts. @limit Workflows */
+/** The time for those replays. If it is too short, the release warns and starts. @limit Internal */
 const TRIAL_REPLAY_MS = 10_000
 const NAMED_MISFITS = 3
 

@@ -9,6 +9,9 @@ import type { Emitted, RunFields, RunState } from './run-state.ts'
 /**
  * What a workflow's function uses to act and to wait. Each operation is stored under its name and its count in the run, such
  * as `charge#1`. A name has 1 to 200 bytes. Operations run one at a time, and each throws `Cancelled` after a cancel.
+ *
+ * A run has up to 250,000 operations and signals, with 256 MiB in all. A child counts as two. Beyond that, operations
+ * throw `LimitExceeded`.
  */
 export interface Flow {
   /** The run's key. */
@@ -92,6 +95,8 @@ export interface FlowNursery {
    * Starts a child, which is a run of its own. It waits only while `atOnce` children are open. Some actor must serve the
    * child's workflow from the same store.
    *
+   * A child's key is its parent's key with a suffix, as in `17/order::ship#1/p7`.
+   *
    * @param name unique in this nursery, of 1 to 200 bytes
    * @throws InvalidArgument if the name is taken. That fails the nursery too.
    */
@@ -126,7 +131,12 @@ export interface WorkflowOptions<Args extends unknown[] = any[], Result = any> {
    * apply to actors or invited guests. Default: all users are refused.
    */
   readonly allow?: ((request: RunRequest<Result>) => boolean) | undefined
-  /** Returns what a user sees in a read, a watch or a list. Keep `status` in it. Default: the whole state. */
+  /**
+   * Returns what a user sees in a read, a watch or a list. Keep `status` in it. Default: the whole state.
+   *
+   * A user sees the run's result and your own errors, unless this hides them. The errors of packages and of Node are
+   * always hidden, without asking `showError`.
+   */
   readonly view?: ((state: RunState<Result>, user: string) => unknown) | undefined
 }
 
@@ -140,7 +150,15 @@ export interface WorkflowLimits<Args extends unknown[] = any[]> {
   readonly perMinute?: number | undefined
 }
 
-/** A workflow's `changes`. A child is named as `NURSERY/CHILD`. */
+/**
+ * A workflow's `changes`. A child is named as `NURSERY/CHILD`.
+ *
+ * A deploy's check of the open runs compares only names: it does not notice a result of another shape, or a workflow
+ * that has left the code. `--trial 0` leaves the check out.
+ *
+ * A rollback makes no such check. Runs that have passed an added operation are then stuck until you deploy code that
+ * has it, or that lists it as `removed`.
+ */
 export interface WorkflowChanges {
   /** New operations by name, each with the value that it returns in runs that have passed its place. Default: none. */
   readonly added?: Readonly<Record<string, unknown>> | undefined
@@ -175,7 +193,13 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any> {
    * @throws RemoteActorError whose cause is `LimitExceeded`, if 10,000 signals are unread
    */
   signal(name: string, value?: unknown): Promise<boolean>
-  /** Cancels the run and its children, and does not wait for their clean-up. Returns false if the run is not open. */
+  /**
+   * Cancels the run and its children, and does not wait for their clean-up. Returns false if the run is not open.
+   *
+   * A host that is frozen or cut off loses its runs after 30 seconds, and can delay a cancel on the other hosts by a
+   * few. One that is cut off aborts its own steps before then. A step on a frozen host can still act after its block
+   * has ended, but it cannot commit.
+   */
   cancel(): Promise<boolean>
   /**
    * Waits for the run's end, and returns its result. A cancel point.
@@ -189,6 +213,8 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any> {
   watch(): AsyncGenerator<RunState<Result>, void>
   /**
    * Yields what the run's steps `emit`, from the start of the current attempt, until the run has ended.
+   *
+   * The values are gone soon after the run has begun to wait. A parent's followers do not get those of its children.
    *
    * @example
    * ```ts

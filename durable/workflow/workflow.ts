@@ -27,6 +27,8 @@ import type { Flow, RunRequest, Workflow, WorkflowOptions, WorkflowRun } from '.
  * A run goes on by calling the function again, and giving it the stored results of its operations. So **all effects, clocks
  * and random numbers belong in `flow.step`**. See docs/guides/workflows.md.
  *
+ * A workflow cannot take over the name of a kind that has stored keys.
+ *
  * @param meta the module's own `import.meta`
  * @param name 1 to 64 letters, digits, `_`, `.` or `-`. It is stored with the runs, and no kind of entity may have it.
  * @throws InvalidArgument if an argument is invalid, or the name is taken

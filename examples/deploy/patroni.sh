@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Makes this Debian machine one of three that run PostgreSQL under Patroni. See docs/operations/postgresql.md.
+# Makes this Debian machine one of three that run PostgreSQL under Patroni. See docs/reference/stores.md.
+# Run it in the folder with store.crt and store.key.
 #   sudo bash patroni.sh PASSWORDS OWN_ADDRESS ADDRESS_1 ADDRESS_2 ADDRESS_3
 set -euo pipefail
 if [ "$#" -ne 5 ]; then
@@ -11,12 +12,19 @@ if [[ ! "${shop_password:-}:${cluster_password:-}" =~ ^[[:alnum:]]+:[[:alnum:]]+
   echo "$1 needs two lines of letters and digits: the application's password, and the cluster's" >&2
   exit 2
 fi
+if [ ! -r store.crt ] || [ ! -r store.key ]; then
+  echo 'run this in the folder with store.crt and store.key, the certificate for all three addresses' >&2
+  exit 2
+fi
 own=$2 one=$3 two=$4 three=$5
 binaries=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
 
 # Debian has started a server of its own on port 5432. Its data stays.
 systemctl disable --now postgresql
 systemctl stop 'postgresql@*'
+
+install -m 0644 store.crt /etc/ssl/store.crt
+install -m 0600 -o postgres store.key /etc/patroni/store.key
 
 cat >/etc/default/etcd <<END
 ETCD_NAME=$own
@@ -71,8 +79,8 @@ postgresql:
   parameters:
     unix_socket_directories: /var/run/postgresql
     ssl: 'on'
-    ssl_cert_file: /etc/ssl/certs/ssl-cert-snakeoil.pem
-    ssl_key_file: /etc/ssl/private/ssl-cert-snakeoil.key
+    ssl_cert_file: /etc/ssl/store.crt
+    ssl_key_file: /etc/patroni/store.key
   pg_hba:
     - local all all peer
     - hostssl all all all scram-sha-256

@@ -1,5 +1,5 @@
 // The functions that the demo's actors expose.
-import { currentActor, expose, failAfter, sleep, waitForActor } from '../../index.ts'
+import { currentActor, expose, failAfter, sleep, waitForActor } from 'greenroom'
 
 function hi(): string {
   return `Hi my name is ${currentActor().name}`

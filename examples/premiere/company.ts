@@ -1,4 +1,4 @@
-import type { ActorChange, ActorInfo, ArbiterChange } from '../../index.ts'
+import type { ActorChange, ActorInfo, ArbiterChange } from 'greenroom'
 
 /** A mesh member as shown in the live view. */
 export interface Member {

@@ -11,7 +11,7 @@ import {
   openNursery,
   run,
   watchArbiter,
-} from '../../index.ts'
+} from 'greenroom'
 import { cast } from './cast.ts'
 
 /** Sent to the parent process once this program has joined. */

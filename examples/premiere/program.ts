@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { currentSignal, failAfter } from '../../index.ts'
+import { currentSignal, failAfter } from 'greenroom'
 import type { HouseReport } from './house.ts'
 
 /** Timeouts for a program to start and to stop. */

@@ -1,6 +1,6 @@
 import { styleText } from 'node:util'
 import { createLogUpdate } from 'log-update'
-import { sleep } from '../../index.ts'
+import { sleep } from 'greenroom'
 import type { Member } from './company.ts'
 
 type Style = Parameters<typeof styleText>[0]

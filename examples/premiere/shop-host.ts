@@ -1,6 +1,6 @@
 // One of the web demo's four programs.
 //   node examples/premiere/shop-host.ts NAME MESH
-import { currentActor, openNursery, openPool, run, service, sleep } from '../../index.ts'
+import { currentActor, openNursery, openPool, run, service, sleep } from 'greenroom'
 import { checkOut, orders, price, printReceipt, shop, stockLevels } from './shop.ts'
 
 /** The actors and the work of each host. An actor's name begins with its group. */

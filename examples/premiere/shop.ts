@@ -1,5 +1,5 @@
 // The functions of the web demo's shop. They only pretend to work.
-import { currentActor, expose, service, sleep, topic } from '../../index.ts'
+import { currentActor, expose, service, sleep, topic } from 'greenroom'
 
 export const orders = topic<{ item: number; cents: number }>('orders')
 

@@ -3,11 +3,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { cancelScope, currentSignal, sleep } from '../../index.ts'
+import { cancelScope, currentSignal, sleep } from 'greenroom'
+import manifest from 'greenroom/package.json' with { type: 'json' }
 import { HOSTS } from './shop-host.ts'
 
 const MESH = 'shop'
-const COMMAND = '../../cli/index.ts'
+const COMMAND = new URL(manifest.bin.greenroom, import.meta.resolve('greenroom/package.json')).href
 /** Milliseconds until a killed host starts again. */
 const RESTART_MS = 8_000
 
@@ -19,7 +20,7 @@ export async function showInBrowser(): Promise<void> {
   await cancelScope(async (scope) => {
     const hosts = Promise.allSettled(Object.keys(HOSTS).map(keepRunning))
     try {
-      const code = await runProgram('../../cli/index.ts', ['watch', '--web', '--act', '--mesh', MESH], 'inherit')
+      const code = await runProgram(COMMAND, ['watch', '--web', '--act', '--mesh', MESH], 'inherit')
       process.exitCode ??= code ?? 1
     } finally {
       scope.cancel('the dashboard has ended')

@@ -1,7 +1,7 @@
 // Tests actors with vitest, using an in-process mesh, a fake clock and a leak check.
 import { beforeEach, expect, test } from 'vitest'
-import { failAfter, findActor, openNursery, RemoteActorError, sleep } from '../../index.ts'
-import { fakeClock, openTestMesh, watchLeftovers } from '../../testing/index.ts'
+import { failAfter, findActor, openNursery, RemoteActorError, sleep } from 'greenroom'
+import { fakeClock, openTestMesh, watchLeftovers } from 'greenroom/testing'
 import { assertErr } from '../failing.ts'
 import { film, hi, sayHello } from '../scene.ts'
 import { movieTheatreQuestion, theatre } from '../theatre.ts'

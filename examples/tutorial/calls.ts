@@ -1,4 +1,4 @@
-import { moveOnAfter, openNursery, RemoteActorError, run } from '../../index.ts'
+import { moveOnAfter, openNursery, RemoteActorError, run } from 'greenroom'
 import { count, spell, words } from './words.ts'
 
 await run(() =>

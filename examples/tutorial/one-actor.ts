@@ -1,4 +1,4 @@
-import { openNursery, run } from '../../index.ts'
+import { openNursery, run } from 'greenroom'
 import { count } from './words.ts'
 
 await run(() =>

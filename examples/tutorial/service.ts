@@ -1,4 +1,4 @@
-import { type Nursery, openNursery, run } from '../../index.ts'
+import { type Nursery, openNursery, run } from 'greenroom'
 import { words } from './words.ts'
 
 async function startWorker(nursery: Nursery): Promise<void> {

@@ -1,4 +1,4 @@
-import { expose, sleep } from '../../index.ts'
+import { expose, sleep } from 'greenroom'
 
 export function count(text: string): number {
   if (text.trim() === '') throw new RangeError('the text is empty')

@@ -12,7 +12,7 @@ import type { ChaosReport, Fault, FaultResult } from './fault.ts'
 export const RECOVER_MS = 30_000
 /**
  * In a chaos run, a recovery counts once it has lasted a quarter of the fault's duration, or this long if that is less.
- * @limit Tests and the command
+ * @limit Internal
  */
 // Actors that were given up during a long fault look healthy for a moment after it.
 const MAX_STABLE_MS = 2_000

@@ -6,7 +6,15 @@ export const MAX_FAULT_MS = 600_000
 /** Faults in a chaos schedule. @limit Option */
 export const MAX_FAULTS = 10_000
 
-/** What a fault does to its target. */
+/**
+ * What a fault does to its target.
+ *
+ * - `kill`: the process gets SIGKILL, or the thread is terminated.
+ * - `freeze`: the actor's event loop stops. Its children keep running.
+ * - `partition`: a root's tree loses its connections to other roots, which fall silent. One that outlasts the partition
+ *   loses no data.
+ * - `delay`: messages take up to 500 ms longer in each direction.
+ */
 export type FaultKind = (typeof FAULT_KINDS)[number]
 
 /** One step of a chaos schedule. */

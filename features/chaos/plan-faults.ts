@@ -3,7 +3,7 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import type { MeshSurvey } from './chaos-mesh.ts'
 import { type Fault, FAULT_KINDS, type FaultKind } from './fault.ts'
 
-/** Latency that a seeded delay adds each way. @limit Tests and the command */
+/** Latency that a seeded delay adds each way. @limit Internal */
 const MAX_PLANNED_DELAY_MS = 500
 
 interface PlanOptions {

@@ -32,6 +32,12 @@ export interface CodeFeatureOptions {
    * Sends this program's source and packages to the hosts of its actors and pools. They then run only under roots with
    * `allowCode`. Any member of the mesh can pose as such a root and read the code. Default `GREENROOM_SHIP`, or else
    * false.
+   *
+   * With `ship`, actors and pools that have `on` run only under roots with `allowCode`. They never fall back to code
+   * that is installed on a host. The exception is a module that you name by a string, which is still looked up on the
+   * host.
+   *
+   * A shipped actor passes its own version on to the actors that it starts, on any host.
    */
   readonly ship?: boolean
   /**

@@ -13,11 +13,16 @@ export interface DebugFeatureOptions {
    * Opens a debugger prompt at errors and breakpoints. It appears in this program's terminal when an exposed function
    * of this tree fails, or reaches `breakpoint()` or `debugger`. Actors start and run more slowly. Default
    * `GREENROOM_DEBUG`, or else false.
+   *
+   * The program then tells other members the file and line of its pending calls, unless `stacks` is `none`.
    */
   readonly debug?: boolean
   /**
    * Lets every member of the mesh debug this root and its descendants on this machine, and so run any code as this user;
    * default false. The tree itself and this user on this machine may always do so.
+   *
+   * A program needs it too, for the actors that it starts on another host. If that host does not allow debugging,
+   * `--debug` logs a warning, and those actors run without stopping.
    */
   readonly allowDebug?: boolean
 }

@@ -6,7 +6,37 @@ import type { OptionType, OptionTypes } from '../../node/input/read-options.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { MAX_GATEWAY_CONNECTIONS } from './limits.ts'
 
-/** Where a gateway accepts guests. */
+/**
+ * Where a gateway accepts guests.
+ *
+ * A machine can have one gateway for each mesh, and only the operating system user who runs it can make its
+ * invitations. Give it a fixed port. To reach trees that require grants, its root needs grants of its own.
+ *
+ * A guest differs from a member in these ways:
+ *
+ * - Without the right `see`, a guest finds only the actors that it may call, and sees their names, tags, groups and
+ *   versions. With `see`, it finds all actors and their addresses.
+ * - The rights `logs`, `level`, `end` and `chaos` work only together with `see`.
+ * - A guest cannot have `spawn`, `code`, `deploy` or `debug`, because code that it ran on a member could read the
+ *   secret.
+ * - Members cannot call a guest, and a guest cannot pass portals to them.
+ * - Claims, the arbiter, grants, and options such as `listen` and `on` fail with `ONLY_A_GUEST`.
+ * - Errors from other actors have no stack traces.
+ * - If the gateway is lost, running calls and subscriptions throw `ActorDied`. That takes up to a minute if the gateway
+ *   only falls silent. When it is back, portals work again, but you must subscribe again.
+ * - Its `NotGranted` is not wrapped in a `RemoteActorError`, because the request has reached no actor.
+ * - `greenroom join` saves its invitation on the machine. The option `join` and `GREENROOM_JOIN` do not.
+ * - An invited page encrypts its traffic itself, so a proxy cannot read it.
+ *
+ * When an invitation expires or is revoked, the guest's running calls are cancelled and throw `NotGranted`. Five
+ * seconds later the guest is disconnected, and from then on it gets `INVITATION_REFUSED`.
+ *
+ * Invitations and revocations survive a restart of the gateway, and a rotation of the mesh secret. `revoke` needs the
+ * gateway to be running. While it is stopped, you can revoke an invitation by deleting its file, `gateway/<id>.json`.
+ *
+ * A gateway's history records invitations, revocations, connections, refusals, and each use of the rights `end`,
+ * `level` and `chaos`.
+ */
 export interface GatewayOptions {
   /** Addresses as for `listen`, such as `0.0.0.0:4002` or, for browsers, `ws://0.0.0.0:4003`. */
   readonly listen: string | readonly string[]
@@ -14,7 +44,13 @@ export interface GatewayOptions {
   readonly announce?: string | readonly string[] | undefined
 }
 
-/** Limits that all holders of one guest invitation share. */
+/**
+ * Limits that all holders of one guest invitation share.
+ *
+ * A further connection gets `GATEWAY_BUSY`. A page's call of an entity waits its turn. Beside the running calls, 8,192
+ * may wait in a queue, and their arguments may take a fifth of the gateway's heap. Beyond that, a call throws
+ * `LimitExceeded`.
+ */
 export interface GuestLimits {
   /** Connections at a time, 1 to 16,384; default 256. Each actor, command or page has one. */
   readonly maxConnections?: number | undefined

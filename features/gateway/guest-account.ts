@@ -11,11 +11,11 @@ import type { StoredInvitation } from './gateway-files.ts'
 import type { GuestAccess } from './guest-access.ts'
 import { GuestQuota } from './guest-quota.ts'
 
-/** History entries of each kind that one invitation causes in a minute. @limit Guests */
+/** History entries of each kind that one invitation causes in a minute. @limit Internal */
 const GUEST_ENTRIES_PER_MINUTE = 20
 /** The time from the end of an invitation until its connections are closed. @limit Internal */
 const GUEST_DISCONNECT_MS = 5_000
-/** The share of the gateway's heap for the values of one invitation. @limit Guests */
+/** The share of the gateway's heap for the values of one invitation. @limit Internal */
 // It leaves some of the strangers' share to the others.
 const INVITATION_HEAP_SHARE = 0.2
 

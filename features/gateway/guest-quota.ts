@@ -11,7 +11,7 @@ import { MAX_UNCLAIMED_STREAMS } from '../../rpc/streams/stream-arrivals.ts'
 import { ByteLimiter } from './byte-limiter.ts'
 import { SentValues } from './sent-values.ts'
 
-/** A cancelled call counts against `maxCalls` until its function stops, but at most this long. @limit Guests */
+/** A cancelled call counts against `maxCalls` until its function stops, but at most this long. @limit Internal */
 const GUEST_CANCEL_MS = 60_000
 /**
  * The calls of one user's pages, or of one invitation's, that wait for a place among `maxCalls`, and how long each waits.
@@ -19,7 +19,7 @@ const GUEST_CANCEL_MS = 60_000
  */
 const PAGE_CALLS_WAITING = 2_048
 const PAGE_CALL_WAIT_MS = 30_000
-/** One user's lists of entities that run at a time. Others wait. @limit Pages */
+/** One user's lists of entities that run at a time. Others wait. @limit Internal */
 // Each reads all keys of its kind, and holds a page of them.
 const USER_LISTS = 2
 

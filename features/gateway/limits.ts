@@ -2,7 +2,7 @@
 export const MAX_GATEWAY_CONNECTIONS = 16_384
 /**
  * Connections that have not yet shown an invitation; each has 10 s to do so. One more closes the oldest.
- * @limit Guests
+ * @limit Internal
  */
 export const MAX_UNADMITTED_GUESTS = 512
 /**

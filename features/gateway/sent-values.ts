@@ -1,12 +1,12 @@
 import { hash } from 'node:crypto'
 import { createDelta } from '../../rpc/codec/delta.ts'
 
-/** A smaller view is always sent whole. @limit Pages */
+/** A smaller view is always sent whole. @limit Internal */
 const MIN_DELTA_BYTES = 1024
 /**
  * The views that a gateway keeps in order to send differences: for one user or invitation, and in all. Equal ones count
  * once. Further views are sent whole.
- * @limit Pages, with ALL_KEPT_VIEW_BYTES
+ * @limit Internal, with ALL_KEPT_VIEW_BYTES
  */
 const KEPT_VIEW_BYTES = 32 * 1024 * 1024
 const ALL_KEPT_VIEW_BYTES = 256 * 1024 * 1024

@@ -7,7 +7,7 @@ import type { Wire } from '../../rpc/wire/wire.ts'
 import type { GuestQuota } from './guest-quota.ts'
 import { deltaFrom, isSameValue, type SentValue } from './sent-values.ts'
 
-/** The time for which changes are written to pages before the service's other work has a turn. @limit Pages */
+/** The time for which changes are written to pages before the service's other work has a turn. @limit Internal */
 const FAN_OUT_SLICE_MS = 5
 /** A larger value is not copied for each page. */
 const COPIED_BYTES = 16 * 1024

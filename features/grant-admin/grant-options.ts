@@ -12,6 +12,9 @@ export interface GrantOptions extends GrantMeshOptions {
   /**
    * The id of the machine, root or actor that holds it. A grant to a machine covers all its programs and commands, and
    * a grant to a root covers its tree.
+   *
+   * A grant to a root with `identity: 'kept'` survives its restarts, and the commands on that machine can use it too. A
+   * grant to any other actor lasts until that actor ends.
    */
   readonly to: string
   /** Rights such as `'call shop#price'`, `'call shop#*'`, `'subscribe prices'` or `'see'`. */
@@ -20,7 +23,11 @@ export interface GrantOptions extends GrantMeshOptions {
   readonly expiresInMs?: number
   /** The name of the root that honours it, or `'*'` for all on this machine. Default: the current root, or else `'*'`. */
   readonly at?: string
-  /** The id or text of a grant that is held here. The new grant passes on part of it. Default: none. */
+  /**
+   * The id or text of a grant that is held here. The new grant passes on part of it. Default: none.
+   *
+   * Everyone who signed an earlier grant in that chain can revoke it.
+   */
   readonly from?: string
 }
 

@@ -19,7 +19,7 @@ import type { Signer } from '../grants/format/signed.ts'
 import { GrantStore } from '../grants/grant-store.ts'
 import { gatewayLinkOf } from '../guest/feature.ts'
 
-/** The time that a root has to confirm a grant or a revocation. @limit Grants */
+/** The time that a root has to confirm a grant or a revocation. @limit Internal */
 const GRANT_TELL_MS = 5_000
 
 /** What a program or command needs to manage the grants of one mesh. */

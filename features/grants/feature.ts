@@ -21,6 +21,9 @@ export interface GrantFeatureOptions {
    * Whether other trees need a grant. With `'required'`, this root and its descendants answer only each other, this
    * user's commands on this machine, and peers that show a grant from `issueGrant` or `greenroom grant`. It needs a
    * named mesh. Default `'open'`.
+   *
+   * Without the right, a call throws `RemoteActorError` whose `cause` is `NotGranted`, and a spawn throws `BootFailed`.
+   * A topic's messages are left out, with a warning.
    */
   readonly grants?: 'open' | 'required'
 }

@@ -15,7 +15,7 @@ import type { GrantStore } from './grant-store.ts'
 import { recordGrant } from './record-access.ts'
 import { digestOfRevocations, REVOCATION_SYNC_MS, RevocationSync } from './revocation-sync.ts'
 
-/** A root that holds this many live grants takes no more from the network. `--accept` still works. @limit Grants */
+/** A root that holds this many live grants takes no more from the network. `--accept` still works. @limit Internal */
 // Any member can send one.
 const MAX_DELIVERED_GRANTS = 128
 /**

@@ -18,7 +18,7 @@ import type { Signer } from './format/signed.ts'
 import { grantFolders } from './grant-folders.ts'
 import type { GrantInfo } from './grant-info.ts'
 
-/** How long the files of a grant are kept after it has expired. @limit Grants */
+/** How long the files of a grant are kept after it has expired. @limit Internal */
 // They explain refusals, and allow for wrong clocks.
 export const EXPIRED_GRANT_MS = 7 * 24 * 3_600_000
 /** The identity name of the machine key. */

@@ -2,7 +2,7 @@ import type { ActorRef, NotGranted } from '../../node/errors/errors.ts'
 import type { HistoryWriter } from '../../node/history/history-writer.ts'
 import type { GrantInfo } from './grant-info.ts'
 
-/** Different refusals that an actor records in a minute. @limit Grants */
+/** Different refusals that an actor records in a minute. @limit Internal */
 // A peer must not be able to flush the history.
 const REFUSALS_PER_MINUTE = 20
 

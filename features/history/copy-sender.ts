@@ -11,7 +11,7 @@ import { type CopyReply, HISTORY_COPY, keepsNoHistory } from './builtins.ts'
 import { headOf, openBatch, splitBatches } from './store/batch.ts'
 import type { SegmentLog } from './store/segment-log.ts'
 
-/** Other machines that copy each history log. @limit History */
+/** Other machines that copy each history log. @limit Internal */
 const HISTORY_COPIES = 2
 /** A request takes no more batches once it has this many bytes. */
 const REQUEST_BYTES = 128 * 1024

@@ -14,11 +14,11 @@ import { openLogKey } from './store/history-files.ts'
 import { hasUrgentEntries, sealSpool } from './store/seal-spool.ts'
 import { SegmentLog } from './store/segment-log.ts'
 
-/** How often new entries are sealed into the history log and copied to other machines. @limit History */
+/** How often new entries are sealed into the history log and copied to other machines. @limit Internal */
 const SEAL_INTERVAL_MS = 1_000
 /**
  * The interval of sealing in a mesh of over 16 roots, while the only new entries are `up`, `suspected` and `refuted`.
- * @limit History
+ * @limit Internal
  */
 // Every host records those. Sealing and copying one everywhere costs more than a root's start.
 const SEAL_SIGHTINGS_MS = 30_000
@@ -26,7 +26,7 @@ const FEW_ROOTS = 16
 /**
  * How long a stopping root waits for sealing and copying. After a signal, it uses at most a quarter of the time that is
  * left.
- * @limit History
+ * @limit Internal
  */
 const HISTORY_FLUSH_MS = 400
 

@@ -18,6 +18,16 @@ export interface HostingOptions {
   /**
    * The directory that module names are resolved from. Members can load files below it, its enclosing package and the
    * packages installed for it. Default: the working directory.
+   *
+   * - A relative path such as `'./worker.js'` is resolved in that directory.
+   * - The result of `expose`, or a path such as `'some-package/worker.js'`, is found by its package's name and its path
+   *   in the package. The root looks first in the package that contains its directory, then in the installed packages,
+   *   and then in the directory's npm, Yarn or pnpm workspaces.
+   *
+   * If no matching root has a module, the start fails with `BootFailed`, which names the roots and the paths that they
+   * tried.
+   *
+   * The hosting root and your modules must use the same copy of greenroom.
    */
   readonly directory?: string
   /** Maximum hosted actors at a time, 1 to 4,096. Default 64. */

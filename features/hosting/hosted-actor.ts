@@ -39,7 +39,7 @@ import { because } from '../../node/history/causes.ts'
 import { type MeshTimer, meshTime, startMeshInterval, startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 import { grantsOfActor } from '../grants/lazy-grants.ts'
 
-/** Events of a hosted actor that its hosting root keeps while the actor's owner is disconnected. @limit Placement */
+/** Events of a hosted actor that its hosting root keeps while the actor's owner is disconnected. @limit Internal */
 // The exit is always sent.
 const MAX_TOLD = 64
 

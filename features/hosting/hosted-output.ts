@@ -5,7 +5,7 @@ import { MAX_OUTPUT_PIECE } from '../../nursery/placement/spawn-protocol.ts'
 
 /**
  * Bytes of a hosted actor's output that are kept while its owner is disconnected. More are dropped and counted.
- * @limit Placement
+ * @limit Internal
  */
 export const MAX_HELD_OUTPUT = 256 * 1024
 

@@ -11,9 +11,9 @@ import type { Teardown } from '../../nursery/runtime/teardown.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import type { EndpointAddress } from '../../telemetry/endpoint.ts'
 
-/** Actors that one root's metrics include, the oldest first. The rest count as silent. @limit Telemetry */
+/** Actors that one root's metrics include, the oldest first. The rest count as silent. @limit Internal */
 const MAX_SCRAPED_ACTORS = 256
-/** Timeout per actor and per scrape. @limit Telemetry, with SCRAPE_MS */
+/** Timeout per actor and per scrape. @limit Internal, with SCRAPE_MS */
 const SCRAPE_ACTOR_MS = 1_000
 const SCRAPE_MS = 5_000
 /** Maximum concurrent requests. */

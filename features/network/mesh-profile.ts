@@ -17,7 +17,7 @@ import { askWithin, firstToAnswer } from '../../nursery/inspect/ask-all.ts'
 /**
  * How long a starting root waits for another machine to report the mesh's profile. It then takes the last profile that
  * this machine has learned, or else `lan`.
- * @limit Membership
+ * @limit Internal
  */
 const MESH_PROFILE_MS = 3_000
 

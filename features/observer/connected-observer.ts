@@ -37,7 +37,7 @@ import { LOG_LEVEL_OPTIONS } from './set-log-level.ts'
 import { askAll, askWithin, isSilence, OBSERVER_ACK_MS, unanswered } from '../../nursery/inspect/ask-all.ts'
 import type { ObserverConnection } from './observer-connection.ts'
 
-/** The timeout of an operator's request, such as a kill or a change of the log level. @limit Observing */
+/** The timeout of an operator's request, such as a kill or a change of the log level. @limit Internal */
 export const ACT_TIMEOUT_MS = 5_000
 /** Default number of past log lines. */
 const RECENT_LINES = 100

@@ -7,7 +7,7 @@ import { withoutPlansGroup } from '../../discovery/records/plans-group.ts'
 const SAME_EVENT_MS = 5_000
 /**
  * Discovery events that an observer remembers, so that it repeats none after it has changed to another root.
- * @limit Observing
+ * @limit Internal
  */
 const MAX_COMPARED_EVENTS = 4_096
 

@@ -26,7 +26,7 @@ import { SeenItems, TreeFollower, type TreeFollowerOptions } from './tree-follow
 export const RECALLED_MS = 1_500
 /** The part of that wait that a tree may use. The rest is for connecting and for the reply. */
 const TREE_SHARE = 2 / 3
-/** Roots that one observer follows. @limit Observing */
+/** Roots that one observer follows. @limit Internal */
 const MAX_FOLLOWED_ROOTS = 1_024
 /** Number of oldest roots that are asked for the discovery history. @limit Internal */
 const MAX_TELLERS = 3

@@ -11,7 +11,7 @@ import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'
 import { OBSERVE_AGAIN_MS } from './tree-follower.ts'
 
-/** How often an observer that follows events pings the actor whose view it reads. @limit Observing */
+/** How often an observer that follows events pings the actor whose view it reads. @limit Internal */
 const GATE_PROBE_MS = 1_000
 /** Silence before it looks for another. @limit Internal */
 const GATE_SILENCE_MS = 3_000

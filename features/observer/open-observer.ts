@@ -29,7 +29,7 @@ import type { ObserveOptions } from './observe-mesh.ts'
 
 /** Maximum addresses listed in an error message. */
 const MAX_SHOWN_ADDRESSES = 8
-/** An observer closes its connection to an actor after this long without a request. @limit Observing */
+/** An observer closes its connection to an actor after this long without a request. @limit Internal */
 const OBSERVER_IDLE_MS = 20_000
 
 /** Implements `observeMesh`. @param runtime the actor whose connections the observer uses, if any */

@@ -8,9 +8,9 @@ import type { Target } from '../../rpc/caller/target.ts'
 import type { Gap } from './mesh-observer.ts'
 import type { ObserverConnection } from './observer-connection.ts'
 
-/** How long an observer that follows a root waits before it reconnects. @limit Observing */
+/** How long an observer that follows a root waits before it reconnects. @limit Internal */
 export const OBSERVE_AGAIN_MS = 1_000
-/** Logs and event sequences in which an observer remembers its position. @limit Observing */
+/** Logs and event sequences in which an observer remembers its position. @limit Internal */
 // The longest idle one is forgotten first.
 const MAX_SEEN_SOURCES = 32_768
 

@@ -12,7 +12,23 @@ const endedSessions = new LazyState<EndedSessions>(async () => (await import('./
 
 /**
  * Lets the pages of logged-in users join the mesh through a service's own HTTP server. It takes the WebSockets of one
- * path, and leaves all other requests alone. It ends with the actor, its drain or the server. See docs/guides/users.md.
+ * path, and leaves all other requests alone. It ends with the actor, its drain or the server. See docs/guides/pages.md.
+ *
+ * An instance need not be a replica of the entities that its pages use. Under grants, it must itself hold the rights
+ * that it gives its users.
+ *
+ * When the HTTP server closes, or the actor drains or leaves, the instance disconnects each page as soon as that page
+ * has no running call. It waits at most 5 s for those calls, or the drain time in a drain.
+ *
+ * The page then reconnects to another instance, so it lives through a rollout: its calls of entities commit once, and
+ * its watches continue. Calls of exposed functions may need `retry`.
+ *
+ * Each page needs a file descriptor. One instance takes up to 16,384 pages, 65,536 subscriptions, and 1,536 streams to
+ * the functions of one actor. Watches do not count as streams, and a slow page skips to the newest view and delays
+ * nobody else.
+ *
+ * Node before 22.21 and 24.9 cannot ignore an upgrade request on a server that has WebSockets. On those versions, a
+ * request with `Upgrade: h2c`, as `curl --http2` sends it, gets a 404.
  *
  * @param server the result of express's `listen` or Hono's `serve`, or Fastify's `app.server`. It need not listen yet.
  * @throws InvalidArgument naming the invalid argument, or if the path is taken
@@ -44,6 +60,13 @@ export async function acceptPages(server: Server, options: AcceptPagesOptions): 
  * authenticates again. So first end the login in your own records, or change the rights that `authenticate` returns. A
  * cancel does not interrupt it. If the mesh has lost contact with an instance, the sessions there end when it returns,
  * provided that this actor still runs.
+ *
+ * It also misses, without an error, an instance that has only just begun to accept pages. Under grants, the caller
+ * needs the right `end` at each instance.
+ *
+ * `endSessions` cancels all running calls of the user, including one that is itself running `endSessions`. If that is a
+ * call of an entity, it rolls back and the page repeats it. So let the entity's function start a second function with
+ * `self.send`, and call `endSessions` there.
  *
  * @throws GreenroomError `SESSIONS_NOT_ENDED` naming the instances that refused, or did not answer within 5 s
  * @example

@@ -11,12 +11,12 @@ import { allValues, type Answer, askAll, type Unanswered, unanswered } from '../
 import { END_SESSIONS } from './builtins.ts'
 import { PAGES_GROUP } from './feature.ts'
 
-/** How long `endSessions` waits for each instance. @limit Pages */
+/** How long `endSessions` waits for each instance. @limit Internal */
 const END_SESSIONS_MS = 5_000
 /**
  * An actor remembers this many users whose sessions it has ended. It ends their sessions again at an instance that was
  * lost and returns.
- * @limit Pages
+ * @limit Internal
  */
 const ENDED_USERS = 10_000
 

@@ -1,4 +1,4 @@
-/** The time for one user's input in each turn of the event loop. @limit Pages */
+/** The time for one user's input in each turn of the event loop. @limit Internal */
 const USER_INPUT_SLICE_MS = 2
 
 interface Reader {

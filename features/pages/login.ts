@@ -14,7 +14,7 @@ import type { GuestQuota } from '../gateway/guest-quota.ts'
 import type { PageSettings } from './page-options.ts'
 import { screenFailure } from './screen-failure.ts'
 
-/** The time for one call of `authenticate`. @limit Pages */
+/** The time for one call of `authenticate`. @limit Internal */
 const AUTHENTICATE_MS = 10_000
 /** An `expires` before 1973 is a duration, or in seconds. */
 const EARLIEST_EXPIRY = 1e11

@@ -14,14 +14,14 @@ import { type AcceptedPages, type AcceptPagesOptions, type PageSettings, readPag
 import { refuseUpgrade, routeUpgrades } from './upgrade-routes.ts'
 import { UserPages } from './user-pages.ts'
 
-/** How often sessions are checked for expiry. A timer for each would miss a suspend or a change of the clock. @limit Pages */
+/** How often sessions are checked for expiry. A timer for each would miss a suspend or a change of the clock. @limit Internal */
 const SESSION_CHECK_MS = 500
 /**
  * The time that the running calls of pages get when their server or gateway closes. A drain may give more.
- * @limit Pages
+ * @limit Internal
  */
 const PAGES_CLOSE_MS = 5_000
-/** Pages that wait for `authenticate`. One more gets `GATEWAY_BUSY`. @limit Pages */
+/** Pages that wait for `authenticate`. One more gets `GATEWAY_BUSY`. @limit Internal */
 const MAX_AUTHENTICATING = 4_096
 /** Twice the largest message that a page of release 0.4.0 sends. */
 const MAX_MESSAGE_BYTES = 256 * 1024

@@ -17,7 +17,19 @@ const USER_BYTES_PER_SECOND = 16 * 1024 * 1024
 export interface PageLogin {
   /** A lasting name or id, of 1 to 256 characters. Presence shows it to other users. */
   readonly user: string
-  /** One right in each entry: `call NAMESPACE#NAME`, `publish TOPIC` or `subscribe TOPIC`. A final `*` matches any ending. */
+  /**
+   * One right in each entry: `call NAMESPACE#NAME`, `publish TOPIC` or `subscribe TOPIC`. A final `*` matches any
+   * ending.
+   *
+   * Topics have no `allow`, so grant each user their topics by name. Build those names from an id. A name that users
+   * choose themselves may contain a `*`, which would widen the right, or may be too long.
+   *
+   * A message does not say who published it. If the sender matters, let the page call a function that publishes the
+   * message with the user's name.
+   *
+   * Rights do not change while a page is connected. So if users enter and leave rooms, do not use a topic for each
+   * room. Publish to a topic of each user instead.
+   */
   readonly can: readonly string[]
   /** When the page must authenticate again: a `Date`, or milliseconds since 1970. Default: only at a reconnect. */
   readonly expires?: Date | number | null | undefined
@@ -30,6 +42,11 @@ export interface AcceptPagesOptions {
   /**
    * Reads the login from Node's own request, at each connect and reconnect. No middleware has run on it. Returning
    * undefined closes the page's mesh. If it throws or takes over 10 s, a reconnecting page tries again. Required.
+   *
+   * After `undefined`, `null` or `false`, the page's `joinMesh` rejects with `LOGIN_REFUSED`. After an error, a timeout
+   * or any other result, it rejects with `GATEWAY_BUSY`, and the service logs the cause. A page that reconnects
+   * continues with the new rights if its user is the same. If its `url` is a function, it closes only at the third
+   * refusal.
    */
   readonly authenticate: (
     request: IncomingMessage,
@@ -40,9 +57,23 @@ export interface AcceptPagesOptions {
    * `false` replaces the error with one of the code `INTERNAL_ERROR`, and logs it under that one's `id`.
    * `undefined` keeps the default. **A bundled server needs it,** because its packages look like your own code. Default: an
    * error of your own code is shown, and one of a package or of Node is not.
+   *
+   * - An error is yours if the top line of its stack is outside `node_modules` and Node. So a `TypeError` in your code
+   *   is shown, and logged. A failed `assert` and zod's errors are hidden all the same. A package can remove its own
+   *   lines from a stack. A server that is itself installed under `node_modules` needs `showError`.
+   * - To show a package's error, catch it and throw your own, with only what the user may know.
+   * - A thrown value that is no `Error` is shown, unless it is an object with a `message`.
+   * - If your error has a hidden `cause` and quotes its message, it is hidden too. Without that `cause`, greenroom
+   *   cannot know.
+   * - greenroom's errors about the request, such as `NotGranted`, a timeout or an invalid argument, are always shown.
+   * - Invited guests get every error whole.
    */
   readonly showError?: ((error: Error) => boolean | undefined) | undefined
-  /** Further origins whose pages may connect, such as `https://app.example`. Default: only that of the request's host. */
+  /**
+   * Further origins whose pages may connect, such as `https://app.example`. Default: only that of the request's host.
+   *
+   * The request's host is its `X-Forwarded-Host` header, or else its `Host` header. The service logs each refusal.
+   */
   readonly origins?: readonly string[] | undefined
   /** One user's pages at this instance, 1 to 16,384. Default: 64. */
   readonly maxConnections?: number | undefined

@@ -16,11 +16,11 @@ import type { PageSocket } from './page-socket.ts'
 
 /**
  * A user's page is pinged after the first of these times of silence, and disconnected after the second.
- * @limit Pages, with PAGE_LOST_MS
+ * @limit Internal, with PAGE_LOST_MS
  */
 const PAGE_QUIET_MS = 20_000
 const PAGE_LOST_MS = 35_000
-/** How long a closing gateway waits for a silent page that has no call. @limit Pages */
+/** How long a closing gateway waits for a silent page that has no call. @limit Internal */
 const PAGE_GOODBYE_MS = 2_000
 /** Far more than a page sends to name a stream's protocol. */
 const MAX_SELECTION_BYTES = 1024

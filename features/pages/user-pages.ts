@@ -18,7 +18,7 @@ import type { PageSettings } from './page-options.ts'
 import { PageSocket } from './page-socket.ts'
 import { UserPage } from './user-page.ts'
 
-/** The share of an instance's heap for the values of one user. @limit Pages */
+/** The share of an instance's heap for the values of one user. @limit Internal */
 const USER_HEAP_SHARE = 0.05
 
 class UserQuota extends GuestQuota<UserPage> {

@@ -3,9 +3,9 @@ import type { ActorRef } from '../errors/errors.ts'
 import { truncate } from './safe-text.ts'
 import { withoutHiddenValues } from '../errors/hidden-values.ts'
 
-/** Latest events kept per actor. @limit Observing */
+/** Latest events kept per actor. @limit Internal */
 export const MAX_KEPT_EVENTS = 256
-/** Characters kept of each text in an event. @limit Observing */
+/** Characters kept of each text in an event. @limit Internal */
 export const MAX_EVENT_TEXT = 1_000
 
 /** The peer that performed an operator action. Its id comes from the connection that carried the request. */

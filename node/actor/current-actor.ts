@@ -48,6 +48,8 @@ export interface Actor {
    * Handlers run in reverse order of registration, after the actor's tasks have ended. Together they have 1,000 ms,
    * within the actor's grace period. If one throws, the error is logged and the others still run.
    *
+   * If a handler hangs, the remaining handlers start when nine tenths of their common time have passed.
+   *
    * @param release runs shielded from the actor's cancellation, so it can call other actors through existing portals
    * @returns a function that unregisters the handler
    * @throws LimitExceeded when 1,000 handlers are already registered

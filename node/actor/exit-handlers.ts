@@ -7,7 +7,7 @@ import { HoldableTimer } from '../scopes/holds.ts'
 
 /** `onExit` handlers per actor. @limit Actors */
 export const MAX_EXIT_HANDLERS = 1_000
-/** The time for all `onExit` handlers together. Those that have not finished by then are abandoned. @limit Actors */
+/** The time for all `onExit` handlers together. Those that have not finished by then are abandoned. @limit Internal */
 export const EXIT_HANDLERS_MS = 1_000
 /** The fraction of that time in which handlers run one by one. The remaining ones then start concurrently. */
 const SEQUENTIAL_SHARE = 0.9

@@ -2,10 +2,10 @@ import { Ring } from '../async/ring.ts'
 import type { CallRef } from '../scopes/cancel-scope.ts'
 import type { ActorRef } from '../errors/errors.ts'
 
-/** Latest log lines kept per actor. @limit Observing, with MAX_KEPT_CHARACTERS */
+/** Latest log lines kept per actor. @limit Internal, with MAX_KEPT_CHARACTERS */
 export const MAX_KEPT_LINES = 1_000
 export const MAX_KEPT_CHARACTERS = 256 * 1024
-/** Characters kept of a log line. @limit Observing */
+/** Characters kept of a log line. @limit Internal */
 export const MAX_LINE_TEXT = 8_192
 
 /** One line of an actor's log, as plain data. */

@@ -1,14 +1,14 @@
 import { type EventLoopUtilization, monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { threadCpuUsage } from '../system/node-compat.ts'
 
-/** How often the event loop's delay is sampled. @limit Observing */
+/** How often the event loop's delay is sampled. @limit Internal */
 // Kept long, because each sample wakes an idle process.
 const SAMPLE_MS = 250
 /** The shorter interval used until the second reading, so that a one-off query gets a result soon. */
 const FIRST_SAMPLE_MS = 8
 /** Milliseconds after the last reading at which measuring stops. */
 export const METER_LINGER_MS = 75_000
-/** Sampling stops this long after the last request for brief vitals. @limit Observing */
+/** Sampling stops this long after the last request for brief vitals. @limit Internal */
 // A dashboard either polls often or has scrolled past the actor.
 export const BRIEF_METER_LINGER_MS = 5_000
 /** Minimum milliseconds that a reading covers. An earlier request gets the previous reading. */

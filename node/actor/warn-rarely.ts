@@ -2,10 +2,10 @@ import { inspect } from 'node:util'
 import { describeError, GreenroomError } from '../errors/errors.ts'
 import { areaLog } from './log.ts'
 
-/** Pages can cause this many different warnings of one source in this time. Others are counted. @limit Pages, with PAGE_WARNING_MS */
+/** Pages can cause this many different warnings of one source in this time. Others are counted. @limit Internal, with PAGE_WARNING_MS */
 const PAGE_WARNINGS = 10
 const PAGE_WARNING_MS = 10_000
-/** Hidden errors that are logged for one user in that time. Others are counted. @limit Pages */
+/** Hidden errors that are logged for one user in that time. Others are counted. @limit Internal */
 const LOGGED_HIDDEN_ERRORS = 100
 
 interface Period {

@@ -11,7 +11,7 @@ import type { HistoryFact, StoredEntry } from './history-entry.ts'
 import { HybridClock } from './hybrid-clock.ts'
 import { appendToSpool, LOST_FILE, SPOOL_FILE } from './spool.ts'
 
-/** Errors that an actor records in a minute only because they have cancelled a call. @limit History */
+/** Errors that an actor records in a minute only because they have cancelled a call. @limit Internal */
 // Those that stop an actor are always recorded.
 const CALL_ERRORS_PER_MINUTE = 60
 /** How far to follow the `cause` properties of an error. */

@@ -8,7 +8,7 @@ export const SEALING_FILE = 'sealing'
 /** An empty file that marks lost entries. A full disk usually still has room for it. */
 export const LOST_FILE = 'lost'
 
-/** Entries that wait to be sealed. Further ones are lost, and show as a gap. @limit History */
+/** Entries that wait to be sealed. Further ones are lost, and show as a gap. @limit Internal */
 export const MAX_SPOOL_BYTES = 8 * 1024 * 1024
 const MAX_ATTEMPTS = 4
 

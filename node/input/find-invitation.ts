@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 
 export const INVITATION_PREFIX = 'greenroom:'
-/** Length of an invitation. @limit Membership */
+/** Length of an invitation. @limit Internal */
 export const MAX_INVITATION_CHARACTERS = 8 * 1024
 
 const CHECK_BYTES = 4

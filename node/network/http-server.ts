@@ -5,7 +5,7 @@ import { dropHttpClient } from './libp2p-internals/drop-http-client.ts'
 
 /**
  * Unanswered requests on a connection to the metrics, the dashboard or `attach`. One more closes it.
- * @limit Telemetry
+ * @limit Internal
  */
 export const MAX_PIPELINED_REQUESTS = 8
 

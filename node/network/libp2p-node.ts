@@ -32,12 +32,12 @@ import { directTransports } from './transports/direct-transports.ts'
 export const MAX_STREAMS_PER_PEER = 2_048
 /** Extra streams per connection, for other protocols (lanes, gossip, identify) and streams that are closing. */
 export const OTHER_STREAMS = 256
-/** Connections of one actor. Beyond that, libp2p closes some. @limit Connections */
+/** Connections of one actor. Beyond that, libp2p closes some. @limit Internal */
 export const MAX_CONNECTIONS = 4_096
-/** Connections to one peer. One more closes the oldest. @limit Connections */
+/** Connections to one peer. One more closes the oldest. @limit Internal */
 // Simultaneous dials need two, and reconnects after unnoticed failures need more.
 export const MAX_CONNECTIONS_PER_PEER = 8
-/** Bytes in the window of a yamux stream. The streams of calls have their own windows instead. @limit Connections */
+/** Bytes in the window of a yamux stream. The streams of calls have their own windows instead. @limit Internal */
 // It must fit the read buffer, whose overflow resets a paused stream.
 export const MAX_STREAM_WINDOW = 16 * 1024 * 1024
 const MAX_READ_BUFFER = 2 * MAX_STREAM_WINDOW

@@ -1,6 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface'
 
-/** Inbound streams that a starting process holds until it can handle them. More are refused. @limit Connections */
+/** Inbound streams that a starting process holds until it can handle them. More are refused. @limit Internal */
 export const MAX_STREAMS_EXPECTED = 16
 
 /** Takes an inbound stream; has to attach its listeners before it awaits anything. */

@@ -21,6 +21,16 @@ export type CancelScopeHandle = Pick<CancelScope, 'cancel' | 'cancelled' | 'sign
  * Cancellation is cooperative, so this always waits for the body to end. greenroom's sleeps, calls, streams and waits
  * are cancel points. Pass `currentSignal()` to other libraries.
  *
+ * Scopes nest, and the earliest deadline applies. A call takes the remaining time with it to the called actor. The
+ * scope that was cancelled absorbs its `Cancelled`, and all inner scopes see that same object. Each scope is one
+ * object, and leaves no listener behind.
+ *
+ * - A function that swallows `Cancelled` and returns counts as successful. Its scope or call returns the value.
+ * - A loop that swallows every cancellation never ends. It does not starve other tasks, because a cancel point rejects
+ *   only after a turn of the event loop.
+ * - If a body or a task still runs 3 s after its nursery or `run()` was cancelled, one warning names it. With a longer
+ *   `graceMs`, the warning comes after that time. The nursery, `run()` and `leave()` keep waiting.
+ *
  * @throws the body's error, unless it is this scope's own cancellation
  * @example
  * ```ts
@@ -93,6 +103,8 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
  * Protects a function from outer cancellation for a limited time, so that clean-up can finish.
  *
  * If the enclosing scope is cancelled, the body is cancelled only once that time has passed.
+ *
+ * It also protects the nurseries and actors that its body starts.
  *
  * @param ms milliseconds, 0 to 2^31-1, counted from the start of the body
  * @example

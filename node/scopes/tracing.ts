@@ -1,4 +1,4 @@
-/** Characters in a trace context. @limit Telemetry */
+/** Characters in a trace context. @limit Internal */
 // A `traceparent`, then optionally a space and a 512-character `tracestate`.
 export const MAX_TRACE_CHARACTERS = 568
 

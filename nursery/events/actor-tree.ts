@@ -4,19 +4,19 @@ import type { OptionType } from '../../node/input/read-options.ts'
 import type { RestartRecord } from './restart-record.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Children per described tree. The rest are counted. @limit Observing */
+/** Children per described tree. The rest are counted. @limit Internal */
 export const MAX_TREE_CHILDREN = 2_000
-/** A described tree lists this many of an actor's oldest waits, and as many calls and nurseries. @limit Observing */
+/** A described tree lists this many of an actor's oldest waits, and as many calls and nurseries. @limit Internal */
 export const MAX_TREE_ENTRIES = 50
-/** Latest ended children per nursery. @limit Observing */
+/** Latest ended children per nursery. @limit Internal */
 export const MAX_TREE_ENDED = 10
-/** Waits, calls and ended children per tree. The rest are counted. @limit Observing */
+/** Waits, calls and ended children per tree. The rest are counted. @limit Internal */
 export const MAX_TREE_ALL_ENTRIES = 20_000
-/** Characters per text in a tree. @limit Observing */
+/** Characters per text in a tree. @limit Internal */
 export const MAX_TREE_TEXT = 200
 /** Highest timeout of `describeTree`. @limit Option */
 export const MAX_TREE_TIMEOUT_MS = 60_000
-/** The default timeout of `describeTree`. Each level gives its children 0.75 of its own time. @limit Observing */
+/** The default timeout of `describeTree`. Each level gives its children 0.75 of its own time. @limit Option */
 export const TREE_TIMEOUT_MS = 1_000
 
 /** A plain-data snapshot of an actor, its waits and its descendants. Times are milliseconds since 1970. */

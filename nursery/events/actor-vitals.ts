@@ -3,7 +3,7 @@ import type { LogLevel } from '../../node/actor/log.ts'
 import type { ActorReading } from '../../telemetry/reading.ts'
 import type { StartMethod } from './start-method.ts'
 
-/** Connections, or streams, in vitals. @limit Observing */
+/** Connections, or streams, in vitals. @limit Internal */
 // The rest are only counted.
 export const MAX_VITAL_ENTRIES = 256
 /** Streams in brief vitals. @limit Option */

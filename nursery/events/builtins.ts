@@ -41,7 +41,7 @@ export interface RecentError {
   readonly caller: ActorRef
 }
 
-/** Errors in one answer. @limit Observing */
+/** Errors in one answer. @limit Internal */
 export const MAX_LISTED_ERRORS = 100
 
 /** Returns the latest errors of the actor's functions, the newest first, as `{ functionId, text, count, at, caller }`. */

@@ -4,7 +4,7 @@ import { type Observed, sizeOf } from './observed.ts'
 
 /**
  * The events or log lines that queue for one observer or parent. Beyond that, the oldest are dropped and counted.
- * @limit Observing, with MAX_OBSERVED_CHARACTERS
+ * @limit Internal, with MAX_OBSERVED_CHARACTERS
  */
 export const MAX_OBSERVED_ITEMS = 2_000
 export const MAX_OBSERVED_CHARACTERS = 512 * 1024

@@ -49,7 +49,7 @@ export interface RecallBounds extends ObserveFilter {
   readonly timeoutMs: number
 }
 
-/** The answer to one request for past events or log lines. @limit Observing, with MAX_RECALLED_CHARACTERS */
+/** The answer to one request for past events or log lines. @limit Internal, with MAX_RECALLED_CHARACTERS */
 export const MAX_RECALLED_ITEMS = 1_000
 export const MAX_RECALLED_CHARACTERS = 1024 * 1024
 

@@ -8,14 +8,14 @@ import type { RestartRecord } from './restart-record.ts'
 import type { StartMethod } from './start-method.ts'
 import { truncate } from '../../node/actor/safe-text.ts'
 
-/** Children in a nursery's report. Beyond that, those that ended first are dropped and counted. @limit Supervision */
+/** Children in a nursery's report. Beyond that, those that ended first are dropped and counted. @limit Internal */
 export const MAX_REPORTED_CHILDREN = 1_000
-/** A report keeps this many of a child's latest shutdown steps, and as many restarts. @limit Supervision */
+/** A report keeps this many of a child's latest shutdown steps, and as many restarts. @limit Internal */
 export const MAX_REPORTED_STEPS = 32
-/** Characters that a report keeps of each reason. @limit Supervision */
+/** Characters that a report keeps of each reason. @limit Internal */
 export const MAX_REPORTED_TEXT = 1_000
 
-/** The latest reports that `nurseryReports` keeps for one error. @limit Supervision */
+/** The latest reports that `nurseryReports` keeps for one error. @limit Internal */
 export const MAX_REPORTS_OF_ERROR = 64
 
 /** A step of the shutdown escalation. */

@@ -12,7 +12,7 @@ import { mapConcurrently } from '../../node/async/map-concurrently.ts'
 export const MAX_ASKED_AT_ONCE = 64
 /** Default timeout for each actor, in milliseconds. */
 export const ANSWER_MS = 1_000
-/** How long an observer waits for a cancelled request to end. @limit Observing */
+/** How long an observer waits for a cancelled request to end. @limit Internal */
 // A frozen one would use up the usual second.
 export const OBSERVER_ACK_MS = 50
 /** How long an observer waits for one root before it also dials the next. The first to answer becomes its gate. */

@@ -25,12 +25,12 @@ export function placementTimes({ probe, suspicion }: Profile): PlacementTimes {
   return { beatMs: interval, lostAfterMs: interval + timeout + indirect + 2 * suspicion.min }
 }
 
-/** The longest grace period of a hosted actor whose owner is lost. @limit Placement */
+/** The longest grace period of a hosted actor whose owner is lost. @limit Internal */
 // The owner may have asked for days.
 export const LOST_GRACE_MS = 1_000
-/** The longest grace period of a hosted actor whose hosting root stops. @limit Placement */
+/** The longest grace period of a hosted actor whose hosting root stops. @limit Internal */
 export const HOST_STOP_GRACE_MS = 60_000
-/** An actor on a lost host counts as gone this long after its SIGKILL was due. @limit Placement */
+/** An actor on a lost host counts as gone this long after its SIGKILL was due. @limit Internal */
 export const LATE_END_MS = 500
 
 /** The longest time from a hosting root giving up on an actor to that actor's exit. */

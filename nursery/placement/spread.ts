@@ -12,7 +12,7 @@ import { HOSTS_GROUP, hostsFor, rankHosts } from './host-choice.ts'
 
 /**
  * How long `spread` waits before it moves a replica, so that it sees all hosts that return together.
- * @limit Supervision
+ * @limit Internal
  */
 export const SPREAD_PAUSE_MS = 2_000
 

@@ -12,7 +12,7 @@ import type { StartMethod } from '../events/start-method.ts'
 export type ActorStdio = (typeof STDIO)[number]
 export const STDIO = ['inherit', 'prefix', 'log'] as const
 
-/** Characters per output line. Longer lines are split. @limit Actors */
+/** Characters per output line. Longer lines are split. @limit Internal */
 export const MAX_OUTPUT_LINE = 64 * 1024
 
 /**

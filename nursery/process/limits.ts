@@ -5,7 +5,7 @@ import type { OptionTypes } from '../../node/input/read-options.ts'
 import { hasSignals } from '../../node/system/platform.ts'
 import type { StartMethod } from '../events/start-method.ts'
 
-/** How often an actor's memory and CPU limits are checked. @limit Actors */
+/** How often an actor's memory and CPU limits are checked. @limit Internal */
 export const LIMIT_CHECK_MS = 50
 /** Lowest `limits.memoryMb`. @limit Option */
 // An actor cannot boot with less.
@@ -16,6 +16,19 @@ export interface ActorLimits {
   /**
    * Memory limit in MiB, at least 64. It counts resident memory for a process, or live JavaScript heap for a thread. It
    * is checked every 50 ms. An actor that exceeds it dies with an error that names the limit. Default: none.
+   *
+   * A short peak between two checks can pass.
+   *
+   * A thread's `memoryMb` guards against leaks, but does not protect the rest of the process. Use a process for work
+   * that may exhaust memory. The limit works like this:
+   *
+   * - Only live objects count. When the heap is over the limit, the parent forces a full garbage collection through
+   *   Node's inspector, without opening a port. That pauses the thread, and ends any sampling heap profile in it. If
+   *   Node has no inspector, the thread dies when its heap, garbage included, reaches four times the limit.
+   * - Buffers and native memory do not count.
+   * - The parent makes the checks, so there are none while its event loop is blocked.
+   * - Node's own heap limit applies too, even if `--max-old-space-size` sets it below `memoryMb`. A thread that grows
+   *   slowly into that limit dies alone. But if one large allocation crosses it, Node aborts the whole process.
    */
   readonly memoryMb?: number
   /** Total CPU time in seconds, above 0. An actor that exceeds it dies. Processes only. Default: none. */

@@ -5,7 +5,7 @@ import { type ActorLimits, LIMIT_CHECK_MS, LIMIT_SIGNALS } from './limits.ts'
 
 /** File descriptor of a child's first guard socket. 0 to 2 are the standard streams, and 3 is the IPC channel. */
 const FIRST_GUARD_FD = 4
-/** An actor gets SIGKILL this long after one of its ancestors has died. @limit Actors */
+/** An actor gets SIGKILL this long after one of its ancestors has died. @limit Internal */
 export const ORPHAN_GRACE_MS = 400
 /** Levels in a tree of actors. @limit Actors */
 // Each level inherits one more file descriptor.

@@ -19,7 +19,22 @@ const SETUP_TIMEOUT_MS = 600_000
 // oxlint-disable-next-line typescript/no-explicit-any
 export type AnyArguments = any[]
 
-/** What an actor does before it takes calls. `Args` are the parameters of its set-up function. */
+/**
+ * What an actor does before it takes calls. `Args` are the parameters of its set-up function.
+ *
+ * While a set-up runs, services, pools and broadcasts to a group do not see the actor. A direct call waits for it, so a
+ * set-up must not wait for another actor that calls it back. Pings and inspection work. The arguments cannot be streams
+ * or portals, and other actors can also call the function later.
+ *
+ * If the start or the nursery is cancelled, the function is cancelled, and has the grace period to clean up. A drain
+ * does not wait for it: a first start then fails with `BootFailed`, and a restart is tried again without counting as a
+ * failure.
+ *
+ * Under a supervisor, a set-up that fails in a restart counts towards `maxRestarts`. Make `withinMs` several times as
+ * long as the set-up. Otherwise a set-up that takes long to fail never reaches the limit, and is retried for ever.
+ *
+ * With `on`, a first start that fails in its set-up is not tried again on another host.
+ */
 export interface SetupOptions<Args extends unknown[] = AnyArguments> {
   /**
    * An exposed function of `modules` that runs first in the actor, and again after each restart. To pass arguments,

@@ -2,7 +2,7 @@ import { closeSync, openSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { shortageOf } from '../../node/system/shortage.ts'
 
-/** File descriptors that must be free to start an actor. @limit Actors */
+/** File descriptors that must be free to start an actor. @limit Internal */
 // A process takes up to 12 while it starts, and a thread 10.
 const SPARE_FILES = 16
 

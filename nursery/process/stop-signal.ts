@@ -1,4 +1,4 @@
-/** Stop signals that arrive this close together count as one. @limit Actors */
+/** Stop signals that arrive this close together count as one. @limit Internal */
 // npm repeats a terminal's signal, and systemd signals each process.
 export const SAME_SIGNAL_MS = 300
 

@@ -11,7 +11,7 @@ import { changesSince, type ProcessEnvironment, processEnvironment } from './env
 export const WARM_ACTORS = 2
 export const MAX_WARM_ACTORS = 64
 
-/** Delay before the warm pool is refilled. @limit Actors */
+/** Delay before the warm pool is refilled. @limit Internal */
 // Booting at once would take CPU from the new actor's first calls and from other warm starts.
 export const REFILL_MS = 100
 /** The longest that a series of warm starts can postpone the refill. */

@@ -12,7 +12,7 @@ const LOG_ENTRY = /^\d\d:\d\d:\d\d\.\d{3} [A-Z ]{5} .* \(\w{8}\) /
 /**
  * Actor names whose printed lines an owner keeps for `stdio: 'log'`. Beyond that, it drops the name that has been
  * silent longest.
- * @limit Observing
+ * @limit Internal
  */
 const MAX_KEPT_OUTPUTS = 64
 

@@ -2,7 +2,7 @@ import type { Operator } from '../../node/actor/actor-events.ts'
 import { showActor } from '../../node/errors/errors.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 
-/** Characters kept of a reason or name. @limit Observing, with MAX_OBSERVER_NAME */
+/** Characters kept of a reason or name. @limit Internal, with MAX_OBSERVER_NAME */
 export const MAX_REASON = 1_000
 const MAX_OBSERVER_NAME = 256
 /** Milliseconds by which a cancel or kill is delayed, so that observers receive its event first. */

@@ -6,9 +6,9 @@ import { skippedTime } from '../../node/scopes/clock.ts'
 import { heldMs, SHUTDOWN } from '../../node/scopes/holds.ts'
 import { debugHooks } from '../../rpc/debug-hooks.ts'
 
-/** The least time that a root has to stop after a signal. @limit Actors */
+/** The least time that a root has to stop after a signal. @limit Internal */
 export const SIGNAL_GRACE_MS = 1_800
-/** The extra time that a stopping root gets if its event loop is blocked. It is then killed. @limit Actors */
+/** The extra time that a stopping root gets if its event loop is blocked. It is then killed. @limit Internal */
 const DEAF_ROOT_MS = 100
 /** Milliseconds that the root keeps for its own clean-up after the last grace period and its SIGKILL. */
 const ROOT_CLEANUP_MS = 550

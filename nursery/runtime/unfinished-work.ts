@@ -4,7 +4,7 @@ import { namedWaits } from '../../node/scopes/waits.ts'
 import type { ActorRuntime, LiveNursery } from './actor-runtime.ts'
 import { isHeld, SHUTDOWN } from '../../node/scopes/holds.ts'
 
-/** A warning names code that has ignored a cancel for this long. @limit Actors */
+/** A warning names code that has ignored a cancel for this long. @limit Internal */
 const SLOW_STOP_MS = 3_000
 /** Items that one log line names. The rest are counted. */
 const MAX_NAMED = 10

@@ -30,13 +30,13 @@ export const BACKOFF_MS = 50
 /** Default maximum delay before a restart. */
 export const BACKOFF_MAX_MS = 5_000
 
-/** The shortest time between two starts of a child after a planned stop, such as a drain. @limit Supervision */
+/** The shortest time between two starts of a child after a planned stop, such as a drain. @limit Internal */
 // Repeated stops must cause no tight loop.
 export const PLANNED_RESTART_MS = 500
-/** Children of one supervisor that boot at a time after planned stops. The others wait. @limit Supervision */
+/** Children of one supervisor that boot at a time after planned stops. The others wait. @limit Internal */
 // A hosting root that leaves stops all of its actors at once.
 export const MAX_PLANNED_BOOTS = 4
-/** After a planned stop, a restart that finds no hosting root for this long counts as a failure. @limit Supervision */
+/** After a planned stop, a restart that finds no hosting root for this long counts as a failure. @limit Internal */
 export const HOST_WAIT_MS = 30_000
 
 export function shouldRestart(restart: RestartPolicy, exit: ExitKind): boolean {

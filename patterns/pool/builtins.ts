@@ -28,7 +28,7 @@ export const BATCH = defineBuiltin({
 
 /**
  * A task with larger arguments than this is not sent ahead to a busy worker. A larger result pauses sending ahead.
- * @limit Pools
+ * @limit Internal
  */
 // It must fit a frame of the lane, so that calls and replies keep their order.
 export const MAX_QUEUED_VALUE_BYTES = 96 * 1024

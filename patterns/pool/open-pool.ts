@@ -8,6 +8,10 @@ import type { Pool, PoolOptions } from './pool-types.ts'
  * When the body returns, the pool closes its unfinished maps and streams, waits for other tasks and stops the workers.
  * If the body throws or is cancelled, all tasks are cancelled. No worker outlives the call.
  *
+ * When the program that opened the pool is drained, running tasks finish. Queued tasks start only while the drain may
+ * need them: while the program serves a call, or while an `onDrain` handler runs. Otherwise they are cancelled when the
+ * program stops.
+ *
  * @throws BootFailed if no worker starts
  * @throws GreenroomError `NO_WORKER` if no hosting root matches `on` within `waitMs`
  * @throws InvalidArgument naming the invalid option

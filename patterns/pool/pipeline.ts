@@ -2,12 +2,12 @@ import { tryEncode } from './batcher.ts'
 import { MAX_QUEUED_VALUE_BYTES } from './builtins.ts'
 import type { PoolTask } from './pool-task.ts'
 
-/** A worker with a higher `concurrency` gets no tasks ahead. @limit Pools */
+/** A worker with a higher `concurrency` gets no tasks ahead. @limit Internal */
 // Its calls overlap anyway, and plain ones take less CPU time.
 export const MAX_AHEAD_CONCURRENCY = 16
-/** Tasks that are sent ahead to one worker. @limit Pools */
+/** Tasks that are sent ahead to one worker. @limit Internal */
 const MAX_POOL_AHEAD = 256
-/** The arguments of the tasks that are sent ahead to one worker. Further tasks wait in the pool. @limit Pools */
+/** The arguments of the tasks that are sent ahead to one worker. Further tasks wait in the pool. @limit Internal */
 // Half of a lane's first window, so that a recall is not stuck behind them while the worker is blocked.
 const MAX_POOL_AHEAD_BYTES = 128 * 1024
 /** Round trips of work that are sent ahead. One would do if nothing varied. @limit Internal */

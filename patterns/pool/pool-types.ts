@@ -32,7 +32,11 @@ export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit
    * Tasks in one worker delay each other while they compute, and fail together if it dies.
    */
   readonly concurrency?: number
-  /** Milliseconds to wait for a hosting root while the pool has no worker. Default 30,000. */
+  /**
+   * Milliseconds to wait for a hosting root while the pool has no worker. Default 30,000.
+   *
+   * A pool without `on` gives up sooner: as soon as it has no worker and a new one has failed to start.
+   */
   readonly waitMs?: number
 }
 
@@ -74,6 +78,9 @@ export interface PoolMapOptions extends PoolTaskOptions {
   /**
    * The most inputs that may be read and not yet delivered, 1 to 1,000,000. Default 1,024 or more. In a large pool, the
    * default is four times the tasks that it can run at once. The map reads only as many as keep the workers busy.
+   *
+   * An ordered map holds finished results back while an earlier input is still running, so lower this if results are
+   * large.
    */
   readonly readAhead?: number
   /** Called whenever a task ends. An error that it throws ends the map. Default: none. */
@@ -108,6 +115,10 @@ export interface Pool {
   /**
    * Runs a function on the next free worker, as `portal.run` does on one actor. The arguments are copied when the task
    * is sent, so do not change them before it ends. A stream occupies its worker until it ends.
+   *
+   * A task with a stream as an argument is sent only once. If a worker lacks the function or the grant for it, or
+   * refuses the task for another reason, the task goes to another worker. If no worker takes it, the task fails with
+   * the refusal, such as a `RemoteActorError` whose `cause` is `NotExposed`.
    *
    * @throws RemoteActorError if the function threw; `cause` is its error, or `NotExposed` if no worker serves it
    * @throws ActorDied if the worker died during the task

@@ -21,7 +21,7 @@ import type { Worker } from './worker.ts'
 
 /** Tasks that wait for a worker. More are refused. @limit Pools */
 const MAX_POOL_QUEUE = 2_000_000
-/** Workers that may refuse one task, or die before they have started it. @limit Pools */
+/** Workers that may refuse one task, or die before they have started it. @limit Internal */
 const MAX_POOL_SENDS = 64
 
 /** Keeps a pool's tasks in one queue, and hands them to workers that are free, or will be when they arrive. */

@@ -1,9 +1,9 @@
 import { ExponentialBackoff } from '../../node/async/backoff.ts'
 import { meshTime } from '../../node/scopes/mesh-clock.ts'
 
-/** A service avoids a replica after this many errors in a row. @limit Services */
+/** A service avoids a replica after this many errors in a row. @limit Internal */
 const FAILURES_TO_AVOID = 5
-/** The first and the longest time for which a service avoids a failing replica. @limit Services, with MAX_AVOID_MS */
+/** The first and the longest time for which a service avoids a failing replica. @limit Internal, with MAX_AVOID_MS */
 // The time doubles while it keeps failing.
 export const AVOID_MS = 1_000
 const MAX_AVOID_MS = 30_000

@@ -80,6 +80,13 @@ export class Service {
    * Calls an exposed function in one replica, as `portal.run` does. A call that a replica refuses before it starts goes
    * to another, so do not change the arguments until it has ended.
    *
+   * A call counts as not started if, for example, its replica is unreachable, is stopping, has had an uncaught error,
+   * or does not serve the function. The caller then sends the arguments again, so do not change them until the call
+   * ends.
+   *
+   * An argument that is a stream can be sent only once. So before it sends such a call, the caller checks that the
+   * replica serves the function.
+   *
    * @throws GreenroomError `NO_MEMBER` if no replica takes the call within `waitMs`; it has then not run
    * @throws RemoteActorError if the function threw, or no replica serves it
    * @throws ActorDied if the replica was lost during the call, which may have run

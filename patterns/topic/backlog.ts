@@ -3,7 +3,7 @@ import { type Batch, countOf, type Messages, weightOf } from './batch.ts'
 
 /**
  * The unread messages of one subscription. Beyond this size or the option `buffer`, the oldest are dropped and counted.
- * @limit Topics
+ * @limit Internal
  */
 export const MAX_TOPIC_BUFFER_BYTES = 64 * 1024 * 1024
 

@@ -3,7 +3,7 @@ import type { Queued } from './link.ts'
 
 /**
  * Messages on new topics that are kept while their subscribers are being found. Beyond that, publishers wait.
- * @limit Topics
+ * @limit Internal
  */
 const MAX_KEPT_TOPIC_BYTES = 8 * 1024 * 1024
 /** The same for the number of new topics. @limit Internal */

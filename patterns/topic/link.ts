@@ -13,10 +13,10 @@ import { TOPIC_DELIVER } from './builtins.ts'
 /**
  * Messages that one peer has not confirmed. Beyond that, the oldest messages of the busiest topics are dropped and
  * counted.
- * @limit Topics
+ * @limit Internal
  */
 const MAX_TOPIC_LINK_BYTES = 16 * 1024 * 1024
-/** Publishers wait when one peer has not confirmed this much. They do not wait for a slow peer. @limit Topics */
+/** Publishers wait when one peer has not confirmed this much. They do not wait for a slow peer. @limit Internal */
 const TOPIC_WINDOW_BYTES = 8 * 1024 * 1024
 /** Milliseconds after which a peer is asked whether gossip or a post has reached it. */
 const CONFIRM_MS = 50

@@ -9,7 +9,7 @@ import { type ResultOf, serve, type ServedBuiltin } from '../../rpc/functions/de
 import { PUBLISH, SUBSCRIBE, TOPIC_DELIVER, TOPIC_INTEREST, TOPIC_PUBLISHER, TOPIC_REFUSED } from './builtins.ts'
 import { answerPublisher } from './answer-publisher.ts'
 
-/** The time for sending queued messages when `main` returns or `leave()` is called without a drain. @limit Topics */
+/** The time for sending queued messages when `main` returns or `leave()` is called without a drain. @limit Internal */
 const TOPIC_EXIT_MS = 10_000
 
 /** An actor's endpoint, whose code is imported at the first use of a topic. */

@@ -14,7 +14,7 @@ export const MAX_TOPICS_PER_PEER = 100_000
 /**
  * Topics without subscribers whose messages a root still counts. The count tells a subscriber from across a partition
  * how many it has missed. For further topics, `missed` may be `Infinity`.
- * @limit Topics
+ * @limit Internal
  */
 export const MAX_NUMBERED_TOPICS = 32_000
 /**

@@ -3,7 +3,7 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 /**
  * A peer with a backlog counts as slow unless it confirms this much in each period. The periods are
  * `TOPIC_CHILD_PACE_MS` and `TOPIC_ROOT_PACE_MS`.
- * @limit Topics
+ * @limit Internal
  */
 const TOPIC_PACE_BYTES = 2 * 1024 * 1024
 

@@ -8,7 +8,7 @@ import { StreamKeeper } from './stream-keeper.ts'
 import { startMeshTimer } from '../../node/scopes/mesh-clock.ts'
 
 const FIRST_RETRY_MS = 50
-/** Longest pause between attempts to reach a peer. @limit Topics */
+/** Longest pause between attempts to reach a peer. @limit Internal */
 const MAX_TOPIC_RETRY_MS = 5_000
 
 /** Calls the built-ins of another actor in the background, until it is closed. */

@@ -8,7 +8,7 @@ import type { RootDirectory } from './root-directory.ts'
 import { SubscriberSearch } from './subscriber-search.ts'
 import { hashesOf } from './topic-hashes.ts'
 
-/** Topics that a root lists as published. Beyond that, every subscriber of any topic calls it. @limit Topics */
+/** Topics that a root lists as published. Beyond that, every subscriber of any topic calls it. @limit Internal */
 export const MAX_ADVERTISED_TOPICS = 32
 
 /**

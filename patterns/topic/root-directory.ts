@@ -15,7 +15,7 @@ import { mayPublish } from './topic-hashes.ts'
 /**
  * How long `subscribe()` waits for a publisher's root that does not answer. On a new topic, `flush()` and a fast
  * publisher wait as long for a silent root.
- * @limit Topics
+ * @limit Internal
  */
 export const TOPIC_ANNOUNCE_MS = 5_000
 /** Milliseconds in which a subscriber may reach a new publisher, before that one dials the subscriber. */

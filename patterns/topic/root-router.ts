@@ -17,15 +17,15 @@ import { PublishedTopics } from './published-topics.ts'
 import { TopicGossip } from './topic-gossip.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 
-/** The period in which a child must confirm `TOPIC_PACE_BYTES`. @limit Topics */
+/** The period in which a child must confirm `TOPIC_PACE_BYTES`. @limit Internal */
 const TOPIC_CHILD_PACE_MS = 500
-/** The period in which a root must confirm `TOPIC_PACE_BYTES`. @limit Topics */
+/** The period in which a root must confirm `TOPIC_PACE_BYTES`. @limit Internal */
 // It is longer, because that root may itself be waiting for a child.
 const TOPIC_ROOT_PACE_MS = 1_500
-/** How long `flush()` waits for the children in its own tree. @limit Topics */
+/** How long `flush()` waits for the children in its own tree. @limit Internal */
 // Their root keeps the messages anyway.
 const TOPIC_CHILD_STALL_MS = 1_000
-/** How long `flush()` waits for a root that does not answer. @limit Topics */
+/** How long `flush()` waits for a root that does not answer. @limit Internal */
 const TOPIC_ROOT_STALL_MS = 3_000
 
 /** Routes the topics of a whole tree: to and from other roots, and down to the descendants that subscribe. */

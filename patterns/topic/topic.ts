@@ -24,6 +24,9 @@ export interface Topic<T> {
    * Waits until the subscribers' roots have all that this actor has published, or have stopped answering. An actor
    * that ends does this by itself, for at most 10 seconds, or for one second after a cancel. A cancel point.
    *
+   * In a drain, it has its drain time. If that is too short, the actor logs a warning, and the subscribers that it can
+   * reach count the remaining messages as lost.
+   *
    * @throws GreenroomError `NOT_PUBLISHED` if messages did not reach this actor's root
    */
   flush(): Promise<void>
@@ -31,6 +34,23 @@ export interface Topic<T> {
    * Subscribes, and resolves once the mesh knows. The subscription ends when you leave its loop or dispose of it, or
    * when the current scope is cancelled. Where messages were lost, a read throws `Lagged` with their number,
    * which is `Infinity` if nobody could count them.
+   *
+   * You can catch `Lagged` and read on, but a subscription closes if it is not read for a minute after that error. In a
+   * received message, small `Buffer`s share their underlying memory, as those from Node's own buffer pool do.
+   *
+   * These losses are not counted exactly:
+   *
+   * - A publisher is killed. Its queue is lost, and nobody else knows how long it was.
+   * - A publisher ends while a subscriber's root is frozen or cut off. That subscriber is not told. The publisher logs
+   *   the number of messages.
+   * - A publishing root dies or is cut off. The roots that receive its topics log a warning that names it.
+   * - The mesh is partitioned. Lost messages are counted when the partition heals. For a subscription that was made
+   *   during the partition, the count may include some messages from just before it.
+   * - A root does not answer a new subscription in time. `subscribe()` logs a warning, and resolves anyway.
+   *
+   * `missed` is `Infinity` if messages may have been lost and nobody could count them. Between members of a mesh, that
+   * happens only in a partition, and only if the publisher's tree exceeds one of two limits during it: it uses over
+   * 30,000 other topics after you subscribed, or it loses the subscribers of over 90,000 topics.
    *
    * @throws InvalidArgument naming the invalid option
    * @throws LimitExceeded if this actor already has 10,000 subscriptions

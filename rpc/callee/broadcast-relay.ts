@@ -17,12 +17,12 @@ import { noteRefusal, wasRefused } from '../caller/refusals.ts'
 import { checkFunctionId } from '../functions/exposed.ts'
 import { isBuiltin } from '../functions/define-builtin.ts'
 
-/** Recipients per broadcast message to a root. @limit Calls */
+/** Recipients per broadcast message to a root. @limit Internal */
 // A larger tree needs several requests.
 export const MAX_RELAY_TARGETS = 1_024
 /** Broadcast messages in progress for one peer. More wait. @limit Calls */
 export const MAX_RELAYS_PER_PEER = 16
-/** Connections that broadcasts open at a time. More wait. @limit Calls */
+/** Connections that broadcasts open at a time. More wait. @limit Internal */
 export const MAX_CONNECTING = 16
 /** Nesting levels that a relay adds around arguments and results. */
 const RELAY_LEVELS = 2

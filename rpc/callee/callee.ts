@@ -45,7 +45,7 @@ export const MAX_LANES_PER_PEER = 8
 
 /**
  * How long a stopping root waits for peers to read its replies. A child waits for its grace period instead.
- * @limit Calls
+ * @limit Internal
  */
 const REPLIES_READ_MS = 500
 

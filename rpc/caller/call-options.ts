@@ -9,7 +9,12 @@ export interface CallOptions {
    * apply. Default: none.
    */
   readonly signal?: AbortSignal
-  /** Milliseconds until each call, or whole stream, rejects with DeadlineExceeded. Default: no timeout. */
+  /**
+   * Milliseconds until each call, or whole stream, rejects with DeadlineExceeded. Default: no timeout.
+   *
+   * It is a deadline in real time, which the called actor enforces too. It includes any time in which the caller's
+   * event loop is blocked.
+   */
   readonly timeoutMs?: number
   /** @deprecated Use {@link timeoutMs}. */
   readonly timeout?: number

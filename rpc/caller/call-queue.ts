@@ -6,7 +6,7 @@ export const MAX_CALLS_WAITING = 65_536
 /**
  * Further calls may queue until they take this much memory, which is about 1.3 million small ones. More throw, and the
  * error names `MAX_CALLS_WAITING`.
- * @limit Calls
+ * @limit Internal
  */
 export const MAX_WAITING_BYTES = 1024 * 1024 * 1024
 /** Bytes that a waiting call holds beside its arguments. */

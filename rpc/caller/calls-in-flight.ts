@@ -1,7 +1,7 @@
 import type { PendingCall } from './pending-call.ts'
 import { TransientMap } from '../../node/async/transient-map.ts'
 
-/** Unanswered calls to one peer. More calls queue in order. @limit Calls */
+/** Unanswered calls to one peer. More calls queue in order. @limit Internal */
 export const MAX_CALLS_IN_FLIGHT = 4_096
 
 /** The requests that one lane has sent and that have no outcome yet, by id. */

@@ -6,7 +6,7 @@ import { MAX_CALLS_WAITING } from './call-queue.ts'
 import { MAX_STREAMS_OPENING } from './lane.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 
-/** The time for a peer to accept a stream. It does not apply while the peer is known to be alive. @limit Connections */
+/** The time for a peer to accept a stream. It does not apply while the peer is known to be alive. @limit Internal */
 // libp2p gives the opener as long.
 const NEGOTIATION_TIMEOUT_MS = 10_000
 

@@ -17,7 +17,7 @@ import { afterHolds, isHeld, postpone } from '../../node/scopes/holds.ts'
 /**
  * How long a caller waits for a cancelled call to end. In a cancelled nursery, calls wait until the nursery has stopped
  * the actor.
- * @limit Calls
+ * @limit Internal
  */
 export const CANCEL_ACK_MS = 1_000
 /** Milliseconds by which a deadline may fire earlier on the callee than on the caller. @limit Protocol */

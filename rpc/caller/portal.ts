@@ -56,7 +56,7 @@ import { debugHooks } from '../debug-hooks.ts'
 
 /**
  * How long `cancelActor()` waits for an acknowledgement. It then throws, and asks the parent to stop the actor.
- * @limit Calls
+ * @limit Internal
  */
 const CANCEL_ACTOR_ACK_MS = 1_000
 
@@ -133,6 +133,15 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    *
    * Pass type arguments to a generic function, as in `portal.run(first<User>, users)`, or its result is `unknown`. An
    * overloaded function is typed by its last overload.
+   *
+   * Platform objects such as `Blob`, `File`, `CryptoKey` and `BlockList` cannot be sent, nor can a portal inside
+   * another value. The error gives the value's path, such as `args[0].options.callback`.
+   *
+   * - A connection that breaks while a large value, a stream item or a context's message is in transit also gives
+   *   `ActorDied`. If a call's large arguments had not all been sent, the function did not start.
+   * - An error of the network or of libp2p never reaches you directly. It appears only as a `cause`.
+   * - By default, only callers in the same tree get the stack trace of a remote error. The option `stacks` of `run`
+   *   changes that.
    *
    * @throws NotExposed if the function was not exposed in this process
    * @throws RemoteActorError if the function threw; `cause` is its error, or `NotExposed` if the actor does not serve
@@ -216,6 +225,9 @@ export class Portal<Result = unknown> implements AsyncDisposable {
    * Returns a portal that applies a signal, timeout or retry policy to each call. Disposing either portal cancels the
    * calls of both. Signals from earlier `with` calls still apply. Any other option replaces its earlier value.
    *
+   * A call rejects with the reason of the first signal that aborts, and any number of calls may share one signal. An
+   * explicit `undefined` removes any option, including the signals.
+   *
    * @throws InvalidArgument if `timeoutMs` is outside 0 to 2^31-1 milliseconds, or another option is invalid
    * @example
    * ```ts
@@ -234,6 +246,12 @@ export class Portal<Result = unknown> implements AsyncDisposable {
 
   /**
    * Returns a portal that can call only these functions, usually to lend it. Anything else fails with `NotGranted`.
+   *
+   * The callee can narrow a lent portal further and lend it again, but cannot use it to stop or inspect the actor.
+   *
+   * The portal must be an argument itself, and not be inside an object or array. Calls through it pass through the
+   * lender, which costs a second hop. Lending works in open trees too. You cannot lend a portal in a broadcast, and
+   * guests and observers cannot lend one at all.
    *
    * @param functions exposed functions, or ids such as `'shop#price'` and `'shop#*'`
    * @throws NotGranted if this portal is already narrower

@@ -19,6 +19,18 @@ export interface ExplainingScope extends CancelScope {
  *
  * Leaving the loop early (`break`, `return()`, disposal) cancels the remote generator and waits for its `finally`
  * blocks, within a bound. The producer runs ahead of the consumer by one window at most.
+ *
+ * The window grows to what the consumer reads in a few round trips, and shrinks when the consumer slows down. Over a
+ * unix socket it stays within 1,024 items and 1 MiB.
+ *
+ * Wrap it for other libraries with `Readable.from`, `ReadableStream.from`, `from` of RxJS or IxJS, or `pipe` of
+ * it-pipe. Their own ways to stop, such as `destroy()`, `cancel()` and `take`, reach the producer even while it is
+ * yielding nothing. The same holds for a topic's subscription and the results of `pool.map`.
+ *
+ * - RxJS has no backpressure, so it reads items as fast as they arrive. For its `retry`, or for several subscribers,
+ *   write `defer(() => portal.run(fn))`, because each stream can be read only once.
+ * - The stages of it-pipe and IxJS are generators, and JavaScript cannot leave a generator while it waits for an item.
+ *   To stop a stage at such a moment, cancel the scope around it.
  */
 export class RemoteStream<T> implements AsyncIterableIterator<T, undefined>, AsyncDisposable {
   static {

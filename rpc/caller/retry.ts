@@ -4,9 +4,9 @@ import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { ActorDied } from '../../node/errors/errors.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 
-/** Attempts of a call with `retry`, the first included. @limit Calls */
+/** Attempts of a call with `retry`, the first included. @limit Internal */
 export const MAX_CALL_ATTEMPTS = 3
-/** The delay before the first retry of a call. It doubles for each further one. @limit Calls */
+/** The delay before the first retry of a call. It doubles for each further one. @limit Internal */
 const RETRY_BACKOFF_MS = 50
 
 /**

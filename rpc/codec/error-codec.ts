@@ -9,11 +9,11 @@ import { setOwn } from './set-own.ts'
 import { isPlain, transferable } from './transferable.ts'
 import { hidesValues, withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 
-/** Levels of `cause` and `errors` that are sent with an error. @limit Values */
+/** Levels of `cause` and `errors` that are sent with an error. @limit Internal */
 export const MAX_ERROR_DEPTH = 16
-/** Nested errors that are sent for one failure, and properties that are sent for one error. @limit Values */
+/** Nested errors that are sent for one failure, and properties that are sent for one error. @limit Internal */
 export const MAX_ERROR_PARTS = 1_000
-/** Characters sent of a message or stack. @limit Values */
+/** Characters sent of a message or stack. @limit Internal */
 export const MAX_ERROR_TEXT = 64 * 1024
 /** The same limit for a `brief` error. */
 const MAX_BRIEF_TEXT = 4 * 1024

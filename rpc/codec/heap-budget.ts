@@ -11,19 +11,19 @@ import { heapRoom, heapSize } from '../../node/system/heap-size.ts'
 const MAX_HEAP_SHARE = 0.5
 /**
  * When that share is used up, a value from a member is still accepted if the heap stays less full than this.
- * @limit Values
+ * @limit Internal
  */
 // V8 may abort from 0.8.
 const MAX_HEAP_FILL = 0.75
-/** The share of the heap for the values of guests and nanomsg clients. @limit Values */
+/** The share of the heap for the values of guests and nanomsg clients. @limit Internal */
 // It is lower, because a gateway or bridge also encodes them again.
 const STRANGERS_HEAP_SHARE = 0.25
-/** A value that takes at most this much heap is always accepted. @limit Values */
+/** A value that takes at most this much heap is always accepted. @limit Internal */
 export const SMALL_VALUE_BYTES = 1024
 /**
  * The heap for a built-in call that must be decoded before its rights can be checked, and for any built-in call of a
  * guest.
- * @limit Values
+ * @limit Internal
  */
 // The rights for such a request cannot be checked before it is decoded.
 export const MAX_UNCHECKED_BYTES = 4 * 1024 * 1024

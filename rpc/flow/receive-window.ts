@@ -5,14 +5,14 @@ import { IDLE_WINDOW_MS, type Lease } from './window-budget.ts'
 /**
  * A stream's initial and smallest window, which is how far the producer may run ahead of the reader. One item may
  * exceed it by a frame.
- * @limit Streams, with WINDOW_BYTES
+ * @limit Internal, with WINDOW_BYTES
  */
 export const WINDOW_ITEMS = 1_024
 export const WINDOW_BYTES = 128 * 1024
-/** The largest window of a stream. @limit Streams, with MAX_WINDOW_BYTES */
+/** The largest window of a stream. @limit Internal, with MAX_WINDOW_BYTES */
 export const MAX_WINDOW_ITEMS = 192 * 1_024
 export const MAX_WINDOW_BYTES = 24 * 1024 * 1024
-/** The largest window on a unix socket, where the number of items does not grow. @limit Streams */
+/** The largest window on a unix socket, where the number of items does not grow. @limit Internal */
 // Enough to keep the socket's buffer full while credits return.
 export const MAX_LOCAL_WINDOW_BYTES = 1024 * 1024
 /** The least that the budget charges for an item, because small items take more memory than bytes on the wire. */

@@ -1,7 +1,7 @@
 /**
  * The encoded stream data that an actor holds unread. A third is for windows that grow, and the rest is for the initial
  * windows of 1,024 streams. Further streams still get their initial window.
- * @limit Streams
+ * @limit Internal
  */
 // Each of those streams counts with its initial window and the frame that may overdraw it.
 export const WINDOW_BUDGET_BYTES = 384 * 1024 * 1024
@@ -10,7 +10,7 @@ const SHARE = 1 / 4
 /**
  * A stream that has been idle this long, and for at least four round trips, gives up its grown window if other streams
  * need the budget.
- * @limit Streams
+ * @limit Internal
  */
 export const IDLE_WINDOW_MS = 1_000
 

@@ -4,7 +4,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
 import type { SchemaIssue, SchemaResult, StandardSchema } from './standard-schema.ts'
 
-/** The issues of one argument that its error lists. @limit Calls */
+/** The issues of one argument that its error lists. @limit Internal */
 const MAX_SCHEMA_ISSUES = 100
 /** A message may quote the whole argument. */
 const MAX_ISSUE_TEXT = 500

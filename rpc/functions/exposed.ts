@@ -50,6 +50,9 @@ export interface ExposeOptions<Functions> {
    * For each function's name, a schema for each argument, as in `{ search: [z.string()] }`. A `Context` has none. The function
    * gets their outputs. A call with other arguments runs nothing, and its `cause` is an `InvalidArgument` with `argument`,
    * which counts from 1, and `issues`. Default: no check.
+   *
+   * - Each argument needs its schema, so take a list instead of a rest parameter.
+   * - Callers are typed by the function's parameters. A schema that transforms must accept those types too.
    */
   readonly args?: { readonly [Name in keyof Functions]?: SchemasOf<SentArguments<Functions[Name]>> | undefined }
 }
@@ -76,6 +79,12 @@ const byNamespace = new Map<string, { module: ExposedModule; functions: Map<stri
  * Only actors that were given the module serve them. Callers import the same function and pass it to `portal.run`,
  * which infers the call's types from it. Write a streaming function as `async function*`. Calling a plain function that
  * returns an async iterator fails, because the caller cannot know in advance that it streams.
+ *
+ * A bound `async function*` streams too. Wrap a decorated one:
+ * `async function* (...args) { yield* decorated(...args) }`.
+ *
+ * If you pass the same iterator to two calls, or as two arguments, each item goes to only one of them. If the iterator
+ * throws, every call receives the error. The iterator is closed when the last call ends.
  *
  * @param meta the module's own `import.meta`
  * @param functions the functions by name

@@ -2,7 +2,7 @@ import { truncate } from '../../node/actor/safe-text.ts'
 import { setNewest } from '../../node/async/bounded.ts'
 import { describeCauses, describeError } from '../../node/errors/errors.ts'
 
-/** Different errors kept for each function, and characters of each. @limit Observing, with MAX_ERROR_TEXT */
+/** Different errors kept for each function, and characters of each. @limit Internal, with MAX_ERROR_TEXT */
 export const MAX_RECENT_ERRORS = 5
 export const MAX_ERROR_TEXT = 300
 

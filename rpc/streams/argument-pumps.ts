@@ -8,7 +8,7 @@ import { PART_FIRST_ARGUMENT, type StreamArgument } from '../wire/protocol.ts'
 import { isStream, type StreamSource, takeSources } from './stream-sources.ts'
 import type { Wire } from '../wire/wire.ts'
 
-/** How long a call waits for its streaming arguments to clean up. @limit Streams */
+/** How long a call waits for its streaming arguments to clean up. @limit Internal */
 export const SOURCE_RETURN_MS = 1_000
 
 /** A started call, with or without streaming arguments. */

@@ -1,4 +1,4 @@
-/** The total size of the large values that are being received from one peer. More wait in order. @limit Streams */
+/** The total size of the large values that are being received from one peer. More wait in order. @limit Internal */
 export const MAX_ASSEMBLING_BYTES = 256 * 1024 * 1024
 
 interface Waiting {

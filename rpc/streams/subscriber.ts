@@ -5,7 +5,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { MAX_WAITERS } from '../../node/async/wait-queue.ts'
 import { addObservableInterop } from './observable.ts'
 
-/** A subscription of `share` or a topic closes if it is not read this long after an error. @limit Streams */
+/** A subscription of `share` or a topic closes if it is not read this long after an error. @limit Internal */
 const ABANDONED_SUBSCRIPTION_MS = 60_000
 
 /** The part of a fan-out or topic that a subscriber uses. */

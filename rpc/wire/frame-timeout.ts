@@ -4,7 +4,7 @@ import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 /**
  * The time for a peer to finish a partial frame or a half-closed stream, plus up to a fifth. It does not apply while
  * the peer is known to be alive.
- * @limit Connections
+ * @limit Internal
  */
 export const FRAME_TIMEOUT_MS = 10_000
 const TICKS = 5

@@ -4,11 +4,11 @@ import type { CallingNetwork } from '../../node/network/network.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import type { Stats } from '../stats/stats.ts'
 
-/** Protocol violations tolerated per peer. @limit Connections */
+/** Protocol violations tolerated per peer. @limit Internal */
 export const MAX_STRIKES = 8
-/** How long a protocol violation counts against its peer. @limit Connections */
+/** How long a protocol violation counts against its peer. @limit Internal */
 export const STRIKES_WINDOW_MS = 10_000
-/** How long a peer is blocked after more than `MAX_STRIKES` violations. @limit Connections */
+/** How long a peer is blocked after more than `MAX_STRIKES` violations. @limit Internal */
 export const BAN_MS = 10_000
 /** Refused streams that add up to one strike. An honest but busy peer can hit a limit too. @limit Protocol */
 export const REFUSED_STREAMS_PER_STRIKE = 128

@@ -1,7 +1,7 @@
 // The tables of docs/reference/limits.md, from the constants whose docstring ends in `@limit <section>`.
 // `@limit <section>, with B C` puts the constants B and C of that file into the same row.
 // `@limit Option` gives no row, because docs/reference/api.md or docs/reference/cli.md shows the number with its option.
-// Nor do `@limit Protocol` and `@limit Internal`, which users do not meet.
+// Nor do `@limit Protocol` and `@limit Internal`, which no error names.
 import { globSync, readFileSync } from 'node:fs'
 import { constantValue } from './constant-value.ts'
 import { docstringOf } from './docstring.ts'

@@ -7,12 +7,10 @@ const root = new URL('../../', import.meta.url)
 /** A quotation: an HTML comment with the file's path, then a code block. */
 const QUOTE = /<!-- (examples\/[\w./@-]+) -->\n```(\w+)\n([\s\S]*?)```/g
 
-/** Refreshes every quotation in `text`. Imports of the library are rewritten to use the package name. */
+/** Refreshes every quotation in `text`. */
 export function quoteExamples(text: string): string {
   return text.replace(QUOTE, (_, file: string, language: string) => {
     const source = readFileSync(new URL(file, root), 'utf8')
-      .replaceAll(/'(\.\.\/)+index\.ts'/g, "'greenroom'")
-      .replaceAll(/'(\.\.\/)+testing\/index\.ts'/g, "'greenroom/testing'")
     return `<!-- ${file} -->\n\`\`\`${language}\n${source.trim()}\n\`\`\``
   })
 }

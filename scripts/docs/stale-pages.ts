@@ -7,6 +7,7 @@ import { cliPage } from './cli-page.ts'
 import { corePage } from './core-page.ts'
 import { deprecatedPage } from './deprecated-page.ts'
 import { limitsPage } from './limits-page.ts'
+import { llmsText } from './llms-text.ts'
 import { quoteExamples, quotingPages } from './quote-examples.ts'
 import { projectRoot } from './source.ts'
 
@@ -19,6 +20,7 @@ const areas = readAreas()
 const WHOLE_PAGES = new Map<string, Generator>([
   ...areas.map((area) => [absolute(`docs/reference/api/${area.file}`), () => areaPage(area, areas)] as const),
   [absolute('docs/reference/api/deprecated-names.md'), () => deprecatedPage(areas)],
+  [absolute('llms.txt'), llmsText],
 ])
 
 const GENERATORS = new Map<string, Generator>([

@@ -23,6 +23,13 @@ export interface JoinedMesh extends AsyncDisposable {
 /**
  * Starts a root actor inside an existing service, without handling signals or exiting the process as `run` does.
  *
+ * An actor that another member cancels leaves without draining. Until the process joins again, functions that need an
+ * actor throw `NO_ACTOR`. An unhandled rejection that a cancel has caused is not ignored here, as it is under `run`, so
+ * add a `catch`.
+ *
+ * systemd sends SIGTERM to all processes of a service. If your server needs its child actors while it finishes its last
+ * requests, set `KillMode=mixed`, so that only the main process gets the signal.
+ *
  * @throws InvalidArgument when an option is invalid
  * @throws GreenroomError `ALREADY_RUNNING` while this process is an actor
  * @example

@@ -16,7 +16,7 @@ import { type FeatureOptions, FEATURES } from '../features.ts'
 
 /** `preload` modules. @limit Option */
 const MAX_PRELOADED = 16
-/** Characters in one URL of `preload`. @limit Telemetry */
+/** Characters in one URL of `preload`. @limit Internal */
 const MAX_PRELOAD_URL = 4_096
 
 /** Options for starting a root with `run` or `joinMesh`. */
@@ -39,6 +39,12 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    * to several roots.
    *
    * Default `GREENROOM_JOIN`, else the stored addresses. The variable separates addresses by commas.
+   *
+   * An invitation holds only the addresses of the machine that made it. If that machine is gone, make a new invitation
+   * on another.
+   *
+   * Commands and programs save the addresses of the roots that they see. So a laptop keeps up with a mesh whose hosts
+   * are replaced over time. It needs a new invitation only if no root is left at any address that it has seen.
    */
   readonly join?: string | readonly string[]
   /** `kept` reuses one peer id at every start with this `name` and `mesh`; default `fresh`. */
@@ -49,6 +55,9 @@ export interface MeshOptions extends MetadataOptions, FeatureOptions {
    * the port of `greenroom up`, whenever that runs on this machine.
    *
    * `ws://host:port` selects WebSocket. `sp+tcp://host:port` and `sp+ipc:///path` select nanomsg.
+   *
+   * If other machines cannot dial a root, their `findActor` skips it and its local children, and `waitForActor` keeps
+   * waiting and logs a warning. `greenroom members` shows it as `silent`.
    */
   readonly listen?: readonly string[]
   /** At most 8 addresses to advertise instead of the listen addresses, behind a NAT or a proxy. Default none. */

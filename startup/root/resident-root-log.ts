@@ -9,7 +9,7 @@ import { checkWritable, openPrivateDirectory } from '../../node/files/private-fi
 
 const LOG_FILE = 'host-peer.log'
 
-/** The log of `up --detach` is rotated at this size. One older file is kept. @limit Observing */
+/** The log of `up --detach` is rotated at this size. One older file is kept. @limit Internal */
 export const MAX_ROOT_LOG_BYTES = 8 * 1024 * 1024
 
 /** The file that holds a log's older lines. */

@@ -10,7 +10,7 @@ import { readSources } from './sources.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const files = globSync(
-  ['docs/operations/{hosts,checklist,troubleshooting}.md', 'docs/recipes/*', 'examples/deploy/*'],
+  ['docs/operations/{hosts,checklist,troubleshooting,deploying,rollouts}.md', 'docs/recipes/*', 'examples/deploy/*'],
   { cwd: root },
 )
 const texts = new Map(files.map((file) => [file, readFileSync(join(root, file), 'utf8')]))

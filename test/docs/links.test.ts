@@ -21,7 +21,7 @@ function urlOf(file: string): URL {
 }
 
 test('every link leads to an existing file and heading', () => {
-  const broken = filesMatching('*.md', 'docs/**/*.md', '{bench,examples,test}/**/*.md').flatMap((file) =>
+  const broken = filesMatching('*.md', 'llms.txt', 'docs/**/*.md', '{bench,examples,test}/**/*.md').flatMap((file) =>
     links(urlOf(file))
       .filter((link) => !resolves(link))
       .map((link) => `${file}: ${link.href}`),
@@ -57,8 +57,13 @@ test("the index, or the API's first page, lists every page", () => {
   expect(filesMatching('docs/**/*.md').filter((page) => !listed.has(urlOf(page).href))).toEqual([])
 })
 
+test('llms.txt lists the pages of the index', () => {
+  const pagesOf = (page: URL): Set<string> => new Set(links(page).map(({ href }) => href))
+  expect(pagesOf(urlOf('llms.txt'))).toEqual(pagesOf(index))
+})
+
 test('every example is quoted or linked', () => {
-  const pages = filesMatching('README.md', 'docs/**/*.md')
+  const pages = filesMatching('README.md', 'examples/README.md', 'docs/**/*.md')
   const quoted = pages.flatMap((page) => quotedExamples(readProjectFile(page))).map(({ file }) => urlOf(file))
   const linked = pages.map(urlOf).flatMap(links)
   const shown = new Set([...quoted, ...linked].map(({ href }) => href))

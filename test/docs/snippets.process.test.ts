@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -6,31 +6,13 @@ import * as greenroom from '../../index.ts'
 import { checkout, execute } from '../support/installed.ts'
 
 const GUIDES = [
-  'guides/across-hosts',
-  'guides/actors',
-  'guides/calls',
-  'guides/cancellation',
-  'guides/chaos',
-  'guides/embedding',
-  'guides/entities',
-  'guides/finding',
-  'guides/guests',
-  'guides/lifetimes',
-  'guides/nanomsg',
-  'guides/pools',
-  'guides/services',
-  'guides/shipping',
-  'guides/streams',
-  'guides/supervision',
-  'guides/testing',
-  'guides/timers',
-  'guides/topics',
-  'guides/users',
-  'operations/history',
+  ...globSync('guides/*.md', { cwd: join(checkout, 'docs') }).map((page) => page.replace(/\.md$/, '')),
   'operations/observing',
-  'operations/telemetry',
   'reference/api',
-]
+  'reference/deploy',
+  'reference/nanomsg',
+  'reference/telemetry',
+].filter((page) => snippetsOf(page).length > 0)
 
 /** Names that a fragment may use without declaring them. */
 const PRELUDE = `
@@ -42,9 +24,11 @@ declare const nursery: Nursery, portal: Portal, main: () => Promise<void>
 /** A snippet that imports values from greenroom or from a file beside it must import all that it uses. */
 const IS_COMPLETE = /^import \{.*\} from '(?:greenroom(?:\/web)?|\.\/.+)'$/m
 
+/** Quoted examples are checked as files, and web.release.test.ts checks the snippet that needs examples/web. */
 function snippetsOf(page: string): string[] {
   const text = readFileSync(join(checkout, `docs/${page}.md`), 'utf8')
-  return [...text.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, code]) => code!)
+  const snippets = [...text.matchAll(/(?<!-->\n)^```ts\n([^]*?)^```/gm)].map(([, code]) => code!)
+  return snippets.filter((code) => !code.includes("'./shop.ts'"))
 }
 
 /** A first line such as `// bank.ts` names the file, so that the page's other snippets can import it. */
@@ -59,12 +43,11 @@ test('the snippets in the guides type-check', async () => {
   symlinkSync(join(checkout, 'node_modules'), join(project, 'node_modules'))
   writeFileSync(join(project, 'package.json'), JSON.stringify({ type: 'module' }))
   const words = snippetsOf('guides/calls').find((code) => code.startsWith('// words.ts'))!
+  expect(GUIDES).toEqual(expect.arrayContaining(['guides/entities', 'guides/workflows', 'reference/api']))
   for (const guide of GUIDES) {
     const folder = join(project, guide)
     mkdirSync(folder, { recursive: true })
-    const snippets = snippetsOf(guide)
-    expect(snippets).not.toEqual([])
-    for (const [index, code] of [...snippets, words].entries()) writeSnippet(folder, code, index)
+    for (const [index, code] of [...snippetsOf(guide), words].entries()) writeSnippet(folder, code, index)
   }
   // The telemetry guide names an exporter that this project does not install.
   writeFileSync(join(project, 'exporter.d.mts'), 'export declare const OTLPTraceExporter: any')

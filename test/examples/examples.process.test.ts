@@ -102,7 +102,7 @@ describe('the examples', () => {
     expect(stdout).toEqual([
       'foreman is up',
       'worker is up',
-      'worker wrote: the paint is wet (greenroom/examples/observe#warn)',
+      'worker wrote: the paint is wet (greenroom/observe#warn)',
       'foreman: kill worker, it paints the wrong wall',
       'worker is restarted',
     ])

@@ -18,7 +18,7 @@ const PROXY_TIMEOUT_MS = WEBSOCKET_PING_MS + 1_000
 
 /** Runs nginx with the server block of the guide. */
 async function startProxy({ directory }: Machines, host: Host): Promise<Tool> {
-  const http = `proxy_read_timeout ${PROXY_TIMEOUT_MS}ms; ${nginxExample('operations/websocket.md')}`
+  const http = `proxy_read_timeout ${PROXY_TIMEOUT_MS}ms; ${nginxExample('reference/websocket.md')}`
   return await startNginx(directory, host.command, http)
 }
 

@@ -8,7 +8,7 @@ import { startMachines } from '../hosts/support/machines.ts'
 import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { checkout, execute, INSTALL_MS, installTools, npm, packedTarball } from '../support/installed.ts'
-import { README_OUTPUT, readmeProgram } from './support/readme-program.ts'
+import { NURSERY_OUTPUT, nurseryProgram } from './support/nursery-program.ts'
 
 let work: string
 let url: string
@@ -46,9 +46,9 @@ describe.each<[string, (project: string) => Promise<unknown>]>([
     await install(project)
   }, INSTALL_MS)
 
-  test("the README's first program runs", async () => {
-    await writeFile(join(project, 'scene.ts'), readmeProgram())
-    expect(await execute(process.execPath, ['scene.ts'], project)).toBe(README_OUTPUT)
+  test("the tutorial's nursery runs", async () => {
+    await writeFile(join(project, 'scene.ts'), nurseryProgram())
+    expect(await execute(process.execPath, ['scene.ts'], project)).toBe(NURSERY_OUTPUT)
   })
 
   test('the command joins two hosts', async ({ skip }) => {

@@ -21,7 +21,7 @@ const DOMAIN = 'shop.localhost'
 const CLIENTS = 6
 /** Until Caddy's check of a silent host has timed out, a request may still take a connection that is open to it. */
 const NOTICED_MS = 8_000
-const MANUAL = ['hosts', 'postgresql'].map((page) => readProjectFile(`docs/operations/${page}.md`)).join('\n')
+const MANUAL = ['operations/hosts', 'reference/stores'].map((page) => readProjectFile(`docs/${page}.md`)).join('\n')
 
 /** Checks that the manual has this line, and fills in the test's own names. */
 function manual(line: string, names: Record<string, string> = {}): string {
@@ -106,9 +106,13 @@ async function setUpPatroni(machines: readonly [SystemdMachine, ...SystemdMachin
   const [first] = machines
   const addresses = machines.map(({ host }) => host.address)
   await first.run(manual('(umask 077; openssl rand -hex 16 >passwords; openssl rand -hex 16 >>passwords)'))
+  const certify =
+    'openssl req -x509 -newkey rsa:2048 -nodes -days 3650 -subj /CN=store -keyout store.key -out store.crt -addext subjectAltName=IP:10.0.0.1,IP:10.0.0.2,IP:10.0.0.3'
+  await first.run(manual(certify, { 'IP:10.0.0.1,IP:10.0.0.2,IP:10.0.0.3': `IP:${addresses.join(',IP:')}` }))
   const passwords = await first.run('cat passwords')
+  const archive = await first.run('tar -c passwords store.key store.crt | base64')
   const setUp = async (machine: SystemdMachine): Promise<void> => {
-    await machine.run('cat >passwords', passwords)
+    await machine.run('base64 -d | tar -x', archive)
     await machine.run(manual('sudo apt install postgresql patroni etcd-server python3-etcd'))
     const line =
       'sudo bash "$(npm root --global)/greenroom/examples/deploy/patroni.sh" passwords 10.0.0.1 10.0.0.1 10.0.0.2 10.0.0.3'
@@ -130,7 +134,9 @@ async function setUpPatroni(machines: readonly [SystemdMachine, ...SystemdMachin
     await pollSlowly('another leads', async () => (await untilReplicated(first)) !== first.name, 180_000)
   }
   const names = { PASSWORD: passwords.split('\n')[0]!, '10.0.0.1,10.0.0.2,10.0.0.3': addresses.join() }
-  return manual('GREENROOM_STORE=postgres://shop:PASSWORD@10.0.0.1,10.0.0.2,10.0.0.3/shop?sslmode=require', names)
+  const url =
+    'postgres://shop:PASSWORD@10.0.0.1,10.0.0.2,10.0.0.3/shop?sslmode=verify-full&sslrootcert=/etc/ssl/store.crt'
+  return manual(`GREENROOM_STORE='${url}'`, names)
 }
 
 /** Switches a machine off, and returns the failures that its open connections do not explain. */
@@ -178,7 +184,7 @@ test.skipIf(whyNoSystemd() !== undefined)(
       await machine.run(manual('sudo greenroom install --tag web --allow-code --join -'), `${invitation}\n`)
     await Promise.all([joinAsHost(beta), joinAsHost(gamma), laptop(manual('greenroom join -'), `${invitation}\n`)])
     const deploy = 'greenroom deploy . --on tag=web --keep all --port 3000 --health /healthz --domain shop.example.com'
-    await laptop(`export '${store}'; ${manual(deploy, { 'shop.example.com': DOMAIN })} --env GREENROOM_STORE`)
+    await laptop(`export ${store}; ${manual(deploy, { 'shop.example.com': DOMAIN })} --env GREENROOM_STORE`)
 
     const authority = '/var/lib/caddy/.local/share/caddy'
     await pollSlowly(
@@ -213,6 +219,7 @@ test.skipIf(whyNoSystemd() !== undefined)(
 
       const addHost = async (): Promise<void> => {
         await unpack(delta)
+        await delta.run('cat >/etc/ssl/store.crt', `${await alpha.run('cat store.crt')}\n`)
         await joinAsHost(delta)
         expect(await delta.run('sudo greenroom deployments')).toMatch(/^shop +delta +\w+ +running/m)
         await load.untilServedBy('delta two')

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { appendFile, cp, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -9,7 +9,7 @@ import { links, resolves } from '../docs/page-links.ts'
 import { checkout as root, execute, INSTALL_MS, installTools, newProject, packedTarball } from '../support/installed.ts'
 import { COMMAND, describeOnNode, sceneLimit } from './support/on-node.ts'
 import { expectTelemetry, sdkPackages } from './support/opentelemetry.ts'
-import { README_OUTPUT, readmeProgram } from './support/readme-program.ts'
+import { NURSERY_OUTPUT, nurseryProgram } from './support/nursery-program.ts'
 
 const tools = join(root, 'node_modules', '.bin')
 
@@ -75,7 +75,7 @@ describe('the package', () => {
       .replaceAll(/^package\//gm, '')
       .split('\n')
     project = await newProject()
-    await writeFile(join(project, 'scene.ts'), readmeProgram())
+    await writeFile(join(project, 'scene.ts'), nurseryProgram())
   }, INSTALL_MS)
 
   afterAll(async () => {
@@ -90,6 +90,7 @@ describe('the package', () => {
       'LICENSE',
       'README.md',
       'bench/README.md',
+      'llms.txt',
       'package.json',
     ])
     expect(files).toEqual(
@@ -104,15 +105,29 @@ describe('the package', () => {
 
   test('contains every page and example of the repository', async () => {
     const tracked = (await execute('git', ['ls-files', 'docs', 'examples'], root)).trim().split('\n')
-    // npm never packs these.
-    const expected = tracked.filter((path) => !/\/(\.gitignore|package-lock\.json)$/.test(path))
+    const onlyForClones = /^examples\/(package\.json|in-clone\/)/
+    const neverPacked = /\/(\.gitignore|package-lock\.json)$/
+    const expected = tracked.filter((path) => !onlyForClones.test(path) && !neverPacked.test(path))
+    expect(files.filter((path) => onlyForClones.test(path))).toEqual([])
     expect(expected).toContain('docs/README.md')
     expect(expected.filter((path) => !files.includes(path))).toEqual([])
   })
 
+  test('has examples that run where they are copied to', async () => {
+    await execute('cp', ['-r', 'node_modules/greenroom/examples', '.'], project)
+    expect(await execute(process.execPath, ['examples/scene.ts'], project)).toContain('Hi my name is gretchen')
+    const sources = files.filter((path) => /^examples\/.*\.(tsx?|c?js)$/.test(path))
+    const leaving = sources.filter((path) =>
+      [...readFileSync(join(project, path), 'utf8').matchAll(/'(\.\.\/[^']+)'/g)].some(
+        ([, relative = '']) => !files.includes(join(path, '..', relative)),
+      ),
+    )
+    expect(leaving).toEqual([])
+  })
+
   test('has the target of every link and image in its pages', () => {
     const installed = pathToFileURL(join(project, 'node_modules/greenroom/'))
-    const pages = files.filter((path) => path.endsWith('.md'))
+    const pages = files.filter((path) => path.endsWith('.md') || path === 'llms.txt')
     const all = pages.flatMap((page) => links(new URL(page, installed)).map((link) => ({ page, link })))
     expect(all.filter(({ page }) => page === 'README.md')).not.toEqual([])
     const broken = all.filter(({ link }) => !link.href.startsWith(installed.href) || !resolves(link))
@@ -157,7 +172,7 @@ describe('the package', () => {
     const loads = join(updated, 'loads.txt')
     await appendFile(join(updated, file), `\nprocess.getBuiltinModule('fs').appendFileSync('${loads}', 'x')\n`)
 
-    expect(await execute(process.execPath, ['scene.ts'], project)).toBe(README_OUTPUT)
+    expect(await execute(process.execPath, ['scene.ts'], project)).toBe(NURSERY_OUTPUT)
     expect(await readFile(loads, 'utf8')).toBe('xxx')
     // A busy machine may not have finished the link in time.
     await execute(process.execPath, ['node_modules/greenroom/dist/boot/link.mjs'], project)

@@ -22,7 +22,7 @@ const PACKAGES = [
   'ws@8',
 ]
 
-const guide = readFileSync(join(checkout, 'docs/guides/users.md'), 'utf8')
+const guide = readFileSync(join(checkout, 'docs/guides/pages.md'), 'utf8')
 /** The lines below a comment in the guide's examples. */
 const snippet = (comment: string): string => new RegExp(`^// ${comment}.*\n((?:[^\`\n].*\n)+)`, 'm').exec(guide)![1]!
 

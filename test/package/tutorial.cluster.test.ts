@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { readPage } from './support/reader.ts'
-import { playTutorial, TUTORIAL, whyNoTutorial } from './support/tutorial.ts'
+import { playOnOneMachine, playTutorial, TUTORIAL, whyNoTutorial } from './support/tutorial.ts'
 
 test("the tutorial's lines of the page are those of page.js", () => {
   expect(readPage('examples/tutorial/chat/public/page.js')).toContain(/^```js\n([^]+?)^```/m.exec(TUTORIAL)![1])
@@ -19,4 +19,8 @@ describe.skipIf(whyNoTutorial !== undefined)(`the tutorial${whyNoTutorial ? `: $
       await playTutorial()
     },
   )
+
+  test('works with three hosts on one machine', { timeout: 2 * INSTALL_MS }, async () => {
+    await playOnOneMachine()
+  })
 })

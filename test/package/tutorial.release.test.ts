@@ -1,22 +1,11 @@
-// The parts of docs/start/tutorial.md that CI leaves out: the single machine, and the chat's refusals.
+// The part of docs/start/tutorial.md that CI leaves out: the chat's refusals.
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { checkout, execute, INSTALL_MS } from '../support/installed.ts'
-import { SCALED_WAITS } from '../support/scaled-waits.ts'
-import { logIn, openBrowser, openChat, send, submitLogin, waitForMessage, waitForPresent } from './support/chat-page.ts'
+import { logIn, openBrowser, openChat, send, submitLogin, waitForPresent } from './support/chat-page.ts'
 import { Reader } from './support/reader.ts'
-import {
-  createProject,
-  installChat,
-  meet,
-  scriptBetween,
-  startLoad,
-  stopLoad,
-  update,
-  whyNoTutorial,
-} from './support/tutorial.ts'
+import { createProject, installChat, meet, scriptBetween, whyNoTutorial } from './support/tutorial.ts'
 
 async function openLaptop(): Promise<Reader> {
   const project = await createProject()
@@ -29,37 +18,9 @@ describe.skipIf(whyNoTutorial !== undefined)(
   () => {
     expectNothingLeft(10_000)
 
-    test('works on a single machine, and loses no message to a killed root', async () => {
-      using reader = await openLaptop()
-      const alone = scriptBetween('On a single machine', 'Before real users come')
-      const up = alone.next('greenroom up')
-      const pid = Number(/(?:pid|process) (\d+)/.exec(await reader.type(up))![1])
-      await reader.expectShown(scriptBetween('6.', '7.').next('--ship'))
-      await installChat(reader, scriptBetween('7.', '8.'))
-      await reader.type(alone.next('greenroom deploy .'), SCALED_WAITS)
-
-      await using browser = await openBrowser(reader, [])
-      const [ada, bob] = [await logIn(browser, 'localhost', 'ada'), await logIn(browser, 'localhost', 'bob')]
-      await meet(ada, bob)
-      const load = await startLoad(reader, alone.next('load.ts'))
-      await update(reader, scriptBetween('9.', '10.').left.at(-1)!, load, [ada, bob])
-
-      process.kill(pid, 'SIGKILL')
-      await bob.getByText('reconnecting').waitFor()
-      await reader.type(up)
-      await send(ada, 'back again')
-      await waitForMessage(bob, 'back again')
-      await waitForMessage(bob, 'updated 🙂')
-      await stopLoad(load)
-
-      await browser.close()
-      for (const command of scriptBetween('12.', 'On a single machine').left) await reader.type(command)
-      await eventually('the laptop is empty', () => reader.isEmpty('laptop'))
-    })
-
     test('has a chat that type-checks, refuses bad input, and ends a session at its logout', async () => {
       using reader = await openLaptop()
-      const script = scriptBetween('7.', '8.')
+      const script = scriptBetween('1.', '2.')
       await installChat(reader, script)
       const types = ['--lib', 'esnext', '--types', 'node', '--typeRoots', join(checkout, 'node_modules/@types')]
       const flags = ['--strict', '--noEmit', '--skipLibCheck', '--allowImportingTsExtensions', '--module', 'nodenext']

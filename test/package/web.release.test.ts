@@ -1,4 +1,4 @@
-import { appendFile, cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -28,17 +28,12 @@ test("Vite builds the example to less than 120 KiB with gzip, without the actor'
 })
 
 test("the example and the guide type-check without Node's types", async () => {
-  const guide = await readFile(join(checkout, 'docs/guides/browsers.md'), 'utf8')
-  const snippets = [...guide.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, code]) => code)
-  // The guide's entity is not in the example.
-  const cart = `export interface Cart { items: string[] }
-declare function add(self: import('greenroom').Self<Cart>, item: string): void
-export declare const carts: import('greenroom').TypedKind<'cart', { add: typeof add }, Cart>`
-  await appendFile(join(project, 'shop.ts'), cart)
+  const guide = await readFile(join(checkout, 'docs/guides/guests.md'), 'utf8')
+  const snippet = /^```ts\n(import .* from 'greenroom\/web'[^]*?)^```/m.exec(guide)![1]
   const wrong = ["await shop.run(price, 'two')", 'for await (const step of shop.run(brew, 2)) step.trim()']
   await writeFile(
     join(project, 'guide.ts'),
-    [...snippets, ...wrong.map((line) => `// @ts-expect-error\n${line}`)].join('\n'),
+    [snippet, ...wrong.map((line) => `// @ts-expect-error\n${line}`)].join('\n'),
   )
   await writeFile(join(project, 'check.json'), JSON.stringify({ extends: './tsconfig.json', files: ['guide.ts'] }))
   expect(await execute(join(checkout, 'node_modules/.bin/tsc'), ['-p', 'check.json'], project)).toBe('')

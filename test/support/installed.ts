@@ -20,7 +20,7 @@ const LOCK_POLL_MS = 200
 
 const cache = join(tmpdir(), `greenroom-test-cache-${userInfo().uid}`)
 /** What npm chooses the package's files from, besides the build. */
-const PAPERS = ['package.json', 'LICENSE', '*.md', 'bench/*', '{docs,examples}/**/{*,.*}']
+const PAPERS = ['package.json', 'LICENSE', '*.{md,txt}', 'bench/*', '{docs,examples}/**/{*,.*}']
 const SOURCES = [
   '*.{ts,json}',
   '{node,rpc,discovery,telemetry,nursery,features,patterns,durable,deploy,startup,testing,cli,web,scripts}/**/*.*',

@@ -259,7 +259,7 @@ test('an SDK gets 0 for a key that is no longer hot', async () => {
 })
 
 test('the page lists every metric, with its unit, and no other', () => {
-  const page = readFileSync(new URL('../../docs/operations/telemetry.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/reference/telemetry.md', import.meta.url), 'utf8')
   const rows = [...page.matchAll(/^\|`(greenroom\.[\w.]+)`\|([\w/]+)\|(?:counter|gauge|histogram)\|/gm)].map(
     ([, name, unit]) => `${name} ${unit}`,
   )

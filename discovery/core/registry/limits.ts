@@ -1,6 +1,6 @@
 /** Bounds of the core's state and messages. */
 export const coreLimits = {
-  /** Actors that a registry holds; records beyond it are counted and ignored. @limit Discovery */
+  /** Actors that a registry holds; records beyond it are counted and ignored. @limit Internal */
   members: 120_000,
   /** Tombstones. Those of never-seen actors are evicted first, then the oldest. */
   tombstones: 65_536,

@@ -12,7 +12,7 @@ import { groupOfKind } from '../../../discovery/records/overflow.ts'
 
 /** A replica is asked for a sign of life when a call has waited for it this long, and at most this often. */
 const PROBE_MS = 1_000
-/** A replica that gives no sign of life for this long loses its calls to the next one. @limit Entities */
+/** A replica that gives no sign of life for this long loses its calls to the next one. @limit Internal */
 const REPLICA_SILENCE_MS = 2_000
 
 interface Waiter {

@@ -16,7 +16,7 @@ import type { StoredRow } from '../store.ts'
 import { isInRange } from '../text-order.ts'
 import type { StoreOptions } from './declare.ts'
 
-/** How long `entities list --where` waits for a replica to repair stale fields. @limit Entities */
+/** How long `entities list --where` waits for a replica to repair stale fields. @limit Internal */
 const REPAIR_WAIT_MS = 5_000
 const REPAIR_CHECK_MS = 250
 

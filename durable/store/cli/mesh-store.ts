@@ -15,7 +15,7 @@ import { StoreFailed } from '../store.ts'
 
 /**
  * How long `greenroom entities` waits for the mesh to name its store, and how many replicas it asks.
- * @limit Entities, with MAX_ASKED_FOR_STORE
+ * @limit Internal, with MAX_ASKED_FOR_STORE
  */
 const MESH_STORE_MS = 5_000
 const MAX_ASKED_FOR_STORE = 16

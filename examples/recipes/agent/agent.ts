@@ -1,4 +1,4 @@
-import { workflow } from '../../../index.ts'
+import { workflow } from 'greenroom'
 import { askModel, callTool, type Message, type ToolCall } from './model.ts'
 
 const DAY = 86_400_000

@@ -1,5 +1,5 @@
 // Stands for a language model and its tools. `sleep` ends at a cancel, as a request does that has `currentSignal()`.
-import { sleep } from '../../../index.ts'
+import { sleep } from 'greenroom'
 
 export interface Message {
   role: 'user' | 'assistant' | 'tool'

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { acceptPages, joinMesh } from '../../../index.ts'
+import { acceptPages, joinMesh } from 'greenroom'
 import { agent, tool } from './agent.ts'
 
 const client = readFileSync(new URL(import.meta.resolve('greenroom/web')))

@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline'
-import { openPool, run } from '../../../index.ts'
+import { openPool, run } from 'greenroom'
 import { classifier, load, predict } from './model.ts'
 
 async function* inputLines(): AsyncGenerator<string> {

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { expose } from '../../../index.ts'
+import { expose } from 'greenroom'
 
 /** For each language, how often each pair of letters was seen. */
 export type Model = Record<string, Record<string, number>>

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { fakeClock, openTestMesh } from '../../../testing/index.ts'
+import { fakeClock, openTestMesh } from 'greenroom/testing'
 import { planner, reports } from './nightly.ts'
 
 afterEach(() => {

@@ -1,4 +1,4 @@
-import { currentSignal, entity, type Self } from '../../../index.ts'
+import { currentSignal, entity, type Self } from 'greenroom'
 
 const TIME_ZONE = 'Europe/Berlin'
 

@@ -1,4 +1,4 @@
-import { currentSignal, workflow } from '../../../index.ts'
+import { currentSignal, workflow } from 'greenroom'
 
 const DAY = 86_400_000
 const RETRY = {

@@ -1,4 +1,4 @@
-import { entity, type Self } from '../../../index.ts'
+import { entity, type Self } from 'greenroom'
 
 interface Link {
   target: string | undefined

@@ -1,9 +1,9 @@
 import { hash, timingSafeEqual } from 'node:crypto'
 import Fastify from 'fastify'
-import { joinMesh } from '../../../index.ts'
+import { joinMesh } from 'greenroom'
 import { links, pointTo, visit } from './links.ts'
 
-const { API_TOKEN, PORT = '3000' } = process.env
+const { API_TOKEN, HOST = '0.0.0.0', PORT = '3000' } = process.env
 if (!API_TOKEN) throw new Error('API_TOKEN is not set')
 
 function hasToken(authorization = ''): boolean {
@@ -35,7 +35,7 @@ app.get<{ Params: { name: string } }>('/go/:name', async (request, reply) => {
 })
 
 const mesh = await joinMesh({ modules: [links] })
-await app.listen({ host: '0.0.0.0', port: Number(PORT) })
+await app.listen({ host: HOST, port: Number(PORT) })
 
 // If an operator stops this actor, exit, so that the host starts a new instance.
 await mesh.left

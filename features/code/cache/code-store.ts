@@ -21,11 +21,11 @@ import type { Needed, Shortage, StoredTree } from './disk.ts'
 import { missingVersion } from './stored-version.ts'
 
 const STORE_FORMAT = 1
-/** A version that was offered or used this recently is not evicted. @limit Shipping */
+/** A version that was offered or used this recently is not evicted. @limit Internal */
 export const KEEP_OFFERED_MS = 10 * 60_000
 /**
  * Trees of files in a host's code cache. Beyond that, unused ones are evicted even if there is room.
- * @limit Shipping
+ * @limit Internal
  */
 // Each is read when the root starts.
 const MAX_STORED_TREES = 500

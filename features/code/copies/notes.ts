@@ -6,7 +6,7 @@ import type { Copy } from './copy.ts'
 /**
  * A host keeps the written files of this many stopped versions of a deployment, and of as many failed ones. It deletes
  * the oldest, with a note.
- * @limit Shipping
+ * @limit Internal
  */
 export const MAX_LEFTOVERS = 3
 /** The files that a note names. It counts the rest. @limit Internal */

@@ -7,7 +7,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
 import { ancestorsOf, isFile } from './resolver.ts'
 
-/** How long git may take to say what it ignores. Then the deploy fails. @limit Shipping */
+/** How long git may take to say what it ignores. Then the deploy fails. @limit Internal */
 const GIT_TIMEOUT_MS = 120_000
 /** The size of git's answer. @limit Internal */
 const MAX_GIT_OUTPUT_BYTES = 256 * 1_024 ** 2

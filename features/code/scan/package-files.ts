@@ -14,7 +14,7 @@ import { isExecutable } from './snapshot.ts'
 /** greenroom writes here as it runs, so that each command would make a new version. */
 const OWN_COMPILE_CACHE = join(sep, 'greenroom', 'dist', 'boot', 'compile-cache')
 /** The parts of greenroom's package that hold its manual, which no host needs. */
-const OWN_MANUAL = new Set(['docs', 'examples', 'bench', 'ARCHITECTURE.md', 'CHANGELOG.md'])
+const OWN_MANUAL = new Set(['docs', 'examples', 'bench', 'ARCHITECTURE.md', 'CHANGELOG.md', 'llms.txt'])
 
 export interface PackageFile extends FileEntry {
   /** The file's `ctimeMs`, if any later write must change it. */

@@ -5,7 +5,7 @@ import type { GitIgnores } from './git-ignores.ts'
 import type { Resolver } from './resolver.ts'
 import type { Pinned, Snapshot } from './snapshot.ts'
 
-/** The largest source file or source map that is searched for imports. A larger one is sent with a warning. @limit Shipping */
+/** The largest source file or source map that is searched for imports. A larger one is sent with a warning. @limit Internal */
 const MAX_SOURCE_BYTES = 32 * 1_024 ** 2
 /** Rises when {@link References} changes, since builds of one version share the cache. */
 const REFERENCES_FORMAT = 2

@@ -1,6 +1,6 @@
 import { GreenroomError } from '../../../node/errors/errors.ts'
 
-/** An upload that makes no progress for this long fails on both ends. Its total time has no limit. @limit Shipping */
+/** An upload that makes no progress for this long fails on both ends. Its total time has no limit. @limit Internal */
 export const UPLOAD_STALL_MS = 60_000
 
 export function stalled(what: string): GreenroomError {

@@ -6,10 +6,10 @@ import { type WebSocket, WebSocketServer } from 'ws'
 import { HttpServer } from '../../../node/network/http-server.ts'
 import { CommandError, EXIT } from '../../../cli/command-error.ts'
 
-/** HTTP connections to `attach`. @limit Debugging */
+/** HTTP connections to `attach`. @limit Internal */
 // Further ones are closed.
 const MAX_DEVTOOLS_CONNECTIONS = 64
-/** Time to send a request to `attach`. @limit Debugging */
+/** Time to send a request to `attach`. @limit Internal */
 const DEVTOOLS_REQUEST_MS = 10_000
 
 export interface DevToolsServer extends Disposable {

@@ -6,7 +6,7 @@ import { type Signer, unlessBad } from './signed.ts'
 
 /**
  * The number and size of the grants that a caller presents. Live ones come first.
- * @limit Grants, with MAX_SHOWN_BYTES
+ * @limit Internal, with MAX_SHOWN_BYTES
  */
 export const MAX_SHOWN_GRANTS = 256
 const MAX_SHOWN_BYTES = 512 * 1024

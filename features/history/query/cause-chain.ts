@@ -3,7 +3,7 @@ import { isStamped, timeOf } from '../../../node/history/hybrid-clock.ts'
 import { isRef } from '../../../nursery/events/observed.ts'
 import type { EntryLookup } from './entry-lookup.ts'
 
-/** Entries in one explanation. @limit History */
+/** Entries in one explanation. @limit Internal */
 const MAX_CHAIN_LENGTH = 256
 /** Milliseconds after a root is back in which a peer may still report its loss. */
 const LATE_REPORT_MS = 60_000

@@ -4,7 +4,7 @@ import type { EntryFilter } from '../store/entry-filter.ts'
 import { mergeStores } from './merge-stores.ts'
 import type { Survey } from './mesh-stores.ts'
 
-/** The latest entries of one actor or name that an explanation considers. @limit History */
+/** The latest entries of one actor or name that an explanation considers. @limit Internal */
 const MAX_EXPLAINED_ENTRIES = 20_000
 
 /** Finds single entries, and the entries about an actor, in the stores of one survey. */

@@ -5,7 +5,7 @@ import type { Page } from '../store/history-source.ts'
 import { mergeStores } from './merge-stores.ts'
 import { MeshStores } from './mesh-stores.ts'
 
-/** How often `follow` polls for new entries. @limit History */
+/** How often `follow` polls for new entries. @limit Internal */
 const HISTORY_POLL_MS = 500
 /** Entries and gaps that a follower remembers, so that it yields each once. */
 const MAX_REMEMBERED = 100_000

@@ -5,11 +5,11 @@ import { headOf, openBatch, splitBatches } from './batch.ts'
 import { logsIn } from './history-files.ts'
 import { SegmentLog, sizeOf, withLogLock } from './segment-log.ts'
 
-/** A machine's copies of other history logs, for each mesh. @limit History */
+/** A machine's copies of other history logs, for each mesh. @limit Internal */
 const MAX_COPY_BYTES = 128 * 1024 * 1024
 /**
  * History logs that one machine copies. Beyond that, it drops the one that has been unchanged longest.
- * @limit History
+ * @limit Internal
  */
 const MAX_COPIED_LOGS = 64
 

@@ -11,7 +11,7 @@ import { withLineFeeds } from './history-files.ts'
 import { SegmentLog, withLogLock } from './segment-log.ts'
 import { syncSpool } from './sync-spool.ts'
 
-/** A machine's own history log, for each mesh. Beyond that, the oldest segments are deleted. @limit History */
+/** A machine's own history log, for each mesh. Beyond that, the oldest segments are deleted. @limit Internal */
 const MAX_LOG_BYTES = 64 * 1024 * 1024
 const MAX_BATCH_ENTRIES = 100
 const MAX_BATCH_CHARACTERS = 64 * 1024

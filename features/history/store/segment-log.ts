@@ -16,7 +16,7 @@ import { makeDirectory, withLineFeeds } from './history-files.ts'
 
 /**
  * One segment of a history log. A log is trimmed when a segment begins, so it may exceed its limit by one segment.
- * @limit History
+ * @limit Internal
  */
 // A segment of this size takes no more batches. It is the unit of reading and of deleting.
 export const SEGMENT_BYTES = 512 * 1024

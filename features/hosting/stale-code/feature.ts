@@ -16,6 +16,19 @@ export interface StaleCodeFeatureOptions {
    * What to do when a host's copy of a module differs from this program's, or cannot be compared. The comparison
    * includes your own files that the module imports. `'refuse'` warns and tries the next host, and `'allow'` compares
    * nothing. Children and placed actors inherit it. Default `GREENROOM_STALE_CODE`, or else `'warn'`.
+   *
+   * The comparison covers the module, and all code, JSON and WebAssembly that it reaches through imports with a literal
+   * path. It includes other packages of the same workspace. It leaves out installed packages, except the one that
+   * contains the module. Line endings and a byte order mark are ignored. Shipped code, and modules that you give as
+   * strings, are not compared.
+   *
+   * The owner reads its own files only once, when it first uses them on a host. If you then update all machines, the
+   * running owner has the old version, and its warning tells you to restart it.
+   *
+   * `greenroom doctor`, `greenroom watch` and the dashboard mark a host with differing files as `stale`. They read that
+   * from the field `staleCode` of its vitals. The mark goes away when the files match again and all actors that loaded
+   * the old files have ended. If the owner has exited, the mark goes away when those files change, when the module is
+   * next compared, or after an hour.
    */
   readonly staleCode?: 'warn' | 'refuse' | 'allow'
 }

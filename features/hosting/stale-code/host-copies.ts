@@ -17,10 +17,10 @@ import { resolveModule } from '../resolve-module.ts'
 import { type Difference, MAX_COMPARED_FILES, type ModuleCopy } from './builtins.ts'
 import { isCompared, readSource, type Source } from './read-source.ts'
 
-/** Modules that a hosting root lists as stale, and the files named for each. @limit Placement, with MAX_STALE_FILES */
+/** Modules that a hosting root lists as stale, and the files named for each. @limit Internal, with MAX_STALE_FILES */
 const MAX_STALE_MODULES = 32
 const MAX_STALE_FILES = 8
-/** How long a module stays listed as stale after its last comparison, if its owner has ended. @limit Placement */
+/** How long a module stays listed as stale after its last comparison, if its owner has ended. @limit Internal */
 const STALE_KEPT_MS = 3_600_000
 /** Milliseconds that vitals wait for the listed modules to be compared again, and between two such rounds. @limit Internal */
 const RECHECK_MS = 200

@@ -14,7 +14,7 @@ import { OwnCopies, type OwnFile } from './own-copies.ts'
 
 /**
  * The time for a host to compare a module. After that, the module counts as one that cannot be compared.
- * @limit Placement
+ * @limit Internal
  */
 const COMPARE_TIMEOUT_MS = 30_000
 /** Files that a message names. The rest are counted. @limit Internal */

@@ -5,7 +5,7 @@ import { findImports, type Import, isCode } from '../../code/scan/find-imports.t
 import { pace } from '../../code/scan/pace.ts'
 import { MAX_COMPARED_FILES } from './builtins.ts'
 
-/** A file larger than this is compared by its size alone. @limit Placement */
+/** A file larger than this is compared by its size alone. @limit Internal */
 const MAX_COMPARED_BYTES = 32 * 1024 * 1024
 
 export interface Source {

@@ -3,7 +3,7 @@ import type { Libp2pComponents } from './dialling.ts'
 import { framingOf, inDialOrder, localInterfaces, reachOf } from './local-interfaces.ts'
 import { isExternalAddress, isRelayed, relayIn } from './multiaddrs.ts'
 
-/** Addresses that an actor or gateway announces. One of each kind has priority. @limit Membership */
+/** Addresses that an actor or gateway announces. One of each kind has priority. @limit Internal */
 // A record holds no more.
 export const MAX_ADVERTISED_ADDRESSES = 8
 

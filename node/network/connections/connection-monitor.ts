@@ -6,10 +6,10 @@ import { outsideScopes } from '../../scopes/cancel-scope.ts'
 import { ping, tcpSocketOf } from '../libp2p-internals/connection-fields.ts'
 import { answers, isReplaced } from './unresponsive-connections.ts'
 
-/** How often an actor checks for dead connections. @limit Connections */
+/** How often an actor checks for dead connections. @limit Internal */
 // A connection that received nothing between two checks is pinged.
 export const CONNECTION_CHECK_MS = 5_000
-/** The kernel sends keep-alives on a connection that has been silent this long. @limit Connections */
+/** The kernel sends keep-alives on a connection that has been silent this long. @limit Internal */
 // They go on while both event loops are blocked.
 export const TCP_KEEPALIVE_MS = 20_000
 /** Silent checks in a row after which the ping is overdue. */

@@ -23,7 +23,7 @@ const GROWTH = 4
 const MAX_REMEMBERED_PEERS = 4_096
 /** Milliseconds for the peer's answer, which may take a dial. @limit Internal */
 const IDLE_ANSWER_MS = 15_000
-/** How long a new call waits while its peer closes an idle connection. @limit Connections */
+/** How long a new call waits while its peer closes an idle connection. @limit Internal */
 const IDLE_CLOSING_MS = 2_000
 /** Gossip needs only the connections to neighbours, which have a stream of their own. */
 const GOSSIP_PREFIX = '/meshsub/'

@@ -2,9 +2,9 @@ import type { ConnectionGater, MultiaddrConnection } from '@libp2p/interface'
 import { LoopTimer } from '../../scopes/loop-timer.ts'
 import type { InboundFilter } from '../handoff/handoff-listener.ts'
 
-/** The time for an inbound handshake. Time in which this event loop is blocked does not count. @limit Connections */
+/** The time for an inbound handshake. Time in which this event loop is blocked does not count. @limit Internal */
 export const HANDSHAKE_TIMEOUT_MS = 10_000
-/** Inbound handshakes at a time. One more connection is closed. @limit Connections */
+/** Inbound handshakes at a time. One more connection is closed. @limit Internal */
 export const MAX_INBOUND_HANDSHAKES = 4_096
 /** Milliseconds of real time, blocked time included, that one attempt at a handshake with a busy actor may take. */
 export const MAX_HANDSHAKE_MS = 3_600_000

@@ -1,10 +1,10 @@
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { warnMissing } from './warn-missing.ts'
 
-/** New streams that a peer may open on one connection in a burst. @limit Connections */
+/** New streams that a peer may open on one connection in a burst. @limit Internal */
 // A well-behaved actor has at most 64 opens pending.
 export const MAX_OPENS_AT_ONCE = 256
-/** New streams that a peer may open on one connection each second. A faster peer is disconnected. @limit Connections */
+/** New streams that a peer may open on one connection each second. A faster peer is disconnected. @limit Internal */
 // A peer cannot reach this if it waits for each stream to be accepted.
 export const OPENS_PER_SECOND = 10_000
 

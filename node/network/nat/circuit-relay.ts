@@ -16,11 +16,11 @@ import { withHandoff } from '../handoff/handoff-dial.ts'
 import { RelayUnreachable } from './relay-unreachable.ts'
 import { describeError } from '../../errors/errors.ts'
 
-/** Connected actors that hold a reservation at one relay. @limit NAT */
+/** Connected actors that hold a reservation at one relay. @limit Internal */
 // Further actors are reachable only from their own machine.
 export const MAX_RELAYED_ACTORS = 4_096
 
-/** Relayed connections of one relay, and of one actor. @limit NAT */
+/** Relayed connections of one relay, and of one actor. @limit Internal */
 export const MAX_RELAYED_CONNECTIONS = 4_096
 
 /** Milliseconds that a request to or through a relay may take. A busy peer answers late; callers set shorter limits. */

@@ -6,7 +6,7 @@ import { LoopTimer } from '../../scopes/loop-timer.ts'
 import { interfacesFingerprint } from '../connections/local-interfaces.ts'
 import { isExternalAddress, withPeer } from '../connections/multiaddrs.ts'
 
-/** Relays that a root uses. Its descendants use one of them. @limit NAT */
+/** Relays that a root uses. Its descendants use one of them. @limit Internal */
 export const MAX_RELAYS = 2
 /**
  * Milliseconds between reservation attempts, doubled up to {@link MAX_RELAY_RETRY_MS}, with jitter.

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { WebSocket } from 'ws'
 import { outsideScopes } from '../../scopes/cancel-scope.ts'
 
-/** A WebSocket that has sent nothing sends a ping within this time. @limit WebSocket and nanomsg */
+/** A WebSocket that has sent nothing sends a ping within this time. @limit Internal */
 export const WEBSOCKET_PING_MS = 14_000
 /** The ping thus comes after 10.5 s at the earliest. By then the connection monitor has usually sent its own. */
 const CHECKS_PER_PING = 4

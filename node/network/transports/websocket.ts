@@ -9,7 +9,7 @@ import { SOCKET_CONNECTED, webSocketEndpoint } from './transport-addresses.ts'
 import { pingWhenQuiet } from './websocket-pings.ts'
 import { RelayUnreachable } from '../nat/relay-unreachable.ts'
 
-/** One WebSocket message. Larger values are split. @limit WebSocket and nanomsg */
+/** One WebSocket message. Larger values are split. @limit Internal */
 // Peers send at most 96 KiB in each.
 export const MAX_WEBSOCKET_MESSAGE_BYTES = 1024 * 1024
 

@@ -39,7 +39,7 @@ test.skipIf(whyNoNetwork() !== undefined || !hasTools('nginx', 'openssl'))(
     await using stack = new AsyncDisposableStack()
     for (const [name, host] of Object.entries({ alpha, beta }))
       await stack.use(startTool(...host.command, process.execPath, '-e', SERVER, name)).waitFor(/listening/)
-    const block = nginxExample('operations/proxy.md')
+    const block = nginxExample('operations/networks.md')
       .replace('alpha:', `${alpha.address}:`)
       .replace('beta:', `${beta.address}:`)
       .replaceAll('/etc/ssl/', join(directory, '/'))

@@ -1,4 +1,4 @@
-// The losses that only a timeout reveals, in real time and with the bounds that docs/guides/users.md gives.
+// The losses that only a timeout reveals, in real time and with the bounds that its docstring gives.
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { endSessions, groupMembers, type Nursery, openNursery, run, waitForActor } from '../../../index.ts'

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { checkout as root, execute, INSTALL_MS, nodeBinary } from '../../support/installed.ts'
-import { README_OUTPUT, readmeProgram } from './readme-program.ts'
+import { NURSERY_OUTPUT, nurseryProgram } from './nursery-program.ts'
 
 export const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
 
@@ -62,29 +62,29 @@ export function describeOnNode(version: string, project: () => string): void {
     let node: string
     beforeAll(async () => {
       node = await nodeBinary(version)
-      await writeFile(join(project(), 'scene.ts'), readmeProgram())
+      await writeFile(join(project(), 'scene.ts'), nurseryProgram())
     }, INSTALL_MS)
 
-    test("runs the README's first program", async () => {
+    test("runs the tutorial's nursery", async () => {
       expect((await execute(node, ['--version'], project())).trim()).toBe(`v${version}`)
-      expect(await execute(node, ['scene.ts'], project(), sceneLimit)).toBe(README_OUTPUT)
+      expect(await execute(node, ['scene.ts'], project(), sceneLimit)).toBe(NURSERY_OUTPUT)
     })
 
     test('loads from one file with --import greenroom/bundled', async () => {
       await writeFile(
         join(project(), 'loaded.ts'),
-        `${readmeProgram()}
+        `${nurseryProgram()}
 if (import.meta.main) console.log(import.meta.resolve('greenroom'))
 `,
       )
       const output = await execute(node, ['--import', 'greenroom/bundled', 'loaded.ts'], project(), sceneLimit)
-      expect(output).toContain(README_OUTPUT)
+      expect(output).toContain(NURSERY_OUTPUT)
       expect(output).toMatch(/\/greenroom\/dist\/boot\/index\.mjs\n$/)
     })
 
     test('runs inside a CommonJS script', async () => {
       const example = await readFile(join(root, 'examples', 'embedded.cjs'), 'utf8')
-      await writeFile(join(project(), 'embedded.cjs'), example.replace('../index.ts', 'greenroom'))
+      await writeFile(join(project(), 'embedded.cjs'), example)
       const output = await execute(node, ['embedded.cjs'], project(), sceneLimit)
       expect(output).toBe('script hears of 6 words\nthe script goes on without a mesh\n')
     })

@@ -53,6 +53,8 @@ export function commandsOf(text: string): Command[] {
 export class Reader implements Disposable {
   /** The variables that the reader has set, on every machine. */
   readonly variables: Record<string, string> = {}
+  /** The shell functions that the reader has defined. */
+  functions = ''
   /** The laptop's working directory. */
   folder: string
   readonly #machines: Machines
@@ -138,7 +140,10 @@ export class Reader implements Disposable {
     // The machines have no name server.
     const names = new RegExp(`\\b(?:${this.#names.join('|')})(?=:\\d)`, 'g')
     const addressed = line.replaceAll(names, (name) => this.host(name).address)
-    const script = `export PATH="${isLaptop ? this.#project : this.#bare}/node_modules/.bin:$PATH"; exec env ${addressed}`
+    const path = `${isLaptop ? this.#project : this.#bare}/node_modules/.bin:$PATH`
+    // Without the shell in between, the command's own exit code arrives after Ctrl-C.
+    const needsShell = /^on |\n/.test(line)
+    const script = `export PATH="${path}"\n${this.functions}\n${needsShell ? '' : 'exec env '}${addressed}`
     const [program, ...args] = [...host.command, ...(isLaptop ? [] : hideFolder(this.#project)), 'sh', '-c', script]
     const env = { ...this.#machines.env(host), ...this.variables, npm_config_update_notifier: 'false' }
     return { program, args, cwd: isLaptop ? this.folder : this.directory, env }

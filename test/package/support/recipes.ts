@@ -23,13 +23,23 @@ export function recipe(name: string): string {
   return readProjectFile(`docs/recipes/${name}.md`)
 }
 
-const PAGES = ['web-service', 'batch-job', 'order', 'nightly-job', 'testing-entities'].map(recipe)
+const PAGES = ['web-service', 'batch-job', 'order', 'nightly-job']
+  .map(recipe)
+  .concat(readProjectFile('docs/guides/testing.md'))
+/** The files that the pages link to instead of quoting them. */
+const LINKED = [
+  'recipes/batch-job/train.ts',
+  'recipes/order/provider.ts',
+  'recipes/nightly-job/nightly.test.ts',
+  'testing/seat.ts',
+]
 
 /** Returns the project's folder. The caller removes it. */
 export async function newRecipeProject(): Promise<string> {
   const manifest = JSON.parse(/```json\n(.*)/.exec(recipe('web-service'))![1]!) as { name: string }
   const project = await newProject({ manifest, packages: ['fastify@5.12.8', 'pg@8.23.1'], saveDev: true })
   for (const { file, code } of PAGES.flatMap(quotedExamples)) await writeFile(join(project, basename(file)), code)
+  for (const file of LINKED) await writeFile(join(project, basename(file)), readProjectFile(`examples/${file}`))
   await writeFile(join(project, 'prod.env'), `API_TOKEN=${TOKEN}\n`)
   await writeFile(join(project, '.gitignore'), 'node_modules\nprod.env\n')
   return project

@@ -1,9 +1,8 @@
 // The steps of docs/start/tutorial.md, with the page's own commands and files, on the installed package.
 import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
-import type { Page } from 'playwright-core'
+import { join } from 'node:path'
+import type { Browser, Page } from 'playwright-core'
 import { expect, onTestFinished } from 'vitest'
-import { quotedExamples } from '../../../scripts/docs/quote-examples.ts'
 import { whyNoNetwork } from '../../hosts/support/network.ts'
 import { hasChromium } from '../../support/browser.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -27,12 +26,10 @@ export function scriptBetween(first: string, end: string): Script {
   return new Script(TUTORIAL.slice(from, to))
 }
 
-/** Step 1, with the files that the reader saves in later steps. It is removed after the test. */
+/** A folder with greenroom installed. It is removed after the test. */
 export async function createProject(): Promise<string> {
   const project = await newProject({ manifest: { name: 'tutorial', type: 'module' } })
   onTestFinished(() => rm(project, { recursive: true, force: true }))
-  const saved = quotedExamples(TUTORIAL).filter(({ file }) => dirname(file) === 'examples/tutorial')
-  for (const { file, code } of saved) await writeFile(join(project, basename(file)), code)
   return project
 }
 
@@ -44,27 +41,20 @@ async function copyPackages(project: string): Promise<string> {
   return folder
 }
 
-/** Plays steps 1 to 12. */
+/** Plays steps 1 to 10. */
 export async function playTutorial(): Promise<void> {
   const project = await createProject()
   using reader = new Reader(['laptop', ...HOSTS, 'db'], project, await copyPackages(project))
-  const script = scriptBetween('1.', 'On a single machine')
+  const script = scriptBetween('1.', 'On one machine')
   const { address, command } = reader.host('db')
   await using postgres = await startPostgres({ address, namespace: command, password: 'curtain-call' })
 
-  await reader.expectShown(script.next('one-actor.ts'))
-  await reader.expectShown(script.next('calls.ts'))
-  await supervise(reader, script)
-  await connectHosts(reader, script)
-  await reader.expectShown(script.next('--ship'))
-
   await installChat(reader, script)
-  const server = reader.start(script.next('npm start'))
-  await server.waitForLine(/^listening/)
-  await server.interrupt()
-
-  await deploy(reader, script, postgres.url)
   await using browser = await openBrowser(reader, HOSTS)
+  await chatOnLaptop(reader, script, browser)
+
+  await connectHosts(reader, script)
+  await deploy(reader, script, postgres.url)
   const [ada, bob] = await Promise.all([logIn(browser, 'alpha', 'ada'), logIn(browser, 'beta', 'bob')])
   await meet(ada, bob)
 
@@ -92,15 +82,66 @@ export async function playTutorial(): Promise<void> {
   expect(script.left).toEqual([])
 }
 
-async function supervise(reader: Reader, script: Script): Promise<void> {
-  const service = reader.start({ machine: 'laptop', line: 'node service.ts' })
-  await service.waitForLine(/^ready$/)
-  const call = script.next('greenroom call')
-  await reader.expectShown(call)
-  await reader.type(script.next('greenroom kill'))
-  await pollSlowly('the worker answers again', async () => (await reader.type(call)) === call.shown, STEP_MS)
-  expect(await reader.type(script.next('greenroom tree'))).toContain('1 restart')
-  expect(await service.interrupt()).toBe(130)
+/** Steps 1 to 4: a message is stored, and a reminder outlasts a restart of the server. */
+async function chatOnLaptop(reader: Reader, script: Script, browser: Browser): Promise<void> {
+  const start = script.next('npm start')
+  const first = reader.start(start)
+  await first.waitForLine(/^listening/)
+  const ada = await logIn(browser, 'localhost', 'ada')
+  await send(ada, 'hello')
+  await waitForMessage(ada, 'hello')
+  script.next('export PATH')
+  expect(await reader.type(script.next('entities show'))).toContain('hello')
+
+  await send(ada, '/remind 8 tea is ready')
+  const runs = script.next('greenroom runs')
+  await pollSlowly('the reminder is stored', async () => (await reader.type(runs)).includes('ada/'), STEP_MS)
+  await first.interrupt()
+  const second = reader.start(start)
+  await second.waitForLine(/^listening/)
+  await waitForMessage(ada, 'tea is ready')
+  expect(await ada.getByText('tea is ready').count()).toBe(1)
+  await ada.context().close()
+  await second.interrupt()
+}
+
+/** Plays the section "On one machine", with the steps that it refers to. */
+export async function playOnOneMachine(): Promise<void> {
+  const project = await createProject()
+  using reader = new Reader(['laptop'], project, project)
+  reader.variables['HOME'] = reader.directory
+  await installChat(reader, scriptBetween('1.', '2.'))
+  const section = TUTORIAL.slice(TUTORIAL.indexOf('\n## On one machine'))
+  const script = new Script(section)
+  const pasted = /^```sh\n([^]*?)^```/m.exec(section)![1]!
+  const alphaPid = await startLocalHosts(reader, pasted)
+
+  const [_export, firstDeploy, deployments] = scriptBetween('6.', '7.').left
+  await reader.type(firstDeploy!, SCALED_WAITS)
+  expect(await reader.type(deployments!)).toMatch(/alpha.*running[^]*beta.*running/)
+  const load = await startLoad(reader, script.next('load.ts'))
+  await reader.type(script.next('--name gamma'))
+  await waitForDeployments(reader, deployments!, /gamma +\w+ +running /)
+
+  process.kill(alphaPid, 'SIGKILL')
+  await load.waitForLine(/ [1-9]\d* repeated/)
+  await stopLoad(load)
+  await reader.type({ machine: 'laptop', line: /^on alpha up .*/m.exec(pasted)![0] })
+  await waitForDeployments(reader, deployments!, /alpha +\w+ +running /)
+
+  await reader.type(script.next('leave'))
+  await eventually('the laptop is empty', () => reader.isEmpty('laptop'), STEP_MS)
+  expect(script.left).toEqual([])
+}
+
+/** Pastes the block into a shell, and keeps what that defines for later commands. Returns the process id of alpha. */
+async function startLocalHosts(reader: Reader, pasted: string): Promise<number> {
+  const printVariables = 'echo "$GREENROOM_STORE"; echo "$INVITATION"'
+  const output = await reader.type({ machine: 'laptop', line: `set -e\n${pasted}${printVariables}` })
+  const [GREENROOM_STORE, INVITATION] = output.trim().split('\n').slice(-2)
+  Object.assign(reader.variables, { GREENROOM_STORE, INVITATION })
+  reader.functions = /^on\(\) \([^]*?^\)/m.exec(pasted)![0]
+  return Number(/(?:pid|process) (\d+)/.exec(output)![1])
 }
 
 async function connectHosts(reader: Reader, script: Script): Promise<void> {
@@ -111,13 +152,14 @@ async function connectHosts(reader: Reader, script: Script): Promise<void> {
   expect(await reader.type(script.next('greenroom members'))).toMatch(/alpha[^]*beta/)
 }
 
-/** Step 7, up to the start. */
+/** Step 1, up to the start. */
 export async function installChat(reader: Reader, script: Script): Promise<void> {
   const project = reader.folder
-  await reader.type(script.next('cp -r'))
+  const unpack = script.next('tar ')
+  await copyFile(await packedTarball(), join(project, /\S+\.tgz/.exec(unpack.line)![0]))
+  await reader.type(unpack)
   reader.folder = join(project, script.next('cd ').line.slice('cd '.length))
   const [, ...args] = script.next('npm install').line.split(' ')
-  await copyFile(await packedTarball(), join(reader.folder, args.at(-1)!))
   // This keeps greenroom's dependencies at the tested versions, and npm need not unpack them again.
   await copyFile(join(project, 'package-lock.json'), join(reader.folder, 'package-lock.json'))
   await execute('cp', ['-al', 'node_modules', reader.folder], project)
@@ -142,14 +184,14 @@ export async function meet(ada: Page, bob: Page): Promise<void> {
   expect(await bob.locator('#lines p *').count()).toBe(0)
 }
 
-export async function startLoad(reader: Reader, command: Command): Promise<Terminal> {
+async function startLoad(reader: Reader, command: Command): Promise<Terminal> {
   const load = reader.start(command)
   await load.waitForLine(/^[1-9]\d* sent/)
   return load
 }
 
-/** Step 9: no request fails, and the open pages reach the new code. */
-export async function update(reader: Reader, command: Command, load: Terminal, pages: [Page, Page]): Promise<void> {
+/** Step 7: no request fails, and the open pages reach the new code. */
+async function update(reader: Reader, command: Command, load: Terminal, pages: [Page, Page]): Promise<void> {
   const [, before = '', after = ''] = /^```diff\n-(.*)\n\+(.*)\n```/m.exec(TUTORIAL)!
   const file = join(reader.folder, 'rooms.ts')
   const source = await readFile(file, 'utf8')
@@ -178,8 +220,8 @@ async function waitForRanking(page: Page, load: Terminal): Promise<void> {
   await eventually('the schedule runs again', async () => (await ranked()) > sent + 10, STEP_MS)
 }
 
-/** Step 11: some requests were repeated, and each message is stored once. */
-export async function stopLoad(load: Terminal): Promise<void> {
+/** Step 9: some requests were repeated, and each message is stored once. */
+async function stopLoad(load: Terminal): Promise<void> {
   const code = await load.interrupt()
   expect(load.lines.at(-1)).toMatch(/^(\d+) sent, [1-9]\d* repeated, \1 stored$/)
   expect(code).toBe(0)

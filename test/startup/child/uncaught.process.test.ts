@@ -22,7 +22,7 @@ import {
 import { cleanUpSecond, patient } from './fixtures/patient.ts'
 import { openPatientNursery } from '../../nursery/support/patient-nursery.ts'
 
-/** The rules of docs/guides/lifetimes.md for what nobody catches. */
+/** The rules of docs/internals/lifetimes.md for what nobody catches. */
 expectNothingLeft()
 
 const modules = [careless]

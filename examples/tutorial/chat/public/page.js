@@ -1,4 +1,4 @@
-import { joinMesh, named } from '/greenroom.js'
+import { joinMesh } from '/greenroom.js'
 
 const roomName = new URLSearchParams(location.search).get('room') ?? 'lobby'
 const byId = (id) => document.getElementById(id)
@@ -6,7 +6,11 @@ const byId = (id) => document.getElementById(id)
 async function openRoom() {
   const mesh = await joinMesh({ url: '/mesh' })
   const room = mesh.entity('room', roomName)
-  onSubmit('post', ({ text }) => room.run(named('room#post'), text))
+  onSubmit('post', ({ text }) => {
+    const [, seconds, note] = /^\/remind (\d+) (.+)/.exec(text) ?? []
+    if (note === undefined) return room.run('post', text)
+    return mesh.workflow('reminder', `${mesh.user}/${Date.now()}`).start(roomName, Number(seconds), note)
+  })
   showChat(mesh)
   await Promise.all([
     follow(room.watch(), showLines),

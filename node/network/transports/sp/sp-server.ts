@@ -6,7 +6,7 @@ import { HANDSHAKE_TIMEOUT_MS } from '../../connections/inbound-handshakes.ts'
 import type { SpEndpoint } from '../transport-addresses.ts'
 import { SpPipe, type SpPipeOptions } from './sp-pipe.ts'
 
-/** Connections to one nanomsg socket. @limit WebSocket and nanomsg */
+/** Connections to one nanomsg socket. @limit Internal */
 // Further ones are closed.
 const MAX_SP_PIPES = 4_096
 /** Node 22 silently truncates a longer socket path. */
