@@ -78,7 +78,8 @@ if (import.meta.main) {
   if (from !== undefined && to !== undefined) {
     const options = { name: 'compressor', modules: [compressing], ...(on === undefined ? {} : { on }) }
     await run(() => openPool(options, (pool) => compressFolder(pool, from, to)), { mesh, name: 'compress', ...lan })
-  } else if (from === 'host') await run(host, { mesh, name: 'host', allowSpawn: true, ...lan })
+  } else if (from === 'host')
+    await run(host, { mesh, name: 'host', allowSpawn: { directory: import.meta.dirname }, ...lan })
   else {
     console.error('usage: compress.ts FOLDER OUTPUT [--on host], or compress.ts host')
     process.exitCode = 2

@@ -67,7 +67,8 @@ if (import.meta.main) {
   const [what = 'LICENSE'] = positionals
   const { mesh, listen } = values
   const lan = listen === undefined ? {} : ({ listen, profile: 'lan' } as const)
-  if (what === 'host') await run(() => sleep(600_000), { mesh, name: 'host', allowSpawn: true, ...lan })
+  if (what === 'host')
+    await run(() => sleep(600_000), { mesh, name: 'host', allowSpawn: { directory: import.meta.dirname }, ...lan })
   else
     await run(async () => await count(what, await failAfter(10_000, () => enough(Number(values.hosts)))), {
       mesh,

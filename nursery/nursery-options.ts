@@ -145,6 +145,8 @@ export interface ActorOptions<Args extends unknown[] = AnyArguments> extends Met
    * replicas that the same parent has started with `spread` count. `'hosts'` spreads them over hosting roots.
    * `{ tag: 'zone' }` first spreads them over the values of that tag, such as `zone=eu`. A `one-for-one` supervisor
    * also moves a `permanent` actor, by a drain, when an emptier place appears. Default: none.
+   *
+   * If there are too few hosts, replicas share one. A pool spreads its workers without this option.
    */
   readonly spread?: 'hosts' | { readonly tag: string }
   /** Memory, CPU and priority limits. Default: none. */

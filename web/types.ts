@@ -194,6 +194,8 @@ export interface WebEntityOptions {
   /**
    * For 24 hours, another call with the same key, function and id returns the first result. Up to 256 bytes. Default: a
    * new one for each call.
+   *
+   * A user's ids are their own: the same id from another user counts as a different call.
    */
   readonly id?: string
 }

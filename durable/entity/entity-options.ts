@@ -39,6 +39,8 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    * that it sorts by or gives a range. Up to 16 indexes. Default: none, so a query may read all of the kind's rows.
    *
    * An entity's key and the fields of one index may have 2,400 bytes together. A call that exceeds this fails.
+   *
+   * A replica drops the indexes that you remove.
    */
   readonly indexes?: readonly (readonly NoInfer<keyof Fields & string>[])[]
   /** Change it when `fields` gives other values although its text is the same, as after a change of a helper. Default: none. */
@@ -79,6 +81,8 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
   /**
    * Returns what a user sees of the state in a read, a watch or a list. It must be synchronous. A change of the state
    * reaches nobody else, but makes watches slower. It does not filter the results of functions. Default: the whole state.
+   *
+   * Like `allow`, it must depend only on its arguments.
    */
   readonly view?: (state: State, user: string) => View
 }

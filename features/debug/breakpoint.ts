@@ -39,6 +39,9 @@ let warnedAt = Number.NEGATIVE_INFINITY
  * - A blocked actor is interrupted through its hosting root. If the actor requires grants and that root does not, the
  *   root cannot check the right `debug`. You can then interrupt the actor only on that host, as the root's user.
  *
+ * If several actors have stopped, they take turns at the prompt, and `skip` goes to the next. `up` and `down` select a
+ * frame, and `sticky` keeps the source on the screen. To end the program, press Ctrl-C twice.
+ *
  * @example
  * ```ts
  * if (total < 0) await breakpoint()

@@ -19,7 +19,11 @@ export interface GrantOptions extends GrantMeshOptions {
   readonly to: string
   /** Rights such as `'call shop#price'`, `'call shop#*'`, `'subscribe prices'` or `'see'`. */
   readonly can: string | readonly string[]
-  /** Its lifetime, up to ten years. Default 30 days. A grant that is passed on ends with its source at the latest. */
+  /**
+   * Its lifetime, up to ten years. Default 30 days. A grant that is passed on ends with its source at the latest.
+   *
+   * To renew a grant, issue another. Running calls carry on under the new one.
+   */
   readonly expiresInMs?: number
   /** The name of the root that honours it, or `'*'` for all on this machine. Default: the current root, or else `'*'`. */
   readonly at?: string
