@@ -18,6 +18,10 @@ import { currentIo } from '../io.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 import type { ControlOptions } from '../declare/control.ts'
 
+const NO_LINES =
+  "no log line matches; what an actor prints is kept if it is deployed, or started with stdio: 'log'. " +
+  "The log of an actor that has ended is only in its root's output, such as the host's journal"
+
 /** Default number of past lines. */
 export const RECENT_LINES = 100
 
@@ -40,8 +44,7 @@ export async function logs(given: readonly string[], options: InspectOptions['lo
       else if ('text' in line && PROGRAM_AREAS.has(line.area)) await output.line(showRaw(line))
       else output.note(showItem(line))
     }
-    if (isSilent && !output.json)
-      output.note("no log line matches; what an actor prints is kept if it is deployed, or started with stdio: 'log'")
+    if (isSilent && !output.json) output.note(NO_LINES)
     return isRefused && !hasLines ? EXIT.failed : EXIT.done
   })
 }

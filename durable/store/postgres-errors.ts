@@ -31,7 +31,7 @@ const POOLER_CODES = /^(08P01|XX000)$/
 const POOLER_CURES: readonly (readonly [RegExp, string])[] = [
   [/authentication failed|wrong password|no such user|user not found|login rejected/i, CORRECT_LOGIN],
   [/no such database|database .* does not exist/, CREATE_DATABASE],
-  [/(SSL|TLS).* required/, 'set sslmode=require in the URL'],
+  [/(SSL|TLS).* required/, 'set sslmode=verify-full in the URL'],
   [/unsupported startup parameter/, 'remove it from the URL, or add it to ignore_startup_parameters of PgBouncer'],
 ]
 

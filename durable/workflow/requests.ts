@@ -147,7 +147,7 @@ export function retry(row: RunRow, args: readonly unknown[] | undefined): string
   if (args !== undefined) return hasEnded(run) ? restart(row, args) : 'it has not ended: cancel or kill it first'
   if (run.status === 'failed' && run.failedStep !== undefined) return repeatFailedStep(row, run.failedStep)
   if (hasEnded(run))
-    return 'it has not ended with the failure of its last step: use --from-start, which runs all steps again'
+    return 'it has not ended with the failure of its last step: use --from-start, which runs all steps again, but does not undo a clean-up that has run'
   if (run.status === 'stuck') return retryStuck(row)
   if (run.status !== 'waiting' || run.wait!.type !== 'step') return `it is ${run.status}, and nothing has failed`
   run.wait!.until = row.now

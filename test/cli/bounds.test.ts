@@ -128,7 +128,7 @@ describe('the bounds of the command', () => {
   test('the way to a root is measured after so long again', async () => {
     vi.useFakeTimers({ toFake: ['performance'] })
     let pings = 0
-    const root = { id: 'root', name: 'root', root: 'root', parent: null, incarnation: 1 }
+    const root = { id: 'root', name: 'root', root: 'root', parent: null, incarnation: 1, groups: [] }
     const portal = (): object => ({ call: async () => ({ stats: { uptimeMs: 0 } }), ping: async () => ++pings })
     const sight = {
       refresh: async () => {},

@@ -94,7 +94,7 @@ function describeStores(mesh: string, stores: readonly MeshStore[]): string {
 function describeStore({ location, host }: MeshStore): string {
   const shown = visible(location)
   if (isPostgres(location))
-    return `${shown}: give that URL as --store or GREENROOM_STORE, and its password as PGPASSWORD`
+    return `${shown}: give that URL as --store or GREENROOM_STORE, and its password as PGPASSWORD; add the sslmode that the replicas use`
   if (location.startsWith('sqlite:')) return `${shown} on ${host}: run this command there, with that --store`
   return `${shown} on ${host}, which this command cannot open: 'greenroom watch' shows the kinds`
 }
