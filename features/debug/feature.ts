@@ -14,7 +14,7 @@ export interface DebugFeatureOptions {
    * of this tree fails, or reaches `breakpoint()` or `debugger`. Actors start and run more slowly. Default
    * `GREENROOM_DEBUG`, or else false.
    *
-   * The program then tells other members the file and line of its pending calls, unless `stacks` is `none`.
+   * With it, the program tells other members the file and line of its pending calls, unless `stacks` is `none`.
    */
   readonly debug?: boolean
   /**
