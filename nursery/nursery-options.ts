@@ -59,7 +59,7 @@ export interface NurseryOptions {
   /**
    * The delay before a restart. It doubles for each consecutive restart, with jitter. Default 50 to 5,000 ms.
    *
-   * Each wait is shortened at random by up to half. It is reset when a child has lived longer than `withinMs`.
+   * Each delay is shortened at random by up to half, and reset when a child has lived longer than `withinMs`.
    */
   readonly backoff?: Backoff
   /**

@@ -104,7 +104,7 @@ export async function explainActor(actor: string, options: HistorySourceOptions 
  * the machine itself does not answer. So verify the history after you have restored a machine from a backup. Its
  * entries from after the backup exist only in the copies, and plain reading shows them only while the machine is down.
  *
- * It cannot show that a machine wrote the truth in the first place. Nor does it notice if a machine has deleted its
+ * A check cannot show that a machine wrote the truth in the first place. Nor does it notice if a machine has deleted its
  * oldest entries early, or has rewritten entries of which no copy is left.
  *
  * Machines that were cloned with their state directory share one signing key, and show as `rewritten`. To avoid that,

@@ -104,7 +104,7 @@ export async function failAfter<T>(ms: number, body: () => T | Promise<T>): Prom
  *
  * If the enclosing scope is cancelled, the body is cancelled only once that time has passed.
  *
- * It also protects the nurseries and actors that its body starts.
+ * A shield also protects the nurseries and actors that its body starts.
  *
  * @param ms milliseconds, 0 to 2^31-1, counted from the start of the body
  * @example
