@@ -53,6 +53,10 @@ export default class ProgressReporter implements Reporter {
 
 function printFile(file: TestModule, count: string): void {
   console.log(`${file.ok() ? 'ok    ' : 'FAILED'} ${count.padStart(7)} ${showFile(file)}`)
+  // A hook's error belongs to its suite, whose tests then only count as skipped.
+  for (const error of file.errors()) console.log(`       failed: ${showError(error)}`)
+  for (const suite of file.children.allSuites())
+    for (const error of suite.errors()) console.log(`       failed: ${suite.fullName}: ${showError(error)}`)
   for (const test of file.children.allTests()) {
     const result = test.result()
     if (result.state === 'failed') console.log(`       failed: ${test.fullName}: ${showError(result.errors[0])}`)

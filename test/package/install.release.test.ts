@@ -1,4 +1,5 @@
 // The commands of docs/start/install.md, with the newest dependencies that the version ranges allow.
+// Long: an install from a git URL fetches the development packages, and builds.
 import { existsSync } from 'node:fs'
 import { cp, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startMachines } from '../hosts/support/machines.ts'
 import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { checkout, execute, INSTALL_MS, installTools, npm, packedTarball } from '../support/installed.ts'
 import { NURSERY_OUTPUT, nurseryProgram } from './support/nursery-program.ts'
 
@@ -44,7 +46,7 @@ describe.each<[string, (project: string) => Promise<unknown>]>([
     project = await mkdtemp(join(work, 'project-'))
     await writeFile(join(project, 'package.json'), '{ "type": "module" }')
     await install(project)
-  }, INSTALL_MS)
+  }, deadline(INSTALL_MS))
 
   test("the tutorial's nursery runs", async () => {
     await writeFile(join(project, 'scene.ts'), nurseryProgram())

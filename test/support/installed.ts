@@ -9,6 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { lockForProcess, type ProcessLock } from '../../node/files/process-lock.ts'
+import { deadline } from './headroom.ts'
 
 export const checkout = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -40,14 +41,15 @@ export async function execute(
   command: string,
   args: readonly string[],
   cwd: string,
-  { timeout = INSTALL_MS, env = {} }: { timeout?: number; env?: NodeJS.ProcessEnv } = {},
+  { timeout = deadline(INSTALL_MS), env = {} }: { timeout?: number; env?: NodeJS.ProcessEnv } = {},
 ): Promise<string> {
   try {
     const options = { cwd, timeout, killSignal: 'SIGKILL' as const, env: { ...shellEnvironment(), ...env } }
     return (await promisify(execFile)(command, args, options)).stdout
   } catch (error) {
-    const { stdout, stderr } = error as { stdout?: string; stderr?: string }
-    throw new Error(`${command} ${args.join(' ')} failed\n${stdout ?? ''}\n${stderr ?? ''}`, { cause: error })
+    const { stdout, stderr, killed } = error as { stdout?: string; stderr?: string; killed?: boolean }
+    const outcome = killed === true ? `failed: it was killed after ${timeout} ms` : 'failed'
+    throw new Error(`${command} ${args.join(' ')} ${outcome}\n${stdout ?? ''}\n${stderr ?? ''}`, { cause: error })
   }
 }
 
