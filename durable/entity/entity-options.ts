@@ -72,8 +72,8 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    * If it refuses, a call, read or watch throws `NotGranted`, and a list or count leaves that key out.
    *
    * - If `allow` or `view` throws, the user gets an error without details, and the replica logs the cause.
-   * - `allow` is also asked when a page repeats a call whose answer was lost. If the first run removed that very user
-   *   from the room, the repeat throws `NotGranted` although the call has committed.
+   * - `allow` is also asked when a page repeats a call whose answer was lost. If the first run ended that very user's
+   *   access, the repeat throws `NotGranted` although the call has committed.
    * - A change that ends a user's access ends their watch at once, if a call in this mesh made it. A change from
    *   outside, such as `greenroom entities set`, can take longer.
    */
