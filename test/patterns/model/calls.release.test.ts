@@ -4,3 +4,12 @@ import { describeCalls } from './support/describe-calls.ts'
 import { pairwiseCombinations } from './support/scenarios.ts'
 
 describeCalls(pairwiseCombinations(), fixedSeeds(1)[0]!)
+
+// A search has found these two calls of a guest, which come too late for an actor's drain.
+describeCalls(
+  [
+    { way: 'guest', value: 'large', event: 'drain', moment: 'argument in transit' },
+    { way: 'guest', value: 'streamed', event: 'drain', moment: 'argument in transit' },
+  ],
+  467_674,
+)

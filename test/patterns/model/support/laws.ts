@@ -61,6 +61,8 @@ function* lawsOfCall(scenario: Scenario, name: 'first' | 'second', { ending, ste
   )
     if (runs === 0 && !isSaidUnstarted) yield 'it never started, and its error does not say so'
   if (scenario.event === 'drain' && ending.kind !== 'result' && runs > 0) yield 'a drain has cut it off'
+  if (scenario.event === 'drain' && mayMissDrain(scenario, name) && ending.kind !== 'result' && !isSaidUnstarted)
+    yield 'it came too late for a drain, and its error does not say that it never started'
   for (const step of steps)
     if (step.startsWith('failed with ') && !INTERRUPTED.some((code) => step.endsWith(` ${code}`)))
       yield `its function ${step}`
@@ -76,14 +78,25 @@ function allowedEndings(scenario: Scenario, name: 'first' | 'second'): string[] 
     // A result that was on its way may still be delivered.
     return ['result', event === 'cancel' ? 'the cancel' : 'DEADLINE_EXCEEDED']
   }
-  // An actor cannot wait for a guest's direct call that has not reached the gateway yet.
-  const isUnseen =
-    way === 'guest' && scenario.target === 'actor' && moment === 'argument in transit' && scenario.value === 'small'
-  if (event === 'drain' && (hasSpare(scenario) || (name === 'first' && !isUnseen))) return ['result']
+  if (event === 'drain' && mayMissDrain(scenario, name)) return ['result', 'ACTOR_DIED', 'remote DRAINING']
+  if (event === 'drain' && (hasSpare(scenario) || name === 'first')) return ['result']
   if (retries && (hasSpare(scenario) || event === 'cut link')) return ['result']
   // A guest's service has no member while the gateway is gone.
   const ofService = scenario.usesService && !hasSpare(scenario) ? ['NO_MEMBER'] : []
   return ['result', ...(event === 'cut link' ? ['ACTOR_DIED'] : STOPPED), ...ofService]
+}
+
+/**
+ * Whether a guest's call may reach the gateway after an actor's drain has begun, and cannot go to another actor. The
+ * actor does not wait for such a call, so that no guest can delay a drain.
+ */
+function mayMissDrain(scenario: Scenario, name: 'first' | 'second'): boolean {
+  const { way, target, moment, streamsArgument } = scenario
+  if (way !== 'guest' || target !== 'actor') return false
+  // A stream can be sent only once.
+  if (name === 'second') return hasSpare(scenario) && streamsArgument
+  // A call reaches the gateway with the last byte of a plain value, but before the first item of a stream.
+  return !hasSpare(scenario) && moment === 'argument in transit' && !streamsArgument
 }
 
 /** Whether another actor can take the call. */
