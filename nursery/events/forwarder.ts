@@ -25,14 +25,10 @@ export class Forwarder {
     this.#send = send
   }
 
-  /** Applies the parent's new filter. */
-  setFilter(wish: ObserveFilter): void {
-    this.#observation.forwardToParent(wish, (item) => {
-      this.#queue.push(item)
-      // Do not delay events: the actor may be killed, and its last events matter most.
-      if ('event' in item) this.#sendBatch()
-      else this.#timer ??= setTimeout(() => this.#sendBatch(), PASS_UP_MS).unref()
-    })
+  /** Applies the parent's new filter. With `fromStart`, it also applies to the items that the actor has kept. */
+  setFilter(wish: ObserveFilter, fromStart = false): void {
+    if (fromStart) for (const item of this.#observation.kept(wish)) this.#forward(item)
+    this.#observation.forwardToParent(wish, (item) => this.#forward(item))
   }
 
   /** Called when the parent acknowledges the last batch. */
@@ -47,6 +43,13 @@ export class Forwarder {
     clearTimeout(this.#timer)
     this.#timer = undefined
     while (!this.#queue.isEmpty) this.#send(this.#queue.take())
+  }
+
+  #forward(item: Observed): void {
+    this.#queue.push(item)
+    // Do not delay events: the actor may be killed, and its last events matter most.
+    if ('event' in item) this.#sendBatch()
+    else this.#timer ??= setTimeout(() => this.#sendBatch(), PASS_UP_MS).unref()
   }
 
   #sendBatch(): void {

@@ -10,6 +10,7 @@ import {
   readObserved,
   refOf,
   type RecallBounds,
+  timeOf,
   unionOf,
   type ObserveFilter,
 } from './observed.ts'
@@ -20,8 +21,8 @@ import { ObservedQueue } from './observed-queue.ts'
 export const MAX_OBSERVERS = 128
 /** A running child actor that can be observed. */
 export interface Observable extends ActorRef {
-  /** Sets which items the child forwards. */
-  observe(filter: ObserveFilter): void
+  /** Sets which items the child forwards. With `fromStart`, those that it has kept come first. */
+  observe(filter: ObserveFilter, fromStart?: boolean): void
   /** Returns the recent history of the child and its descendants. @throws Error on timeout */
   recall(bounds: RecallBounds): Promise<readonly Observed[]>
 }
@@ -64,7 +65,8 @@ export class Observation {
   /** Adds a running child. Returns a function that removes it. */
   add(child: Observable): () => void {
     this.#children.add(child)
-    if (selectsAnything(this.#childFilter)) child.observe(this.#childFilter)
+    // The child may log while it boots, or in a call that overtakes this filter.
+    if (selectsAnything(this.#childFilter)) child.observe(this.#childFilter, true)
     return () => this.#children.delete(child)
   }
 
@@ -101,12 +103,16 @@ export class Observation {
     return queue
   }
 
+  /** Returns the recent history of this actor alone, oldest first. */
+  kept(filter: ObserveFilter): Observed[] {
+    const events = filter.events ? this.#events.recent().map((event) => ({ event })) : []
+    const lines = this.#logs.recent().map((line) => ({ line }))
+    return [...events, ...lines].filter((item) => isWanted(item, filter)).sort((a, b) => timeOf(a) - timeOf(b))
+  }
+
   /** Returns the recent history of this actor and its descendants, oldest first. A child that times out is a `silent` item. */
   async recall(bounds: RecallBounds, alsoBelow = true): Promise<Observed[]> {
-    const own: Observed[] = [
-      ...(bounds.events ? this.#events.recent().map((event) => ({ event })) : []),
-      ...this.#logs.recent().map((line) => ({ line })),
-    ].filter((item) => isWanted(item, bounds))
+    const own = this.kept(bounds)
     const children = alsoBelow ? [...this.#children] : []
     const share = { ...bounds, timeoutMs: bounds.timeoutMs * 0.75 }
     const others = await Promise.all(children.map(async (child) => await recallChild(child, share)))

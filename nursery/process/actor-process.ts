@@ -252,12 +252,16 @@ export class ActorProcess implements Describable, Observable {
   }
 
   async recall(bounds: RecallBounds): Promise<readonly Observed[]> {
-    const items = await this.#ask(bounds.timeoutMs, (request) => ({ type: 'recall', request, bounds }))
+    const items = await this.#ask(bounds.timeoutMs, (request) => {
+      // The latest filter goes first, or a line between the history and that filter would be in neither.
+      this.#settings.observe.flush()
+      return { type: 'recall', request, bounds }
+    })
     return items as readonly Observed[]
   }
 
-  observe(wish: ObserveFilter): void {
-    this.#settings.observe.send({ type: 'observe', wish })
+  observe(wish: ObserveFilter, fromStart = false): void {
+    this.#settings.observe.send({ type: 'observe', wish, fromStart })
   }
 
   setLogLevel(level: LogLevel, forMs: number | undefined): void {

@@ -106,8 +106,11 @@ export type ParentMessage =
 /** Requests to a running actor. */
 export type ParentRequest =
   | { readonly type: 'describe'; readonly request: number; readonly bounds: TreeBounds }
-  /** Sets which future items the child forwards. `recall` asks for past items. */
-  | { readonly type: 'observe'; readonly wish: ObserveFilter }
+  /**
+   * Sets which future items the child forwards. `fromStart` adds those that a new child has kept so far; an older build
+   * ignores it. `recall` asks for past items.
+   */
+  | { readonly type: 'observe'; readonly wish: ObserveFilter; readonly fromStart?: boolean }
   | { readonly type: 'recall'; readonly request: number; readonly bounds: RecallBounds }
   /** Acknowledges an `observed` batch, so the child may send the next. */
   | { readonly type: 'taken' }

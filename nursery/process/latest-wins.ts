@@ -28,6 +28,11 @@ export class LatestWins {
     this.#send(message)
   }
 
+  /** Sends the waiting value now. The caller bounds how often it does so. */
+  flush(): void {
+    if (this.#waiting !== undefined) this.acknowledge()
+  }
+
   acknowledge(): void {
     clearTimeout(this.#ackTimer)
     this.#ackTimer = undefined

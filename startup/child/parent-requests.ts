@@ -31,7 +31,7 @@ export class ParentRequests {
         return this.#send({ type: 'recalled', request: message.request, items })
       }
       case 'observe':
-        this.#forwarder.setFilter(message.wish)
+        this.#forwarder.setFilter(message.wish, message.fromStart)
         return this.#send({ type: 'heard', what: 'observe' })
       case 'taken':
         return this.#forwarder.acknowledge()

@@ -232,3 +232,13 @@ test('a child that hears nothing has one wish to read, however often it changes,
   expect(sent.at(-1)).toEqual({ type: 'logLevel', level: 'info', forMs: 1_001 })
   expect(sent).toHaveLength(3)
 })
+
+test('a flush sends the latest wish at once, and nothing if the child has it already', () => {
+  const sent: ParentMessage[] = []
+  const latest = new LatestWins((message) => void sent.push(message))
+  const wishes = [1, 2, 3].map((forMs) => ({ type: 'logLevel', level: 'info', forMs }) as const)
+  for (const wish of wishes) latest.send(wish)
+  latest.flush()
+  latest.flush()
+  expect(sent).toEqual([wishes[0], wishes[2]])
+})
