@@ -1,3 +1,4 @@
+// Long: it waits for the leases of each release to run out.
 import { ALL_RELEASES } from '../support/released.ts'
 import { describeLeasesBeside } from './support/lease-cuts.ts'
 

@@ -1,4 +1,5 @@
 // Follows docs/start/tutorial.md on the installed package, with the programs and commands that the page shows.
+// Long: it plays every step in turn, twice.
 import { describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'

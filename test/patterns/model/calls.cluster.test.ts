@@ -1,3 +1,4 @@
+// Long: it plays a sample of the combinations, one after another.
 import { fixedSeeds } from '../../support/seeds.ts'
 import { describeCalls } from './support/describe-calls.ts'
 import { type Combination, sampleCombinations } from './support/scenarios.ts'
