@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
-import { expectAgreement, expectFoundEverywhere, namesIn } from './support/agreement.ts'
+import { expectAgreement, expectFoundEverywhere, expectSettled, namesIn } from './support/agreement.ts'
 import { type Member, shareSecret, startMember } from './support/member.ts'
 import { startNameServer } from './support/name-server.ts'
 import { type Host, makeNetwork, whyNoNetwork } from './support/network.ts'
@@ -56,7 +56,7 @@ describe.skipIf(reason !== undefined)(
       // the cable is in again: one mesh, wherever the name leads
       await names.lead(NAME, [two.address, three.address])
       network.heal()
-      await expectAgreement([first, second, third], ['first', 'second', 'third'], 30_000)
+      await expectSettled([first, second, third], ['first', 'second', 'third'], 30_000)
       await expectFoundEverywhere([first, second, third], ['first', 'second', 'third'])
       for (const member of [third, second, first]) await member.leave()
     }, 180_000)

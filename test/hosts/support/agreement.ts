@@ -14,32 +14,50 @@ export async function expectAgreement(
   ms: number,
   arbiter: 'one' | 'none' = 'one',
 ): Promise<void> {
+  const agree = async (): Promise<Sight[]> => await readAgreedSights(members, names, arbiter)
+  await eventually(`${members.map(({ name }) => name).join(', ')} agree`, agree, ms)
+}
+
+/**
+ * Like {@link expectAgreement}, and nobody suspects anybody. A suspicion from the time of a fault can run out just after
+ * the members agree, and its suspect is then missing until it has refuted the verdict.
+ */
+export async function expectSettled(members: readonly Member[], names: readonly string[], ms: number): Promise<void> {
+  const isSettled = async (): Promise<boolean> => {
+    const sights = await readAgreedSights(members, names, 'one')
+    const suspicious = members.filter((_, i) => sights[i]!.suspects.length > 0).map(({ name }) => name)
+    if (suspicious.length > 0) throw new Error(`${suspicious.join(', ')} still suspect somebody`)
+    return true
+  }
+  await eventually(`${members.map(({ name }) => name).join(', ')} agree, and suspect nobody`, isSettled, ms)
+}
+
+/** @throws Error that names the difference, unless the members agree */
+async function readAgreedSights(
+  members: readonly Member[],
+  names: readonly string[],
+  arbiter: 'one' | 'none',
+): Promise<Sight[]> {
   const expected = names.toSorted().join(' ')
-  await eventually(
-    `${members.map(({ name }) => name).join(', ')} agree`,
-    async () => {
-      const sights = await Promise.all(members.map((member) => member.sight()))
-      for (const [i, sight] of sights.entries()) {
-        const seen = namesIn(sight)
-        if (seen !== expected) throw new Error(`${members[i]?.name} sees ${difference(seen, expected)}`)
-      }
-      oneOf(
-        'digest',
-        members,
-        sights.map(({ digest }) => digest),
-      )
-      oneOf(
-        'arbiter',
-        members,
-        sights.map(({ arbiter }) => JSON.stringify(arbiter)),
-      )
-      const ruler = sights[0]?.arbiter ?? null
-      const known = members.some(({ id }) => id === ruler?.id)
-      if (arbiter === 'one' ? !known : ruler !== null) throw new Error(`the arbiter is ${JSON.stringify(ruler)}`)
-      return true
-    },
-    ms,
+  const sights = await Promise.all(members.map((member) => member.sight()))
+  for (const [i, sight] of sights.entries()) {
+    const seen = namesIn(sight)
+    if (seen !== expected) throw new Error(`${members[i]?.name} sees ${difference(seen, expected)}`)
+  }
+  oneOf(
+    'digest',
+    members,
+    sights.map(({ digest }) => digest),
   )
+  oneOf(
+    'arbiter',
+    members,
+    sights.map(({ arbiter }) => JSON.stringify(arbiter)),
+  )
+  const ruler = sights[0]?.arbiter ?? null
+  const known = members.some(({ id }) => id === ruler?.id)
+  if (arbiter === 'one' ? !known : ruler !== null) throw new Error(`the arbiter is ${JSON.stringify(ruler)}`)
+  return sights
 }
 
 export function namesIn({ actors }: Sight): string {

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { expectAgreement, expectFoundEverywhere } from './agreement.ts'
+import { expectAgreement, expectFoundEverywhere, expectSettled } from './agreement.ts'
 import { type Member, shareSecret, startMember } from './member.ts'
 import { makeNetwork, type Network } from './network.ts'
 
@@ -41,6 +41,6 @@ export async function startHosts(count: number, runtimeDir: string, quorum?: rea
 
 export async function expectHealed({ network, members, names }: Hosts): Promise<void> {
   network.heal()
-  await expectAgreement(members, names, HEALED_MS)
+  await expectSettled(members, names, HEALED_MS)
   await expectFoundEverywhere(members, names)
 }
