@@ -12,6 +12,8 @@ const MAX_SILENT_ATTEMPT_MS = 300_000
 /** Calls wait for a key that a silent replica's attempt holds for at most this long a silence. @limit Internal */
 // It is half the default timeout of a call, so that calls outlast the loss of a host.
 const MAX_SILENT_HOLD_MS = 15_000
+/** A new replica can claim work before gossip has brought its record. Others wait this long for it. @limit Internal */
+const NEW_REPLICA_MS = 10_000
 /** A replica that nobody has asked about for this long may have answered in between. */
 const FORGET_SILENCE_MS = 10_000
 
@@ -55,7 +57,7 @@ export class Claimants {
   /** The replicas of a kind that were lost in the last `ms`, and may still be running. */
   lostWithin(kind: string, ms: number): ActorRecord[] {
     const since = performance.now() - Math.min(ms, MAX_SILENT_ATTEMPT_MS)
-    const recent = [...this.#losses.values()].filter((loss) => loss.at > since && this.#mayLive(loss))
+    const recent = [...this.#losses.values()].filter((loss) => loss.at > since && this.#mayLive(loss.record))
     return recent.map(({ record }) => record).filter(({ modules }) => modules.includes(kind))
   }
 
@@ -66,7 +68,22 @@ export class Claimants {
     if (discovery.state.registry.get(peerId)?.inc === inc)
       return this.#isFit(kind, peerId) ? this.#noteAnswer(peerId) : this.#noteSilence(peerId, performance.now())
     const loss = this.#losses.get(peerId)
-    return loss?.record.inc === inc && this.#mayLive(loss) ? this.#noteSilence(peerId, loss.at) : Infinity
+    if (loss?.record.inc === inc) return this.#mayLive(loss.record) ? this.#noteSilence(peerId, loss.at) : Infinity
+    if (!this.#mayBeNew(peerId, inc)) return Infinity
+    const unknownMs = this.#noteSilence(peerId, performance.now())
+    return unknownMs < NEW_REPLICA_MS ? unknownMs : Infinity
+  }
+
+  /** Whether a replica that is neither visible nor lost may only be too new to be visible. */
+  #mayBeNew(peerId: string, inc: number): boolean {
+    const { registry } = this.#runtime.discovery.state
+    if ((registry.tombstone(peerId)?.inc ?? -1) >= inc) return false
+    const record = registry.stored(peerId)?.record
+    // Its record has arrived, and is hidden because its parent has ended or its root is taken for dead.
+    if (record !== undefined && record.inc >= inc) return record.inc === inc && this.#mayLive(record)
+    // One that is older than this tree is left from before a restart, which must not wait for it.
+    const root = registry.get(this.#runtime.root)
+    return root !== undefined && inc >= root.inc
   }
 
   #isFit(kind: string, peerId: string): boolean {
@@ -102,7 +119,7 @@ export class Claimants {
   }
 
   /** A root that has returned, left, or been seen to exit has settled the question. */
-  #mayLive({ record: { root } }: Loss): boolean {
+  #mayLive({ root }: ActorRecord): boolean {
     const { registry, exitedRoots } = this.#runtime.discovery.state
     const tombstone = registry.tombstone(root)
     return tombstone?.state === 'dead' && exitedRoots.get(root) !== tombstone.inc
