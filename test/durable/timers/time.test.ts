@@ -97,11 +97,13 @@ describe('a schedule', () => {
   test('runs once after downtime, for the first time that it has missed', async () => {
     using clock = clockAt('2031-01-01T00:00Z')
     const jobs = scheduled({ cron: '0 3 * * *' })
-    const { mesh, replicas, notesOf } = await serve(jobs)
+    const { mesh, replicas, notesOf, untilNotes } = await serve(jobs)
     await clock.advance(HOUR)
     await replicas[0]!.die()
     await clock.advance(5 * DAY)
     for (const name of ['b', 'c']) await mesh.startActor(name, { modules: [jobs] })
+    // If the next time came before this run had ended, the two would count as one.
+    await untilNotes('report', 1)
     await clock.advance(DAY)
     expect(await notesOf('report')).toEqual(['01-01T03:00', '01-06T03:00'])
   })
