@@ -1,8 +1,7 @@
 // In a deploy, a new replica can begin work before the old ones have its record. They must not take it for ended.
 import { expect, onTestFinished, test } from 'vitest'
-import { replicaState } from '../../durable/entity/feature.ts'
 import { pack, toBytes } from '../../durable/store/format.ts'
-import { currentActor, type Store } from '../../index.ts'
+import { currentActor } from '../../index.ts'
 import { delayInput } from '../../node/network/libp2p-internals/delay-input.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -10,7 +9,7 @@ import type { TestActor } from '../../testing/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { links, SWITCHED } from './fixtures/switched-store.ts'
 import { timer, write } from './store/support.ts'
-import { declareJobs, note, type Notes, serve, statsOf } from './timers/support.ts'
+import { declareJobs, note, type Notes, serve, statsOf, storeOf } from './timers/support.ts'
 import { declare, gate, serve as serveWorkflows } from './workflow/support.ts'
 
 /** These actors hear only each other. Unlike with `cutOff`, actors that start later do not reach them either. */
@@ -30,9 +29,6 @@ async function isolate(...actors: TestActor[]): Promise<Disposable> {
     },
   }
 }
-
-const storeOf = async (replica: TestActor): Promise<Store> =>
-  await replica.act(() => replicaState.of(currentRuntime())!.store)
 
 function mailJobs() {
   const held = gate()

@@ -2,14 +2,12 @@
 import { expect, test } from 'vitest'
 import { changeWork } from '../../../durable/admin/change-work.ts'
 import { writeOver } from '../../../durable/admin/contended-write.ts'
-import { replicaState } from '../../../durable/entity/feature.ts'
-import { currentActor, currentSignal, type Store, StoreFailed } from '../../../index.ts'
-import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
-import { cutOff, type TestActor } from '../../../testing/index.ts'
+import { currentActor, currentSignal, StoreFailed } from '../../../index.ts'
+import { cutOff } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { faults } from '../faulty-store.ts'
 import { links, SWITCHED } from '../fixtures/switched-store.ts'
-import { declareJobs, note, type Notes, serve, statsOf } from './support.ts'
+import { declareJobs, note, type Notes, serve, statsOf, storeOf } from './support.ts'
 
 /** A function with one attempt, which ignores its cancel and runs until the test lets it end. */
 function gatedJobs() {
@@ -25,9 +23,6 @@ function gatedJobs() {
   const untilRuns = async (count: number) => await eventually(`${count} runs have begun`, () => runs.length >= count)
   return { jobs, mail, runs, untilRuns, finish: gate.resolve }
 }
-
-const storeOf = async (replica: TestActor): Promise<Store> =>
-  await replica.act(() => replicaState.of(currentRuntime())!.store)
 
 test('a call and a send that reach another replica wait for the running timer, which runs once', async () => {
   const { jobs, mail, runs, untilRuns, finish } = gatedJobs()

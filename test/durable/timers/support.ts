@@ -1,4 +1,5 @@
 import { onTestFinished, vi } from 'vitest'
+import { replicaState } from '../../../durable/entity/feature.ts'
 import {
   entity,
   type EntityFunction,
@@ -7,8 +8,10 @@ import {
   type EntityStats,
   readVitals,
   type Self,
+  type Store,
 } from '../../../index.ts'
 import { redirectLogs } from '../../../node/actor/log.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { type FakeClock, fakeClock, openTestMesh, type TestActor } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
@@ -65,6 +68,10 @@ export async function serve(jobs: EntityKind<unknown[]>, count = 1, store = 'mem
 
 export async function statsOf(replica: TestActor): Promise<EntityStats> {
   return (await replica.act(() => readVitals())).entities![0]!
+}
+
+export async function storeOf(replica: TestActor): Promise<Store> {
+  return await replica.act(() => replicaState.of(currentRuntime())!.store)
 }
 
 /** A fake clock that begins at this time. */
