@@ -27,17 +27,16 @@ export async function readLedger(path: string, mesh: string): Promise<Ledger | u
   }
 }
 
-/** Merges changes saved by other local programs, then saves the ledger. Returns whether there were any. */
-export async function saveLedger(path: string, ledger: Ledger): Promise<boolean> {
+/** Merges changes saved by other local programs, then saves the ledger. */
+export async function saveLedger(path: string, ledger: Ledger): Promise<void> {
   const there = await readLedger(path, ledger.mesh).catch((error: unknown) => {
     // The file is sound, and may hold bans that this process lacks.
     if (shortageOf(error) !== undefined) throw error
     areaLog('discovery').warn(`overwriting an unreadable ledger: ${describeError(error)}`)
     return undefined
   })
-  const news = there !== undefined && mergeLedger(ledger, there)
+  if (there !== undefined) mergeLedger(ledger, there)
   await replacePrivateFile(path, JSON.stringify(textOf(ledger.content)))
-  return news
 }
 
 /** Adds the bans and the rotation of a stored ledger. Returns whether anything was new. */

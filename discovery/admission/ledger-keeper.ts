@@ -23,7 +23,7 @@ import type { Ledger, LedgerPeer } from './ledger.ts'
 import type { MeshFiles } from './mesh-files.ts'
 import { proves } from '../records/secret-proof.ts'
 import type { ActorRecord } from '../records/record.ts'
-import { FutureRotation, type Rotation } from './rotation.ts'
+import { FutureRotation, type Rotation, type SignedRotation } from './rotation.ts'
 
 /** Maximum concurrent outbound exchanges. @limit Internal */
 const MAX_TELLING = 16
@@ -78,6 +78,8 @@ export class LedgerKeeper {
   readonly #unlisten: () => void
   readonly #log = areaLog('discovery')
   readonly #closing = new AbortController()
+  /** The ledger's entries that this root has enforced. Neighbours and this machine's files both add new ones. */
+  readonly #enforced: WeakSet<SignedBan | SignedRotation>
   #round: NodeJS.Timeout | undefined
   #saveTimer: NodeJS.Timeout | undefined
   #sightingTimer: NodeJS.Timeout | undefined
@@ -94,6 +96,8 @@ export class LedgerKeeper {
     const { network, files, secrets, discovery } = options
     this.#options = options
     this.ledger = files.ledger
+    const { banEntries, rotation } = this.ledger
+    this.#enforced = new WeakSet(rotation === undefined ? banEntries : [...banEntries, rotation])
     this.#exchange = new LedgerExchange(network, this.ledger, secrets, {
       onNews: (news, from) => this.#merge(news, from),
       onWithheld: (rotation) => this.#awaitSecret(rotation),
@@ -118,17 +122,12 @@ export class LedgerKeeper {
     const { discovery, identity, self } = this.#options
     const present = [...discovery.state.registry.roots()].filter((root) => this.#isMember(root))
     const by = { id: self.id, name: self.name }
-    const { rotation } = this.ledger.rotate(
-      overlapMs,
-      [self.id, ...present.map(({ peerId }) => peerId)],
-      by,
-      identity,
-      now,
-    )
-    this.#apply()
+    const entry = this.ledger.rotate(overlapMs, [self.id, ...present.map(({ peerId }) => peerId)], by, identity, now)
+    this.#enforce([entry])
     await this.#save()
-    discovery.report({ type: 'rotated', epoch: rotation.epoch, by })
-    return { ...(await this.#announce()), epoch: rotation.epoch, until: now + overlapMs }
+    const { epoch } = entry.rotation
+    discovery.report({ type: 'rotated', epoch, by })
+    return { ...(await this.#announce()), epoch, until: now + overlapMs }
   }
 
   /** Bans or unbans a member. */
@@ -141,7 +140,7 @@ export class LedgerKeeper {
     const { identity, self } = this.#options
     const by = { id: self.id, name: self.name }
     const entry = this.ledger.ban(peer, name, banned, why, by, identity, Date.now())
-    this.#apply()
+    this.#enforce([entry])
     await this.#save()
     this.#reportBan(entry)
     return { ...(await this.#announce(peer)), ban: entry.ban }
@@ -197,10 +196,10 @@ export class LedgerKeeper {
   }
 
   #merge({ rotation, bans }: LedgerUpdate, from: LedgerPeer): void {
-    const fresh = bans.filter((entry) => this.ledger.mergeBan(entry))
+    for (const entry of bans) this.ledger.mergeBan(entry)
     const merged = rotation === undefined ? 'known' : this.ledger.mergeRotation(rotation, from, Date.now())
     if (merged === 'refused') this.#log.warn(`ignored an unauthorised secret rotation from ${from.id.slice(-8)}`)
-    this.#onMerged(fresh, merged === 'taken')
+    if (this.#handleNews()) this.#saveSoon()
   }
 
   /** One neighbour withheld a newer secret. Warns unless another sends it soon. */
@@ -217,17 +216,22 @@ export class LedgerKeeper {
     this.#withheldTimer.unref()
   }
 
-  #onMerged(fresh: readonly SignedBan[], rotated: boolean): void {
-    if (fresh.length === 0 && !rotated) return
-    this.#apply()
-    this.#saveSoon()
-    for (const entry of fresh) this.#reportBan(entry)
-    const rotation = this.ledger.rotation?.rotation
-    if (rotated && rotation !== undefined) {
-      this.#log.info(`${rotation.by.name} has changed the secret of the mesh`)
-      this.#options.discovery.report({ type: 'rotated', epoch: rotation.epoch, by: rotation.by })
-    }
+  /** Enforces, reports and passes on the entries that others have added. Returns whether there were any. */
+  #handleNews(): boolean {
+    const { banEntries, rotation } = this.ledger
+    const bans = banEntries.filter((entry) => !this.#enforced.has(entry))
+    const rotations = rotation === undefined || this.#enforced.has(rotation) ? [] : [rotation]
+    if (bans.length === 0 && rotations.length === 0) return false
+    this.#enforce([...bans, ...rotations])
+    for (const entry of bans) this.#reportBan(entry)
+    for (const entry of rotations) this.#reportRotation(entry)
     void this.#syncNeighbours()
+    return true
+  }
+
+  #reportRotation({ rotation: { epoch, by } }: SignedRotation): void {
+    this.#log.info(`${by.name} has changed the secret of the mesh`)
+    this.#options.discovery.report({ type: 'rotated', epoch, by })
   }
 
   #reportBan({ ban }: SignedBan): void {
@@ -235,6 +239,11 @@ export class LedgerKeeper {
     const { peer, banned, by, why } = ban
     if (banned && peer === self.id) this.#log.error(`${by.name} has banned this actor from the mesh: ${why}`)
     discovery.report({ type: banned ? 'banned' : 'unbanned', ban })
+  }
+
+  #enforce(entries: readonly (SignedBan | SignedRotation)[]): void {
+    for (const entry of entries) this.#enforced.add(entry)
+    this.#apply()
   }
 
   /** Applies the ledger's secrets and bans to this root and its children. */
@@ -323,10 +332,10 @@ export class LedgerKeeper {
       if (this.ledger.newest !== newest) return this.#options.discovery.hint([{ peerId: peer, addrs, eager: true }])
       const answer = await renew({ peer, addrs, identity, ledger: this.ledger, signal })
       const from = { id: peer, hasNewest: false }
-      const fresh = answer.bans.filter((entry) => this.ledger.mergeBan(entry))
+      for (const entry of answer.bans) this.ledger.mergeBan(entry)
       const merged =
         answer.rotation === undefined ? 'known' : this.ledger.mergeRotation(answer.rotation, from, Date.now(), true)
-      this.#onMerged(fresh, merged === 'taken')
+      if (this.#handleNews()) this.#saveSoon()
       if (merged !== 'taken') throw new Error(`${peer.slice(-8)} did not send a newer secret`)
       this.#renewBackoff.reset()
       this.#options.discovery.hint([{ peerId: peer, addrs, eager: true }])
@@ -365,14 +374,12 @@ export class LedgerKeeper {
     this.#sightingTimer = undefined
     const write = async (): Promise<void> => {
       try {
-        // Another local program made a change, and reports it itself.
-        if (await this.#options.files.save()) {
-          this.#apply()
-          void this.#syncNeighbours()
-        }
+        await this.#options.files.save()
       } catch (error) {
         this.#log.error(`bans and secret of the mesh could not be saved: ${describeError(error)}`)
       }
+      // A save first merges what other local programs have saved, also if its write then fails.
+      this.#handleNews()
     }
     this.#saved = this.#saved.then(write)
     await this.#saved

@@ -48,8 +48,8 @@ export interface MeshFiles {
   readonly profile: string
   /** Stores the identity of an actor name from one start to the next. */
   keyFor(name: string): KeyStore
-  /** Saves the ledger and the secret. Returns whether another program of this machine had saved something new. */
-  save(): Promise<boolean>
+  /** Adds to the ledger what other programs of this machine have saved, then saves it and the secret. */
+  save(): Promise<void>
   /** The secrets that open connections, as another program of this machine may have saved them meanwhile. */
   readSecrets(): Promise<readonly TimedSecret[]>
 }
@@ -127,13 +127,12 @@ async function openDurable(
   const copySecret = async (): Promise<void> => {
     if (runtime === paths.session) await createRuntimeSecret(runtime, ledger.newest)
   }
-  const keep = async (): Promise<boolean> => {
-    const news = await saveLedger(paths.ledger, ledger)
+  const keep = async (): Promise<void> => {
+    await saveLedger(paths.ledger, ledger)
     const saved = await readMembership(paths)
     if (saved === undefined || !Buffer.from(saved.secret).equals(ledger.newest))
       await saveMembership(paths, { ...(saved ?? membership), secret: ledger.newest })
     for (const folder of folders) await updateRuntimeSecret(folder, ledger.newest)
-    return news
   }
   // The next process that may write to the state directory copies these changes there.
   const orInRuntime = async <T>(saving: Promise<T>, fallback: () => Promise<T>): Promise<T> => {
@@ -185,10 +184,9 @@ function warnOnce(warning: string): void {
   lastWarning = warning
 }
 
-async function saveInRuntime(runtime: string, ledger: Ledger): Promise<boolean> {
-  const news = await saveLedger(join(runtime, 'ledger.json'), ledger)
+async function saveInRuntime(runtime: string, ledger: Ledger): Promise<void> {
+  await saveLedger(join(runtime, 'ledger.json'), ledger)
   await updateRuntimeSecret(runtime, ledger.newest)
-  return news
 }
 
 /** Keeps everything in the runtime folder, as the first release did. */

@@ -1,6 +1,9 @@
+import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import { banMember, discovery, rotateSecret, unbanMember, waitForActor } from '../../../index.ts'
-import { openTestMesh } from '../../../testing/index.ts'
+import { meshPaths } from '../../../discovery/admission/mesh-paths.ts'
+import { banMember, discovery, findActor, rotateSecret, unbanMember, waitForActor } from '../../../index.ts'
+import { cutOff, openTestMesh, type TestActor } from '../../../testing/index.ts'
+import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { within } from '../../support/within.ts'
 
@@ -28,4 +31,45 @@ test('another root reports a ban, an unban and a rotation with their author', as
   expect(await within('the events', heard)).toMatchObject(
     ['banned', 'unbanned', 'rotated'].map((type) => ({ type, by })),
   )
+})
+
+/** Collects the bans and rotations that a root reports, until it reports an unban. */
+function followChanges(root: TestActor): { readonly changes: string[]; readonly ended: Promise<void> } {
+  const changes: string[] = []
+  const ended = root.act(async () => {
+    for await (const event of discovery.events()) {
+      if (event.type === 'unbanned') return
+      if (event.type === 'banned' || event.type === 'rotated') changes.push(`${event.type} by ${event.by.name}`)
+    }
+  })
+  return { changes, ended }
+}
+
+// A root reads its machine's files whenever it saves them, which can be before the change arrives over the network.
+test.each([
+  ['', async () => {}],
+  [', although its own save fails', async () => await writeFile(meshPaths('studio').membership, 'damaged')],
+])("a root enforces and reports once what it first finds in its machine's files%s", async (_, damage) => {
+  await using mesh = await openTestMesh({ mesh: 'studio' })
+  const operator = await mesh.startActor('operator', { machine: 'shared' })
+  const witness = await mesh.startActor('witness', { machine: 'shared' })
+  const [suspect, other] = [await mesh.startActor('suspect'), await mesh.startActor('other')]
+  await witness.act(() => Promise.all([waitForActor('suspect'), waitForActor('other')]))
+  const [made, heard] = [followChanges(operator), followChanges(witness)]
+  const announced: Promise<unknown>[] = []
+  {
+    using _partition = cutOff(operator)
+    announced.push(operator.act(() => banMember(suspect.id)))
+    announced.push(operator.act(() => rotateSecret()))
+    await eventually('the operator has saved both', () => made.changes.length === 2)
+    await witness.act(damage)
+    announced.push(witness.act(() => banMember(other.id)))
+    await eventually('the witness has saved its own ban', () => heard.changes.includes('banned by witness'))
+    expect(await witness.act(() => findActor('suspect'))).toBeUndefined()
+  }
+  await Promise.all(announced)
+  await operator.act(() => unbanMember(suspect.id))
+  await within('the unban', Promise.all([made.ended, heard.ended]))
+  const all = ['banned by operator', 'banned by witness', 'rotated by operator']
+  expect([made.changes.toSorted(), heard.changes.toSorted()]).toEqual([all, all])
 })
