@@ -16,7 +16,7 @@ const limit = deadline(60_000)
  * cores of CI. Roots in separate processes give each other 150 ms for a probe and 1.5 s for a lease, so they get fewer.
  * Release tests wait more, and use the `lan` profile. A search loads the machine by itself.
  */
-const WORKERS: Record<Tier, number> = { quick: 3, process: 3, cluster: 2, release: 3, search: 1 }
+const WORKERS: Record<Tier, number> = { quick: 3, process: 3, cluster: 2, release: 3, ecosystem: 3, search: 1 }
 
 export default defineConfig({
   test: {

@@ -49,6 +49,7 @@ const { values, positionals } = orExit(() =>
       only: { type: 'string' },
       ci: { type: 'boolean' },
       release: { type: 'boolean' },
+      ecosystem: { type: 'boolean' },
       search: { type: 'boolean' },
       area: { type: 'string', multiple: true },
       resume: { type: 'boolean' },
@@ -91,7 +92,7 @@ function orExit<T>(read: () => T): T {
 function chosenChecks(): string[] {
   const all = Object.keys(checks)
   if (values.only === undefined) {
-    if (namesFiles || values.search === true) return ['tests']
+    if (namesFiles || values.search === true || values.ecosystem === true) return ['tests']
     if (values.release === true) return all
     return ['types', 'lint', 'format', 'unused', ...(values.ci === true ? ['package'] : []), 'tests']
   }
@@ -104,6 +105,7 @@ function chosenChecks(): string[] {
 
 function chosenTiers(): readonly Tier[] {
   if (values.search === true) return ['search']
+  if (values.ecosystem === true) return ['ecosystem']
   if (values.release === true) return values.ci === true || namesFiles ? RELEASE_TIERS : ['release']
   if (values.ci === true) return CI_TIERS
   // A search takes long, so a part of a path selects one only by naming its tier.

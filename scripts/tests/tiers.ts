@@ -3,14 +3,14 @@ import { globSync } from 'node:fs'
 import { root } from '../run-command.ts'
 
 /** In the order in which they run. */
-export const TIERS = ['quick', 'process', 'cluster', 'release', 'search'] as const
+export const TIERS = ['quick', 'process', 'cluster', 'release', 'ecosystem', 'search'] as const
 
 export type Tier = (typeof TIERS)[number]
 
 /** The tiers that must pass before a release. A search draws new seeds, so it may fail without a change. */
 export const RELEASE_TIERS: readonly Tier[] = TIERS.filter((tier) => tier !== 'search')
 
-export const CI_TIERS: readonly Tier[] = RELEASE_TIERS.filter((tier) => tier !== 'release')
+export const CI_TIERS: readonly Tier[] = ['quick', 'process', 'cluster']
 
 /** Tells vitest's configuration the path of a file that lists the test files to run, one on each line. */
 export const FILES_VARIABLE = 'GREENROOM_TEST_FILES'

@@ -24,7 +24,7 @@ declare const nursery: Nursery, portal: Portal, main: () => Promise<void>
 /** A snippet that imports values from greenroom or from a file beside it must import all that it uses. */
 const IS_COMPLETE = /^import \{.*\} from '(?:greenroom(?:\/web)?|\.\/.+)'$/m
 
-/** Quoted examples are checked as files, and web.release.test.ts checks the snippet that needs examples/web. */
+/** Quoted examples are checked as files, and web.ecosystem.test.ts checks the snippet that needs examples/web. */
 function snippetsOf(page: string): string[] {
   const text = readFileSync(join(checkout, `docs/${page}.md`), 'utf8')
   const snippets = [...text.matchAll(/(?<!-->\n)^```ts\n([^]*?)^```/gm)].map(([, code]) => code!)

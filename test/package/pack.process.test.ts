@@ -140,7 +140,7 @@ describe('the package', () => {
     expect(await readFile(command, 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/)
   })
 
-  // The oldest supported Node. The release tier tries the others.
+  // The oldest supported Node. The ecosystem tier tries the others.
   describeOnNode('22.18.0', () => project)
 
   test('has the full licence of every bundled package', async () => {
