@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../support/postgres.ts'
-import { releasesSince } from '../support/released.ts'
+import { type Release, releasesSince } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { BankMachine, poll, stop } from './support/bank-machine.ts'
 import { asPackage } from './support/builds.ts'
@@ -44,8 +44,11 @@ async function main() {
 await run(main, { store: process.argv[2], modules: [jobs], profile: 'lan' })
 `
 
-/** The last migration of each store in release 0.4.0. */
-const MIGRATIONS = { SQLite: 2, PostgreSQL: 3 }
+/** The last migration of each store in each release. */
+const MIGRATIONS: Partial<Record<Release, Record<string, number>>> = {
+  '0.4.0': { SQLite: 2, PostgreSQL: 3 },
+  '0.5.0': { SQLite: 3, PostgreSQL: 4 },
+}
 
 let postgres: Postgres | undefined
 beforeAll(async () => {
@@ -78,7 +81,7 @@ describe.each(releasesSince('0.4.0'))('the work that release %s has stored', { t
         await poll('all work has failed', async () => (await jobs.failing()).length === 4)
         await poll('the schedule has run', async () => (await jobs.stateOf('tick')).length > 0)
       }
-      expect(await lastMigration(kind, store)).toBe(MIGRATIONS[kind])
+      expect(await lastMigration(kind, store)).toBe(MIGRATIONS[release]![kind])
       const failing = await jobs.failing()
       expect(failing.map(({ status }) => status)).toEqual(['parked', 'parked', 'failing', 'failing'])
       expect(failing).toEqual(await new StoredJobs(older, store).failing())

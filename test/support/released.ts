@@ -3,7 +3,13 @@ import { join } from 'node:path'
 import { cachedFolder, checkout, execute, npm } from './installed.ts'
 
 /** The commit of each release. Every later build shares a mesh with it and opens its files. */
-const RELEASES = { '0.1.0': 'ef31394', '0.2.0': '88d4574', '0.3.0': '220ada92', '0.4.0': '4f4197bb' } as const
+const RELEASES = {
+  '0.1.0': 'ef31394',
+  '0.2.0': '88d4574',
+  '0.3.0': '220ada92',
+  '0.4.0': '4f4197bb',
+  '0.5.0': 'e70fdcbb',
+} as const
 
 /** Development packages that a release needs neither to run nor to build. They are most of a full install. */
 const UNUSED_TOOLS = [
