@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { run } from '../../index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { execute, INSTALL_MS } from '../support/installed.ts'
-import { ALL_RELEASES, releasedBuild } from '../support/released.ts'
+import { ALL_RELEASES, oldestAndNewest, releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { accounts, statement } from './fixtures/guarded.ts'
 
@@ -34,7 +34,7 @@ async function main() {
 }
 await run(main, { ...${JSON.stringify(mesh)}, name: 'released' })`
 
-test.each(ALL_RELEASES)(
+test.each(oldestAndNewest(ALL_RELEASES))(
   'release %s calls, watches and lists entities by key, and observes their member',
   { timeout: INSTALL_MS },
   async (release) => {

@@ -9,7 +9,7 @@ import { currentActor, expose, findActors, groupMembers, openNursery, run, servi
 import { tasks, work } from '../patterns/pool/fixtures/tasks.ts'
 import { eventually } from '../support/eventually.ts'
 import { INSTALL_MS } from '../support/installed.ts'
-import { ALL_RELEASES, releasedBuild } from '../support/released.ts'
+import { ALL_RELEASES, oldestAndNewest, releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 
 const folder = useRuntimeDir()
@@ -29,7 +29,7 @@ async function crash(id) {
 const modules = [expose(import.meta, { crash }, 'shop')]
 await run(() => sleep(600_000), { ...${JSON.stringify(mesh)}, name: 'released', modules, groups: ['shop'] })`
 
-test.each(ALL_RELEASES)(
+test.each(oldestAndNewest(ALL_RELEASES))(
   'a call that release %s refuses goes elsewhere, and that release sees a crash as a death',
   { timeout: INSTALL_MS },
   async (release) => {

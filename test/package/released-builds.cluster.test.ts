@@ -10,7 +10,7 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Program, startProgram } from '../support/program.ts'
-import { ALL_RELEASES, type Release, releasedBuild } from '../support/released.ts'
+import { ALL_RELEASES, oldestAndNewest, type Release, releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { ask, count, fail, listen, mixed, publish, take, whoAmI } from './fixtures/released-root.ts'
 
@@ -31,7 +31,7 @@ async function startReleased(release: Release): Promise<Program> {
   })
 }
 
-test.each(ALL_RELEASES)(
+test.each(oldestAndNewest(ALL_RELEASES))(
   'this build joins a mesh of %s, shares its calls and claims, and takes over as arbiter',
   { timeout: INSTALL_MS },
   async (release) => {

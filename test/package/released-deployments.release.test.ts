@@ -4,7 +4,7 @@ import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { freePort, Site } from '../deploy/site.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
-import { releasesSince } from '../support/released.ts'
+import { oldestAndNewest, releasesSince } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { answersOf, useMachines } from './support/use-machines.ts'
 
@@ -20,7 +20,7 @@ if (import.meta.main)
   await run(async () => console.log(JSON.stringify(await openPool({ modules: [bank], on: 'alpha', size: 1 }, ask))))
 `
 
-describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }, (release) => {
+describe.each(oldestAndNewest(releasesSince('0.3.0')))('with release %s', { timeout: INSTALL_MS }, (release) => {
   test.each([
     { ofLaptop: GREENROOM_VERSION, ofHost: release },
     { ofLaptop: release, ofHost: GREENROOM_VERSION },
@@ -79,24 +79,28 @@ describe('with release 0.3.0, which has no folders and no settings', { timeout: 
   })
 })
 
-describe.each(releasesSince('0.4.0'))('a folder with settings, and release %s', { timeout: INSTALL_MS }, (release) => {
-  test.each([
-    { ofLaptop: GREENROOM_VERSION, ofHost: release },
-    { ofLaptop: release, ofHost: GREENROOM_VERSION },
-  ])('$ofLaptop deploys it with a trial on a host of $ofHost, and rolls it back', async ({ ofLaptop, ofHost }) => {
-    const laptop = machine('laptop', ofLaptop)
-    const host = machine('alpha', ofHost)
-    await using root = await host.up('alpha')
-    await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
-    const site = new Site(runtime.path, await freePort())
+describe.each(oldestAndNewest(releasesSince('0.4.0')))(
+  'a folder with settings, and release %s',
+  { timeout: INSTALL_MS },
+  (release) => {
+    test.each([
+      { ofLaptop: GREENROOM_VERSION, ofHost: release },
+      { ofLaptop: release, ofHost: GREENROOM_VERSION },
+    ])('$ofLaptop deploys it with a trial on a host of $ofHost, and rolls it back', async ({ ofLaptop, ofHost }) => {
+      const laptop = machine('laptop', ofLaptop)
+      const host = machine('alpha', ofHost)
+      await using root = await host.up('alpha')
+      await laptop.greenroom('join', await host.greenroom('invite', '--address', root.address))
+      const site = new Site(runtime.path, await freePort())
 
-    await laptop.greenroom('deploy', site.write('one'), ...site.flags, '--env', 'A=1', '--trial', '1s')
-    await laptop.greenroom('deploy', site.write('two'), '--env', 'A=2')
-    expect(await answersOf(site)).toEqual({ edition: 'two', variable: '2' })
-    await laptop.greenroom('deploy', 'site', '--rollback')
-    expect(await answersOf(site)).toEqual({ edition: 'one', variable: '1' })
-  })
-})
+      await laptop.greenroom('deploy', site.write('one'), ...site.flags, '--env', 'A=1', '--trial', '1s')
+      await laptop.greenroom('deploy', site.write('two'), '--env', 'A=2')
+      expect(await answersOf(site)).toEqual({ edition: 'two', variable: '2' })
+      await laptop.greenroom('deploy', 'site', '--rollback')
+      expect(await answersOf(site)).toEqual({ edition: 'one', variable: '1' })
+    })
+  },
+)
 
 describe('with release 0.4.0, which has no release command, assets, exec or restart', { timeout: INSTALL_MS }, () => {
   test('a host of that release is named, and nothing runs there', async () => {

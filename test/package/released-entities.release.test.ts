@@ -5,10 +5,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../support/postgres.ts'
-import { releasesSince } from '../support/released.ts'
+import { oldestAndNewest, releasesSince } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { BankMachine, outputOf, poll, stop } from './support/bank-machine.ts'
-import { asPackage, type Build } from './support/builds.ts'
+import { asPackage } from './support/builds.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -124,24 +124,16 @@ async function exportTo(name: string, machine: BankMachine, store: string): Prom
   return file
 }
 
-describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }, (release) => {
-  let released: Build
-  let current: Build
-  beforeAll(async () => {
-    released = await asPackage(release)
-    current = await asPackage()
-  }, INSTALL_MS)
+describe.each(['SQLite', 'PostgreSQL'])('on %s', { timeout: INSTALL_MS }, (kind) => {
+  const reason = kind === 'PostgreSQL' ? whyNoPostgres() : undefined
 
-  describe.each(['SQLite', 'PostgreSQL'])('on %s', (kind) => {
-    const reason = kind === 'PostgreSQL' ? whyNoPostgres() : undefined
-
-    test('a member of each build serves one store with its timers and sends, and each build calls both', async ({
-      skip,
-    }) => {
+  test.for(oldestAndNewest(releasesSince('0.3.0')))(
+    'replicas of %s and of this build serve one store with its timers and sends, and each build calls both',
+    async (release, { skip }) => {
       skip(reason !== undefined, reason)
       const store = await newStore(kind, 'shared')
-      const older = new BankMachine(join(runtime.path, 'old'), released)
-      const newer = new BankMachine(join(runtime.path, 'new'), current)
+      const older = new BankMachine(join(runtime.path, 'old'), await asPackage(release))
+      const newer = new BankMachine(join(runtime.path, 'new'), await asPackage())
       await using root = await older.up('alpha')
       await newer.greenroom('join', await older.greenroom('invite', '--address', root.address))
       await using _old = await startMember(older, 'old', store)
@@ -156,17 +148,20 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
           deferred: ['{ cents: 3154 }', '{ cents: 3154 }'],
         })
       }
-    })
+    },
+  )
 
-    test('its store and its export open whole in this build', async ({ skip }) => {
+  test.for(releasesSince('0.3.0'))(
+    'a store and an export of %s open whole in this build',
+    async (release, { skip }) => {
       skip(reason !== undefined, reason)
       const store = await newStore(kind, 'written')
-      const machine = new BankMachine(runtime.path, released)
+      const machine = new BankMachine(runtime.path, await asPackage(release))
       await fill(machine, store)
       const theirs = await exportTo('theirs.jsonl', machine, store)
       expect(readFileSync(theirs, 'utf8')).toMatch(/"type":"end","entities":[1-9],"timers":2,"receipts":[1-9]/)
 
-      machine.install(current)
+      machine.install(await asPackage())
       const ours = await exportTo('ours.jsonl', machine, store)
       expect(readFileSync(ours, 'utf8')).toBe(readFileSync(theirs, 'utf8'))
       await expectWhole(machine, store)
@@ -174,6 +169,6 @@ describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }
       const imported = await newStore(kind, 'imported')
       await machine.greenroom('entities', 'import', theirs, '--store', imported)
       await expectWhole(machine, imported)
-    })
-  })
+    },
+  )
 })

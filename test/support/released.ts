@@ -42,6 +42,11 @@ export function releasesSince(first: Release): Release[] {
   return ALL_RELEASES.slice(ALL_RELEASES.indexOf(first))
 }
 
+/** The first and the last of these releases. A test of a mixed mesh plays only those, because each start is costly. */
+export function oldestAndNewest(releases: readonly Release[]): Release[] {
+  return releases.filter((_, index) => index === 0 || index === releases.length - 1)
+}
+
 /** The folder of a release's sources and dependencies. Import its `index.ts`, or run its `cli/index.ts`. */
 export async function releasedBuild(release: Release = '0.1.0'): Promise<string> {
   const commit = RELEASES[release]

@@ -4,7 +4,7 @@ import { invite, run, waitForActor } from '../../../index.ts'
 import { joinMesh } from '../../../web/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
-import { releasesBefore } from '../../support/released.ts'
+import { oldestAndNewest, releasesBefore } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greet, MESH } from './fixtures/mixed-rooms.ts'
 import { CAN, enterHall, openSite, startMember, TOO_OLD, untilMembers } from './mixed-members.ts'
@@ -13,17 +13,21 @@ import { collect, patiently } from './support.ts'
 const folder = useRuntimeDir()
 expectNothingLeft()
 
-describe.each(releasesBefore('0.4.0'))('an actor of release %s', { timeout: INSTALL_MS }, (release) => {
-  test('runs no function for a user', async () => {
-    await run(async () => {
-      await using _old = await startMember(folder.path, release)
-      await using site = await openSite()
-      using ada = await site.join('ada')
-      await expect(ada.portal('old').call('door#greet')).rejects.toThrow(TOO_OLD)
-      expect(await (await waitForActor('old')).run(greet)).toBe(1)
-    }, MESH)
-  })
-})
+describe.each(oldestAndNewest(releasesBefore('0.4.0')))(
+  'an actor of release %s',
+  { timeout: INSTALL_MS },
+  (release) => {
+    test('runs no function for a user', async () => {
+      await run(async () => {
+        await using _old = await startMember(folder.path, release)
+        await using site = await openSite()
+        using ada = await site.join('ada')
+        await expect(ada.portal('old').call('door#greet')).rejects.toThrow(TOO_OLD)
+        expect(await (await waitForActor('old')).run(greet)).toBe(1)
+      }, MESH)
+    })
+  },
+)
 
 describe.each(['0.3.0'] as const)('a member of release %s', { timeout: INSTALL_MS }, (release) => {
   test("still serves an invited page's calls and watches, and leaves its queries to a new one", async () => {

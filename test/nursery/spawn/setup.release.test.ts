@@ -6,7 +6,7 @@ import { openNursery, run, waitForActor } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { type Program, startProgram } from '../../support/program.ts'
-import { type Release, releasedBuild, releasesBefore, releasesSince } from '../../support/released.ts'
+import { oldestAndNewest, type Release, releasedBuild, releasesBefore, releasesSince } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { hosted, prepare } from './fixtures/released-host.ts'
 
@@ -28,7 +28,7 @@ async function startHost(release: Release): Promise<Program> {
   })
 }
 
-test.each(releasesSince('0.3.0'))(
+test.each(oldestAndNewest(releasesSince('0.3.0')))(
   "an actor with a set-up joins its groups on a host of %s, which also passes staleCode: 'refuse'",
   { timeout: INSTALL_MS },
   async (release) => {

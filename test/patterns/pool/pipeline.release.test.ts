@@ -21,7 +21,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
-import { releasedBuild, releasesBefore, releasesSince } from '../../support/released.ts'
+import { oldestAndNewest, releasedBuild, releasesBefore, releasesSince } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { echo, type Job, tasks, work } from './fixtures/tasks.ts'
 import { delayWorkers, tasksInWorker } from './support/distance.ts'
@@ -188,15 +188,19 @@ test.each(releasesBefore('0.3.0'))(
   },
 )
 
-test.each(releasesSince('0.3.0'))('a worker of %s gets tasks ahead', { timeout: INSTALL_MS }, async (release) => {
-  const env = { RELEASED_LIBRARY: pathToFileURL(join(await releasedBuild(release), 'index.ts')).href }
-  await withHost('../../nursery/spawn/fixtures/released-host.ts', env, () =>
-    openPool({ modules: [hosted], on: 'old', size: 1 }, async (pool) => {
-      delayWorkers(pool, 100)
-      const waiting: number[] = []
-      for await (const _ of pool.map(prepare, [...ALL, ...ALL], { retry: 'idempotent' }))
-        waiting.push(tasksInWorker(pool))
-      expect(Math.max(...waiting)).toBeGreaterThan(1)
-    }),
-  )
-})
+test.each(oldestAndNewest(releasesSince('0.3.0')))(
+  'a worker of %s gets tasks ahead',
+  { timeout: INSTALL_MS },
+  async (release) => {
+    const env = { RELEASED_LIBRARY: pathToFileURL(join(await releasedBuild(release), 'index.ts')).href }
+    await withHost('../../nursery/spawn/fixtures/released-host.ts', env, () =>
+      openPool({ modules: [hosted], on: 'old', size: 1 }, async (pool) => {
+        delayWorkers(pool, 100)
+        const waiting: number[] = []
+        for await (const _ of pool.map(prepare, [...ALL, ...ALL], { retry: 'idempotent' }))
+          waiting.push(tasksInWorker(pool))
+        expect(Math.max(...waiting)).toBeGreaterThan(1)
+      }),
+    )
+  },
+)
