@@ -93,7 +93,7 @@ export { deferReady } from './deploy/actor/defer-ready.ts'
 
 // # Entities
 // See docs/guides/entities.md and docs/operations/stores.md.
-export { entity } from './durable/entity/entity.ts'
+export { entity } from './durable/client/entity.ts'
 export type {
   Entity,
   EntityCallOptions,
@@ -101,7 +101,7 @@ export type {
   EntityKind,
   EntityListOptions,
   Self,
-} from './durable/entity/entity-types.ts'
+} from './durable/kind/entity-types.ts'
 export type {
   EntityLimits,
   EntityMigration,
@@ -109,7 +109,7 @@ export type {
   EntityRequest,
   EntityRetryOptions,
   EntityScheduleOptions,
-} from './durable/entity/entity-options.ts'
+} from './durable/kind/entity-options.ts'
 export type {
   AnyFields,
   EntityFilter,
@@ -119,12 +119,12 @@ export type {
   FieldComparison,
   FieldValue,
   FoundEntity,
-} from './durable/entity/query-types.ts'
-export type { TypedKind, TypedWorkflow } from './durable/entity/page-types.ts'
+} from './durable/kind/query-types.ts'
+export type { TypedKind, TypedWorkflow } from './durable/kind/page-types.ts'
 
 // # Workflows
 // See docs/guides/workflows.md.
-export { workflow } from './durable/workflow/workflow.ts'
+export { workflow } from './durable/client/workflow.ts'
 export type {
   Flow,
   FlowNursery,
@@ -137,8 +137,8 @@ export type {
   WorkflowLimits,
   WorkflowOptions,
   WorkflowRun,
-} from './durable/workflow/workflow-types.ts'
-export type { Emitted, RunFields, RunState, RunStatus } from './durable/workflow/run-state.ts'
+} from './durable/kind/workflow-types.ts'
+export type { Emitted, RunFields, RunState, RunStatus } from './durable/kind/run-state.ts'
 
 // # Users
 // See docs/guides/pages.md.

@@ -52,7 +52,7 @@ export default defineConfig({
           'test',
           'scripts',
         ],
-        'web/ runs in browsers: it may import from patterns/topic, durable/entity, rpc/ and node/ only.',
+        'web/ runs in browsers: it may import from patterns/topic, durable/, rpc/ and node/ only.',
       ),
     ]),
     restrictImports('examples/**', [
@@ -81,7 +81,7 @@ export default defineConfig({
     ]),
     restrictImports('examples/in-clone/*', []),
     restrictImports('discovery/core/**', [
-      ...forbiddenIn('discovery', 'core'),
+      ...forbiddenIn('discovery/core'),
       forbid(['rpc'], 'The pure core knows no calls.'),
       {
         regex: '^[^.]',

@@ -1,9 +1,9 @@
 import { Console } from 'node:console'
 import { CommanderError } from 'commander'
 import { withPriority } from '../node/actor/journal.ts'
-import { CommandError, describeFailure, EXIT, exitCodeOf, reportOf } from './command-error.ts'
-import { type Io, withIo } from './io.ts'
-import { allWritten, watchReader } from './output/output.ts'
+import { CommandError, describeFailure, EXIT, exitCodeOf, reportOf } from './kit/command-error.ts'
+import { type Io, withIo } from './kit/io.ts'
+import { allWritten, watchReader } from './kit/output/output.ts'
 import { greenroomCommand } from './program.ts'
 
 /** Runs the command with the arguments after its name. Returns the exit code. */

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { Command, type CommandUnknownOpts } from 'commander'
 import { chaosCommands } from '../features/chaos/cli/declare.ts'
 import { codeCommands } from '../features/code/cli/declare.ts'
@@ -6,18 +7,19 @@ import { deployCommands } from '../deploy/cli/declare.ts'
 import { grantsCommands } from '../features/grant-admin/cli/declare.ts'
 import { historyCommands } from '../features/history/cli/declare.ts'
 import { runCommands } from '../durable/cli/runs/declare.ts'
-import { storeCommands } from '../durable/store/cli/declare.ts'
+import { storeCommands } from '../durable/cli/entities/declare.ts'
 // Importing index.ts would make --help load the library.
 import { GREENROOM_VERSION } from '../node/system/version.ts'
 import { controlCommands } from './declare/control.ts'
-import type { CommandGroup } from './declare/declaration.ts'
+import { SETTINGS_FOLDER } from './install/places.ts'
+import type { CommandGroup } from './kit/subcommands/declaration.ts'
 import { inspectCommands } from './declare/inspect.ts'
 import { membershipCommands } from './declare/membership.ts'
 import { nngCommands } from './declare/nng.ts'
 import { setupCommands } from './declare/setup.ts'
 import { topicCommands } from './declare/topics.ts'
-import { EXIT_CODES_HELP } from './command-error.ts'
-import { currentIo } from './io.ts'
+import { EXIT_CODES_HELP } from './kit/command-error.ts'
+import { currentIo } from './kit/io.ts'
 
 /** The subcommands that a newcomer needs. They leave their groups, and come first under these headings. */
 const FIRST: Readonly<Record<string, readonly string[]>> = {
@@ -61,9 +63,21 @@ export function greenroomCommand(
     .enablePositionalOptions()
     .showHelpAfterError("('greenroom help <command>' shows its arguments and examples)")
     .addHelpText('after', EXIT_CODES_HELP)
-  for (const addGroup of GROUPS) addGroup(program, onEnd)
+  for (const addGroup of GROUPS) addGroup(program, { beforeAction: actAsInstalledHost, onEnd })
   arrangeHelp(program)
   return program
+}
+
+async function actAsInstalledHost(command: CommandUnknownOpts): Promise<void> {
+  if (!mayActAsHost()) return
+  const { actAsHost } = await import('./install/as-host.ts')
+  await actAsHost(command)
+}
+
+/** A user who has chosen a state directory keeps it. A test that passes its own `Io` keeps its process. */
+function mayActAsHost(): boolean {
+  const isLinux = process.platform === 'linux'
+  return isLinux && currentIo() === process && !process.env['XDG_STATE_HOME'] && existsSync(SETTINGS_FOLDER)
 }
 
 function arrangeHelp(program: Command): void {

@@ -1,9 +1,15 @@
 // The order in which folders may import each other, as lint rules.
 import { readdirSync } from 'node:fs'
+import { posix } from 'node:path'
 import type { OxlintOverride } from 'oxlint'
 
 /** From the lowest up. A folder imports only from those before it. Folders in one inner list may import each other. */
 type Order = readonly (string | readonly string[])[]
+
+interface Pattern {
+  readonly regex: string
+  readonly message: string
+}
 
 const LAYERS: Order = [
   'node',
@@ -20,7 +26,7 @@ const LAYERS: Order = [
   'cli',
 ]
 
-/** A sub-folder that is not listed, such as a new feature's, comes last. */
+/** A sub-folder that is not listed, such as a new feature's, comes last, and imports no other such folder. */
 const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   node: ['errors', 'scopes', 'async', 'input', 'system', 'files', 'actor', 'history', 'network'],
   rpc: ['stats', 'codec', ['wire', 'flow', 'functions', 'access', 'streams'], 'guest', 'tracing', ['callee', 'caller']],
@@ -28,6 +34,21 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   nursery: ['events', 'process', 'runtime', 'placement', 'spawn', 'supervision', 'inspect'],
   features: ['grants', 'gateway', 'guest', 'joining', 'observer', 'history', 'code', 'hosting'],
   patterns: ['operators', 'service'],
+  durable: [
+    'store',
+    'kind',
+    'routing',
+    'transaction',
+    'timers',
+    'fields',
+    'feed',
+    'workflow',
+    'admin',
+    'replica',
+    'client',
+  ],
+  // No database imports another.
+  'durable/store': [],
   deploy: [
     'preload',
     ['policy', 'records'],
@@ -41,27 +62,17 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
     'proxy',
   ],
   startup: ['bundle', 'runtime', 'root', 'child'],
-  cli: [
-    'output',
-    'input',
-    'mesh',
-    'model',
-    'views',
-    'nng',
-    'install',
-    'doctor',
-    'watch',
-    'dashboard',
-    ['commands', 'declare'],
-  ],
+  cli: ['kit', 'feature-views', 'nng', 'install', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
+  'cli/kit': ['output', 'input', 'subcommands', 'mesh', 'model', 'routes', 'views', 'page'],
 }
 
 const PROGRAMS = ['examples', 'bench', 'test', 'scripts']
 
 const VALIBOT = { regex: '^valibot$', message: 'Use node/input/shapes.ts, which bounds the work on refused values.' }
+const FEATURE_COMMANDS = { regex: '^\\.(.*/)cli/', message: "Only the command imports a feature's commands." }
 
 /** Forbids relative imports from these folders. */
-export function forbid(folders: readonly string[], message: string): { regex: string; message: string } {
+export function forbid(folders: readonly string[], message: string): Pattern {
   return { regex: `^(\\.\\./)+(${folders.join('|')})(/|\\.ts$)`, message }
 }
 
@@ -69,23 +80,31 @@ function after(order: Order, folder: string): string[] {
   return order.slice(order.findIndex((rank) => [rank].flat().includes(folder)) + 1).flat()
 }
 
-/** The forbidden imports of a layer, or of one of its sub-folders. */
-export function forbiddenIn(layer: string, folder?: string): ReturnType<typeof forbid>[] {
+/** The forbidden imports of a layer, such as `cli`, or of a folder in it, such as `cli/kit/input`. */
+export function forbiddenIn(path: string): Pattern[] {
+  const { dir: parent, base: folder } = posix.parse(path)
+  return parent === '' ? [higherLayers(folder)] : [...forbiddenIn(parent), ...laterSiblings(parent, folder)]
+}
+
+function higherLayers(layer: string): Pattern {
   const higher = after(LAYERS, layer)
   // The two highest layers may use the public names.
   const index = higher.includes('testing') ? ['index'] : []
-  const patterns = [forbid([...higher, ...index, 'web', ...PROGRAMS], `Layers, from the lowest: ${LAYERS.join(', ')}.`)]
-  if (folder === undefined) return patterns
-  const order = SUB_FOLDERS[layer]!
-  const listed = order.flat()
-  const unlisted = subFoldersOf(layer).filter((name) => !listed.includes(name) && name !== folder)
-  const others = [...(listed.includes(folder) ? after(order, folder) : []), ...unlisted]
-  const message = `The order in ${layer}/ is ${listed.join(', ')}, then the rest. It is set in scripts/import-order.ts.`
-  return others.length === 0 ? patterns : [...patterns, forbid(others, message)]
+  return forbid([...higher, ...index, 'web', ...PROGRAMS], `Layers, from the lowest: ${LAYERS.join(', ')}.`)
 }
 
-function subFoldersOf(layer: string): string[] {
-  const entries = readdirSync(new URL(`../${layer}/`, import.meta.url), { withFileTypes: true })
+function laterSiblings(parent: string, folder: string): Pattern[] {
+  const order = SUB_FOLDERS[parent]!
+  const listed = order.flat()
+  const unlisted = subFoldersOf(parent).filter((name) => !listed.includes(name) && name !== folder)
+  const others = [...(listed.includes(folder) ? after(order, folder) : []), ...unlisted]
+  const ranks = [...listed, 'folders that do not import each other'].join(', ')
+  const message = `The order in ${parent}/ is: ${ranks}. It is set in scripts/import-order.ts.`
+  return others.length === 0 ? [] : [forbid(others, message)]
+}
+
+function subFoldersOf(parent: string): string[] {
+  const entries = readdirSync(new URL(`../${parent}/`, import.meta.url), { withFileTypes: true })
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name)
 }
 
@@ -99,16 +118,24 @@ export function restrictImports(files: string, patterns: readonly object[]): Oxl
 /** A later override replaces an earlier one's patterns. */
 export const IMPORT_ORDER: readonly OxlintOverride[] = [
   ...LAYERS.flat().map((layer) => restrictImports(`${layer}/**`, forbiddenIn(layer))),
-  ...Object.keys(SUB_FOLDERS).flatMap((layer) =>
-    subFoldersOf(layer).map((folder) =>
-      restrictImports(`${layer}/${folder}/**`, [
-        ...forbiddenIn(layer, folder),
-        ...(layer === 'cli'
-          ? []
-          : [{ regex: '^\\.(.*/)cli/', message: "Only the command imports a feature's commands." }]),
-      ]),
+  ...Object.keys(SUB_FOLDERS)
+    .flatMap((parent) => subFoldersOf(parent).map((folder) => `${parent}/${folder}`))
+    .map((path) =>
+      restrictImports(`${path}/**`, [...forbiddenIn(path), ...(isInProgram(path) ? [] : [FEATURE_COMMANDS])]),
     ),
-  ),
-  // A feature's commands belong to the command's layer.
-  restrictImports('{features,patterns,durable,deploy}/**/cli/**', forbiddenIn('cli')),
+  // A feature's commands lie between the toolkit and the rest of the command.
+  restrictImports('{features,patterns,durable,deploy}/**/cli/**', [...forbiddenIn('cli'), beyondKit()]),
 ]
+
+/** Whether a folder is a part of the command above its toolkit. */
+function isInProgram(path: string): boolean {
+  return path.startsWith('cli/') && !path.startsWith('cli/kit')
+}
+
+function beyondKit(): Pattern {
+  const parts = [...subFoldersOf('cli').filter((name) => name !== 'kit'), 'index', 'main', 'program']
+  return forbid(
+    parts.map((name) => `cli/${name}`),
+    "A feature's commands use only cli/kit/, because the rest of cli/ imports them.",
+  )
+}

@@ -23,7 +23,7 @@ import { LiveActor, type TestActor } from './test-actor.ts'
 import { copyMembership, TestMachines } from './test-machines.ts'
 import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'
 import type { StoreSettings } from '../durable/store/feature.ts'
-import { openMemory } from '../durable/store/memory.ts'
+import { openMemory } from '../durable/store/memory/memory.ts'
 import { gatewayLinkOf } from '../features/guest/feature.ts'
 
 /** Roots in a test mesh. @limit Tests and the command */

@@ -1,5 +1,5 @@
 // The page's part in keeping its calls to each key in order. See "The order of a page's calls" in docs/internals/commit-once.md.
-import { type CallOrder, MAX_CLOSED_CALLS, ORDER_KEPT_MS } from '../durable/entity/protocol.ts'
+import { type CallOrder, MAX_CLOSED_CALLS, ORDER_KEPT_MS } from '../durable/kind/protocol.ts'
 import { LimitExceeded, ProtocolError } from '../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../node/scopes/cancel-scope.ts'
 

@@ -1,5 +1,5 @@
-import { ENTITY_CALL_MS, LIST } from '../durable/entity/protocol.ts'
-import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/entity/query-types.ts'
+import { ENTITY_CALL_MS, LIST } from '../durable/kind/protocol.ts'
+import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
 import { InvalidArgument, NotExposed, RemoteActorError } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { readOptions, showGiven } from '../node/input/read-options.ts'

@@ -1,7 +1,7 @@
 import { type ActorRef, GreenroomError, LimitExceeded, NotExposed, RemoteActorError } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
-import { isReplicaLost, PAGE_REPLICA_WAIT_MS, pagePauseMs } from '../durable/entity/retry-policy.ts'
+import { isReplicaLost, PAGE_REPLICA_WAIT_MS, pagePauseMs } from '../durable/routing/retry-policy.ts'
 import type { CallScope } from '../rpc/caller/call-scope.ts'
 import { refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
 import type { Directory } from './directory.ts'

@@ -1,4 +1,4 @@
-import { type CallOrder, ENTITY_CALL_MS, PRESENCE, READ, WATCH } from '../durable/entity/protocol.ts'
+import { type CallOrder, ENTITY_CALL_MS, PRESENCE, READ, WATCH } from '../durable/kind/protocol.ts'
 import { showKey } from '../node/actor/show-key.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'

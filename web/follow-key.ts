@@ -1,4 +1,4 @@
-import { WATCH } from '../durable/entity/protocol.ts'
+import { WATCH } from '../durable/kind/protocol.ts'
 import { ActorDied, InvalidArgument, NotExposed } from '../node/errors/errors.ts'
 import { untilCancelled } from '../node/scopes/cancel-scope.ts'
 import type { CallScope } from '../rpc/caller/call-scope.ts'

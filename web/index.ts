@@ -18,8 +18,8 @@ export {
   ProtocolError,
   RemoteActorError,
 } from '../node/errors/errors.ts'
-export type { EntityFilter, EntityQuery, FoundEntity } from '../durable/entity/query-types.ts'
-export type { Emitted, RunState, RunStatus } from '../durable/workflow/run-state.ts'
+export type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
+export type { Emitted, RunState, RunStatus } from '../durable/kind/run-state.ts'
 export type { CallOptions } from '../rpc/caller/call-options.ts'
 export type { RemoteContext } from '../rpc/caller/remote-context.ts'
 export type { RemoteStream } from '../rpc/caller/remote-stream.ts'

@@ -1,5 +1,5 @@
-import { awaitResult } from '../durable/workflow/await-result.ts'
-import { type Emitted, EmittedFilter, FOLLOW, type RunState, untilEnded } from '../durable/workflow/run-state.ts'
+import { awaitResult } from '../durable/client/await-result.ts'
+import { type Emitted, EmittedFilter, FOLLOW, type RunState, untilEnded } from '../durable/kind/run-state.ts'
 import { Condition } from '../node/async/condition.ts'
 import { ActorDied, InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'

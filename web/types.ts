@@ -1,8 +1,8 @@
 // The public types of greenroom/web. They must compile in a project without Node's types.
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { TypedKind, TypedWorkflow } from '../durable/entity/page-types.ts'
-import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/entity/query-types.ts'
-import type { Emitted, RunState } from '../durable/workflow/run-state.ts'
+import type { TypedKind, TypedWorkflow } from '../durable/kind/page-types.ts'
+import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
+import type { Emitted, RunState } from '../durable/kind/run-state.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
 import type { CallOptions } from '../rpc/caller/call-options.ts'
 import type { Subscription } from '../rpc/streams/fan-out.ts'

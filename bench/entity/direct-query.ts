@@ -2,7 +2,7 @@
 import { DatabaseSync } from 'node:sqlite'
 import pg from 'pg'
 import { fieldText } from '../../durable/fields/field-text.ts'
-import { fieldSql, INDEXED_PATH, predicateOf } from '../../durable/store/postgres-layout.ts'
+import { fieldSql, INDEXED_PATH, predicateOf } from '../../durable/store/postgres/layout.ts'
 import { indexName, tagOf } from '../../durable/store/query-sql.ts'
 import { INDEX, nextFilter, RESULTS } from './bookings.ts'
 

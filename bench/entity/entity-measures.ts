@@ -1,4 +1,4 @@
-import { ENTITY_CACHE_BYTES } from '../../durable/replica/cache.ts'
+import { ENTITY_CACHE_BYTES } from '../../durable/transaction/cache.ts'
 import { whyNoPostgres } from '../../test/support/postgres.ts'
 import type { Measure, RowPlan, Target } from '../runner/measure.ts'
 import type { PairName } from '../runner/pair.ts'

@@ -1,8 +1,8 @@
 import type { ArbiterSnapshot, ElectionSnapshot, LeadershipSnapshot } from '../../index.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
-import { EXIT } from '../command-error.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
-import { showMs, showTime, visible, showRef } from '../output/text.ts'
+import { type MeshCommandOptions, withMesh } from '../kit/mesh/with-mesh.ts'
+import { EXIT } from '../kit/command-error.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
+import { showMs, showTime, visible, showRef } from '../kit/output/text.ts'
 
 /** The output of `arbiter --json`. */
 export interface ArbiterReport {

@@ -1,20 +1,16 @@
-import { inspect } from 'node:util'
 import { type FunctionDescription, type Invoked, type MemberSnapshot, RemoteActorError } from '../../index.ts'
 import { filterByName } from '../../node/input/names.ts'
 import { unquote } from '../../node/input/unquote.ts'
-import { badOption, CommandError, EXIT } from '../command-error.ts'
-import { readTexts, readValue } from '../input/read-input.ts'
-import { readKey } from '../input/read-key.ts'
-import { type MeshCommandOptions, withMesh, within } from '../mesh/with-mesh.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
-import type { Output } from '../output/output.ts'
-import { visible } from '../output/text.ts'
-import { toJson } from '../output/value.ts'
-import { currentIo } from '../io.ts'
+import { badOption, CommandError, EXIT } from '../kit/command-error.ts'
+import { readTexts, readValue } from '../kit/input/read-input.ts'
+import { readKey } from '../kit/input/read-key.ts'
+import { type MeshCommandOptions, withMesh, within } from '../kit/mesh/with-mesh.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
+import type { Output } from '../kit/output/output.ts'
+import { printable } from '../kit/output/show-value.ts'
+import { visible } from '../kit/output/text.ts'
+import { toJson } from '../kit/output/value.ts'
 import type { ControlOptions } from '../declare/control.ts'
-
-/** Nesting depth of values printed without `--json`. */
-const SHOWN_DEPTH = 8
 
 /** Calls an actor's function and prints the result. Returns the exit code. */
 export async function call(
@@ -127,23 +123,4 @@ function assertKind(
   if (kind === wanted) return
   const [what, subcommand] = kind === 'stream' ? ['a stream', 'stream'] : ['not a stream', 'call']
   throw new CommandError('OTHER_KIND', EXIT.usage, `${visible(functionId)} is ${what}: use 'greenroom ${subcommand}'`)
-}
-
-/** Text goes into a pipe or file unchanged. Its own last line break is the one that ends the printed line. */
-export function printable(value: unknown, onOneLine: boolean): string {
-  if (typeof value !== 'string' || currentIo().stdout.isTTY) return showValue(value, onOneLine)
-  return value.endsWith('\n') ? value.slice(0, -1) : value
-}
-
-/** Escapes a string for the terminal, and formats other values with `inspect`. */
-export function showValue(value: unknown, onOneLine: boolean, mayColour = true): string {
-  if (typeof value === 'string') return onOneLine ? visible(value) : value.split('\n').map(visible).join('\n')
-  const { stdout, env } = currentIo()
-  return inspect(value, {
-    depth: SHOWN_DEPTH,
-    ...(stdout.isTTY ? {} : { maxStringLength: null, maxArrayLength: null }),
-    colors: mayColour && stdout.isTTY === true && env['NO_COLOR'] === undefined,
-    breakLength: onOneLine ? Number.POSITIVE_INFINITY : 100,
-    compact: onOneLine ? true : 3,
-  })
 }

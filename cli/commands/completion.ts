@@ -1,11 +1,11 @@
 import type { CommandUnknownOpts as Command } from 'commander'
 import type { MemberSnapshot } from '../../index.ts'
-import { chooseMesh } from '../mesh/choose-mesh.ts'
-import { readContexts } from '../mesh/contexts.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
+import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
+import { readContexts } from '../kit/mesh/contexts.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { greenroomCommand } from '../program.ts'
-import { shortId, visible } from '../output/text.ts'
-import { currentIo } from '../io.ts'
+import { shortId, visible } from '../kit/output/text.ts'
+import { currentIo } from '../kit/io.ts'
 
 /** Timeout in milliseconds for looking up actor and function names, while the user waits at the prompt. */
 const COMPLETION_MS = 800
@@ -182,13 +182,13 @@ async function functionNames(options: ReadonlyMap<string, string>, actor: string
 }
 
 async function kindNames(options: ReadonlyMap<string, string>): Promise<Completions> {
-  const { openChosenStore } = await import('../../durable/store/cli/with-store.ts')
+  const { openChosenStore } = await import('../../durable/cli/entities/with-store.ts')
   await using store = await openChosenStore(Object.fromEntries(options))
   return named((await store.kinds()).map(({ kind }) => kind).filter((kind) => PLAIN.test(kind)))
 }
 
 async function connect(options: ReadonlyMap<string, string>): Promise<MeshView> {
-  const { openMeshView } = await import('../mesh/mesh-view.ts')
+  const { openMeshView } = await import('../kit/mesh/mesh-view.ts')
   return await openMeshView(chooseMesh({ mesh: options.get('mesh'), context: options.get('context') }))
 }
 

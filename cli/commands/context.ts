@@ -1,11 +1,11 @@
 import { isInvitation } from '../../node/input/find-invitation.ts'
 import { unquote } from '../../node/input/unquote.ts'
-import { CommandError, EXIT } from '../command-error.ts'
-import { checkContextName, contextsFile, saveContexts, meshOf, readContexts } from '../mesh/contexts.ts'
-import { givenInvitation } from '../input/given-invitation.ts'
-import { openOutput } from '../output/output.ts'
-import { readInputLine } from '../input/read-input.ts'
-import type { Column } from '../output/table.ts'
+import { CommandError, EXIT } from '../kit/command-error.ts'
+import { checkContextName, contextsFile, saveContexts, meshOf, readContexts } from '../kit/mesh/contexts.ts'
+import { givenInvitation } from '../kit/input/given-invitation.ts'
+import { openOutput } from '../kit/output/output.ts'
+import { readInputLine } from '../kit/input/read-input.ts'
+import type { Column } from '../kit/output/table.ts'
 import type { SetupOptions } from '../declare/setup.ts'
 
 /** A named mesh, as `context list --json` prints it. */
@@ -75,7 +75,7 @@ export async function showContextFile(options: SetupOptions['file']): Promise<vo
 
 async function acceptedMesh(invitation: string): Promise<string> {
   const { acceptInvitation } = await import('../../index.ts')
-  const { rememberRoots } = await import('../mesh/remember-roots.ts')
+  const { rememberRoots } = await import('../kit/mesh/remember-roots.ts')
   const { mesh, guest } = await acceptInvitation(await givenInvitation(invitation))
   if (guest === undefined) await rememberRoots(mesh)
   return mesh

@@ -1,15 +1,15 @@
-import { chooseMesh, type MeshChoice } from '../mesh/choose-mesh.ts'
-import { describeFailure, EXIT, exitCodeOf } from '../command-error.ts'
+import { chooseMesh, type MeshChoice } from '../kit/mesh/choose-mesh.ts'
+import { describeFailure, EXIT, exitCodeOf } from '../kit/command-error.ts'
 import { judgeBoot, judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeIdentity, readIdentities, readRestarts } from '../doctor/clones.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
 import { readMesh } from '../doctor/read-mesh.ts'
-import { withMesh } from '../mesh/with-mesh.ts'
-import { openOutput, type Output } from '../output/output.ts'
+import { withMesh } from '../kit/mesh/with-mesh.ts'
+import { openOutput, type Output } from '../kit/output/output.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
-import { FEATURE_VIEWS } from '../views/features.ts'
-import { type Finding, ok, problem, SEVERITIES, type Severity } from '../views/finding.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
+import { FEATURE_VIEWS } from '../feature-views/features.ts'
+import { type Finding, ok, problem, SEVERITIES, type Severity } from '../kit/views/finding.ts'
 
 /** Default timeout per root, in milliseconds. */
 export const EXAMINE_MS = 3_000

@@ -11,13 +11,13 @@ import { isOfThisMachine } from '../../node/network/connections/multiaddrs.ts'
 import { type LocalStoreFault, localStoreFaults, showStoreFault } from '../../durable/cli/local-store-faults.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { CommandError, EXIT } from '../command-error.ts'
+import { CommandError, EXIT } from '../kit/command-error.ts'
 import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
-import { withMeshName } from '../mesh/with-mesh.ts'
-import { withOwnConnection } from '../mesh/with-own-connection.ts'
-import type { Output } from '../output/output.ts'
-import { showMs, visible } from '../output/text.ts'
+import { withMeshName } from '../kit/mesh/with-mesh.ts'
+import { withOwnConnection } from '../kit/mesh/with-own-connection.ts'
+import type { Output } from '../kit/output/output.ts'
+import { showMs, visible } from '../kit/output/text.ts'
 
 /** Default `health --timeout`. @limit Internal */
 export const HEALTH_MS = 5_000

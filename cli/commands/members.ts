@@ -1,11 +1,11 @@
 import type { MemberSnapshot } from '../../index.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { withoutPeer } from '../../node/network/connections/multiaddrs.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
-import { roundTrip } from '../mesh/measure.ts'
-import type { Column } from '../output/table.ts'
-import { labelsOf, shortId, showMs, visible } from '../output/text.ts'
+import { type MeshCommandOptions, withMesh } from '../kit/mesh/with-mesh.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
+import { roundTrip } from '../kit/mesh/measure.ts'
+import type { Column } from '../kit/output/table.ts'
+import { labelsOf, shortId, showMs, visible } from '../kit/output/text.ts'
 
 /** A root of the mesh, as `members --json` prints it. */
 export interface MemberReport {

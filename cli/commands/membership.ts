@@ -2,14 +2,14 @@ import { existsSync } from 'node:fs'
 import * as greenroom from '../../index.ts'
 import { meshDataFolder } from '../../features/code/copies/copy-spec.ts'
 import { defaultStore } from '../../durable/store/store-url.ts'
-import { givenInvitation } from '../input/given-invitation.ts'
-import { readRights } from '../input/read-rights.ts'
-import { chooseMesh } from '../mesh/choose-mesh.ts'
-import { rememberRoots } from '../mesh/remember-roots.ts'
-import { openOutput, type Output } from '../output/output.ts'
-import { visible } from '../output/text.ts'
+import { givenInvitation } from '../kit/input/given-invitation.ts'
+import { readRights } from '../kit/input/read-rights.ts'
+import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
+import { rememberRoots } from '../kit/mesh/remember-roots.ts'
+import { openOutput } from '../kit/output/output.ts'
+import { printGuest } from '../kit/output/print-guest.ts'
+import { visible } from '../kit/output/text.ts'
 import { readGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
-import type { Welcome } from '../../rpc/guest/guest-protocol.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 
 /** Prints an invitation, and nothing else, so that it can be piped. */
@@ -44,14 +44,6 @@ export async function joinByInvitation(invitation: string, options: MembershipOp
   await rememberRoots(mesh)
   if (output.json) await output.document({ mesh })
   else await output.line(`this machine has joined mesh '${mesh}': 'greenroom up --mesh ${mesh}' runs its resident root`)
-}
-
-export async function printGuest(mesh: string, guest: Welcome, output: Output): Promise<void> {
-  if (output.json) return await output.document({ mesh, guest })
-  const until = new Date(guest.expires).toISOString()
-  await output.line(
-    `this machine is a guest of mesh '${mesh}' until ${until}, and can: ${visible(guest.can.join(', '))}`,
-  )
 }
 
 /** @throws GreenroomError `MESH_IN_USE` while other programs of the mesh run here */

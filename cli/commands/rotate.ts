@@ -1,9 +1,9 @@
 import { rotateSecret } from '../../index.ts'
-import { checkConfirmed, type ConfirmationReport, reportConfirmations } from '../mesh/check-confirmed.ts'
-import { chooseMesh } from '../mesh/choose-mesh.ts'
-import { joinKnown } from '../mesh/join-known.ts'
-import { openOutput } from '../output/output.ts'
-import { visible } from '../output/text.ts'
+import { checkConfirmed, type ConfirmationReport, reportConfirmations } from '../kit/mesh/check-confirmed.ts'
+import { chooseMesh } from '../kit/mesh/choose-mesh.ts'
+import { joinKnown } from '../kit/mesh/join-known.ts'
+import { openOutput } from '../kit/output/output.ts'
+import { visible } from '../kit/output/text.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 
 /** The output of `rotate --json`. */

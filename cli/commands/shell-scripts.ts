@@ -1,4 +1,4 @@
-import { currentIo } from '../io.ts'
+import { currentIo } from '../kit/io.ts'
 
 /** Shells that complete the command. */
 type Shell = 'bash' | 'zsh' | 'fish'

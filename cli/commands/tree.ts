@@ -1,11 +1,11 @@
 import { type ActorRef, type ActorTree, describeTree, showTree } from '../../index.ts'
 import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'
-import { EXIT } from '../command-error.ts'
-import { findEach } from '../mesh/find-one.ts'
-import { byId, instanceHost } from '../mesh/instance-host.ts'
-import { type MeshCommandOptions, withMesh } from '../mesh/with-mesh.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
-import { showName, showRef, visible } from '../output/text.ts'
+import { EXIT } from '../kit/command-error.ts'
+import { findEach } from '../kit/mesh/find-one.ts'
+import { byId, instanceHost } from '../kit/mesh/instance-host.ts'
+import { type MeshCommandOptions, withMesh } from '../kit/mesh/with-mesh.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
+import { showName, showRef, visible } from '../kit/output/text.ts'
 
 /** Milliseconds that the actors of a tree have to answer. */
 export const TREE_MS = 1_000

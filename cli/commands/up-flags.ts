@@ -6,10 +6,10 @@ import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { openPrivateDirectory, readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
 import * as v from '../../node/input/shapes.ts'
-import { badOption } from '../command-error.ts'
+import { badOption } from '../kit/command-error.ts'
 import { readDashboardAddress } from '../dashboard/read-address.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
-import { visible } from '../output/text.ts'
+import { visible } from '../kit/output/text.ts'
 
 const FILE = 'up-flags.json'
 const MAX_FILE_BYTES = 64 * 1024

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { currentSignal } from '../../index.ts'
 import { serveDashboard } from '../dashboard/server.ts'
-import { withMeshName } from '../mesh/with-mesh.ts'
+import { withMeshName } from '../kit/mesh/with-mesh.ts'
 import { holdErrors } from '../watch/hold-errors.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 

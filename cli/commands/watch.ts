@@ -1,8 +1,8 @@
 import { type WriteStream } from 'node:tty'
-import { badOption, CommandError, EXIT } from '../command-error.ts'
-import { withMesh } from '../mesh/with-mesh.ts'
-import { openMeshView } from '../mesh/mesh-view.ts'
-import { currentIo } from '../io.ts'
+import { badOption, CommandError, EXIT } from '../kit/command-error.ts'
+import { withMesh } from '../kit/mesh/with-mesh.ts'
+import { openMeshView } from '../kit/mesh/mesh-view.ts'
+import { currentIo } from '../kit/io.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 
 /** Default refresh interval in milliseconds. */

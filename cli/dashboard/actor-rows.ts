@@ -3,15 +3,15 @@ import { hostIdIn, withoutDeploymentGroups } from '../../discovery/records/insta
 import type { ActorVitals, FunctionDescription } from '../../index.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
-import type { ActorView, MeshModel } from '../model/mesh-model.ts'
-import type { ShownLine } from '../model/log-follower.ts'
-import { patternKey } from '../model/rates.ts'
-import { showMs, visible } from '../output/text.ts'
-import { healthOf } from '../views/health.ts'
-import { shownPatterns } from '../views/shown-patterns.ts'
+import type { ActorView, MeshModel } from '../kit/model/mesh-model.ts'
+import type { ShownLine } from '../kit/model/log-follower.ts'
+import { patternKey } from '../kit/model/rates.ts'
+import { showMs, visible } from '../kit/output/text.ts'
+import { healthOf } from '../feature-views/health.ts'
+import { shownPatterns } from '../feature-views/shown-patterns.ts'
 import { featureFields } from './feature-fields.ts'
-import type { ActorDetail, ActorRow, LogRow, Reading, TreeLink } from './messages.ts'
-import { refOf } from './ref-of.ts'
+import type { ActorDetail, ActorRow, LogRow, Reading, TreeLink } from '../kit/routes/messages.ts'
+import { refOf } from '../kit/routes/ref-of.ts'
 
 /** The terminal's labels are cut to fit a column. */
 const HEALTH_WORDS: Readonly<Record<string, string>> = {

@@ -1,8 +1,8 @@
 import { explainActor, GreenroomError } from '../../index.ts'
-import { InstanceHosts } from '../model/instance-hosts.ts'
-import { showHistoryGap } from '../output/show-entry.ts'
-import type { Ref, TimelineRow, Why } from './messages.ts'
-import { refOf } from './ref-of.ts'
+import { InstanceHosts } from '../kit/model/instance-hosts.ts'
+import { showHistoryGap } from '../kit/output/show-entry.ts'
+import type { Ref, TimelineRow, Why } from '../kit/routes/messages.ts'
+import { refOf } from '../kit/routes/ref-of.ts'
 import { entryRow, refersTo } from './timeline-rows.ts'
 
 const HOW_TO_RECORD = "causes need a history, which 'greenroom up' and programs with history: true record"

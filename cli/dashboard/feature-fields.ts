@@ -1,5 +1,5 @@
-import type { DashboardFields } from '../views/feature-view.ts'
-import { FEATURE_VIEWS } from '../views/features.ts'
+import type { DashboardFields } from '../kit/views/feature-view.ts'
+import { FEATURE_VIEWS } from '../feature-views/features.ts'
 
 /** Collects the fields that the features add to one message. */
 export function featureFields(read: (fields: DashboardFields) => object | undefined): object {

@@ -3,13 +3,13 @@ import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { currentSignal, failAfter, sleep } from '../../index.ts'
 import { raceTasks } from '../../node/async/race-tasks.ts'
-import { type FollowedLog, LogFollower } from '../model/log-follower.ts'
-import { Wakeup } from '../model/wakeup.ts'
+import { type FollowedLog, LogFollower } from '../kit/model/log-follower.ts'
+import { Wakeup } from '../kit/model/wakeup.ts'
 import { actorRow, linksOf, logRow } from './actor-rows.ts'
 import { featureFields } from './feature-fields.ts'
 import type { PageFeed, Viewer } from './page-feed.ts'
-import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from './messages.ts'
-import { refOf } from './ref-of.ts'
+import { type ActorRow, type Focus, PAGE_HEARTBEAT_MS, type Update } from '../kit/routes/messages.ts'
+import { refOf } from '../kit/routes/ref-of.ts'
 
 /** Milliseconds after which a page that reads nothing is disconnected. @limit Internal */
 const PAGE_STALL_MS = 60_000

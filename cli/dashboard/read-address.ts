@@ -1,7 +1,7 @@
 import { isIPv4 } from 'node:net'
 import { splitHostPort } from '../../node/network/read-addresses.ts'
 import type { EndpointAddress } from '../../telemetry/endpoint.ts'
-import { badOption } from '../command-error.ts'
+import { badOption } from '../kit/command-error.ts'
 
 /** Reads `port`, `:port` or `host:port`. @throws CommandError `BAD_OPTION` unless it is a loopback address */
 export function readDashboardAddress(text: string): EndpointAddress {

@@ -1,9 +1,9 @@
 import { readHistory } from '../../index.ts'
 import { Ring } from '../../node/async/ring.ts'
-import { InstanceHosts } from '../model/instance-hosts.ts'
-import { MAX_MODEL_EVENTS } from '../model/mesh-model.ts'
-import { showHistoryGap } from '../output/show-entry.ts'
-import type { Timeline, TimelineQuery, TimelineRow } from './messages.ts'
+import { InstanceHosts } from '../kit/model/instance-hosts.ts'
+import { MAX_MODEL_EVENTS } from '../kit/model/mesh-model.ts'
+import { showHistoryGap } from '../kit/output/show-entry.ts'
+import type { Timeline, TimelineQuery, TimelineRow } from '../kit/routes/messages.ts'
 import { ACT_TYPES, entryRow, refersTo } from './timeline-rows.ts'
 
 /** Rows on one page of the timeline. */

@@ -1,13 +1,13 @@
 // Turns live events and history entries into rows of the timeline.
 import type { HistoryEntry, MeshEvent } from '../../index.ts'
 import { isRef } from '../../nursery/events/observed.ts'
-import type { InstanceHosts } from '../model/instance-hosts.ts'
-import type { Repeat } from '../model/repeats.ts'
-import { describeEntry } from '../output/show-entry.ts'
-import { showEvent } from '../output/show-event.ts'
-import { showRef, visible } from '../output/text.ts'
-import type { Ref, TimelineRow, Tone } from './messages.ts'
-import { refOf } from './ref-of.ts'
+import type { InstanceHosts } from '../kit/model/instance-hosts.ts'
+import type { Repeat } from '../kit/model/repeats.ts'
+import { describeEntry } from '../kit/output/show-entry.ts'
+import { showEvent } from '../kit/output/show-event.ts'
+import { showRef, visible } from '../kit/output/text.ts'
+import type { Ref, TimelineRow, Tone } from '../kit/routes/messages.ts'
+import { refOf } from '../kit/routes/ref-of.ts'
 
 /** A row's kind is its type, or its type and main detail. */
 const KINDS: Readonly<Record<Exclude<Tone, 'dim'>, readonly string[]>> = {

@@ -1,8 +1,8 @@
 import { Argument, Option } from 'commander'
-import { LEVELS } from '../input/choices.ts'
-import { readCount } from '../input/read-option.ts'
-import { readTimeout } from '../input/read-time.ts'
-import { commandGroup, type Declaration, type OptionsOf, STORE, WHERE } from './declaration.ts'
+import { LEVELS } from '../kit/input/choices.ts'
+import { readCount } from '../kit/input/read-option.ts'
+import { readTimeout } from '../kit/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf, STORE, WHERE } from '../kit/subcommands/declaration.ts'
 
 /** The subcommands that call and control actors. */
 export const controlCommands = commandGroup('Call and control actors:', declare, {

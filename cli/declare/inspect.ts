@@ -1,8 +1,15 @@
 import { Option } from 'commander'
-import { EVENT_TYPES, LEVELS, TOP_ORDERS } from '../input/choices.ts'
-import { readConditions, readCount, readPort, readRecent } from '../input/read-option.ts'
-import { readDuration, readTimeout } from '../input/read-time.ts'
-import { commandGroup, type Declaration, type OptionsOf, TIMEOUT, WHERE, withMeshOptions } from './declaration.ts'
+import { EVENT_TYPES, LEVELS, TOP_ORDERS } from '../kit/input/choices.ts'
+import { readConditions, readCount, readPort, readRecent } from '../kit/input/read-option.ts'
+import { readDuration, readTimeout } from '../kit/input/read-time.ts'
+import {
+  commandGroup,
+  type Declaration,
+  type OptionsOf,
+  TIMEOUT,
+  WHERE,
+  withMeshOptions,
+} from '../kit/subcommands/declaration.ts'
 
 /** The subcommands that inspect a mesh. */
 export const inspectCommands = commandGroup('Inspect a mesh:', declare, {

@@ -1,8 +1,8 @@
 import { Option } from 'commander'
-import { PROFILES } from '../input/choices.ts'
-import { readCount, readPort, readWords } from '../input/read-option.ts'
-import { readDuration, readExpiry } from '../input/read-time.ts'
-import { commandGroup, type Declaration, type OptionsOf, STORE, whyOption } from './declaration.ts'
+import { PROFILES } from '../kit/input/choices.ts'
+import { readCount, readPort, readWords } from '../kit/input/read-option.ts'
+import { readDuration, readExpiry } from '../kit/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf, STORE, whyOption } from '../kit/subcommands/declaration.ts'
 
 /** The subcommands that manage mesh membership. */
 export const membershipCommands = commandGroup('Manage membership:', declare, {

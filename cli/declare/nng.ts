@@ -1,8 +1,8 @@
 import { Option } from 'commander'
-import { PROFILES } from '../input/choices.ts'
-import { readWords } from '../input/read-option.ts'
-import { readTimeout } from '../input/read-time.ts'
-import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
+import { PROFILES } from '../kit/input/choices.ts'
+import { readWords } from '../kit/input/read-option.ts'
+import { readTimeout } from '../kit/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf } from '../kit/subcommands/declaration.ts'
 
 /** The bridge to nanomsg. */
 export const nngCommands = commandGroup('Call and control actors:', declare, {

@@ -1,5 +1,5 @@
 import { Argument } from 'commander'
-import { commandGroup, type Declaration, type OptionsOf, subcommand, withJson } from './declaration.ts'
+import { commandGroup, type Declaration, type OptionsOf, subcommand, withJson } from '../kit/subcommands/declaration.ts'
 
 /** The subcommands for contexts and shell completion. */
 export const setupCommands = commandGroup('Set up your shell:', declare, {

@@ -1,6 +1,6 @@
-import { readCount } from '../input/read-option.ts'
-import { readTimeout } from '../input/read-time.ts'
-import { commandGroup, type Declaration, type OptionsOf } from './declaration.ts'
+import { readCount } from '../kit/input/read-option.ts'
+import { readTimeout } from '../kit/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf } from '../kit/subcommands/declaration.ts'
 
 /** The subcommands that use topics. */
 export const topicCommands = commandGroup('Use topics:', declare, {

@@ -6,10 +6,10 @@ import { dirname, join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { type KnownMesh, knownMeshes } from '../../index.ts'
 import { isOwn, othersMay, runtimeDirectory, stateDirectory, userDirectory } from '../../node/system/platform.ts'
-import { describeFailure } from '../command-error.ts'
-import { readContexts } from '../mesh/contexts.ts'
+import { describeFailure } from '../kit/command-error.ts'
+import { readContexts } from '../kit/mesh/contexts.ts'
 import { bundleLoader, runningBundle } from '../../nursery/process/child-entry.ts'
-import { type Finding, note, ok, problem, warning } from '../views/finding.ts'
+import { type Finding, note, ok, problem, warning } from '../kit/views/finding.ts'
 
 /** An open file limit below this is too low for a large mesh. */
 export const LEAST_OPEN_FILES = 1_024

@@ -1,9 +1,9 @@
 import type { ActorVitals, DiscoverySnapshot, MemberSnapshot } from '../../index.ts'
 import { REACH_ADVICE } from '../../discovery/lookup/warn-unreachable.ts'
 import { greenroomVersionOf } from '../../nursery/events/actor-vitals.ts'
-import { showMs, visible, showRef } from '../output/text.ts'
-import { FEATURE_VIEWS } from '../views/features.ts'
-import { type Finding, note, ok, problem, warning } from '../views/finding.ts'
+import { showMs, visible, showRef } from '../kit/output/text.ts'
+import { FEATURE_VIEWS } from '../feature-views/features.ts'
+import { type Finding, note, ok, problem, warning } from '../kit/views/finding.ts'
 
 /** Clock skew in milliseconds above which a warning is reported. */
 export const MOST_SKEW_MS = 1_000

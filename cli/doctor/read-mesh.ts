@@ -2,8 +2,8 @@ import { hostname } from 'node:os'
 import { type MemberSnapshot, type Portal, readVitals } from '../../index.ts'
 import { readMesh as readMeshFiles } from '../../discovery/admission/mesh-files.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
-import { dialFailure } from '../mesh/dial-failure.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
+import { dialFailure } from '../kit/mesh/dial-failure.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
 import { isOutward, type MeshFacts, type RootFacts } from './mesh.ts'
 
 /** Maximum roots examined, oldest first. */

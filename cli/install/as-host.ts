@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import type { CommandUnknownOpts } from 'commander'
 import { readEnv } from '../../node/input/environment.ts'
-import { CommandError, EXIT } from '../command-error.ts'
-import { currentIo } from '../io.ts'
-import { chooseMesh, DEFAULT_MESH, type MeshChoice } from '../mesh/choose-mesh.ts'
+import { CommandError, EXIT } from '../kit/command-error.ts'
+import { currentIo } from '../kit/io.ts'
+import { chooseMesh, DEFAULT_MESH, type MeshChoice } from '../kit/mesh/choose-mesh.ts'
 import {
   envFile,
   HOME_FOLDER,

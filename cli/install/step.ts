@@ -1,5 +1,5 @@
-import type { Output } from '../output/output.ts'
-import { visible } from '../output/text.ts'
+import type { Output } from '../kit/output/output.ts'
+import { visible } from '../kit/output/text.ts'
 import { readIfThere } from './places.ts'
 import { replaceFile, run } from './system.ts'
 

@@ -2,8 +2,8 @@
 import { spawnSync, type SpawnSyncOptions } from 'node:child_process'
 import { chownSync, existsSync, mkdirSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { CommandError, EXIT } from '../command-error.ts'
-import { currentIo } from '../io.ts'
+import { CommandError, EXIT } from '../kit/command-error.ts'
+import { currentIo } from '../kit/io.ts'
 import { HOME_FOLDER, HOST_USER, HOST_VARIABLES, RUNTIME_FOLDER } from './places.ts'
 
 /** Timeout for one program. It covers a host's drain and its start. @limit Internal */

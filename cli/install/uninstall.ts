@@ -1,4 +1,4 @@
-import { openOutput } from '../output/output.ts'
+import { openOutput } from '../kit/output/output.ts'
 import { hostRemovalSteps, remove } from './host-steps.ts'
 import { hostUnit, proxyUnit, readIfThere, removedUnitFile, unitFile } from './places.ts'
 import { proxyRemovalSteps } from './proxy-steps.ts'

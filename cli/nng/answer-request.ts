@@ -5,7 +5,7 @@ import type { Right } from '../../rpc/access/rights.ts'
 import { HeapAccount, HeapMeter, strangersBudget } from '../../rpc/codec/heap-budget.ts'
 import { MAX_FIELDS_BYTES } from '../../rpc/wire/call-frame.ts'
 import { isBuiltin } from '../../rpc/functions/define-builtin.ts'
-import { CommandError, EXIT, reportOf } from '../command-error.ts'
+import { CommandError, EXIT, reportOf } from '../kit/command-error.ts'
 import { decodeRequest, encodeAs, formatOf } from './formats.ts'
 
 /** Makes the call that a request describes, and returns the reply in the request's format. Never rejects. */

@@ -1,7 +1,7 @@
 import { COST, type HeapMeter } from '../../rpc/codec/heap-budget.ts'
 import { textCost } from '../../rpc/codec/read-text.ts'
 import { MAX_TREE_DEPTH } from '../../rpc/codec/transferable.ts'
-import { parseJson } from '../input/parse-json.ts'
+import { parseJson } from '../kit/input/parse-json.ts'
 
 const [QUOTE, BACKSLASH, COMMA, COLON, DOT, NEWLINE, ZERO, NINE] = Buffer.from('"\\,:.\n09')
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('[]{}')

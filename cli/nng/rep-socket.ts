@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 import type { SpPipe } from '../../node/network/transports/sp/sp-pipe.ts'
-import { CommandError, EXIT } from '../command-error.ts'
+import { CommandError, EXIT } from '../kit/command-error.ts'
 import { errorReply } from './answer-request.ts'
 import {
   MAX_NNG_REMEMBERED,

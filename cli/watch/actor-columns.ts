@@ -1,7 +1,7 @@
-import { labelsOf, shortId, showBytes, showMs, showRate, showShare, showUs, visible } from '../output/text.ts'
-import { type GridColumn, numeric } from '../views/grid.ts'
-import { healthOf } from '../views/health.ts'
-import { type Span, span } from '../views/line.ts'
+import { labelsOf, shortId, showBytes, showMs, showRate, showShare, showUs, visible } from '../kit/output/text.ts'
+import { type GridColumn, numeric } from '../kit/views/grid.ts'
+import { healthOf } from '../feature-views/health.ts'
+import { type Span, span } from '../kit/views/line.ts'
 import type { ActorRow } from './actor-rows.ts'
 
 /** The columns of the mesh and actors tabs. */

@@ -1,6 +1,6 @@
 import { withoutDeploymentGroups } from '../../discovery/records/instance-group.ts'
-import { type ActorView, byMetric, type MeshModel } from '../model/mesh-model.ts'
-import type { GridRow } from '../views/grid.ts'
+import { type ActorView, byMetric, type MeshModel } from '../kit/model/mesh-model.ts'
+import type { GridRow } from '../kit/views/grid.ts'
 import type { ViewState } from './view-state.ts'
 
 export interface ActorRow {

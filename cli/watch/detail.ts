@@ -1,7 +1,7 @@
 import type { ActorTree, ActorVitals, ChildTree, FunctionStats } from '../../index.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { showCalled } from '../../node/actor/show-key.ts'
-import type { ActorView } from '../model/mesh-model.ts'
+import type { ActorView } from '../kit/model/mesh-model.ts'
 import {
   labelsOf,
   shortId,
@@ -14,14 +14,14 @@ import {
   showTime,
   showUs,
   visible,
-} from '../output/text.ts'
-import { FEATURE_VIEWS } from '../views/features.ts'
-import { drawGrid, type GridColumn, type GridRow, numeric } from '../views/grid.ts'
-import { healthOf } from '../views/health.ts'
+} from '../kit/output/text.ts'
+import { FEATURE_VIEWS } from '../feature-views/features.ts'
+import { drawGrid, type GridColumn, type GridRow, numeric } from '../kit/views/grid.ts'
+import { healthOf } from '../feature-views/health.ts'
 import { PATTERN_COLUMNS, patternRowsOf } from './pattern-list.ts'
 import type { ScreenData } from './screen-data.ts'
 import { streamColumns } from './stream-list.ts'
-import { cell, type Line, plain, rule, span } from '../views/line.ts'
+import { cell, type Line, plain, rule, span } from '../kit/views/line.ts'
 
 /** The lines of an actor's detail view. */
 export function detailLines(id: string, seen: ScreenData, columns: number): Line[] {

@@ -1,10 +1,10 @@
 import type { ActorRef, MeshEvent } from '../../index.ts'
-import type { GoneView, MeshModel } from '../model/mesh-model.ts'
-import { REPEAT_MS, repeatKey } from '../model/repeats.ts'
-import { showEvent } from '../output/show-event.ts'
-import { shortId, showMs, showName, showTime, visible } from '../output/text.ts'
-import type { GridColumn, GridRow } from '../views/grid.ts'
-import { span, type Tone } from '../views/line.ts'
+import type { GoneView, MeshModel } from '../kit/model/mesh-model.ts'
+import { REPEAT_MS, repeatKey } from '../kit/model/repeats.ts'
+import { showEvent } from '../kit/output/show-event.ts'
+import { shortId, showMs, showName, showTime, visible } from '../kit/output/text.ts'
+import type { GridColumn, GridRow } from '../kit/views/grid.ts'
+import { span, type Tone } from '../kit/views/line.ts'
 
 /** Matching events, newest first. */
 export function eventRows(model: MeshModel, filter: string): GridRow<MeshEvent>[] {

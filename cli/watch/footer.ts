@@ -1,5 +1,5 @@
-import { showCount, showRef, visible } from '../output/text.ts'
-import { cutLine, type Line, span } from '../views/line.ts'
+import { showCount, showRef, visible } from '../kit/output/text.ts'
+import { cutLine, type Line, span } from '../kit/views/line.ts'
 import type { ScreenData } from './screen-data.ts'
 import type { Confirmation, ViewState } from './view-state.ts'
 

@@ -1,5 +1,5 @@
-import { FEATURE_TABS, FEATURE_VIEWS } from '../views/features.ts'
-import { cutLine, type Line, span } from '../views/line.ts'
+import { FEATURE_TABS, FEATURE_VIEWS } from '../feature-views/features.ts'
+import { cutLine, type Line, span } from '../kit/views/line.ts'
 
 /** The tabs from the key 6 on. */
 const OPTIONAL_TABS = ['pools, services and topics', ...FEATURE_TABS.map(({ name }) => name)]

@@ -1,8 +1,8 @@
 import type { LogLevel } from '../../index.ts'
-import { LEVELS } from '../input/choices.ts'
-import type { ShownLine } from '../model/log-follower.ts'
-import { showTime, visible } from '../output/text.ts'
-import { cutLine, type Line, span, type Tone } from '../views/line.ts'
+import { LEVELS } from '../kit/input/choices.ts'
+import type { ShownLine } from '../kit/model/log-follower.ts'
+import { showTime, visible } from '../kit/output/text.ts'
+import { cutLine, type Line, span, type Tone } from '../kit/views/line.ts'
 
 const TONES: Readonly<Record<string, Tone>> = { error: 'bad', warn: 'warn', info: 'good' }
 

@@ -1,10 +1,10 @@
 import type { PatternStats } from '../../index.ts'
-import type { ActorView, MeshModel } from '../model/mesh-model.ts'
-import { completedBy, patternKey } from '../model/rates.ts'
-import { showRate, visible } from '../output/text.ts'
-import { type GridColumn, type GridRow, numeric } from '../views/grid.ts'
-import { type Span, span } from '../views/line.ts'
-import { shownPatterns } from '../views/shown-patterns.ts'
+import type { ActorView, MeshModel } from '../kit/model/mesh-model.ts'
+import { completedBy, patternKey } from '../kit/model/rates.ts'
+import { showRate, visible } from '../kit/output/text.ts'
+import { type GridColumn, type GridRow, numeric } from '../kit/views/grid.ts'
+import { type Span, span } from '../kit/views/line.ts'
+import { shownPatterns } from '../feature-views/shown-patterns.ts'
 import { matches } from './actor-rows.ts'
 
 /** A pool, service or topic in one actor. */

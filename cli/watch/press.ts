@@ -1,6 +1,6 @@
 import type { ActorRef } from '../../index.ts'
-import { LEVELS } from '../input/choices.ts'
-import { visible } from '../output/text.ts'
+import { LEVELS } from '../kit/input/choices.ts'
+import { visible } from '../kit/output/text.ts'
 import { type Confirmation, MAX_FILTER, TABS, type ViewState, WATCH_ORDERS } from './view-state.ts'
 
 const BACK_KEYS = new Set(['escape', 'left', 'backspace'])

@@ -1,6 +1,6 @@
 import { cancelScope } from '../../index.ts'
-import type { MeshView } from '../mesh/mesh-view.ts'
-import type { Size } from '../views/grid.ts'
+import type { MeshView } from '../kit/mesh/mesh-view.ts'
+import type { Size } from '../kit/views/grid.ts'
 import { press } from './press.ts'
 import { drawScreen, type Screen } from './screen.ts'
 import { type ScreenSource, Terminal, type TerminalOptions } from './terminal.ts'

@@ -1,6 +1,6 @@
 import type { ActorTree } from '../../index.ts'
-import type { ShownLine } from '../model/log-follower.ts'
-import type { MeshModel } from '../model/mesh-model.ts'
+import type { ShownLine } from '../kit/model/log-follower.ts'
+import type { MeshModel } from '../kit/model/mesh-model.ts'
 
 /** The data that the dashboard displays. */
 export interface ScreenData {

@@ -1,8 +1,8 @@
 import type { ActorRef, StreamVitals } from '../../index.ts'
-import type { MeshModel } from '../model/mesh-model.ts'
-import { showBytes, showMs, showName, visible } from '../output/text.ts'
-import { type GridColumn, type GridRow, numeric } from '../views/grid.ts'
-import { span, type Span } from '../views/line.ts'
+import type { MeshModel } from '../kit/model/mesh-model.ts'
+import { showBytes, showMs, showName, visible } from '../kit/output/text.ts'
+import { type GridColumn, type GridRow, numeric } from '../kit/views/grid.ts'
+import { span, type Span } from '../kit/views/line.ts'
 import { matches } from './actor-rows.ts'
 
 /** One end of a stream. */

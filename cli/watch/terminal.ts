@@ -1,6 +1,6 @@
-import { visible } from '../output/text.ts'
-import type { Size } from '../views/grid.ts'
-import { cutLine, type Line, paint, widthOfLine } from '../views/line.ts'
+import { visible } from '../kit/output/text.ts'
+import type { Size } from '../kit/views/grid.ts'
+import { cutLine, type Line, paint, widthOfLine } from '../kit/views/line.ts'
 import { holdErrors } from './hold-errors.ts'
 import { KeyReader } from './keys.ts'
 

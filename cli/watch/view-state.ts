@@ -1,6 +1,6 @@
 import type { ActorRef, LogLevel } from '../../index.ts'
-import { TOP_ORDERS } from '../input/choices.ts'
-import { FEATURE_TABS } from '../views/features.ts'
+import { TOP_ORDERS } from '../kit/input/choices.ts'
+import { FEATURE_TABS } from '../feature-views/features.ts'
 
 /** The name of a tab. */
 export type Tab = string

@@ -1,5 +1,5 @@
-import { showBytes, showName } from '../../cli/output/text.ts'
-import { type Finding, ok, problem, warning } from '../../cli/views/finding.ts'
+import { showBytes, showName } from '../../cli/kit/output/text.ts'
+import { type Finding, ok, problem, warning } from '../../cli/kit/views/finding.ts'
 import type { ActorVitals, MemberSnapshot } from '../../index.ts'
 import { type DeployStats, hasFullDisk, readDeployStats } from '../../telemetry/deploy-stats.ts'
 

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander'
-import { commandGroup, type Declaration, type OptionsOf } from '../../cli/declare/declaration.ts'
-import { readCount, readPort, readWords } from '../../cli/input/read-option.ts'
-import { readDuration } from '../../cli/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf } from '../../cli/kit/subcommands/declaration.ts'
+import { readCount, readPort, readWords } from '../../cli/kit/input/read-option.ts'
+import { readDuration } from '../../cli/kit/input/read-time.ts'
 import { unquote } from '../../node/input/unquote.ts'
 
 /** The subcommands that manage deployments. */

@@ -1,7 +1,7 @@
 // Turns the model's deployments into what a page shows. Control characters are escaped here.
-import { refOf } from '../../cli/dashboard/ref-of.ts'
-import type { MeshModel } from '../../cli/model/mesh-model.ts'
-import { showName, visible } from '../../cli/output/text.ts'
+import { refOf } from '../../cli/kit/routes/ref-of.ts'
+import type { MeshModel } from '../../cli/kit/model/mesh-model.ts'
+import { showName, visible } from '../../cli/kit/output/text.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { type DeploymentRow, showState } from '../status/deployment-rows.ts'
 import { deploymentNotes, problemsOf } from './deployment-notes.ts'

@@ -1,5 +1,5 @@
 // The sentences that all views print beside the rows. Their callers escape them.
-import { showCount, showMs } from '../../cli/output/units.ts'
+import { showCount, showMs } from '../../cli/kit/output/units.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import type { DeploymentRow } from '../status/deployment-rows.ts'
 import type { RolloutStatus, RolloutSummary } from '../status/rollout-status.ts'

@@ -1,5 +1,5 @@
-import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import type { MeshPoll } from '../../cli/model/mesh-poll.ts'
+import type { MeshView } from '../../cli/kit/mesh/mesh-view.ts'
+import type { MeshPoll } from '../../cli/kit/model/mesh-poll.ts'
 import type { ActorRef } from '../../index.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { CODE_GROUP } from '../../features/code/code-host.ts'

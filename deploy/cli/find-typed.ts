@@ -1,8 +1,8 @@
 // Finds hosts and deployments by what the user typed.
-import { CommandError, EXIT } from '../../cli/command-error.ts'
-import { readWhere } from '../../cli/input/where.ts'
-import { findOne, splitNames } from '../../cli/mesh/find-one.ts'
-import { showName, visible } from '../../cli/output/text.ts'
+import { CommandError, EXIT } from '../../cli/kit/command-error.ts'
+import { readWhere } from '../../cli/kit/input/where.ts'
+import { findOne, splitNames } from '../../cli/kit/mesh/find-one.ts'
+import { showName, visible } from '../../cli/kit/output/text.ts'
 import { unquote } from '../../node/input/unquote.ts'
 import { distinctHosts, selects } from '../policy/placement.ts'
 import type { Selector } from '../policy/plan.ts'

@@ -1,5 +1,5 @@
-import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import type { Output } from '../../cli/output/output.ts'
+import type { MeshView } from '../../cli/kit/mesh/mesh-view.ts'
+import type { Output } from '../../cli/kit/output/output.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { rowsNow } from '../rollout/hosts.ts'
 import { rollOut, type RolloutRequest } from '../rollout/roll-out.ts'

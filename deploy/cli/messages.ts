@@ -1,5 +1,5 @@
 // The fields that deployments add to the dashboard's JSON. The page uses this file, so it imports no Node code.
-import type { Ref, Tone, Update } from '../../cli/dashboard/messages.ts'
+import type { Ref, Tone, Update } from '../../cli/kit/routes/messages.ts'
 
 export interface DeployUpdate extends Partial<Update> {
   /** Null if no root accepts code. */

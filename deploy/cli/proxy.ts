@@ -1,5 +1,5 @@
-import { badOption, EXIT } from '../../cli/command-error.ts'
-import { visible } from '../../cli/output/text.ts'
+import { badOption, EXIT } from '../../cli/kit/command-error.ts'
+import { visible } from '../../cli/kit/output/text.ts'
 import { caddyfileOf } from '../proxy/caddyfile.ts'
 import { SiteReader } from '../proxy/read-sites.ts'
 import type { DeployOptions } from './declare.ts'

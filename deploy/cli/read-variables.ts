@@ -1,8 +1,8 @@
 // Reads --env and --env-file. No message here quotes what might be a value.
 import { closeSync, openSync, readSync } from 'node:fs'
 import { parseEnv } from 'node:util'
-import { badOption } from '../../cli/command-error.ts'
-import { currentIo } from '../../cli/io.ts'
+import { badOption } from '../../cli/kit/command-error.ts'
+import { currentIo } from '../../cli/kit/io.ts'
 import { codeOf } from '../../node/files/private-files.ts'
 import { decodeText } from '../../node/input/decode-text.ts'
 import type { Variables } from '../records/deployment.ts'

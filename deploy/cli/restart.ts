@@ -1,4 +1,4 @@
-import { CommandError, EXIT } from '../../cli/command-error.ts'
+import { CommandError, EXIT } from '../../cli/kit/command-error.ts'
 import * as option from '../../node/input/option-types.ts'
 import { restartHosts } from '../rollout/restart.ts'
 import { deploymentOf } from '../status/merged-deployment.ts'

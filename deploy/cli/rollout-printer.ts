@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util'
-import type { Output } from '../../cli/output/output.ts'
-import { visible } from '../../cli/output/text.ts'
+import type { Output } from '../../cli/kit/output/output.ts'
+import { visible } from '../../cli/kit/output/text.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { progressOf, showLeftOut, showUpload } from '../../features/code/progress.ts'
 import type { HostRef } from '../policy/plan.ts'

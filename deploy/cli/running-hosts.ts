@@ -1,5 +1,5 @@
-import { CommandError, EXIT } from '../../cli/command-error.ts'
-import { showName } from '../../cli/output/text.ts'
+import { CommandError, EXIT } from '../../cli/kit/command-error.ts'
+import { showName } from '../../cli/kit/output/text.ts'
 import { compareHosts, distinctHosts, includesHost } from '../policy/placement.ts'
 import type { HostRef } from '../policy/plan.ts'
 import { type Hosts, selectedHosts, whyAbsent } from '../rollout/hosts.ts'

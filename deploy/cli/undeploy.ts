@@ -1,5 +1,5 @@
-import { CommandError, EXIT } from '../../cli/command-error.ts'
-import { showName, visible } from '../../cli/output/text.ts'
+import { CommandError, EXIT } from '../../cli/kit/command-error.ts'
+import { showName, visible } from '../../cli/kit/output/text.ts'
 import { operatorName } from '../../node/actor/operator-name.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { askAll, unanswered } from '../../nursery/inspect/ask-all.ts'

@@ -1,4 +1,4 @@
-import { visible } from '../../cli/output/text.ts'
+import { visible } from '../../cli/kit/output/text.ts'
 import { pause } from '../../node/async/wait-at-most.ts'
 import { ProtocolError } from '../../node/errors/errors.ts'
 import * as shape from '../../node/input/shapes.ts'

@@ -1,4 +1,4 @@
-import type { FeatureView } from '../../cli/views/feature-view.ts'
+import type { FeatureView } from '../../cli/kit/views/feature-view.ts'
 import { checkDeployments } from './check-deployments.ts'
 import { checkHost } from './check-host.ts'
 import { deploymentCards } from './deployment-cards.ts'

@@ -1,7 +1,7 @@
-import { CommandError, EXIT } from '../../cli/command-error.ts'
-import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import { type MeshCommandOptions, withMesh } from '../../cli/mesh/with-mesh.ts'
-import type { Output } from '../../cli/output/output.ts'
+import { CommandError, EXIT } from '../../cli/kit/command-error.ts'
+import type { MeshView } from '../../cli/kit/mesh/mesh-view.ts'
+import { type MeshCommandOptions, withMesh } from '../../cli/kit/mesh/with-mesh.ts'
+import type { Output } from '../../cli/kit/output/output.ts'
 import { type Hosts, readHosts } from '../rollout/hosts.ts'
 import { RolloutError } from '../rollout/rollout-error.ts'
 

@@ -2,8 +2,8 @@
 import * as option from '../../node/input/option-types.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
-import type { Reply } from '../entity/protocol.ts'
-import type { Erased, EraseOptions } from '../entity/query-types.ts'
+import type { Reply } from '../kind/protocol.ts'
+import type { Erased, EraseOptions } from '../kind/query-types.ts'
 import { RUN_ACTS, type TreeRow } from '../workflow/tree-rows.ts'
 import { WORK_ACTS, type WorkList, type WorkOutcome } from './work.ts'
 

@@ -1,10 +1,11 @@
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import { findHolder } from '../store/holds.ts'
+import { loadEach } from '../store/load-each.ts'
 import type { Store, StoreRequest, StoreResult, StoreWrite, TimerEntry } from '../store/store.ts'
 import { isParked } from '../store/timer-status.ts'
 import { untilAccepted, writeOver } from './contended-write.ts'
-import { loadEach, statusOf } from './read-work.ts'
+import { statusOf } from './read-work.ts'
 import type { WorkAct, WorkOutcome } from './work.ts'
 
 /** Timers in one transaction. Their keys' states are in memory meanwhile. */

@@ -1,6 +1,7 @@
 import { wallTime } from '../../node/scopes/clock.ts'
-import { fromBytes, splitPath, STORE_PAGE, unescapeText } from '../store/format.ts'
-import type { Store, StoreRequest, StoreResult, TimerEntry } from '../store/store.ts'
+import { fromBytes, splitPath, unescapeText } from '../store/format.ts'
+import { loadEach } from '../store/load-each.ts'
+import type { Store, TimerEntry } from '../store/store.ts'
 import { tryUnpackCall } from '../store/stored-call.ts'
 import { claimOf, isParked, lastErrorOf } from '../store/timer-status.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
@@ -8,15 +9,6 @@ import type { Work, WorkStatus } from './work.ts'
 
 export interface TimerWithFunction extends TimerEntry {
   readonly function?: string | undefined
-}
-
-/** Yields one result for each request, although a store may answer only the first ones. */
-export async function* loadEach(store: Store, wanted: readonly StoreRequest[]): AsyncGenerator<StoreResult> {
-  for (let at = 0; at < wanted.length;) {
-    const results = await store.load(wanted.slice(at, at + STORE_PAGE))
-    at += results.length
-    yield* results
-  }
 }
 
 /** Reads timers as they are now. It leaves out those that have ended or were set again. */

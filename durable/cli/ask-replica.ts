@@ -1,5 +1,5 @@
-import { describeFailure } from '../../cli/command-error.ts'
-import type { MeshView } from '../../cli/mesh/mesh-view.ts'
+import { describeFailure } from '../../cli/kit/command-error.ts'
+import type { MeshView } from '../../cli/kit/mesh/mesh-view.ts'
 import { NotExposed, NotGranted, type Portal, RemoteActorError } from '../../index.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { askWithin } from '../../nursery/inspect/ask-all.ts'

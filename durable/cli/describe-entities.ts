@@ -1,4 +1,4 @@
-import { visible } from '../../cli/output/text.ts'
+import { visible } from '../../cli/kit/output/text.ts'
 import type { ActorVitals } from '../../index.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
 import { failureLines, heldKeyLines, scheduleLines, showTimerCounts } from './timer-texts.ts'

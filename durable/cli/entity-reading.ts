@@ -1,7 +1,7 @@
 // Turns an actor's entities into what a page shows. Control characters are escaped here.
-import type { ActorView } from '../../cli/model/mesh-model.ts'
-import { kindOfGroup } from '../../cli/output/entity-groups.ts'
-import { visible } from '../../cli/output/text.ts'
+import type { ActorView } from '../../cli/kit/model/mesh-model.ts'
+import { kindOfGroup } from '../../cli/kit/output/entity-groups.ts'
+import { visible } from '../../cli/kit/output/text.ts'
 import type { PatternStats } from '../../index.ts'
 import { entityRows } from './entity-rows.ts'
 import type { EntityReading, EntityRow } from './messages.ts'

@@ -1,4 +1,4 @@
-import type { ActorView } from '../../cli/model/mesh-model.ts'
+import type { ActorView } from '../../cli/kit/model/mesh-model.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
 import type { EntityRow } from './messages.ts'

@@ -1,7 +1,7 @@
-import { showCount, visible } from '../../cli/output/text.ts'
-import { type Finding, ok, problem } from '../../cli/views/finding.ts'
+import { showCount, visible } from '../../cli/kit/output/text.ts'
+import { type Finding, ok, problem } from '../../cli/kit/views/finding.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
-import { showKey } from '../store/cli/show-stored.ts'
+import { showKey } from './show-stored.ts'
 
 const CHECK = 'runs'
 

@@ -1,5 +1,5 @@
-import { showCount, showMs, visible } from '../../cli/output/text.ts'
-import { type Finding, ok, problem, warning } from '../../cli/views/finding.ts'
+import { showCount, showMs, visible } from '../../cli/kit/output/text.ts'
+import { type Finding, ok, problem, warning } from '../../cli/kit/views/finding.ts'
 import { BACKLOG_TIMES, type EntityStats } from '../../telemetry/entity-stats.ts'
 import { OVERDUE_MS } from '../admin/work.ts'
 import { STORE_PAGE } from '../store/format.ts'

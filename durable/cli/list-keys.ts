@@ -1,13 +1,13 @@
 // One page of a kind's entities for the dashboard.
 import { inspect } from 'node:util'
-import { visible } from '../../cli/output/text.ts'
+import { visible } from '../../cli/kit/output/text.ts'
 import { type Portal, readVitals } from '../../index.ts'
 import * as shape from '../../node/input/shapes.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
-import { LIST } from '../entity/protocol.ts'
 import { readFilters } from '../fields/read-filters.ts'
-import { showKey } from '../store/cli/show-stored.ts'
+import { LIST } from '../kind/protocol.ts'
 import { KEY_PAGE, type KeyList, type KeyQuery } from './messages.ts'
+import { showKey } from './show-stored.ts'
 
 /** Characters of a state in a list of keys. */
 const SUMMARY_LENGTH = 200

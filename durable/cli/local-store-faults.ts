@@ -1,5 +1,5 @@
 // The part of `greenroom health` that concerns stores. It asks only actors of this machine.
-import { showRef, visible } from '../../cli/output/text.ts'
+import { showRef, visible } from '../../cli/kit/output/text.ts'
 import type { ActorRef, ActorVitals, MemberSnapshot } from '../../index.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
 import { type EntityReplica, entityReplicas, type StoreFault } from './store-faults.ts'

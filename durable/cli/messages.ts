@@ -1,8 +1,8 @@
 // The fields that entities add to the dashboard's JSON. The page uses this file, so it imports no Node code.
-import type { Reading } from '../../cli/dashboard/messages.ts'
+import type { Reading } from '../../cli/kit/routes/messages.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { Work, WorkAct } from '../admin/work.ts'
-import type { RunStatus } from '../workflow/run-state.ts'
+import type { RunStatus } from '../kind/run-state.ts'
 
 export interface EntityReading extends Partial<Reading> {
   /** The kinds of entities that the actor serves, and those that it has called. Absent if there are none. */

@@ -1,5 +1,5 @@
 // Reads from the actors' records who lacks its store. A replica leaves its store's group while it cannot use the store.
-import { isStoreGroup, servedKinds } from '../../cli/output/entity-groups.ts'
+import { isStoreGroup, servedKinds } from '../../cli/kit/output/entity-groups.ts'
 import type { MemberSnapshot } from '../../index.ts'
 
 /** `unusable`: the replica cannot use its store now. `mismatch`: another replica of one of its kinds has another store. */

@@ -1,5 +1,5 @@
 // The words for timers, sends and schedules that `describe`, `watch` and `doctor` share. They are escaped here.
-import { fit, showCount, showMs, showTime, visible } from '../../cli/output/text.ts'
+import { fit, showCount, showMs, showTime, visible } from '../../cli/kit/output/text.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 
 /** A longer key or timer name is cut, so that the error beside it stays on the screen. */

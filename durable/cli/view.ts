@@ -1,4 +1,4 @@
-import type { FeatureView } from '../../cli/views/feature-view.ts'
+import type { FeatureView } from '../../cli/kit/views/feature-view.ts'
 import { checkStores } from './check-stores.ts'
 import { describeEntities } from './describe-entities.ts'
 import { entityLines } from './entity-lines.ts'

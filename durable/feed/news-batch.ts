@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import type { FeedNews, Refusal } from '../entity/protocol.ts'
+import type { FeedNews, Refusal } from '../kind/protocol.ts'
 import { toBytes } from '../store/format.ts'
 
 /** A batch ends with the view that passes this size or time, so that a crowded key delays no call. @limit Internal, with NEWS_BATCH_MS */

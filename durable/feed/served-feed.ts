@@ -4,7 +4,7 @@ import { describeError, LimitExceeded, ProtocolError } from '../../node/errors/e
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { userType } from '../../rpc/access/users.ts'
 import type { CallCounter, CallOutcome } from '../../rpc/stats/stats.ts'
-import type { Kind } from '../entity/kind.ts'
+import type { Kind } from '../kind/kind.ts'
 import {
   FEED_BEAT_MS,
   type FeedChange,
@@ -14,15 +14,15 @@ import {
   PRESENCE,
   type Refusal,
   type Reply,
-} from '../entity/protocol.ts'
-import type { Row } from '../replica/cache.ts'
-import { refuseNewer } from '../replica/transaction.ts'
-import { refuseUser, showUser } from '../replica/user-access.ts'
-import type { Watches } from '../replica/watches.ts'
+} from '../kind/protocol.ts'
 import { pathOf } from '../store/format.ts'
+import type { Row } from '../transaction/cache.ts'
+import { refuseNewer } from '../transaction/transaction.ts'
+import { refuseUser, showUser } from '../transaction/user-access.ts'
 import { type BatchValue, NewsBatch } from './news-batch.ts'
 import type { Presence } from './presence.ts'
 import { SharedState } from './shared-state.ts'
+import type { Watches } from './watches.ts'
 
 /** A gateway's users no longer count as present when it has missed this many heartbeats. @limit Internal */
 const FEED_SILENT_BEATS = 4

@@ -1,8 +1,8 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
-import type { Kind } from '../entity/kind.ts'
-import type { Row } from '../replica/cache.ts'
-import { shownStateOf } from '../replica/transaction.ts'
+import type { Kind } from '../kind/kind.ts'
 import { pack } from '../store/format.ts'
+import type { Row } from '../transaction/cache.ts'
+import { shownStateOf } from '../transaction/transaction.ts'
 import { isSameList, StateSnapshot } from './state-snapshot.ts'
 
 /** The encoded result of `view` in a watch. @limit Pages */

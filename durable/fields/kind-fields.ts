@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { describeError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-import type { Kind } from '../entity/kind.ts'
+import type { Kind } from '../kind/kind.ts'
 import type { StoredFields } from '../store/store-queries.ts'
 import { fieldText, NULL_TEXT, tryFieldText } from './field-text.ts'
 

@@ -1,7 +1,7 @@
 // Reads filters as people type them in the command and the dashboard, such as `status=unpaid` or `cents>=500`.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-import type { FieldComparison, FieldValue } from '../entity/query-types.ts'
+import type { FieldComparison, FieldValue } from '../kind/query-types.ts'
 import type { FieldLayout } from '../store/store-queries.ts'
 
 type Field = FieldLayout['fields'][number]

@@ -2,7 +2,7 @@
 import { types } from 'node:util'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-import type { EntityQuery } from '../entity/query-types.ts'
+import type { EntityQuery } from '../kind/query-types.ts'
 import { pathOf } from '../store/format.ts'
 import type { Position } from '../store/match-rows.ts'
 import type { FieldCondition, StoreQuery, TextRange } from '../store/store-queries.ts'

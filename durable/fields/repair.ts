@@ -1,6 +1,6 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
-import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import { STORE_PAGE } from '../store/format.ts'
 import type { FieldStore, Store } from '../store/store.ts'
 import type { FieldValues, KindFields } from './kind-fields.ts'

@@ -1,11 +1,11 @@
 // A row is stale if it lacks fields of the current version. Its fields are then computed from its state.
 import { describeError } from '../../node/errors/errors.ts'
-import { loadEach } from '../admin/read-work.ts'
-import { refuseNewer, stateOf } from '../replica/transaction.ts'
 import { fromBytes, splitPath } from '../store/format.ts'
+import { loadEach } from '../store/load-each.ts'
 import type { StoreFilter } from '../store/store-queries.ts'
 import type { Store, StoredRow } from '../store/store.ts'
 import { prefixRange } from '../store/text-order.ts'
+import { refuseNewer, stateOf } from '../transaction/transaction.ts'
 import type { FieldValues, KindFields } from './kind-fields.ts'
 
 /** Yields the rows that still exist. @throws StoreFailed */

@@ -25,10 +25,10 @@ import { RuntimeState } from '../../nursery/runtime/runtime-state.ts'
 import { isNotGranted } from '../../rpc/access/decide.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { type CycleProbe, ENTITY_PROBE, ENTITY_WAITS } from '../entity/builtins.ts'
-import type { EntityClient } from '../entity/client/client.ts'
-import { callCycle, type TurnCall } from '../entity/turn.ts'
+import { type CycleProbe, ENTITY_PROBE, ENTITY_WAITS } from '../kind/builtins.ts'
+import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { splitPath } from '../store/format.ts'
+import { callCycle, type TurnCall } from '../transaction/turn.ts'
 
 /** A call waits this long before its first probe, and before the one that confirms a cycle. */
 const PROBE_AFTER_MS = 100
@@ -46,8 +46,8 @@ const PATH = v.text(1, MAX_PROBED_PATH)
 const PROBE: v.Shape<CycleProbe> = v.object({ id: v.text(1, 64), from: PATH, to: PATH, hops: v.count })
 
 /** Throws `CALL_CYCLE` once the entity that a nested call waits for turns out to wait for that call's chain. */
-export async function findCycle(client: EntityClient, { path, chain }: TurnCall): Promise<never> {
-  const probes = probesOf(client)
+export async function findCycle(directory: ReplicaDirectory, { path, chain }: TurnCall): Promise<never> {
+  const probes = probesOf(directory)
   const caller = chain.at(-1)!
   const scopes = [currentScope()]
   for (let tries = 0; ; tries++) {
@@ -62,26 +62,30 @@ export async function findCycle(client: EntityClient, { path, chain }: TurnCall)
 }
 
 /** Serves `entityProbe`. @param waitsOf returns the paths that the running call of a path is calling */
-export function receiveProbe(client: EntityClient, sent: unknown, waitsOf: (path: string) => readonly string[]): void {
+export function receiveProbe(
+  directory: ReplicaDirectory,
+  sent: unknown,
+  waitsOf: (path: string) => readonly string[],
+): void {
   const probe = v.read(PROBE, sent, (why) => new InvalidArgument(`a probe is malformed: ${why}`))
-  probesOf(client).arrive(probe, waitsOf(probe.to))
+  probesOf(directory).arrive(probe, waitsOf(probe.to))
 }
 
 const actorProbes = new RuntimeState<Probes>()
 
-function probesOf(client: EntityClient): Probes {
-  return actorProbes.ensure(currentRuntime(), () => new Probes(client))
+function probesOf(directory: ReplicaDirectory): Probes {
+  return actorProbes.ensure(currentRuntime(), () => new Probes(directory))
 }
 
 /** The probes that one replica sends and passes on. */
 class Probes {
-  readonly #client: EntityClient
+  readonly #directory: ReplicaDirectory
   /** This replica's own probes that are under way, by id. */
   readonly #awaited = new Map<string, { readonly first: CycleProbe; readonly onReturn: () => void }>()
   readonly #visits = new Set<string>()
 
-  constructor(client: EntityClient) {
-    this.#client = client
+  constructor(directory: ReplicaDirectory) {
+    this.#directory = directory
   }
 
   /** Whether a probe that starts along the call from one path to another comes back to that call in time. */
@@ -124,7 +128,7 @@ class Probes {
 
   async #deliver(probe: CycleProbe): Promise<void> {
     const { kind, key } = splitPath(probe.to)
-    const replica = this.#client.replicasOf(kind).choose(key)
+    const replica = this.#directory.replicasOf(kind).choose(key)
     // Without a replica, no call holds the key.
     if (replica === undefined) return
     try {

@@ -1,13 +1,13 @@
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { firstFailing } from '../admin/find-work.ts'
 import { reloadTimers, type TimerWithFunction } from '../admin/read-work.ts'
-import { ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import { splitPath, TIMER_PREFIX, unescapeText } from '../store/format.ts'
 import type { Store } from '../store/store.ts'
 import { isParked, lastErrorOf } from '../store/timer-status.ts'
-import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
-import { MAX_SHOWN_KEYS } from './kind-counts.ts'
+import { MAX_SHOWN_KEYS } from '../transaction/kind-counts.ts'
 
 /** The wait of the vitals for the failing timers. After it they show the last ones known. */
 const FAILING_WAIT_MS = 250

@@ -1,8 +1,8 @@
 import { now } from '../../node/scopes/clock.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { splitPath } from '../store/format.ts'
-import type { Activation } from './batches.ts'
-import { MAX_SHOWN_KEYS } from './kind-counts.ts'
+import type { Activation } from '../transaction/batches.ts'
+import { MAX_SHOWN_KEYS } from '../transaction/kind-counts.ts'
 
 /** The vitals name a key whose function has run for this long. @limit Internal */
 const HELD_KEY_MS = 1_000

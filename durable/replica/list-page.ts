@@ -1,10 +1,10 @@
 import { describeError } from '../../node/errors/errors.ts'
-import type { Kind } from '../entity/kind.ts'
-import { isAnswer, LIST, type Reply } from '../entity/protocol.ts'
+import type { Kind } from '../kind/kind.ts'
+import { isAnswer, LIST, type Reply } from '../kind/protocol.ts'
 import { fromBytes, pack, splitPath, toBytes } from '../store/format.ts'
 import type { StoredRow } from '../store/store.ts'
-import { refuseNewer, shownStateOf } from './transaction.ts'
-import { showUser } from './user-access.ts'
+import { refuseNewer, shownStateOf } from '../transaction/transaction.ts'
+import { showUser } from '../transaction/user-access.ts'
 
 /**
  * Turns stored rows into a page of `list`. It ends before a state that cannot be migrated, so that the caller gets all

@@ -7,11 +7,11 @@
 import { pause } from '../../node/async/wait-at-most.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { startRealTimer, wallTime } from '../../node/scopes/clock.ts'
-import type { Refusal } from '../entity/protocol.ts'
+import type { Refusal } from '../kind/protocol.ts'
 import { PURGE_SLICE, PURGE_STEP_MS } from '../store/format.ts'
+import { storeTask } from '../store/retry-log.ts'
 import type { Store } from '../store/store.ts'
 import { readPurged, tryMark } from './marks.ts'
-import { storeTask } from './retry-log.ts'
 
 /** Receipts are purged this long after they expire, which allows for wrong clocks. */
 const PURGE_AFTER_MS = 60_000

@@ -9,8 +9,12 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
 import { noteServedKey } from '../../rpc/callee/task.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
-import type { EntityClient } from '../entity/client/client.ts'
-import { type Kind, kinds } from '../entity/kind.ts'
+import { ChangeNotices } from '../feed/change-notices.ts'
+import type { Presence } from '../feed/presence.ts'
+import { Watches } from '../feed/watches.ts'
+import type * as Queries from '../fields/answer-query.ts'
+import type { FieldUpkeep } from '../fields/upkeep.ts'
+import { type Kind, kinds } from '../kind/kind.ts'
 import {
   checkEnvelope,
   type FeedChange,
@@ -24,34 +28,30 @@ import {
   type Refusal,
   type Reply,
   WATCH,
-} from '../entity/protocol.ts'
-import { hasStore, storeGroupOf, storeIdOf } from '../entity/store-group.ts'
-import type { Presence } from '../feed/presence.ts'
-import type * as Queries from '../fields/answer-query.ts'
-import type { FieldUpkeep } from '../fields/upkeep.ts'
+} from '../kind/protocol.ts'
+import type { ReplicaDirectory } from '../routing/replica-directory.ts'
+import { hasStore, storeGroupOf, storeIdOf } from '../routing/store-group.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
 import { isMarked } from '../store/holds.ts'
 import type { Store, StoredRow, StoreWrite } from '../store/store.ts'
 import { readNews } from '../timers/notices.ts'
 import type { Scheduler } from '../timers/scheduler.ts'
 import { Timers } from '../timers/timers.ts'
+import { storeRefusal } from '../transaction/batches.ts'
+import { rowOf } from '../transaction/cache.ts'
+import { callOf, withCheckedArguments } from '../transaction/call.ts'
+import { Calls } from '../transaction/calls.ts'
+import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
+import { KindCounts } from '../transaction/kind-counts.ts'
+import { refuseNewer, shownStateOf } from '../transaction/transaction.ts'
+import { readAsUser, refuseClosed } from '../transaction/user-access.ts'
 import type { Runs } from '../workflow/runs.ts'
-import { storeRefusal } from './batches.ts'
-import { rowOf } from './cache.ts'
-import { callOf, withCheckedArguments } from './call.ts'
-import { Calls } from './calls.ts'
-import { ChangeNotices } from './change-notices.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
-import { ABANDON_AT_STOP_MS } from './function-run.ts'
 import { heldKeys } from './held-keys.ts'
-import { KindCounts } from './kind-counts.ts'
 import { listPage, listPageFor } from './list-page.ts'
 import { hasMark } from './marks.ts'
 import { ReplicaStore } from './replica-store.ts'
-import { refuseNewer, shownStateOf } from './transaction.ts'
-import { readAsUser, refuseClosed } from './user-access.ts'
-import { Watches } from './watches.ts'
 
 /** A receipt may expire at most this far ahead: the longest timeout, an id's time, and a day for wrong clocks. */
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
@@ -72,7 +72,7 @@ interface Served {
 /** An actor's part in serving entities. */
 export class Replica {
   readonly #runtime: ActorRuntime
-  readonly #client: EntityClient
+  readonly #directory: ReplicaDirectory
   readonly #replicaStore: ReplicaStore
   readonly #store: Store
   readonly #served: ReadonlyMap<string, Served>
@@ -90,10 +90,10 @@ export class Replica {
   #presence: Presence | undefined
 
   /** @throws StoreFailed, GreenroomError `STORE_MISMATCH`, or InvalidArgument if the actor has no store or a schedule or field is invalid */
-  static async open(runtime: ActorRuntime, served: readonly Kind[], client: EntityClient): Promise<Replica> {
+  static async open(runtime: ActorRuntime, served: readonly Kind[], directory: ReplicaDirectory): Promise<Replica> {
     const urls = served.map(({ meta }) => meta.url)
     const schedulers = await schedulersOf(served)
-    const replica = new Replica(runtime, served, client, schedulers, await ReplicaStore.open(runtime, urls))
+    const replica = new Replica(runtime, served, directory, schedulers, await ReplicaStore.open(runtime, urls))
     if (served.some(({ hasLimits }) => hasLimits)) await replica.#timers.loadLimits()
     await replica.#openFields(served.filter(({ fields }) => fields !== undefined))
     await replica.#openRuns(served.filter(({ workflow }) => workflow !== undefined))
@@ -103,13 +103,13 @@ export class Replica {
   private constructor(
     runtime: ActorRuntime,
     served: readonly Kind[],
-    client: EntityClient,
+    directory: ReplicaDirectory,
     schedulers: readonly Scheduler[],
     replicaStore: ReplicaStore,
   ) {
     const { store } = replicaStore
     this.#runtime = runtime
-    this.#client = client
+    this.#directory = directory
     this.#replicaStore = replicaStore
     this.#store = store
     this.#schedulers = schedulers
@@ -134,14 +134,14 @@ export class Replica {
         return upkeep?.fields.kind === kind ? upkeep.fieldsOf(path, state) : undefined
       },
       keepsKey: (path, claim) => this.#timers.claimants.keepsKey(splitPath(path).kind, claim),
-      findCycle: async (call) => await findCycle(client, call),
+      findCycle: async (call) => await findCycle(directory, call),
     })
     this.#failing = new FailingTimers(store, [...this.#served.keys()])
-    this.#notices = new ChangeNotices(runtime, client)
+    this.#notices = new ChangeNotices(runtime, directory)
     this.#watches = new Watches(store, this.#calls.loads, this.#notices)
     this.#timers = new Timers({
       runtime,
-      client,
+      directory,
       store,
       calls: this.#calls,
       clock: replicaStore.clock,
@@ -391,7 +391,7 @@ export class Replica {
     const { Runs } = await import('../workflow/runs.ts')
     this.#runs = new Runs({
       runtime: this.#runtime,
-      client: this.#client,
+      directory: this.#directory,
       store: this.#store,
       calls: this.#calls,
       timers: this.#timers,
@@ -429,7 +429,7 @@ export class Replica {
       this.#watches.end((path) => {
         const watched = splitPath(path)
         if (watched.kind !== kind) return false
-        return message !== undefined || this.#client.replicasOf(kind).choose(watched.key)?.record.peerId !== self.id
+        return message !== undefined || this.#directory.replicasOf(kind).choose(watched.key)?.record.peerId !== self.id
       })
       this.#watches.noteReplicasChanged()
       this.#timers.wake()

@@ -4,9 +4,9 @@ import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { BulkStore } from '../store/format.ts'
+import { storeTask } from '../store/retry-log.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { writeMark } from './marks.ts'
-import { storeTask } from './retry-log.ts'
 
 /** A replica tests its store when a request has failed or has run this long, and at most this often. */
 const SUSPECT_MS = 1_000

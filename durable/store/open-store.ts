@@ -53,8 +53,8 @@ export async function openStore(url: string, options: OpenStoreOptions = {}): Pr
  */
 export async function openSchema(url: string, { from = [], create = true }: OpenStoreOptions): Promise<StoreSchema> {
   if (!url.startsWith('sqlite:'))
-    return await (await import('./postgres-schema.ts')).PostgresSchema.open(url, from, !create)
-  const { openSqlite } = await import('./sqlite.ts')
+    return await (await import('./postgres/schema.ts')).PostgresSchema.open(url, from, !create)
+  const { openSqlite } = await import('./sqlite/sqlite.ts')
   return (await openSqlite(url.slice('sqlite:'.length), create))[SCHEMA]
 }
 
@@ -70,9 +70,9 @@ async function refuseBreakingMigrations(schema: StoreSchema | undefined): Promis
 async function openByScheme(url: string, options: OpenStoreOptions): Promise<Store> {
   const { create = true } = options
   const rest = url.slice(url.indexOf(':') + 1)
-  if (url.startsWith('memory:')) return (await import('./memory.ts')).openMemory(rest, create)
-  if (url.startsWith('sqlite:')) return await (await import('./sqlite.ts')).openSqlite(rest, create)
-  if (/^postgres(ql)?:/.test(url)) return await (await import('./postgres.ts')).openPostgres(url, options)
+  if (url.startsWith('memory:')) return (await import('./memory/memory.ts')).openMemory(rest, create)
+  if (url.startsWith('sqlite:')) return await (await import('./sqlite/sqlite.ts')).openSqlite(rest, create)
+  if (/^postgres(ql)?:/.test(url)) return await (await import('./postgres/postgres.ts')).openPostgres(url, options)
   if (url.startsWith('file:')) return await openModule(url)
   throw new StoreFailed(`${showStore(url)} is not a store that this version can open`)
 }

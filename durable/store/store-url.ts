@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url'
 import { meshPaths } from '../../discovery/admission/mesh-paths.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { unquote } from '../../node/input/unquote.ts'
-import { MISPLACED_PASSWORD, parsePostgresUrl } from './postgres-url.ts'
+import { MISPLACED_PASSWORD, parsePostgresUrl } from './postgres/url.ts'
 
 const FORMS = 'sqlite:PATH, postgres://USER:PASSWORD@HOST/DATABASE, memory:, or the file: URL of a module'
 const DATABASE_FILE = /^(?:[a-z]:)?[^:@=]*\.(?:db|sqlite)3?$/i

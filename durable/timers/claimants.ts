@@ -1,8 +1,8 @@
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { EntityClient } from '../entity/client/client.ts'
-import { kinds } from '../entity/kind.ts'
+import { kinds } from '../kind/kind.ts'
+import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import type { TimerClaim } from '../store/timer-status.ts'
 
 /** A living replica has this long after an attempt's timeout to record its failure. @limit Internal */
@@ -26,15 +26,15 @@ interface Loss {
 /** Judges whether other replicas may still be running the attempts that they have claimed. */
 export class Claimants {
   readonly #runtime: ActorRuntime
-  readonly #client: EntityClient
+  readonly #directory: ReplicaDirectory
   /** By peer id. */
   readonly #losses = new Map<string, Loss>()
   /** By peer id, in the time of `performance.now()`. */
   readonly #silences = new Map<string, { readonly since: number; readonly askedAt: number }>()
 
-  constructor(runtime: ActorRuntime, client: EntityClient) {
+  constructor(runtime: ActorRuntime, directory: ReplicaDirectory) {
     this.#runtime = runtime
-    this.#client = client
+    this.#directory = directory
   }
 
   start(): void {
@@ -87,7 +87,7 @@ export class Claimants {
   }
 
   #isFit(kind: string, peerId: string): boolean {
-    const replicas = this.#client.replicasOf(kind)
+    const replicas = this.#directory.replicasOf(kind)
     const replica = replicas.router.members.select().find(({ record }) => record.peerId === peerId)
     // A draining replica has left its groups, and finishes its attempts.
     if (replica === undefined) return true

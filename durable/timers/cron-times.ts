@@ -2,7 +2,7 @@ import { Cron } from 'croner'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
-import type { Schedule } from '../entity/kind.ts'
+import type { Schedule } from '../kind/kind.ts'
 
 /** Returns the first time of a schedule after the given one. Both are milliseconds since 1970. */
 export type NextTime = (after: number) => number

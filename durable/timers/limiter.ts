@@ -1,5 +1,5 @@
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
-import type { Limit } from '../entity/kind.ts'
+import type { Limit } from '../kind/kind.ts'
 
 const MINUTE_MS = 60_000
 /** Starts may catch up by this much, because timers ring late. The spacing allows for it, so a minute's count holds. */

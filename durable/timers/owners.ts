@@ -2,8 +2,8 @@ import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../patterns/service/balancer.ts'
 import type { Member } from '../../patterns/service/member.ts'
-import type { EntityClient } from '../entity/client/client.ts'
-import { ENTITY_CALL_MS, ENTITY_POLL_MS } from '../entity/protocol.ts'
+import { ENTITY_CALL_MS, ENTITY_POLL_MS } from '../kind/protocol.ts'
+import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { splitPath } from '../store/format.ts'
 import { lackedCode } from '../store/lacked-code.ts'
 import type { TimerClaim } from '../store/timer-status.ts'
@@ -29,15 +29,15 @@ type Route =
 /** Decides which replica runs a timer, and which polls. A wrong answer costs only time. */
 export class Owners {
   readonly #runtime: ActorRuntime
-  readonly #client: EntityClient
+  readonly #directory: ReplicaDirectory
   readonly #servedKinds: () => string[]
   readonly #outboxes = new WeakMap<Member, TimerOutbox>()
   /** By kind, the last poll that its poller has announced. */
   readonly #heard = new Map<string, { readonly poller: Member; readonly at: number }>()
 
-  constructor(runtime: ActorRuntime, client: EntityClient, servedKinds: () => string[]) {
+  constructor(runtime: ActorRuntime, directory: ReplicaDirectory, servedKinds: () => string[]) {
     this.#runtime = runtime
-    this.#client = client
+    this.#directory = directory
     this.#servedKinds = servedKinds
   }
 
@@ -105,7 +105,7 @@ export class Owners {
     const lateMs = wallTime() - Math.max(timer.due, outbox.refusedAt)
     if (passed.length > 0 || lackedCode(timer) || lateMs > TAKE_OVER_MS)
       return this.routeAndNotify(timer, [...passed, owner.record.peerId])
-    if (lateMs > 2 * ENTITY_POLL_MS) this.#client.replicasOf(kind).probe(owner)
+    if (lateMs > 2 * ENTITY_POLL_MS) this.#directory.replicasOf(kind).probe(owner)
     return { type: 'elsewhere' }
   }
 
@@ -120,13 +120,13 @@ export class Owners {
     const heard = this.#heard.get(kind)
     if (heard === undefined || heard.poller !== this.#pollerOf(kind)) return false
     const silentMs = performance.now() - heard.at
-    if (silentMs > POLLER_SILENCE_MS / 2) this.#client.replicasOf(kind).probe(heard.poller)
+    if (silentMs > POLLER_SILENCE_MS / 2) this.#directory.replicasOf(kind).probe(heard.poller)
     return silentMs < POLLER_SILENCE_MS
   }
 
   /** The next replica may not know yet that a key's usual owner is silent, and would pass the timer back to it. */
   #withUnfitOwner(kind: string, key: string, passed: readonly string[]): readonly string[] {
-    const usual = choose(this.#client.replicasOf(kind).router.members.select(), key)
+    const usual = choose(this.#directory.replicasOf(kind).router.members.select(), key)
     if (usual === undefined || this.#candidates(kind).includes(usual)) return passed
     return [...new Set(passed).add(usual.record.peerId)]
   }
@@ -136,7 +136,7 @@ export class Owners {
   }
 
   #candidates(kind: string): readonly Member[] {
-    return this.#client.replicasOf(kind).candidates('')
+    return this.#directory.replicasOf(kind).candidates('')
   }
 
   #isSelf(replica: Member | undefined): boolean {
@@ -145,7 +145,7 @@ export class Owners {
 
   #outboxOf(kind: string, replica: Member): TimerOutbox {
     const outbox =
-      this.#outboxes.get(replica) ?? new TimerOutbox(this.#runtime, kind, this.#client.replicasOf(kind), replica)
+      this.#outboxes.get(replica) ?? new TimerOutbox(this.#runtime, kind, this.#directory.replicasOf(kind), replica)
     this.#outboxes.set(replica, outbox)
     return outbox
   }

@@ -7,8 +7,8 @@ import { isError } from '../../node/errors/is-error.ts'
 import { placeInProgram } from '../../node/errors/stack-place.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { isClockFaked } from '../../node/scopes/clock.ts'
-import type { Kind } from '../entity/kind.ts'
-import { MAX_DELAY_MS, type Refusal } from '../entity/protocol.ts'
+import type { Kind } from '../kind/kind.ts'
+import { MAX_DELAY_MS, type Refusal } from '../kind/protocol.ts'
 import {
   countedFailureText,
   lackedArgumentsText,

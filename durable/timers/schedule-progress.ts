@@ -1,5 +1,5 @@
 // The state of a schedule's row, and how it moves on. It does no I/O.
-import { MAX_CLOCK_OFFSET_MS } from '../replica/store-clock.ts'
+import { MAX_CLOCK_OFFSET_MS } from '../store/store-clock.ts'
 import type { NextTime } from './cron-times.ts'
 
 /** A schedule that has run further ahead than two replicas' clocks may differ has met a wrong clock. */

@@ -1,7 +1,7 @@
 import { areaLog } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-import type { Kind } from '../entity/kind.ts'
+import type { Kind } from '../kind/kind.ts'
 import { unpackCall } from '../store/stored-call.ts'
 import { scheduledTimeOf } from '../store/timer-status.ts'
 import { kindOf, type Work } from './work.ts'

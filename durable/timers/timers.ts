@@ -5,18 +5,18 @@ import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
-import type { TimerNews } from '../entity/builtins.ts'
-import type { EntityClient } from '../entity/client/client.ts'
-import { ENTITY_POLL_MS } from '../entity/protocol.ts'
-import { Loads } from '../replica/batches.ts'
-import type { Calls } from '../replica/calls.ts'
-import type { KindCounts } from '../replica/kind-counts.ts'
-import { RetryLog, storeTask } from '../replica/retry-log.ts'
-import type { StoreClock } from '../replica/store-clock.ts'
+import type { TimerNews } from '../kind/builtins.ts'
+import { ENTITY_POLL_MS } from '../kind/protocol.ts'
+import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { toBytes } from '../store/format.ts'
 import { lackedCode } from '../store/lacked-code.ts'
+import { RetryLog, storeTask } from '../store/retry-log.ts'
+import type { StoreClock } from '../store/store-clock.ts'
 import type { Store, StoredTimer, StoreWrite } from '../store/store.ts'
 import { isParked } from '../store/timer-status.ts'
+import { Loads } from '../transaction/batches.ts'
+import type { Calls } from '../transaction/calls.ts'
+import type { KindCounts } from '../transaction/kind-counts.ts'
 import { AttemptRecorder } from './attempt-recorder.ts'
 import { Claimants } from './claimants.ts'
 import { DueQueues } from './due-queues.ts'
@@ -38,7 +38,7 @@ const MAX_FIRING_KEYS = 1_024
 
 export interface TimersOptions {
   readonly runtime: ActorRuntime
-  readonly client: EntityClient
+  readonly directory: ReplicaDirectory
   readonly store: Store
   readonly calls: Calls
   readonly clock: StoreClock
@@ -66,16 +66,16 @@ export class Timers {
   /** Loaded only if a kind has the option. */
   #limits: Limits | undefined
 
-  constructor({ runtime, client, store, calls, clock, kinds, countsOf, receiptTime }: TimersOptions) {
+  constructor({ runtime, directory, store, calls, clock, kinds, countsOf, receiptTime }: TimersOptions) {
     const { scope } = runtime
-    const owners = new Owners(runtime, client, () => (clock.isRight ? kinds() : []))
+    const owners = new Owners(runtime, directory, () => (clock.isRight ? kinds() : []))
     const swaps = new Swaps(store)
     const loads = new Loads(store)
     const retryLog = new RetryLog(scope)
     const queues = this.#queues
     const offer = (timer: FoundTimer): void => this.offer(timer)
     this.owners = owners
-    this.claimants = new Claimants(runtime, client)
+    this.claimants = new Claimants(runtime, directory)
     this.#runtime = runtime
     this.#loads = loads
     this.#upcoming = new Upcoming(scope, (work) => this.#enqueue(work))

@@ -1,5 +1,5 @@
-import type { TimerNotice } from '../entity/builtins.ts'
-import { type Kind, kinds, type Limit, type Retry } from '../entity/kind.ts'
+import type { TimerNotice } from '../kind/builtins.ts'
+import { type Kind, kinds, type Limit, type Retry } from '../kind/kind.ts'
 import { fromBytes, SEND_PREFIX, splitPath } from '../store/format.ts'
 import type { StoredTimer, TimerEntry } from '../store/store.ts'
 import { tryUnpackCall } from '../store/stored-call.ts'

@@ -2,8 +2,8 @@
 // their runs are about to go on elsewhere.
 import { areaLog } from '../../node/actor/log.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { EntityClient } from '../entity/client/client.ts'
-import { storeTask } from '../replica/retry-log.ts'
+import type { ReplicaDirectory } from '../routing/replica-directory.ts'
+import { storeTask } from '../store/retry-log.ts'
 import type { Claimants } from '../timers/claimants.ts'
 import type { Drivers } from './drivers.ts'
 
@@ -17,7 +17,7 @@ const CHECK_MS = 1_000
 
 export interface CutOffOptions {
   readonly runtime: ActorRuntime
-  readonly client: EntityClient
+  readonly directory: ReplicaDirectory
   readonly claimants: Claimants
   readonly drivers: Drivers
   readonly workflows: readonly string[]
@@ -46,9 +46,9 @@ export function abortStepsWhenCutOff(options: CutOffOptions): void {
 }
 
 /** If every replica answers and none has the store, no run can be taken over. Long steps then outlast the outage. */
-function isCutOff({ runtime, client, claimants, hasStore }: CutOffOptions, workflow: string): boolean {
+function isCutOff({ runtime, directory, claimants, hasStore }: CutOffOptions, workflow: string): boolean {
   if (hasStore()) return false
-  const replicas = client.replicasOf(workflow)
+  const replicas = directory.replicasOf(workflow)
   const all = replicas.router.members.select()
   for (const replica of all) if (replica.record.peerId !== runtime.self.id) replicas.probe(replica)
   return replicas.candidates('').length < all.length || claimants.lostWithin(workflow, Infinity).length > 0

@@ -6,12 +6,12 @@ import { Cancelled, describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import type { Kind } from '../entity/kind.ts'
+import type { Kind } from '../kind/kind.ts'
+import { joinId } from '../kind/run-names.ts'
 import type { Emissions } from './emissions.ts'
 import { type Effects, type Ending, Execution, never } from './flow.ts'
 import { Journal } from './journal.ts'
 import type { LocalCalls, RunRef } from './local-calls.ts'
-import { joinId } from './names.ts'
 import {
   type Fence,
   type Finish,

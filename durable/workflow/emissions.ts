@@ -1,6 +1,6 @@
 import { Condition } from '../../node/async/condition.ts'
+import type { Emitted } from '../kind/run-state.ts'
 import { encodeValue } from './journal.ts'
-import type { Emitted } from './run-state.ts'
 
 /** The emitted values that a replica keeps of one run, and their encoded size. @limit Internal, with MAX_EMITTED_BYTES */
 const MAX_EMITTED_VALUES = 100_000

@@ -1,16 +1,16 @@
 // What erasing a run needs beyond deleting its row. It works on the store alone, so the command can do it without a replica.
 import { Cancelled } from '../../node/errors/errors.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
-import { newId } from '../entity/turn.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { treePrefix } from '../kind/run-names.ts'
 import { pathOf, SEND_PREFIX, splitPath, toBytes } from '../store/format.ts'
 import type { TextRange } from '../store/store-queries.ts'
 import type { StoredRow, StoredTimer } from '../store/store.ts'
 import { packCall } from '../store/stored-call.ts'
 import { prefixRange } from '../store/text-order.ts'
-import { decode } from '../../rpc/codec/codec.ts'
+import { newId } from '../transaction/turn.ts'
 import type { FunctionName } from './function-names.ts'
 import { encodeValue } from './journal.ts'
-import { treePrefix } from './names.ts'
 import { isOpen, isRunRow, type Run } from './run.ts'
 
 /** The paths of a run's descendants, for each of their workflows that it knows. */

@@ -2,8 +2,8 @@
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { hideErrors, logIfUnforeseen } from '../../rpc/codec/hide-errors.ts'
-import type { Kind } from '../entity/kind.ts'
-import type { RunState } from './run-state.ts'
+import type { Kind } from '../kind/kind.ts'
+import type { RunState } from '../kind/run-state.ts'
 
 const IN_LOG = "the service's log says why"
 

@@ -3,10 +3,10 @@ import { Cancelled, DeadlineExceeded, describeError, InvalidArgument } from '../
 import { showGiven } from '../../node/input/read-options.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { type Kind, KIND } from '../entity/kind.ts'
+import { type Kind, KIND } from '../kind/kind.ts'
+import { baseNameOf, checkName, startId, treePrefix } from '../kind/run-names.ts'
 import { pathOf } from '../store/format.ts'
 import { type ChildEntry, encodeValue, type OperationEntry } from './journal.ts'
-import { baseNameOf, checkName, startId, treePrefix } from './names.ts'
 import type { StartOperation } from './operations.ts'
 import type { Outcome } from './run.ts'
 

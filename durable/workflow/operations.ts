@@ -1,8 +1,8 @@
 // What a driver commits. Each operation either ends, which the journal records, or makes the run wait.
 import { Cancelled, DeadlineExceeded, LimitExceeded } from '../../node/errors/errors.ts'
 import { hashText } from '../../patterns/service/balancer.ts'
+import { baseNameOf, childNameOf, treePrefix } from '../kind/run-names.ts'
 import type { OperationEntry } from './journal.ts'
-import { baseNameOf, childNameOf, treePrefix } from './names.ts'
 import { cancelOf, isReady, nurseryOf, type RunRow } from './run-row.ts'
 import { isSameReplica, type OpenNursery, type Parent, type Run, RUN_SCOPE, type Wait } from './run.ts'
 

@@ -1,7 +1,7 @@
 // The queue of one tenant, which hands out the slots of a workflow's `limits`. It is a row of the workflow's own kind.
 // It keeps only the head of the line. The others are `queued` runs, which it finds by their fields.
 import { isClockFaked } from '../../node/scopes/clock.ts'
-import { MAX_SLOTS } from './definition.ts'
+import { MAX_SLOTS } from '../kind/workflow-definition.ts'
 import type { RunRow } from './run-row.ts'
 import type { Queue, QueuedRun } from './run.ts'
 

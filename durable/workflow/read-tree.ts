@@ -2,10 +2,10 @@
 import { Cancelled, describeCauses, describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { baseNameOf, childNameOf, joinId, treePrefix } from '../kind/run-names.ts'
 import { pathOf } from '../store/format.ts'
 import { type Entry, type OperationEntry, PageMissing, readEntries } from './journal.ts'
 import type { LocalCalls } from './local-calls.ts'
-import { baseNameOf, childNameOf, joinId, treePrefix } from './names.ts'
 import { isOpen, type Run, showRun } from './run.ts'
 import { MAX_TREE_ROWS, type TreeRow } from './tree-rows.ts'
 

@@ -1,7 +1,7 @@
 // Matches the operations that the code asks for with those that a run has done.
-import type { Definition } from './definition.ts'
+import { baseNameOf, nameOf } from '../kind/run-names.ts'
+import type { Definition } from '../kind/workflow-definition.ts'
 import type { Journal, OperationEntry } from './journal.ts'
-import { baseNameOf, nameOf } from './names.ts'
 import type { Wait } from './run.ts'
 
 export type Match =

@@ -6,14 +6,14 @@ import { Cancelled, GreenroomError, InvalidArgument, LimitExceeded } from '../..
 import { showGiven } from '../../node/input/read-options.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { newId } from '../entity/turn.ts'
+import { checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from '../kind/run-names.ts'
+import { hasEnded, type RunStatus } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
+import { newId } from '../transaction/turn.ts'
 import { logForUsers } from './for-users.ts'
 import { type ChildEntry, encodeValue, readEntries } from './journal.ts'
-import { checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from './names.ts'
 import { checkJournalRoom } from './operations.ts'
 import { cancelOf, nurseryOf, type RunRow } from './run-row.ts'
-import { hasEnded, type RunStatus } from './run-state.ts'
 import { type Cancel, isOpen, type OpenNursery, type Outcome, type Parent } from './run.ts'
 
 /** The signals of one run that it has not received, and their different names. @limit Workflows, with MAX_SIGNAL_NAMES */

@@ -6,14 +6,14 @@
 //                    ├── waiting ◀────┘  │        Without limits, a run passes over `queued`.
 //                    └── stuck ◀─────────┘
 import { Cancelled } from '../../node/errors/errors.ts'
-import type { Self } from '../entity/entity-types.ts'
-import type { Kind } from '../entity/kind.ts'
-import { newId } from '../entity/turn.ts'
-import { Transaction } from '../replica/transaction.ts'
-import type { Definition } from './definition.ts'
+import type { Self } from '../kind/entity-types.ts'
+import type { Kind } from '../kind/kind.ts'
+import { baseNameOf } from '../kind/run-names.ts'
+import { hasEnded, type RunStatus } from '../kind/run-state.ts'
+import type { Definition } from '../kind/workflow-definition.ts'
+import { Transaction } from '../transaction/transaction.ts'
+import { newId } from '../transaction/turn.ts'
 import { append, encodeValue, type Entry, type LoadTimer } from './journal.ts'
-import { baseNameOf } from './names.ts'
-import { hasEnded, type RunStatus } from './run-state.ts'
 import {
   asRun,
   type Cancel,

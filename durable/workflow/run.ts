@@ -1,9 +1,9 @@
 // The row of a run. Whatever can grow is in its journal, so that a step writes little. See docs/internals/workflows.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import type { FieldValue } from '../entity/query-types.ts'
-import { baseNameOf } from './names.ts'
-import { hasEnded, type RunState, type RunStatus } from './run-state.ts'
+import type { FieldValue } from '../kind/query-types.ts'
+import { baseNameOf } from '../kind/run-names.ts'
+import { hasEnded, type RunState, type RunStatus } from '../kind/run-state.ts'
 
 /** Stands for the whole run among the scopes of an operation. The other scopes are the ids of nurseries. */
 export const RUN_SCOPE = ''

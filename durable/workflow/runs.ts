@@ -1,21 +1,23 @@
 // A replica's part in running workflows. Only an actor that serves one loads this.
 import type { BackgroundTask } from '../../node/async/background-task.ts'
+import { readEnv } from '../../node/input/environment.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../patterns/service/balancer.ts'
 import type { Member } from '../../patterns/service/member.ts'
-import type { EntityClient } from '../entity/client/client.ts'
-import type { Self } from '../entity/entity-types.ts'
-import { type Kind, kinds } from '../entity/kind.ts'
-import { ENTITY_POLL_MS, type Reply } from '../entity/protocol.ts'
+import type { ChangeNotices } from '../feed/change-notices.ts'
+import type { Watches } from '../feed/watches.ts'
 import type { FieldUpkeep } from '../fields/upkeep.ts'
-import type { Calls } from '../replica/calls.ts'
-import type { ChangeNotices } from '../replica/change-notices.ts'
-import { RetryLog, storeTask } from '../replica/retry-log.ts'
-import type { Watches } from '../replica/watches.ts'
+import type { Self } from '../kind/entity-types.ts'
+import { type Kind, kinds } from '../kind/kind.ts'
+import { ENTITY_POLL_MS, type Reply } from '../kind/protocol.ts'
+import { isQueueKey } from '../kind/run-names.ts'
+import type { RunStatus } from '../kind/run-state.ts'
+import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { splitPath } from '../store/format.ts'
+import { RetryLog, storeTask } from '../store/retry-log.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
 import type { Timers } from '../timers/timers.ts'
-import { readEnv } from '../../node/input/environment.ts'
+import type { Calls } from '../transaction/calls.ts'
 import { abortStepsWhenCutOff } from './cut-off.ts'
 import { Drivers } from './drivers.ts'
 import { Follower } from './follower.ts'
@@ -23,20 +25,18 @@ import type { FunctionName } from './function-names.ts'
 import { applyFunction } from './functions.ts'
 import type { LoadTimer } from './journal.ts'
 import { decodeRun, LocalCalls, refOf, type RunRef } from './local-calls.ts'
-import { isQueueKey } from './names.ts'
-import { TRIAL_VARIABLE } from './trial-variable.ts'
-import { type RunHost, RunRow } from './run-row.ts'
 import { RunFinder } from './run-finder.ts'
-import type { RunStatus } from './run-state.ts'
+import { type RunHost, RunRow } from './run-row.ts'
 import { RunStats } from './run-stats.ts'
 import { isSameReplica, type QueuedRun, type ReplicaId, type Run } from './run.ts'
+import { TRIAL_VARIABLE } from './trial-variable.ts'
 
 /** Runs that one search for lost drivers repairs at a time. */
 const CHECKS_AT_ONCE = 256
 
 export interface RunsOptions {
   readonly runtime: ActorRuntime
-  readonly client: EntityClient
+  readonly directory: ReplicaDirectory
   readonly store: Store
   readonly calls: Calls
   readonly timers: Timers
@@ -87,14 +87,21 @@ export class Runs implements RunHost {
 
   /** Runs until the actor is cancelled. */
   start(): void {
-    const { runtime, client, timers, upkeeps, hasStore } = this.#options
+    const { runtime, directory, timers, upkeeps, hasStore } = this.#options
     const workflows = [...upkeeps.keys()]
     const unlisten = runtime.discovery.onEvent((event) => {
       if ('record' in event) this.#sweepSoon(event.record?.modules ?? [])
     })
     runtime.atEnd(unlisten)
     this.#sweepSoon(workflows)
-    abortStepsWhenCutOff({ runtime, client, claimants: timers.claimants, drivers: this.drivers, workflows, hasStore })
+    abortStepsWhenCutOff({
+      runtime,
+      directory,
+      claimants: timers.claimants,
+      drivers: this.drivers,
+      workflows,
+      hasStore,
+    })
   }
 
   /** Runs a function of a workflow's kind. */
@@ -190,12 +197,12 @@ export class Runs implements RunHost {
     const owner = choose(this.#candidates(kind), key)
     if (owner === undefined || owner.record.peerId === this.#options.runtime.self.id)
       return !this.#options.runtime.drain.hasBegun
-    this.#options.client.replicasOf(kind.name).probe(owner)
+    this.#options.directory.replicasOf(kind.name).probe(owner)
     return false
   }
 
   #candidates(kind: Kind): readonly Member[] {
-    return this.#options.client.replicasOf(kind.name).candidates('')
+    return this.#options.directory.replicasOf(kind.name).candidates('')
   }
 
   #refOf(path: string): RunRef | undefined {

@@ -1,5 +1,5 @@
 // A run with its operations and descendants, as the rows of a tree. The dashboard's page uses this file, so it imports no Node code.
-import type { RunStatus } from './run-state.ts'
+import type { RunStatus } from '../kind/run-state.ts'
 
 /** Rows in the tree of a run, also those that stand for omitted ones. @limit Internal */
 export const MAX_TREE_ROWS = 2_000

@@ -3,10 +3,10 @@ import { dirname } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { askAll, MAX_ASKED_AT_ONCE } from '../../nursery/inspect/ask-all.ts'
-import { benchService, items, MAX_BENCH_BYTES, MAX_BENCH_MS, measureTo } from '../../cli/mesh/bench-service.ts'
-import { chooseMesh, DEFAULT_MESH } from '../../cli/mesh/choose-mesh.ts'
-import { contextsFile, MAX_CONTEXTS_BYTES, readContexts } from '../../cli/mesh/contexts.ts'
-import { findOne, MAX_CANDIDATES, MIN_ID_CHARACTERS } from '../../cli/mesh/find-one.ts'
+import { benchService, items, MAX_BENCH_BYTES, MAX_BENCH_MS, measureTo } from '../../cli/kit/mesh/bench-service.ts'
+import { chooseMesh, DEFAULT_MESH } from '../../cli/kit/mesh/choose-mesh.ts'
+import { contextsFile, MAX_CONTEXTS_BYTES, readContexts } from '../../cli/kit/mesh/contexts.ts'
+import { findOne, MAX_CANDIDATES, MIN_ID_CHARACTERS } from '../../cli/kit/mesh/find-one.ts'
 import {
   MAX_ASKED_A_ROUND,
   MAX_ASKED_A_SECOND_A_HOST,
@@ -15,12 +15,12 @@ import {
   MeshReader,
   REFRESH_MS,
   ROUND_TRIP_MS,
-} from '../../cli/model/mesh-reader.ts'
-import type { MeshView } from '../../cli/mesh/mesh-view.ts'
-import { MIN_RATE_MS, ratesBetween } from '../../cli/model/rates.ts'
-import { MAX_INPUT_BYTES, MAX_INPUT_LINE_BYTES, readInputLine, readTexts } from '../../cli/input/read-input.ts'
-import { ID_CHARACTERS, shortId } from '../../cli/output/text.ts'
-import { MAX_VALUE_DEPTH, toJson } from '../../cli/output/value.ts'
+} from '../../cli/kit/model/mesh-reader.ts'
+import type { MeshView } from '../../cli/kit/mesh/mesh-view.ts'
+import { MIN_RATE_MS, ratesBetween } from '../../cli/kit/model/rates.ts'
+import { MAX_INPUT_BYTES, MAX_INPUT_LINE_BYTES, readInputLine, readTexts } from '../../cli/kit/input/read-input.ts'
+import { ID_CHARACTERS, shortId } from '../../cli/kit/output/text.ts'
+import { MAX_VALUE_DEPTH, toJson } from '../../cli/kit/output/value.ts'
 import type { ActorVitals } from '../../index.ts'
 import { openTestMesh } from '../../testing/index.ts'
 import { failureOf } from '../support/failure-of.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CallWindow } from '../../durable/entity/client/call-window.ts'
+import { CallWindow } from '../../durable/client/call-window.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 
 const keys = (length: number): string[] => Array.from({ length }, (_, i) => `k${i}`)

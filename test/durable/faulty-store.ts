@@ -1,7 +1,7 @@
 // A store module in memory, whose commits of calls a test can intercept.
 import { randomUUID } from 'node:crypto'
 import { OWN_PREFIX } from '../../durable/store/format.ts'
-import { openMemory } from '../../durable/store/memory.ts'
+import { openMemory } from '../../durable/store/memory/memory.ts'
 import type { Store } from '../../index.ts'
 
 type Fault = (commit: () => Promise<string[]>) => Promise<string[]>

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { replicaState } from '../../durable/entity/feature.ts'
+import { replicaState } from '../../durable/replica/replica-state.ts'
 import { pack, toBytes } from '../../durable/store/format.ts'
 import { groupMembers, invite, issueGrant, readVitals, waitForActor } from '../../index.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
-import { openMemory } from '../../durable/store/memory.ts'
+import { openMemory } from '../../durable/store/memory/memory.ts'
 import { type OpenStore, type Store, storeContract } from '../../store.ts'
 
 type Change = (inner: Store) => Partial<Record<keyof Store, unknown>>

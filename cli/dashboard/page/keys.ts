@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals'
-import { href } from './route.ts'
-import { toggleTheme } from './stored.ts'
+import { href } from '../../kit/page/route.ts'
+import { toggleTheme } from '../../kit/page/stored.ts'
 import { VIEWS } from './view-list.ts'
 
 export const overlay = signal<'search' | 'help'>()

@@ -1,9 +1,9 @@
 // Reads the live stream while the page is visible, and tells the server what is on screen.
 import { effect, signal } from '@preact/signals'
-import { type Focus, MAX_VISIBLE_ACTORS, PAGE_HEARTBEAT_MS, type Update } from '../messages.ts'
-import { post, request } from './request.ts'
-import { applyUpdate, connection, hello, openedId, refusal } from './state.ts'
-import { token } from './stored.ts'
+import { type Focus, MAX_VISIBLE_ACTORS, PAGE_HEARTBEAT_MS, type Update } from '../../kit/routes/messages.ts'
+import { post, request } from '../../kit/page/request.ts'
+import { applyUpdate, connection, hello, openedId, refusal } from '../../kit/page/state.ts'
+import { token } from '../../kit/page/stored.ts'
 
 const RETRY_MS = 1_500
 const FOCUS_MS = 1_000

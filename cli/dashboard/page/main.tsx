@@ -2,8 +2,8 @@ import { render } from 'preact'
 import { App } from './app.tsx'
 import { listenToKeys } from './keys.ts'
 import { connect } from './live.ts'
-import { followAddress } from './route.ts'
-import { applyPreferences } from './stored.ts'
+import { followAddress } from '../../kit/page/route.ts'
+import { applyPreferences } from '../../kit/page/stored.ts'
 
 applyPreferences()
 followAddress()

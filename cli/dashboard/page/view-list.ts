@@ -1,4 +1,4 @@
-import type { PageView } from './feature-page.ts'
+import type { PageView } from '../../kit/page/feature-page.ts'
 import { FEATURE_PAGES } from './features.ts'
 import { ActorList } from './views/actor-list.tsx'
 import { History } from './views/history.tsx'

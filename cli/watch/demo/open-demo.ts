@@ -1,6 +1,6 @@
 import { getConsoleLog, observeMesh, openNursery, type Portal, sleep } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
-import { MeshView } from '../../mesh/mesh-view.ts'
+import { MeshView } from '../../kit/mesh/mesh-view.ts'
 import { play, prompt, recall, say } from './play.ts'
 
 const LINES = ['to be', 'or not to be', 'that is', 'the question', 'whether it is nobler']

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
-import { count } from '../../../cli/dashboard/page/format.ts'
-import { Badge } from '../../../cli/dashboard/page/parts/basics.tsx'
+import { count } from '../../../cli/kit/page/format.ts'
+import { Badge } from '../../../cli/kit/page/parts/basics.tsx'
 import type { EntityRow, WorkRow } from '../messages.ts'
 import { PagedWork } from './work-list.tsx'
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import { useQuery } from '../../../cli/dashboard/page/request.ts'
-import { choose, hrefWith, route } from '../../../cli/dashboard/page/route.ts'
+import { useQuery } from '../../../cli/kit/page/request.ts'
+import { choose, hrefWith, route } from '../../../cli/kit/page/route.ts'
 import type { KeyList, KeyQuery } from '../messages.ts'
 import { Key } from './key.tsx'
 

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { count } from '../../../cli/dashboard/page/format.ts'
-import { useQuery } from '../../../cli/dashboard/page/request.ts'
-import { choose, route } from '../../../cli/dashboard/page/route.ts'
+import { count } from '../../../cli/kit/page/format.ts'
+import { useQuery } from '../../../cli/kit/page/request.ts'
+import { choose, route } from '../../../cli/kit/page/route.ts'
 import type { StateAnswer } from '../messages.ts'
 import { PagedWork } from './work-list.tsx'
 

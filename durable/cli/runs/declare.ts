@@ -1,4 +1,5 @@
 import { Option } from 'commander'
+import { readCount } from '../../../cli/kit/input/read-option.ts'
 import {
   commandGroup,
   type Declaration,
@@ -6,9 +7,8 @@ import {
   subcommand,
   withJson,
   withMeshOptions,
-} from '../../../cli/declare/declaration.ts'
-import { readCount } from '../../../cli/input/read-option.ts'
-import { STARTED_STATUSES } from '../../workflow/run-state.ts'
+} from '../../../cli/kit/subcommands/declaration.ts'
+import { STARTED_STATUSES } from '../../kind/run-state.ts'
 
 /** The subcommands that show and steer the runs of workflows. */
 export const runCommands = commandGroup('Manage runs and stored entities:', declare, {

@@ -1,11 +1,11 @@
 // The subcommands that change a run. Each returns the exit code.
-import { CommandError, EXIT } from '../../../cli/command-error.ts'
-import { readTexts, readValue } from '../../../cli/input/read-input.ts'
-import { readKey } from '../../../cli/input/read-key.ts'
-import { type MeshCommandOptions, withMesh } from '../../../cli/mesh/with-mesh.ts'
-import { visible } from '../../../cli/output/text.ts'
-import { showKey } from '../../store/cli/show-stored.ts'
+import { CommandError, EXIT } from '../../../cli/kit/command-error.ts'
+import { readTexts, readValue } from '../../../cli/kit/input/read-input.ts'
+import { readKey } from '../../../cli/kit/input/read-key.ts'
+import { type MeshCommandOptions, withMesh } from '../../../cli/kit/mesh/with-mesh.ts'
+import { visible } from '../../../cli/kit/output/text.ts'
 import { STEERED } from '../messages.ts'
+import { showKey } from '../show-stored.ts'
 import { isUnstarted, requireWorkflow, steerRun } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
 

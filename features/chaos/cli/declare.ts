@@ -1,6 +1,6 @@
-import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/declare/declaration.ts'
-import { readConditions, readSeed, readWords } from '../../../cli/input/read-option.ts'
-import { readTimeout } from '../../../cli/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/kit/subcommands/declaration.ts'
+import { readConditions, readSeed, readWords } from '../../../cli/kit/input/read-option.ts'
+import { readTimeout } from '../../../cli/kit/input/read-time.ts'
 
 /** The subcommand that injects faults. */
 export const chaosCommands = commandGroup('Call and control actors:', declare, {

@@ -1,4 +1,4 @@
-import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/declare/declaration.ts'
+import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/kit/subcommands/declaration.ts'
 
 /** The subcommand that shows what is shipped. */
 export const codeCommands = commandGroup('Manage deployments:', declare, {

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { openOutput } from '../../../cli/output/output.ts'
+import { openOutput } from '../../../cli/kit/output/output.ts'
 import { visible } from '../../../node/actor/safe-text.ts'
 import { ownPlatform } from '../format/platform.ts'
 import { Project } from '../scan/project.ts'

@@ -1,4 +1,4 @@
-import type { Output } from '../../../cli/output/output.ts'
+import type { Output } from '../../../cli/kit/output/output.ts'
 import { visible } from '../../../node/actor/safe-text.ts'
 import { showBytes } from '../../../node/actor/show-bytes.ts'
 import { shortVersion } from '../format/manifest.ts'

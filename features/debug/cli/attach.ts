@@ -1,10 +1,10 @@
 import { on, once } from 'node:events'
 import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
-import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import { CommandError, EXIT } from '../../../cli/kit/command-error.ts'
 import { serveDevTools } from './devtools-server.ts'
 import { withAgent } from './with-agent.ts'
-import { withMesh } from '../../../cli/mesh/with-mesh.ts'
-import { showRef } from '../../../cli/output/text.ts'
+import { withMesh } from '../../../cli/kit/mesh/with-mesh.ts'
+import { showRef } from '../../../cli/kit/output/text.ts'
 import type { DebugOptions } from './declare.ts'
 
 /** Messages of the client that wait before its socket is paused. */

@@ -1,6 +1,6 @@
-import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/declare/declaration.ts'
-import { readCount } from '../../../cli/input/read-option.ts'
-import { readTimeout } from '../../../cli/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf } from '../../../cli/kit/subcommands/declaration.ts'
+import { readCount } from '../../../cli/kit/input/read-option.ts'
+import { readTimeout } from '../../../cli/kit/input/read-time.ts'
 
 /** The subcommands that debug and profile actors. */
 export const debugCommands = commandGroup('Debug actors:', declare, {

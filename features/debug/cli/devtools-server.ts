@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { type WebSocket, WebSocketServer } from 'ws'
 import { HttpServer } from '../../../node/network/http-server.ts'
-import { CommandError, EXIT } from '../../../cli/command-error.ts'
+import { CommandError, EXIT } from '../../../cli/kit/command-error.ts'
 
 /** HTTP connections to `attach`. @limit Internal */
 // Further ones are closed.

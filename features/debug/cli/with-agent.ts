@@ -10,8 +10,8 @@ import type { Target } from '../../../rpc/caller/target.ts'
 import { ask } from '../../../rpc/functions/define-builtin.ts'
 import { DEBUG, DEBUG_CHILD } from '../builtins.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
-import { CommandError, EXIT } from '../../../cli/command-error.ts'
-import type { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { CommandError, EXIT } from '../../../cli/kit/command-error.ts'
+import type { MeshView } from '../../../cli/kit/mesh/mesh-view.ts'
 
 /** Milliseconds of silence after which an actor counts as stuck, and is reached through its parent. @limit Internal */
 const STUCK_AFTER_MS = 3_000

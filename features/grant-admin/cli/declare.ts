@@ -1,6 +1,6 @@
 import { Option } from 'commander'
-import { commandGroup, type Declaration, type OptionsOf, whyOption } from '../../../cli/declare/declaration.ts'
-import { readExpiry } from '../../../cli/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf, whyOption } from '../../../cli/kit/subcommands/declaration.ts'
+import { readExpiry } from '../../../cli/kit/input/read-time.ts'
 
 /** The subcommands that manage grants. */
 export const grantsCommands = commandGroup('Manage rights:', declare, {

@@ -1,7 +1,7 @@
 import { Option } from 'commander'
-import { commandGroup, type Declaration, type OptionsOf, TIMEOUT } from '../../../cli/declare/declaration.ts'
-import { readWords } from '../../../cli/input/read-option.ts'
-import { readSince } from '../../../cli/input/read-time.ts'
+import { commandGroup, type Declaration, type OptionsOf, TIMEOUT } from '../../../cli/kit/subcommands/declaration.ts'
+import { readWords } from '../../../cli/kit/input/read-option.ts'
+import { readSince } from '../../../cli/kit/input/read-time.ts'
 
 /** The subcommands that read the history. */
 export const historyCommands = commandGroup('Inspect a mesh:', declare, {

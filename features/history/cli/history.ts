@@ -1,11 +1,11 @@
 import { type HistorySourceOptions, readHistory, verifyHistory } from '../../../index.ts'
-import { EXIT } from '../../../cli/command-error.ts'
-import { chooseSpelling } from '../../../cli/input/choices.ts'
-import { possibleNames } from '../../../cli/mesh/find-one.ts'
-import { withMeshName } from '../../../cli/mesh/with-mesh.ts'
-import type { Output } from '../../../cli/output/output.ts'
-import { ENTRY_TYPES, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'
-import { shortId, visible } from '../../../cli/output/text.ts'
+import { EXIT } from '../../../cli/kit/command-error.ts'
+import { chooseSpelling } from '../../../cli/kit/input/choices.ts'
+import { possibleNames } from '../../../cli/kit/mesh/find-one.ts'
+import { withMeshName } from '../../../cli/kit/mesh/with-mesh.ts'
+import type { Output } from '../../../cli/kit/output/output.ts'
+import { ENTRY_TYPES, showEntry, showHistoryGap } from '../../../cli/kit/output/show-entry.ts'
+import { shortId, visible } from '../../../cli/kit/output/text.ts'
 import type { HistoryCommandOptions } from './declare.ts'
 
 const HOW_TO_RECORD = "'greenroom up' records history, and so do programs with the option history: true"

@@ -1,7 +1,7 @@
 import { explainActor, type Explanation, type HistoryEntry, type HistorySourceOptions } from '../../../index.ts'
-import { type MeshCommandOptions, withMeshName } from '../../../cli/mesh/with-mesh.ts'
-import { describeEntry, showActor, showEntry, showHistoryGap } from '../../../cli/output/show-entry.ts'
-import { shortId, visible } from '../../../cli/output/text.ts'
+import { type MeshCommandOptions, withMeshName } from '../../../cli/kit/mesh/with-mesh.ts'
+import { describeEntry, showActor, showEntry, showHistoryGap } from '../../../cli/kit/output/show-entry.ts'
+import { shortId, visible } from '../../../cli/kit/output/text.ts'
 import { isPrintedName, readPrinted } from '../../../node/input/names.ts'
 import { unquote } from '../../../node/input/unquote.ts'
 

@@ -1,6 +1,6 @@
-import { showRef, visible } from '../../../cli/output/text.ts'
-import type { FeatureView } from '../../../cli/views/feature-view.ts'
-import { type Finding, warning } from '../../../cli/views/finding.ts'
+import { showRef, visible } from '../../../cli/kit/output/text.ts'
+import type { FeatureView } from '../../../cli/kit/views/feature-view.ts'
+import { type Finding, warning } from '../../../cli/kit/views/finding.ts'
 import type { ActorVitals, MemberSnapshot, StaleCodeVitals } from '../../../index.ts'
 import type { HostingRow } from './messages.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ActorDescription } from '../../../cli/mesh/read-actor.ts'
+import type { ActorDescription } from '../../../cli/kit/mesh/read-actor.ts'
 import { expose, joinMesh, openNursery, openPool } from '../../../index.ts'
 import { MAX_ERROR_TEXT, MAX_RECENT_ERRORS, RecentErrors } from '../../../rpc/stats/recent-errors.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { readLines } from '../../../cli/input/read-input.ts'
+import { readLines } from '../../../cli/kit/input/read-input.ts'
 import { run, topic, waitForActor } from '../../../index.ts'
 import { take } from '../../patterns/topic/fixtures/news.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { worstOf } from '../../../cli/commands/doctor.ts'
-import type { Finding } from '../../../cli/views/finding.ts'
+import type { Finding } from '../../../cli/kit/views/finding.ts'
 import {
   judgeMachine,
   LEAST_FREE_SHARE,

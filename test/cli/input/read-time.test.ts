@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { readDuration, readExpiry, readSince } from '../../../cli/input/read-time.ts'
-import { showMs, showTime } from '../../../cli/output/units.ts'
+import { readDuration, readExpiry, readSince } from '../../../cli/kit/input/read-time.ts'
+import { showMs, showTime } from '../../../cli/kit/output/units.ts'
 
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE

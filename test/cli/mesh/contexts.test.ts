@@ -1,8 +1,8 @@
 import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import { chooseMesh } from '../../../cli/mesh/choose-mesh.ts'
-import { contextsFile, saveContexts, MAX_CONTEXTS, readContexts } from '../../../cli/mesh/contexts.ts'
+import { chooseMesh } from '../../../cli/kit/mesh/choose-mesh.ts'
+import { contextsFile, saveContexts, MAX_CONTEXTS, readContexts } from '../../../cli/kit/mesh/contexts.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greenroom } from '../support/greenroom.ts'
 

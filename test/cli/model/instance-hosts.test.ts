@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { eventRow } from '../../../cli/dashboard/timeline-rows.ts'
-import { MeshModel } from '../../../cli/model/mesh-model.ts'
+import { MeshModel } from '../../../cli/kit/model/mesh-model.ts'
 import { eventText } from '../../../cli/watch/event-list.ts'
 import type { ActorInfo, MemberSnapshot, MeshEvent } from '../../../index.ts'
 

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { LogFollower } from '../../../cli/model/log-follower.ts'
-import { MeshFeed } from '../../../cli/model/mesh-feed.ts'
+import { LogFollower } from '../../../cli/kit/model/log-follower.ts'
+import { MeshFeed } from '../../../cli/kit/model/mesh-feed.ts'
 import { cancelScope, type MeshObserver } from '../../../index.ts'
-import type { MeshPoll } from '../../../cli/model/mesh-poll.ts'
-import { FEATURE_POLLS } from '../../../cli/views/features.ts'
+import type { MeshPoll } from '../../../cli/kit/model/mesh-poll.ts'
+import { FEATURE_POLLS } from '../../../cli/feature-views/features.ts'
 import { LargeMesh } from '../dashboard/support/large-mesh.ts'
 
 beforeEach(() => void vi.useFakeTimers())

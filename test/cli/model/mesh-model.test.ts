@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { busiest } from '../../../cli/commands/top.ts'
-import { latencyBetween, ratesBetween } from '../../../cli/model/rates.ts'
-import { REPEAT_MS } from '../../../cli/model/repeats.ts'
-import { MAX_MODEL_EVENTS, MAX_MODEL_GONE, MeshModel } from '../../../cli/model/mesh-model.ts'
+import { latencyBetween, ratesBetween } from '../../../cli/kit/model/rates.ts'
+import { REPEAT_MS } from '../../../cli/kit/model/repeats.ts'
+import { MAX_MODEL_EVENTS, MAX_MODEL_GONE, MeshModel } from '../../../cli/kit/model/mesh-model.ts'
 import type { ActorVitals, MemberSnapshot } from '../../../index.ts'
 
 function member(name: string, parent: string | null = null, root = parent ?? name): MemberSnapshot {

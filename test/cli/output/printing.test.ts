@@ -1,13 +1,13 @@
 import stringWidth from 'string-width'
 import { describe, expect, test } from 'vitest'
 import { drawActors, type ActorReport } from '../../../cli/commands/actors.ts'
-import { showValue } from '../../../cli/commands/call.ts'
 import { summarize } from '../../../cli/commands/ping.ts'
-import { findEach, findOne } from '../../../cli/mesh/find-one.ts'
-import { drawTable } from '../../../cli/output/table.ts'
-import { fit, showBytes, showMs, visible, widthOf, wrap } from '../../../cli/output/text.ts'
-import { toJson } from '../../../cli/output/value.ts'
-import { readWhere } from '../../../cli/input/where.ts'
+import { findEach, findOne } from '../../../cli/kit/mesh/find-one.ts'
+import { showValue } from '../../../cli/kit/output/show-value.ts'
+import { drawTable } from '../../../cli/kit/output/table.ts'
+import { fit, showBytes, showMs, visible, widthOf, wrap } from '../../../cli/kit/output/text.ts'
+import { toJson } from '../../../cli/kit/output/value.ts'
+import { readWhere } from '../../../cli/kit/input/where.ts'
 
 describe('what others said', () => {
   test('gives no orders to a terminal', () => {

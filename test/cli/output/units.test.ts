@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { showRate } from '../../../cli/output/units.ts'
+import { showRate } from '../../../cli/kit/output/units.ts'
 
 test('a rate has at most five characters, also where it is rounded up', () => {
   const rates = [undefined, 0, 9.94, 9.96, 99_999, 99_999.6, 9_999_499, 9_999_999]

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { MeshView } from '../../../cli/kit/mesh/mesh-view.ts'
 import { DEPLOYMENTS_POLL } from '../../../deploy/cli/deployment-reader.ts'
 import { observeMesh } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'

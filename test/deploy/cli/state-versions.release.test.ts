@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { openMeshView } from '../../../cli/mesh/mesh-view.ts'
+import { openMeshView } from '../../../cli/kit/mesh/mesh-view.ts'
 import { readStateVersions } from '../../../deploy/rollout/state-versions.ts'
 import { joinMesh, readVitals, waitForActor } from '../../../index.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type Dashboard, serveDashboard } from '../../../cli/dashboard/server.ts'
-import { MeshView } from '../../../cli/mesh/mesh-view.ts'
+import { MeshView } from '../../../cli/kit/mesh/mesh-view.ts'
 import { invite, issueGrant, observeMesh, readVitals, waitForActor } from '../../../index.ts'
 import { openTestMesh, type TestActor, type TestMesh } from '../../../testing/index.ts'
 import { Client } from '../../cli/dashboard/support/client.ts'

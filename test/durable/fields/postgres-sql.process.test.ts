@@ -1,7 +1,7 @@
 // The indexes and views of fields in PostgreSQL, as an administrator sees them.
 import { execFileSync } from 'node:child_process'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { postgresMigrations } from '../../../durable/store/postgres-migrations.ts'
+import { postgresMigrations } from '../../../durable/store/postgres/migrations.ts'
 import { recordedSql } from '../../../durable/store/migrations.ts'
 import { moveOnAfter } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { postgresMigrations } from '../../../durable/store/postgres-migrations.ts'
+import { postgresMigrations } from '../../../durable/store/postgres/migrations.ts'
 import { readVitals } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { expect, test } from 'vitest'
-import { readSettings } from '../../../durable/store/postgres-settings.ts'
+import { readSettings } from '../../../durable/store/postgres/settings.ts'
 import { newFile } from './support.ts'
 
 function serverOf(text: string): string {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { explain } from '../../../durable/store/postgres-errors.ts'
-import { readSettings } from '../../../durable/store/postgres-settings.ts'
+import { explain } from '../../../durable/store/postgres/errors.ts'
+import { readSettings } from '../../../durable/store/postgres/settings.ts'
 
 describe("a PostgreSQL URL's parameters", () => {
   it.each<[string, Record<string, string>, string]>([

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PostgresSchema } from '../../../durable/store/postgres-schema.ts'
+import { PostgresSchema } from '../../../durable/store/postgres/schema.ts'
 import { eventually } from '../../support/eventually.ts'
 import { PostgresPair } from '../../support/postgres-pair.ts'
 import { whyNoPostgres } from '../../support/postgres.ts'

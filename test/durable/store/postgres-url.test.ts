@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { parsePostgresUrl } from '../../../durable/store/postgres-url.ts'
+import { parsePostgresUrl } from '../../../durable/store/postgres/url.ts'
 import { readStoreUrl, showStore, storeSchema } from '../../../durable/store/store-url.ts'
 
 describe('a PostgreSQL URL', () => {

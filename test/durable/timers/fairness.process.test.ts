@@ -1,6 +1,6 @@
 // Each queue with one user that is stuck, at a size beyond the queue's bound.
 import { expect, onTestFinished, test } from 'vitest'
-import { replicaState } from '../../../durable/entity/feature.ts'
+import { replicaState } from '../../../durable/replica/replica-state.ts'
 import { pack, toBytes } from '../../../durable/store/format.ts'
 import { currentActor } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { replicaState } from '../../../durable/entity/feature.ts'
+import { replicaState } from '../../../durable/replica/replica-state.ts'
 import { lackedFunctionText } from '../../../durable/store/lacked-code.ts'
 import { sleep, StoreFailed } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'

@@ -1,6 +1,6 @@
 // Stored work must not act on a wrong value in silence.
 import { describe, expect, test } from 'vitest'
-import { replicaState } from '../../../durable/entity/feature.ts'
+import { replicaState } from '../../../durable/replica/replica-state.ts'
 import type { EntityMigration } from '../../../index.ts'
 import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { fakeClock } from '../../../testing/index.ts'

@@ -1,5 +1,5 @@
 import { onTestFinished, vi } from 'vitest'
-import { replicaState } from '../../../durable/entity/feature.ts'
+import { replicaState } from '../../../durable/replica/replica-state.ts'
 import {
   entity,
   type EntityFunction,

@@ -1,7 +1,7 @@
 // No caller sees the failures of a replica's own work, so the log must show all that are not the store's.
 import { afterEach, expect, test, vi } from 'vitest'
-import { replicaState } from '../../../durable/entity/feature.ts'
-import { Loads } from '../../../durable/replica/batches.ts'
+import { replicaState } from '../../../durable/replica/replica-state.ts'
+import { Loads } from '../../../durable/transaction/batches.ts'
 import { OWN_PREFIX } from '../../../durable/store/format.ts'
 import type { StoreWrite } from '../../../durable/store/store.ts'
 import { Swaps } from '../../../durable/timers/swaps.ts'

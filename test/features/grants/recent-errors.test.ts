@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { readErrors } from '../../../cli/mesh/read-errors.ts'
+import { readErrors } from '../../../cli/kit/mesh/read-errors.ts'
 import { currentActor, issueGrant, readVitals, waitForActor } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'

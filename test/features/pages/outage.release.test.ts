@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
-import { ENTITY_CALL_MS } from '../../../durable/entity/protocol.ts'
+import { ENTITY_CALL_MS } from '../../../durable/kind/protocol.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { links, refuse, SWITCHED } from '../../durable/fixtures/switched-store.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'

@@ -1,13 +1,13 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { showTime } from '../../../output/units.ts'
-import type { Tone } from '../../messages.ts'
-import { plural } from '../format.ts'
-import { act } from '../parts/acts.tsx'
-import { Card, Filter } from '../parts/basics.tsx'
-import { route } from '../route.ts'
-import { textMatcher } from '../search.ts'
-import { hello, isLive, log } from '../state.ts'
+import { showTime } from '../../../kit/output/units.ts'
+import type { Tone } from '../../../kit/routes/messages.ts'
+import { plural } from '../../../kit/page/format.ts'
+import { act } from '../../../kit/page/parts/acts.tsx'
+import { Card, Filter } from '../../../kit/page/parts/basics.tsx'
+import { route } from '../../../kit/page/route.ts'
+import { textMatcher } from '../../../kit/page/search.ts'
+import { hello, isLive, log } from '../../../kit/page/state.ts'
 
 const LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'silent']
 const NO_LINES = "No lines yet. What an actor prints appears here if it is deployed, or started with stdio: 'log'."

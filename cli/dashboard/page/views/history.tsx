@@ -1,11 +1,11 @@
 import type { VNode } from 'preact'
-import type { Timeline } from '../../messages.ts'
-import { clock, count } from '../format.ts'
-import { Card, ChosenActor, Empty, Filter, Segments } from '../parts/basics.tsx'
-import { EventList, Gaps } from '../parts/event-list.tsx'
-import { Icon } from '../parts/icon.tsx'
-import { useQuery } from '../request.ts'
-import { href, hrefWith, route } from '../route.ts'
+import type { Timeline } from '../../../kit/routes/messages.ts'
+import { clock, count } from '../../../kit/page/format.ts'
+import { Card, ChosenActor, Empty, Filter, Segments } from '../../../kit/page/parts/basics.tsx'
+import { EventList, Gaps } from '../../../kit/page/parts/event-list.tsx'
+import { Icon } from '../../../kit/page/parts/icon.tsx'
+import { useQuery } from '../../../kit/page/request.ts'
+import { href, hrefWith, route } from '../../../kit/page/route.ts'
 
 const HOUR_MS = 3_600_000
 const SPANS = new Map([

@@ -1,4 +1,4 @@
-import { byName, type Host } from '../hosts.ts'
+import { byName, type Host } from '../../../kit/page/hosts.ts'
 
 /** With more roots, or less width, only the cards below the map show the trees. */
 const MAX_HOSTS_WITH_TREES = 6

@@ -1,5 +1,5 @@
-import type { ActorRow, TreeLink } from '../../messages.ts'
-import type { Host } from '../hosts.ts'
+import type { ActorRow, TreeLink } from '../../../kit/routes/messages.ts'
+import type { Host } from '../../../kit/page/hosts.ts'
 
 /** The traffic between two nodes of the map, with that of their instances. */
 export interface HostLink extends TreeLink {

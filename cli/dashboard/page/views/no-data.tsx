@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
-import { Empty } from '../parts/basics.tsx'
-import { href } from '../route.ts'
-import { connection, hello, refusal, status } from '../state.ts'
-import { takeToken, token } from '../stored.ts'
+import { Empty } from '../../../kit/page/parts/basics.tsx'
+import { href } from '../../../kit/page/route.ts'
+import { connection, hello, refusal, status } from '../../../kit/page/state.ts'
+import { takeToken, token } from '../../../kit/page/stored.ts'
 
 export function Locked(): VNode {
   const unlock = (event: SubmitEvent): void => {

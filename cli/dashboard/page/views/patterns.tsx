@@ -1,16 +1,16 @@
 import { computed } from '@preact/signals'
 import type { VNode } from 'preact'
-import { shownGroups } from '../../../output/entity-groups.ts'
-import type { ActorRow, PatternRow } from '../../messages.ts'
-import { count, duration, rate } from '../format.ts'
-import { byName } from '../hosts.ts'
-import { ActorLink, Badge, Empty, Figure, Filter, Segments } from '../parts/basics.tsx'
-import { Icon } from '../parts/icon.tsx'
-import { Sparkline } from '../parts/sparkline.tsx'
-import { type Column, numeric, paged, Table } from '../parts/table.tsx'
-import { route } from '../route.ts'
-import { textMatcher } from '../search.ts'
-import { actors, readings, totals } from '../state.ts'
+import { shownGroups } from '../../../kit/output/entity-groups.ts'
+import type { ActorRow, PatternRow } from '../../../kit/routes/messages.ts'
+import { count, duration, rate } from '../../../kit/page/format.ts'
+import { byName } from '../../../kit/page/hosts.ts'
+import { Badge, Empty, Figure, Filter, Located, Segments } from '../../../kit/page/parts/basics.tsx'
+import { Icon } from '../../../kit/page/parts/icon.tsx'
+import { Sparkline } from '../../../kit/page/parts/sparkline.tsx'
+import { type Column, numeric, paged, Table } from '../../../kit/page/parts/table.tsx'
+import { route } from '../../../kit/page/route.ts'
+import { textMatcher } from '../../../kit/page/search.ts'
+import { actors, readings, totals } from '../../../kit/page/state.ts'
 
 const CARDS_A_PAGE = 12
 const ROWS_A_CARD = 5
@@ -163,14 +163,5 @@ function PatternCard({ kind, name, uses }: Pattern): VNode {
         empty="No caller has been seen."
       />
     </section>
-  )
-}
-
-export function Located({ actor }: { actor: ActorRow }): VNode {
-  return (
-    <span class="located">
-      <ActorLink actor={actor} />
-      {actor.parent !== null && <small class="clip">on {actors.value.get(actor.root)?.name}</small>}
-    </span>
   )
 }

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
-import type { FeaturePage } from '../../../../cli/dashboard/page/feature-page.ts'
-import { hosts } from '../../../../cli/dashboard/page/state.ts'
+import type { FeaturePage } from '../../../../cli/kit/page/feature-page.ts'
+import { hosts } from '../../../../cli/kit/page/state.ts'
 import type { HostingRow } from '../messages.ts'
 
 /** Hosts whose stale code is spelled out. The others have their badge. */

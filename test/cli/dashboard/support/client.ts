@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
-import type { Update } from '../../../../cli/dashboard/messages.ts'
+import type { Update } from '../../../../cli/kit/routes/messages.ts'
 import { eventually } from '../../../support/eventually.ts'
 
 interface Live extends Disposable {

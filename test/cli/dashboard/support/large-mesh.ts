@@ -1,4 +1,4 @@
-import { MeshView } from '../../../../cli/mesh/mesh-view.ts'
+import { MeshView } from '../../../../cli/kit/mesh/mesh-view.ts'
 import { type DiscoverySnapshot, type MemberSnapshot, type MeshObserver, sleep } from '../../../../index.ts'
 
 /** A stand-in for a mesh that is too large to run in a test. It counts what is asked of it. */

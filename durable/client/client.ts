@@ -1,0 +1,322 @@
+import { gatewayLinkOf } from '../../features/guest/feature.ts'
+import { showKey } from '../../node/actor/show-key.ts'
+import { Condition } from '../../node/async/condition.ts'
+import { NotExposed } from '../../node/errors/errors.ts'
+import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { wallTime } from '../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { LazyState } from '../../nursery/runtime/runtime-state.ts'
+import type { Member } from '../../patterns/service/member.ts'
+import { actingUser } from '../../rpc/access/users.ts'
+import { type Layered, NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { CallScope } from '../../rpc/caller/call-scope.ts'
+import { CALL_BY_ID } from '../../rpc/caller/portal.ts'
+import { refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
+import { atCallSite } from '../../rpc/codec/call-site.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { isQuery } from '../kind/address.ts'
+import type { EntityCallOptions } from '../kind/entity-types.ts'
+import {
+  type CallOrder,
+  ENTITY_CALL_MS,
+  type Envelope,
+  IDEMPOTENT_MS,
+  isAnswer,
+  LIST,
+  PRESENCE,
+  type QueryRequest,
+  READ,
+  type Reply,
+  WATCH,
+} from '../kind/protocol.ts'
+import type { Erased, EraseOptions } from '../kind/query-types.ts'
+import type { KindReplicas } from '../routing/kind-replicas.ts'
+import { ReplicaDirectory } from '../routing/replica-directory.ts'
+import { pack, pathOf } from '../store/format.ts'
+import { StoreFailed } from '../store/store.ts'
+import { newId, Turn } from '../transaction/turn.ts'
+import { Attempts, purposeOf } from './attempts.ts'
+import { CallWindow } from './call-window.ts'
+import type * as Queries from './queries.ts'
+import { streamFromReplicas } from './replica-stream.ts'
+import type { SharedWatches } from './shared-watches.ts'
+
+type Options = Layered<EntityCallOptions> & { readonly order?: CallOrder }
+
+interface Target {
+  readonly kind: string
+  readonly key: string
+  readonly path: string
+}
+
+interface Watched {
+  readonly kind: string
+  readonly name: typeof WATCH | typeof PRESENCE
+  readonly key: string
+}
+
+const sharedWatches = new LazyState<SharedWatches>(async () => (await import('./shared-watches.ts')).SharedWatches)
+
+let queries: Promise<typeof Queries> | undefined
+
+/** Each `import()` resolves its file again, which takes as long as a small query. */
+function loadQueries(): Promise<typeof Queries> {
+  queries ??= import('./queries.ts')
+  return queries
+}
+
+/** Stands in for the scope of a portal, which an entity's handle does not have. */
+const NEVER = new CancelScope()
+
+/** An actor's calls to entities. It repeats them until one replica has answered. */
+export class EntityClient {
+  readonly directory: ReplicaDirectory
+  readonly #runtime: ActorRuntime
+  /** By peer id, for the replicas that have calls now. */
+  readonly #windows = new Map<string, CallWindow>()
+  /** By kind, the time up to which its store is known to have purged. It is in the future only after a wrong clock. */
+  readonly #purged = new Map<string, number>()
+
+  constructor(runtime: ActorRuntime) {
+    this.#runtime = runtime
+    this.directory = new ReplicaDirectory(runtime)
+  }
+
+  async run({ kind, key, path }: Target, name: string, args: readonly unknown[], options: Options): Promise<unknown> {
+    const { signals, timeoutMs = ENTITY_CALL_MS } = options
+    const functionId = `${kind}#${name}`
+    const parent = Turn.current()
+    const chain = parent?.chainTo(path) ?? []
+    const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(path, name, args))
+    const callId = newId()
+    const replicas = this.directory.replicasOf(kind)
+    // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
+    const doing = parent === undefined ? `calling ${functionId} of ${showKey(key)}` : `calling ${functionId}`
+    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, doing)
+    scope.key = key
+    const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
+    // docs/internals/commit-once.md explains how rounds and repeats make a call commit once.
+    let round = 0
+    let expires = 0
+    let isRepeat = false
+    let { order } = options
+    parent?.waits.push(path)
+    try {
+      // A nested call commits by itself, so it must not follow from a state that may yet be refused.
+      if (parent?.isDurable !== undefined) await untilCancelled(scope, parent.isDurable)
+      for (;;) {
+        const replica = attempts.nextNow() ?? (await attempts.next())
+        if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
+        const idExpires = options.id === undefined ? (parent?.of.lastRun ?? 0) : expires - timeoutMs + IDEMPOTENT_MS
+        const withId = id === undefined ? null : ([id, Math.max(expires, Math.ceil(idExpires))] as const)
+        const fields = [key, callId, round, expires, isRepeat, withId, chain] as const
+        const envelope: Envelope = order === undefined ? fields : [...fields, order]
+        order &&= [order[0], order[1], order[2], false]
+        const window = this.#windowOf(replica)
+        const held = window.acquire(path, functionId, parent !== undefined, scope)
+        if (held !== undefined) await held
+        let reply: Reply
+        try {
+          // The replica may have drained or fallen silent meanwhile.
+          if (held !== undefined && attempts.nextNow() !== replica) continue
+          reply = await this.#send(replicas, replica, functionId, [envelope, ...args], scope)
+        } catch (error) {
+          attempts.failed(replica, error)
+          isRepeat ||= !wasRefused(error)
+          continue
+        } finally {
+          window.release(path)
+          if (window.isIdle) this.#windows.delete(replica.record.peerId)
+        }
+        if (isAnswer(reply)) {
+          if (reply[1] === true && options.id === undefined) parent?.skipped.push(functionId)
+          return reply[0]
+        }
+        if (reply?.code === 'SPENT') {
+          round += 1
+          isRepeat = false
+        } else if (reply?.code === 'STALE') await attempts.pause()
+        else if (reply?.code === 'EXPIRED') {
+          this.#purged.set(kind, Math.max(this.#purged.get(kind) ?? 0, reply.purged ?? 0))
+          // Its receipt may have been purged, so another attempt could commit a second time.
+          if (isRepeat) throw new StoreFailed(reply.message)
+          await attempts.pause()
+        } else {
+          attempts.refused(replica, reply)
+          isRepeat ||= reply.code === 'UNAVAILABLE' || reply.code === 'STORE_FAILED'
+        }
+      }
+    } catch (error) {
+      throw atCallSite(replicas.router.count(attempts.explain(error)))
+    } finally {
+      parent?.waits.splice(parent.waits.indexOf(path), 1)
+      scope.close()
+    }
+  }
+
+  async read(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
+    const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `reading an entity '${kind}'`)
+    scope.key = key
+    try {
+      return await this.#read(kind, key, scope)
+    } catch (error) {
+      // Replicas of release 0.3.0 cannot read, but the first state of a watch is the same.
+      const isUnknown = refusesFunction(error) && (error as Error).cause instanceof NotExposed
+      if (isUnknown && actingUser(scope) === undefined)
+        for await (const state of this.#stream(kind, WATCH, key, scope, () => key)) return state
+      throw atCallSite(error)
+    } finally {
+      scope.close()
+    }
+  }
+
+  /** @param endsAtDrain set for another actor's watch, which would hold up this actor's drain */
+  async *watch(watched: Watched, options: Options, endsAtDrain: boolean): AsyncGenerator<unknown, void> {
+    const scope = new CallScope(currentScope(), NEVER, options, `watching an entity '${watched.kind}'`)
+    scope.key = watched.key
+    const changed = new Condition()
+    let newest: readonly [unknown] | undefined
+    let last: string | undefined
+    let end: { readonly error?: unknown } | undefined
+    const finish = (how: NonNullable<typeof end>): void => {
+      end ??= how
+      changed.notify()
+    }
+    const participant = { onBegin: async (): Promise<void> => finish({}) }
+    const { drain } = this.#runtime
+    if (endsAtDrain && drain.hasBegun) finish({})
+    if (endsAtDrain) drain.participants.add(participant)
+    // It reads ahead, so that the stream's buffer holds no old states for a slow reader.
+    const keepNewest = (state: unknown): void => {
+      const packed = pack(state, 'state')
+      if (packed !== last) newest = [state]
+      last = packed
+      changed.notify()
+    }
+    const following = this.#follow(watched, scope, keepNewest).catch((error: unknown) => finish({ error }))
+    try {
+      for (;;) {
+        await changed.until(() => newest !== undefined || end !== undefined)
+        if (end !== undefined && !('error' in end)) return
+        if (newest === undefined || scope.cancelled) {
+          // A cancel ends the stream too, which sets the error.
+          await following
+          throw end?.error
+        }
+        const [state] = newest
+        newest = undefined
+        yield state
+      }
+    } finally {
+      drain.participants.delete(participant)
+      scope.cancel('the watch has ended')
+      await following
+      scope.close()
+    }
+  }
+
+  /** Follows a key on a stream that it shares with other watches. `onValue` receives encoded values. */
+  async followShared(
+    { kind, name, key }: Watched,
+    scope: CallScope,
+    onValue: (bytes: Uint8Array) => void,
+  ): Promise<never> {
+    // At the replica, an invalid key would fail the whole stream.
+    pathOf(kind, key)
+    const shared = await sharedWatches.load(this.#runtime)
+    return await shared.follow(
+      { replicas: this.directory.replicasOf(kind), functionId: `${kind}#${name}`, key, onValue },
+      scope,
+    )
+  }
+
+  /** Yields the entities of a list or query, or else only their count. */
+  async *list(kind: string, request: QueryRequest): AsyncGenerator<unknown, void> {
+    const scope = new CallScope(currentScope(), NEVER, NO_OPTIONS, `listing the entities '${kind}'`)
+    try {
+      if (isQuery(request)) yield* (await loadQueries()).query(this.directory.replicasOf(kind), kind, request, scope)
+      else yield* this.#listByKeys(kind, request, scope)
+    } finally {
+      scope.close()
+    }
+  }
+
+  async erase(kind: string, options: EraseOptions): Promise<Erased> {
+    const scope = new CallScope(currentScope(), NEVER, NO_OPTIONS, `erasing entities '${kind}'`)
+    try {
+      return await (await loadQueries()).erase(this.directory.replicasOf(kind), kind, options, scope)
+    } finally {
+      scope.close()
+    }
+  }
+
+  async *#listByKeys(kind: string, range: QueryRequest, scope: CallScope): AsyncGenerator<unknown, void> {
+    let rest = range
+    for await (const page of this.#stream(kind, LIST, undefined, scope, () => rest)) {
+      const rows = page as { key: string; state: unknown }[]
+      if (rows.length === 0) return
+      rest = { ...range, after: rows.at(-1)!.key }
+      if (actingUser(scope) === undefined) yield* rows
+      else for (const { key, state } of rows) yield { key, state: decode(state as Uint8Array) }
+    }
+  }
+
+  /** Only a feed serves users and presence. A guest cannot open one, so a member does that for it. */
+  async #follow(watched: Watched, scope: CallScope, onValue: (value: unknown) => void): Promise<void> {
+    const { kind, name, key } = watched
+    const needsFeed = name === PRESENCE || actingUser(scope) !== undefined
+    if (needsFeed && gatewayLinkOf(this.#runtime) === undefined)
+      await scope.translate(this.followShared(watched, scope, (bytes) => onValue(decode(bytes))))
+    else for await (const value of this.#stream(kind, name, key, scope, () => key)) onValue(value)
+  }
+
+  #windowOf({ record: { peerId } }: Member): CallWindow {
+    if (!this.#windows.has(peerId)) this.#windows.set(peerId, new CallWindow())
+    return this.#windows.get(peerId)!
+  }
+
+  async #read(kind: string, key: string, scope: CallScope): Promise<unknown> {
+    const functionId = `${kind}#${READ}`
+    const replicas = this.directory.replicasOf(kind)
+    const attempts = new Attempts(replicas, purposeOf(functionId, scope), key, scope)
+    try {
+      for (;;) {
+        const replica = await attempts.next()
+        const sent = this.#send(replicas, replica, functionId, [[key]], scope)
+        const reply = await sent.catch((error: unknown) => attempts.failed(replica, error))
+        if (reply === undefined) continue
+        if (isAnswer(reply)) return reply[0]
+        attempts.refused(replica, reply)
+      }
+    } catch (error) {
+      throw attempts.explain(error)
+    }
+  }
+
+  #send(
+    replicas: KindReplicas,
+    replica: Member,
+    functionId: string,
+    args: unknown[],
+    scope: CallScope,
+  ): Promise<Reply> {
+    const { router } = replicas
+    const outcome = scope.run(() => replica.portal[CALL_BY_ID](functionId, args))
+    return router.follow(replica, replicas.whileAnswering(replica, outcome), async (error) => {
+      await scope.run(async () => await router.fail(replica, purposeOf(functionId, scope), error))
+      throw error
+    }) as Promise<Reply>
+  }
+
+  #stream(
+    kind: string,
+    name: string,
+    key: string | undefined,
+    scope: CallScope,
+    argument: () => unknown,
+  ): AsyncGenerator<unknown, never> {
+    const functionId = `${kind}#${name}`
+    const open = (portal: Member['portal']): AsyncIterable<unknown> => portal.stream(functionId, [argument()])
+    return streamFromReplicas(this.directory.replicasOf(kind), { functionId, key, open }, scope)
+  }
+}

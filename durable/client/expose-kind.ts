@@ -1,0 +1,108 @@
+// What entities and workflows have in common: a name, the functions that replicas serve, and queries.
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { readOptions, showGiven } from '../../node/input/read-options.ts'
+import { currentUser } from '../../rpc/callee/current-user.ts'
+import { noteServedKey } from '../../rpc/callee/task.ts'
+import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { type AnyFunction, expose, type ExposedModule } from '../../rpc/functions/exposed.ts'
+import { COUNT_OPTIONS, LIST_OPTIONS, readAddress, readEraseOptions, REQUEST_OPTIONS } from '../kind/address.ts'
+import { type Kind, kinds } from '../kind/kind.ts'
+import { LIST, PRESENCE, type QueryRequest, READ, WATCH } from '../kind/protocol.ts'
+import type { EntityFilter, EntityQuery, Erased } from '../kind/query-types.ts'
+import { replicaHere } from '../replica/replica-state.ts'
+import { Handle, loadClient } from './handle.ts'
+
+export interface ExposedKind {
+  /** A copy, which the caller may extend. */
+  readonly module: ExposedModule
+  readonly list: (query?: EntityQuery) => AsyncGenerator<unknown, void>
+  readonly count: (filter?: EntityFilter) => Promise<number>
+  readonly erase: (selection: unknown) => Promise<Erased>
+}
+
+/** @throws InvalidArgument */
+export function checkKindName(meta: Kind['meta'], name: string, what: 'kind' | 'workflow'): void {
+  if (typeof name !== 'string' || !/^[\w.-]{1,64}$/.test(name))
+    throw new InvalidArgument(`a ${what} has 1 to 64 letters, digits, '_', '.' or '-', got ${showGiven(name)}`)
+  if (kinds.get(name)?.meta === meta) throw new InvalidArgument(`the ${what} '${name}' is declared twice: rename one`)
+}
+
+/** Declares a kind in this process. @param more further functions for its replicas to serve */
+export function exposeKind(kind: Kind, more: Readonly<Record<string, AnyFunction>> = {}): ExposedKind {
+  const module = expose(kind.meta, { ...servedFunctions(kind), ...more }, kind.name)
+  kinds.set(kind.name, kind)
+  return {
+    module: { ...module },
+    list: (query = {}) => list(kind, readOptions('list', query, LIST_OPTIONS)),
+    count: async (filter = {}) => await count(kind, filter),
+    erase: async (selection) => await erase(kind, selection),
+  }
+}
+
+async function* list(kind: Kind, request: QueryRequest): AsyncGenerator<unknown, void> {
+  yield* (await loadClient()).list(kind.name, request)
+}
+
+async function count(kind: Kind, filter: EntityFilter): Promise<number> {
+  const [total] = await Array.fromAsync(list(kind, { ...readOptions('count', filter, COUNT_OPTIONS), count: true }))
+  return total as number
+}
+
+async function erase(kind: Kind, selection: unknown): Promise<Erased> {
+  const options = readEraseOptions(selection)
+  return await (await loadClient()).erase(kind.name, options)
+}
+
+/**
+ * The functions that a replica exposes. Their first argument is a list if the caller has routed the call. Otherwise, as
+ * from the command or a page, this replica acts as the caller.
+ */
+function servedFunctions(kind: Kind): Record<string, AnyFunction> {
+  // The others are a workflow's own, which only its sends and its replicas call.
+  const names = [...kind.functions.keys()].filter((name) => !name.startsWith('$'))
+  const served = names.map((name): [string, AnyFunction] => [
+    name,
+    async (to: unknown, ...args: unknown[]) =>
+      await (Array.isArray(to) ? replicaHere().call(kind, name, to, args) : handleOf(kind, to).call(name, args)),
+  ])
+  return {
+    ...Object.fromEntries(served),
+    async [READ](to: unknown) {
+      return await (Array.isArray(to) ? replicaHere().read(kind, to[0]) : handleOf(kind, to).read())
+    },
+    async *[WATCH](to: unknown) {
+      refuseUser()
+      yield* Array.isArray(to) ? replicaHere().watch(kind, to[0]) : handleOf(kind, to).follow(WATCH, true)
+    },
+    async *[PRESENCE](to: unknown) {
+      const isRouted = Array.isArray(to)
+      for await (const users of handleOf(kind, isRouted ? to[0] : to).follow(PRESENCE, true))
+        yield isRouted ? [users] : users
+    },
+    async *[LIST](request: unknown = {}) {
+      if (Array.isArray(request)) return yield* serveList(kind, request[0])
+      refuseUser()
+      yield* list(kind, readOptions('list', request as QueryRequest, REQUEST_OPTIONS))
+    },
+  }
+}
+
+async function* serveList(kind: Kind, routed: unknown): AsyncGenerator<unknown, void> {
+  const { query } = (routed ?? {}) as { query?: QueryRequest }
+  if (query === undefined) yield* replicaHere().list(kind, readOptions('list', routed as EntityQuery, LIST_OPTIONS))
+  else yield await replicaHere().query(kind, readOptions('list', query, REQUEST_OPTIONS))
+}
+
+/** @param to a key, or `{ key, id }` */
+export function handleOf(kind: Kind, to: unknown): Handle<unknown> {
+  refuseUser()
+  const { key, ...options } = readAddress(to)
+  noteServedKey(key)
+  return new Handle(kind, key, { ...NO_OPTIONS, ...options })
+}
+
+/** Guards the forms of a request that do not ask `allow`. A gateway sends none of them for a user. */
+function refuseUser(): void {
+  if (currentUser() !== undefined)
+    throw new InvalidArgument("a user reaches an entity through its handle, and not through a replica's portal")
+}

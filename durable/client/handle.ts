@@ -1,0 +1,87 @@
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions, renamedTo } from '../../node/input/read-options.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { type Layered, layerOptions } from '../../rpc/caller/call-options.ts'
+import { copyArguments } from '../../rpc/caller/request.ts'
+import { isPlain } from '../../rpc/codec/transferable.ts'
+import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
+import { idType } from '../kind/address.ts'
+import type { Entity, EntityCallOptions, EntityFunction } from '../kind/entity-types.ts'
+import { type Kind, KIND } from '../kind/kind.ts'
+import { IDEMPOTENT_MS, PRESENCE, WATCH } from '../kind/protocol.ts'
+import { pathOf } from '../store/format.ts'
+import type { EntityClient } from './client.ts'
+import { entityClients } from './feature.ts'
+
+const timeoutMs = option.milliseconds(0, IDEMPOTENT_MS)
+const CALL_OPTIONS: OptionTypes<EntityCallOptions> = {
+  timeoutMs,
+  timeout: renamedTo('timeoutMs', timeoutMs),
+  signal: option.signal,
+  id: idType,
+  fresh: option.boolean,
+}
+
+/** The handle of one key. */
+export class Handle<State> implements Entity<State> {
+  readonly kind: string
+  readonly key: string
+  readonly #kind: Kind
+  readonly #path: string
+  readonly #options: Layered<EntityCallOptions>
+
+  constructor(kind: Kind, key: string, options: Layered<EntityCallOptions>) {
+    this.#path = pathOf(kind.name, key)
+    this.kind = kind.name
+    this.key = key
+    this.#kind = kind
+    this.#options = options
+  }
+
+  get [KIND](): Kind {
+    return this.#kind
+  }
+
+  get [UNSENDABLE](): string {
+    return "an entity's handle (send its key, and call get(key) there)"
+  }
+
+  async run<Args extends unknown[], Result>(
+    fn: EntityFunction<State, Args, Result>,
+    ...args: Args
+  ): Promise<Awaited<Result>> {
+    return (await this.call(this.#kind.nameOf(fn), args)) as Awaited<Result>
+  }
+
+  async call(name: string, args: readonly unknown[]): Promise<unknown> {
+    // A repeat must send the values that the call was given.
+    const values = args.every(isPlain) ? args : copyArguments(args)
+    const client = entityClients.of(currentRuntime()) ?? (await loadClient())
+    return await client.run({ kind: this.kind, key: this.key, path: this.#path }, name, values, this.#options)
+  }
+
+  async read(): Promise<State> {
+    return (await (await loadClient()).read(this.kind, this.key, this.#options)) as State
+  }
+
+  watch(): AsyncGenerator<State, void> {
+    return this.follow(WATCH, false) as AsyncGenerator<State, void>
+  }
+
+  presence(): AsyncGenerator<string[], void> {
+    return this.follow(PRESENCE, false) as AsyncGenerator<string[], void>
+  }
+
+  async *follow(name: typeof WATCH | typeof PRESENCE, isForwarded: boolean): AsyncGenerator<unknown, void> {
+    yield* (await loadClient()).watch({ kind: this.kind, name, key: this.key }, this.#options, isForwarded)
+  }
+
+  with(options: EntityCallOptions): Handle<State> {
+    const checked = readOptions('entity.with', options, CALL_OPTIONS)
+    return new Handle(this.#kind, this.key, layerOptions(this.#options, checked))
+  }
+}
+
+export function loadClient(): Promise<EntityClient> {
+  return entityClients.load(currentRuntime())
+}

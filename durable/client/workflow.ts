@@ -1,0 +1,164 @@
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Drain } from '../../nursery/runtime/drain.ts'
+import { currentUser } from '../../rpc/callee/current-user.ts'
+import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
+import type { EntityRequest } from '../kind/entity-options.ts'
+import type { Self } from '../kind/entity-types.ts'
+import { Kind, KIND } from '../kind/kind.ts'
+import type { TypedWorkflow } from '../kind/page-types.ts'
+import type { EntityFilter, EntityQuery } from '../kind/query-types.ts'
+import { isQueueKey } from '../kind/run-names.ts'
+import { type Emitted, FOLLOW, type RunState, STARTED_STATUSES, untilEnded } from '../kind/run-state.ts'
+import { define, type Definition } from '../kind/workflow-definition.ts'
+import type { Flow, RunRequest, Workflow, WorkflowOptions, WorkflowRun } from '../kind/workflow-types.ts'
+import { replicaHere } from '../replica/replica-state.ts'
+import { runForUser } from '../workflow/for-users.ts'
+import { FUNCTION_NAMES } from '../workflow/function-names.ts'
+import { fieldsOf, newRun, RUN_INDEXES, showRun } from '../workflow/run.ts'
+import { awaitResult } from './await-result.ts'
+import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
+import { Handle, loadClient } from './handle.ts'
+
+/**
+ * Declares a workflow: an async function whose runs survive crashes and deploys, and whose children cannot outlive it.
+ *
+ * A run goes on by calling the function again, and giving it the stored results of its operations. So **all effects, clocks
+ * and random numbers belong in `flow.step`**. See docs/guides/workflows.md.
+ *
+ * A workflow cannot take over the name of a kind that has stored keys.
+ *
+ * @param meta the module's own `import.meta`
+ * @param name 1 to 64 letters, digits, `_`, `.` or `-`. It is stored with the runs, and no kind of entity may have it.
+ * @throws InvalidArgument if an argument is invalid, or the name is taken
+ * @example
+ * ```ts
+ * export const welcome = workflow(import.meta, 'welcome', async (flow, email: string) => {
+ *   await flow.step('greet', ({ id }) => sendMail(email, 'Welcome', id))
+ *   await flow.sleep('a day', 86_400_000)
+ *   await flow.step('ask', ({ id }) => sendMail(email, 'How is it going?', id))
+ * })
+ *
+ * await run(() => welcome.get('ada').start('ada@example.com'), { modules: [welcome] })
+ * ```
+ */
+// With `unknown[]`, a `by` that names its parameter's type would be checked before `Args` is inferred.
+// oxlint-disable-next-line typescript/no-explicit-any
+export function workflow<Args extends any[], Result, Name extends string = string>(
+  meta: { readonly url: string },
+  name: Name,
+  fn: (flow: Flow, ...args: Args) => Result,
+  options: NoInfer<WorkflowOptions<Args, Awaited<Result>>> = {},
+): Workflow<Args, Awaited<Result>> & TypedWorkflow<Name, Args, Awaited<Result>> {
+  checkKindName(meta, name, 'workflow')
+  if (typeof fn !== 'function')
+    throw new InvalidArgument(`workflow takes a function such as async (flow, input) => {}, got ${showGiven(fn)}`)
+  const kind = kindOf(meta, name, define(fn as Definition['fn'], options as WorkflowOptions))
+  const { module, list, count, erase } = exposeKind(kind, { [FOLLOW]: servedFollow(kind) })
+  // The methods are not enumerable, because a module is copied to the actors that serve it.
+  return Object.defineProperties(module, {
+    [KIND]: { value: kind },
+    get: { value: (key: string) => new RunHandle(kind, key) },
+    list: { value: (query: EntityQuery = {}) => list(ofStarted(query)) },
+    count: { value: async (filter: EntityFilter = {}) => await count(ofStarted(filter)) },
+    erase: { value: erase },
+  }) as Workflow<Args, Awaited<Result>> & TypedWorkflow<Name, Args, Awaited<Result>>
+}
+
+/** A workflow is a kind of entity, with a row for each run. Only its replicas load the code of its functions. */
+function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind {
+  const { allow, view, args: schemas } = definition
+  const functions = FUNCTION_NAMES.map((functionName) => {
+    const fn = (self: Self<unknown>, ...args: unknown[]): unknown =>
+      replicaHere().runs.apply(kind, functionName, self, args)
+    return [functionName, fn] as const
+  })
+  const allowsRun = (request: EntityRequest<unknown>): boolean =>
+    !isQueueKey(request.key) && allow!(request as RunRequest)
+  const viewOfRun = (state: unknown, user: string): unknown => {
+    const shown = runForUser(state as RunState)
+    return view === undefined ? shown : view(shown, user)
+  }
+  const options = {
+    initial: newRun,
+    fields: fieldsOf,
+    indexes: RUN_INDEXES,
+    publicFields: view === undefined ? Object.keys(fieldsOf(newRun())) : ['status', 'startedAt'],
+    ...(allow && { allow: allowsRun }),
+    view: viewOfRun,
+    args: { start: schemas },
+  }
+  const kind: Kind = new Kind(meta, name, new Map(functions), options, { workflow: definition, show: showRun })
+  return kind
+}
+
+/** Rows that are still `new` hold only early signals, or a queue. */
+function ofStarted<Query extends EntityFilter>(query: Query): Query {
+  return { ...query, where: { status: { in: STARTED_STATUSES }, ...query.where } }
+}
+
+/** Its argument is a list if the caller has routed the request. Otherwise, as from the command, this replica acts as the caller. */
+function servedFollow(kind: Kind): (to: unknown) => AsyncGenerator<unknown, void> {
+  return async function* (to) {
+    if (Array.isArray(to)) yield* replicaHere().follow(kind, to[0], currentUser(), to[1] === true)
+    else yield* follow({ workflow: kind.name, key: handleOf(kind, to).key }, currentRuntime().drain)
+  }
+}
+
+async function* follow(
+  run: Pick<WorkflowRun, 'workflow' | 'key'>,
+  drain?: Drain,
+): AsyncGenerator<Emitted | null, void> {
+  const [client, { followRun }] = await Promise.all([loadClient(), import('./follow-run.ts')])
+  yield* followRun(client.directory.replicasOf(run.workflow), run, drain)
+}
+
+class RunHandle implements WorkflowRun {
+  readonly workflow: string
+  readonly key: string
+  readonly #row: Handle<RunState>
+
+  constructor(kind: Kind, key: string) {
+    this.#row = new Handle(kind, key, NO_OPTIONS)
+    this.workflow = kind.name
+    this.key = key
+  }
+
+  get [KIND](): Kind {
+    return this.#row[KIND]
+  }
+
+  get [UNSENDABLE](): string {
+    return "a run's handle (send its key, and call get(key) there)"
+  }
+
+  async start(...args: unknown[]): Promise<boolean> {
+    return (await this.#row.call('start', args)) as boolean
+  }
+
+  async signal(name: string, value?: unknown): Promise<boolean> {
+    return (await this.#row.call('signal', [name, value])) as boolean
+  }
+
+  async cancel(): Promise<boolean> {
+    return (await this.#row.call('cancel', [])) as boolean
+  }
+
+  async result(): Promise<unknown> {
+    return await awaitResult(this, (signal) => this.#row.with({ signal }).watch())
+  }
+
+  async read(): Promise<RunState> {
+    return await this.#row.read()
+  }
+
+  watch(): AsyncGenerator<RunState, void> {
+    return untilEnded(this.#row.watch())
+  }
+
+  async *follow(): AsyncGenerator<Emitted, void> {
+    for await (const emitted of follow(this)) if (emitted !== null) yield emitted
+  }
+}

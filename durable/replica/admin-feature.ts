@@ -1,0 +1,35 @@
+// Every actor loads this file, so it imports the handlers only when they are used.
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { Feature } from '../../nursery/runtime/feature.ts'
+import { serve } from '../../rpc/functions/define-builtin.ts'
+import { ENTITY_ERASE, ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK, RUN_REPAIR, RUN_TREE } from '../admin/builtins.ts'
+
+/** Lets an operator who cannot open the store, as in the dashboard, see and repair timers, sends and runs, and erase. */
+export const entityAdmin: Feature = {
+  builtins: [
+    serve(ENTITY_FAILING, async (runtime: ActorRuntime, _peer, kind, page, withErrors) => {
+      const { listFailing } = await import('./serve-work.ts')
+      return await listFailing(runtime, kind, { page, withErrors })
+    }),
+    serve(ENTITY_WORK, async (runtime: ActorRuntime, _peer, kind, key, page, withErrors) => {
+      const { listTimers } = await import('./serve-work.ts')
+      return await listTimers(runtime, kind, key, { page, withErrors })
+    }),
+    serve(ENTITY_REPAIR, async (runtime: ActorRuntime, peer, act, kind, key, work, id, as) => {
+      const { repair } = await import('./serve-work.ts')
+      return await repair(runtime, peer, { act, kind, key, work, id, as })
+    }),
+    serve(ENTITY_ERASE, async function* (runtime: ActorRuntime, peer, kind, keys) {
+      const { serveErase } = await import('./serve-work.ts')
+      yield* serveErase(runtime, peer, kind, keys)
+    }),
+    serve(RUN_TREE, async (runtime: ActorRuntime, _peer, workflow, key, withErrors) => {
+      const { serveTree } = await import('./serve-runs.ts')
+      return await serveTree(runtime, workflow, key, withErrors)
+    }),
+    serve(RUN_REPAIR, async (runtime: ActorRuntime, peer, act, workflow, key, as) => {
+      const { repairRun } = await import('./serve-runs.ts')
+      return await repairRun(runtime, peer, { act, workflow, key, as })
+    }),
+  ],
+}

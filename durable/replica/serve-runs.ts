@@ -1,0 +1,64 @@
+// The handlers of the built-ins for runs. The caller's rights have been checked.
+import { groupOfKind } from '../../discovery/records/overflow.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { wallTime } from '../../node/scopes/clock.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { requesterOf } from '../../nursery/runtime/requester.ts'
+import { kinds } from '../kind/kind.ts'
+import { readEntries } from '../workflow/journal.ts'
+import { type LocalCalls, refOf, type RunRef } from '../workflow/local-calls.ts'
+import { readTree } from '../workflow/read-tree.ts'
+import { isOpen, type Run } from '../workflow/run.ts'
+import type { RunAct, TreeRow } from '../workflow/tree-rows.ts'
+import { recordAct, replicaOf } from './serve-work.ts'
+
+interface RepairRequest {
+  readonly act: RunAct
+  readonly workflow: string
+  readonly key: string
+  /** The name that an observer gives itself. */
+  readonly as: unknown
+}
+
+export async function serveTree(
+  runtime: ActorRuntime,
+  workflow: string,
+  key: string,
+  withErrors: boolean,
+): Promise<TreeRow[]> {
+  const isServed = (name: string): boolean =>
+    name === workflow || runtime.discovery.directory.members(groupOfKind(name)).length > 0
+  const options = { calls: callsOf(runtime, workflow), now: Math.floor(wallTime()), withErrors, isServed }
+  return await untilCancelled(currentScope(), readTree(options, workflow, key))
+}
+
+/** Returns null, or why nothing was done. */
+export async function repairRun(runtime: ActorRuntime, peer: string, request: RepairRequest): Promise<string | null> {
+  const { act, workflow, key, as } = request
+  const calls = callsOf(runtime, workflow)
+  const ref = refOf(kinds.get(workflow)!, key)
+  const run = await calls.load(ref.path)
+  if (run.status === 'new') return 'it was never started, or has been deleted'
+  if (act === 'kill' && !isOpen(run)) return 'it has ended'
+  recordAct(runtime, peer, as, `${workflow}#$${act} ${JSON.stringify(key)}`)
+  if (act === 'kill') {
+    const by = requesterOf(runtime.discovery, peer, as).name
+    await calls.callOnce(ref, '$stop', 'kill', { by, why: `the run ${JSON.stringify(key)} of ${workflow} was killed` })
+    return null
+  }
+  const args = act === 'restart' ? await argumentsOf(calls, ref, run) : undefined
+  if (act === 'restart' && args === undefined) return 'it has ended before its arguments were stored'
+  return ((await calls.callOnce(ref, '$retry', args)) as string | undefined) ?? null
+}
+
+async function argumentsOf(calls: LocalCalls, { path }: RunRef, run: Run): Promise<readonly unknown[] | undefined> {
+  for await (const entry of readEntries(calls.loadTimer, path, run)) if (entry.type === 'args') return entry.args
+  return undefined
+}
+
+function callsOf(runtime: ActorRuntime, workflow: string): LocalCalls {
+  const replica = replicaOf(runtime, workflow)
+  if (kinds.get(workflow)!.workflow !== undefined) return replica.runs.calls
+  throw new InvalidArgument(`'${workflow}' is a kind of entity, and not a workflow: use 'greenroom entities'`)
+}

@@ -1,0 +1,24 @@
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { Routers } from '../../patterns/service/routers.ts'
+import { KindReplicas } from './kind-replicas.ts'
+
+/** The replicas of each kind, as one actor sees them. Its calls and its own replica share this, so both pass over the same silent ones. */
+export class ReplicaDirectory {
+  readonly #runtime: ActorRuntime
+  readonly #routers: Routers
+  readonly #replicas = new Map<string, KindReplicas>()
+
+  constructor(runtime: ActorRuntime) {
+    this.#runtime = runtime
+    this.#routers = new Routers(runtime)
+  }
+
+  replicasOf(kind: string): KindReplicas {
+    let replicas = this.#replicas.get(kind)
+    if (replicas === undefined) {
+      replicas = new KindReplicas(this.#runtime, this.#routers, kind)
+      this.#replicas.set(kind, replicas)
+    }
+    return replicas
+  }
+}

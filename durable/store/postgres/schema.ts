@@ -1,0 +1,191 @@
+// Finds, creates and migrates the schema that holds a store in PostgreSQL.
+import type { EntityStats } from '../../../telemetry/entity-stats.ts'
+import { type Migration, recordedSql, type StoreSchema } from '../migrations.ts'
+import type { FieldLayout } from '../store-queries.ts'
+import { showStore, storeSchema } from '../store-url.ts'
+import { StoreFailed } from '../store.ts'
+import { postgresMigrations } from './migrations.ts'
+import { openPool, type Pool } from './pool.ts'
+import { DURABLE } from './sql.ts'
+
+/** The first with `gen_random_uuid()`. */
+const OLDEST_POSTGRES = 13
+const DEFAULT_SCHEMA = 'greenroom'
+/** A migration's wait for a table, as behind a backup. All replicas wait with it. It is tried again later. @limit Internal */
+const MIGRATION_LOCK_MS = 500
+
+export class PostgresSchema implements StoreSchema {
+  readonly location: string
+  readonly migrations: readonly Migration[]
+  readonly isFallback: boolean
+  readonly pool: Pool
+  /** Opens further connections, which their user must close. */
+  readonly openPool: (queryMs?: number) => Pool
+  /** Quoted for SQL. */
+  readonly name: string
+
+  /**
+   * @param from module URLs from which `pg` is also resolved
+   * @param mayFallBack whether a URL whose schema has no store gets the store of release 0.3.0, if there is one
+   * @throws StoreFailed
+   */
+  static async open(url: string, from: readonly string[], mayFallBack: boolean): Promise<PostgresSchema> {
+    const location = showStore(url)
+    const wanted = quote(storeSchema(url) ?? DEFAULT_SCHEMA)
+    const open = (queryMs?: number): Pool => openPool(url, from, queryMs)
+    const pool = open()
+    try {
+      await checkServer(pool, location)
+      const isFallback = mayFallBack && !(await hasStore(pool, wanted)) && (await hasStoreOfFirstRelease(pool))
+      return new PostgresSchema(pool, open, location, isFallback ? quote(DEFAULT_SCHEMA) : wanted, isFallback)
+    } catch (error) {
+      await pool[Symbol.asyncDispose]()
+      throw error
+    }
+  }
+
+  private constructor(
+    pool: Pool,
+    open: PostgresSchema['openPool'],
+    location: string,
+    name: string,
+    isFallback: boolean,
+  ) {
+    this.pool = pool
+    this.openPool = open
+    this.location = location
+    this.name = name
+    this.isFallback = isFallback
+    this.migrations = postgresMigrations(name)
+  }
+
+  get isPublic(): boolean {
+    return this.name === quote('public')
+  }
+
+  /** @throws StoreFailed */
+  async storeId(): Promise<string> {
+    return await this.#readMeta<string>('id')
+  }
+
+  async applied(): Promise<number> {
+    if (!(await hasStore(this.pool, this.name))) return 0
+    return await this.#readMeta<number>(numberInMeta('migration'))
+  }
+
+  async apply(pending: readonly Migration[]): Promise<void> {
+    // The statements of one request are one transaction.
+    await this.pool.query(this.#statements(pending))
+  }
+
+  async script(pending: readonly Migration[]): Promise<string> {
+    const [user] = await this.pool.query<{ role: string }>('select quote_ident(current_user) "role"')
+    const { role } = user!
+    const tables = ['meta', 'entities', 'receipts', 'timers'].map((table) => `${this.name}.${table}`)
+    return [
+      'begin;',
+      this.#statements(pending),
+      '',
+      `grant usage on schema ${this.name} to ${role};`,
+      `grant select, insert, update, delete on ${tables.join(', ')} to ${role};`,
+      `grant execute on function ${this.name}.is_store, ${this.name}.apply to ${role};`,
+      'commit;',
+    ].join('\n')
+  }
+
+  async layoutScript(layout: FieldLayout): Promise<string[]> {
+    const { layoutStatements } = await import('./layout.ts')
+    return await layoutStatements(this.pool, this.name, layout)
+  }
+
+  async meshes(): Promise<Readonly<Record<string, number>>> {
+    return await this.#readMeta('meshes::json')
+  }
+
+  async recordMesh(name: string, time: number): Promise<void> {
+    await this.pool.query(`update ${this.name}.meta set meshes = meshes || $1::jsonb`, [
+      JSON.stringify({ [name]: time }),
+    ])
+  }
+
+  /** Any role sees that a standby is connected, but not its `sync_state`. While a named one is away, commits wait. */
+  async standby(): Promise<EntityStats['standby']> {
+    const [row] = await this.pool.query<Pick<EntityStats, 'standby'>>(
+      `select case when not exists (select from pg_stat_replication) then 'none'
+        when current_setting('synchronous_standby_names') <> '' then 'synchronous' else 'asynchronous' end standby`,
+    )
+    return row!.standby
+  }
+
+  connectionWarnings(): readonly string[] {
+    return this.pool.warnings()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.pool[Symbol.asyncDispose]()
+  }
+
+  /** Of processes that migrate at once, the first succeeds and the others fail. */
+  #statements(pending: readonly Migration[]): string {
+    const meta = `${this.name}.meta`
+    const applied = pending[0]!.number - 1
+    const lock = `do $$ begin perform ${DURABLE}, pg_advisory_xact_lock(hashtextextended('greenroom', 0)); end $$;`
+    const check = `do $$ begin
+  if (select ${numberInMeta('migration')} from ${meta}) <> ${applied} then raise 'the store is not at migration ${applied}'; end if;
+end $$;`
+    const sql = recordedSql(pending, meta)
+    if (applied === 0) return `${lock}\n\n${sql}\nupdate ${meta} set created_at_migration = migration;`
+    return `${lock}\nset local lock_timeout = ${MIGRATION_LOCK_MS};\n${check}\n\n${sql}`
+  }
+
+  async #readMeta<Value>(expression: string): Promise<Value> {
+    const [meta] = await this.pool.query<{ value: Value }>(`select ${expression} "value" from ${this.name}.meta`)
+    if (meta !== undefined) return meta.value
+    throw new StoreFailed(`the store ${this.location} has no row in ${this.name}.meta: restore it from a backup`)
+  }
+}
+
+async function checkServer(pool: Pool, location: string): Promise<void> {
+  const [server] = await pool.query<{ encoding: string; major: number }>(
+    "select getdatabaseencoding() as encoding, current_setting('server_version_num')::integer / 10000 major",
+  )
+  const { encoding, major } = server!
+  if (major < OLDEST_POSTGRES)
+    throw new StoreFailed(`the store ${location} is on PostgreSQL ${major}: upgrade it to ${OLDEST_POSTGRES} or later`)
+  if (encoding !== 'UTF8')
+    throw new StoreFailed(
+      `the store ${location} has the encoding ${encoding}: create a database with 'createdb -E UTF8 -T template0'`,
+    )
+}
+
+/** Reads only the catalogue, which every role may. Another program's table may be named `meta` too. */
+async function hasStore(pool: Pool, schema: string): Promise<boolean> {
+  const columns = await pool.query(
+    `select from pg_class join pg_attribute on attrelid = pg_class.oid
+    where relnamespace = to_regnamespace($1) and relname = 'meta' and attname in ('format', 'id', 'purged')`,
+    [schema],
+  )
+  return columns.length === 3
+}
+
+/** Release 0.3.0 ignored the URL's schema, so its users have their data in the default one. */
+async function hasStoreOfFirstRelease(pool: Pool): Promise<boolean> {
+  if (!(await hasStore(pool, DEFAULT_SCHEMA))) return false
+  // A store that this role may not read cannot have been its own.
+  const [rights] = await pool.query<{ usable: number }>(
+    `select has_schema_privilege('${DEFAULT_SCHEMA}', 'usage')::integer usable`,
+  )
+  if (rights!.usable === 0) return false
+  const rows = await pool.query(`select from ${DEFAULT_SCHEMA}.meta where ${numberInMeta('created_at_migration')} = 1`)
+  return rows.length > 0
+}
+
+/** A column that migration 2 adds. Before that, its value is 1. */
+function numberInMeta(column: string): string {
+  return `coalesce((to_jsonb(meta) ->> '${column}')::integer, 1)`
+}
+
+/** `readStoreUrl` allows no quotes in the name. */
+function quote(name: string): string {
+  return `"${name}"`
+}

@@ -1,0 +1,82 @@
+// The SQLite store.
+import { type BulkStore, existsAlready } from '../format.ts'
+import { lazyFields } from '../lazy-fields.ts'
+import { recordedSql, SCHEMA, type StoreSchema } from '../migrations.ts'
+import { SQLITE_MIGRATIONS } from './migrations.ts'
+import { SqliteThread } from './thread.ts'
+
+/** @throws StoreFailed */
+export async function openSqlite(file: string, create: boolean = true): Promise<BulkStore & { [SCHEMA]: StoreSchema }> {
+  const location = `sqlite:${file}`
+  const thread = await SqliteThread.open(file, create)
+  const { close: closeFields, ...fields } = lazyFields(location, async () => {
+    const { SqliteFields } = await import('./fields.ts')
+    return new SqliteFields(thread)
+  })
+  return {
+    id: thread.storeId,
+    location,
+    [SCHEMA]: schemaIn(thread, location),
+    load: (wanted) => thread.run('load', wanted),
+    commit: (writes) => thread.run('commit', writes),
+    changeStamp: () => thread.run('changeStamp'),
+    due: (kinds, until, after) => thread.run('due', kinds, until, after),
+    failing: (kinds) => thread.run('failing', kinds),
+    postpone: (timer) => thread.run('postpone', timer),
+    swapTimers: (swaps, mustSync) => thread.run('swapTimers', swaps, mustSync),
+    list: (prefix, after) => thread.run('list', prefix, after),
+    purge: (before) => thread.run('purge', before),
+    ...fields,
+    eraseTimers: (paths) => thread.run('eraseTimers', paths),
+    eraseResults: (paths, erased, cursor) => thread.run('eraseResults', paths, erased, cursor),
+    kinds: () => thread.run('kinds'),
+    timersOf: (path) => thread.run('timersOf', path),
+    async *dump() {
+      const reader = await thread.another()
+      try {
+        await reader.run('beginDump')
+        for (;;) {
+          const page = await reader.run('dumpPage')
+          if (page.length === 0) return
+          yield page
+        }
+      } finally {
+        await reader[Symbol.asyncDispose]()
+      }
+    },
+    async restore(pages) {
+      const writer = await thread.another()
+      try {
+        await writer.run('beginRestore')
+        for await (const page of pages) {
+          const clash = await writer.run('restorePage', page)
+          if (clash !== undefined) throw existsAlready(clash, location)
+        }
+        await writer.run('endRestore')
+      } finally {
+        await writer[Symbol.asyncDispose]()
+      }
+    },
+    async [Symbol.asyncDispose]() {
+      // The last connection moves the log into the file, but only if no other is closing.
+      await closeFields()
+      await thread[Symbol.asyncDispose]()
+    },
+  }
+}
+
+function schemaIn(thread: SqliteThread, location: string): StoreSchema {
+  return {
+    location,
+    migrations: SQLITE_MIGRATIONS,
+    isFallback: false,
+    isPublic: false,
+    applied: () => thread.run('applied'),
+    apply: (pending) => thread.run('migrate', pending[0]!.number - 1, recordedSql(pending, 'meta')),
+    script: async (pending) => `begin immediate;\n${recordedSql(pending, 'meta')}\ncommit;`,
+    meshes: () => thread.run('meshes'),
+    recordMesh: (name, time) => thread.run('recordMesh', name, time),
+    connectionWarnings: () => [],
+    [Symbol.asyncDispose]: () => thread[Symbol.asyncDispose](),
+  }
+}

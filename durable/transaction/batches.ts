@@ -1,0 +1,259 @@
+// Gathers the loads and commits of many keys, so that each costs a share of one request to the store.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Condition } from '../../node/async/condition.ts'
+import { Semaphore } from '../../node/async/semaphore.ts'
+import { describeError, LimitExceeded } from '../../node/errors/errors.ts'
+import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
+import type { Refusal } from '../kind/protocol.ts'
+import { toBytes } from '../store/format.ts'
+import { newRevision } from '../store/holds.ts'
+import type { Store, StoredReceipt, StoredTimer, StoreRequest, StoreResult, StoreWrite } from '../store/store.ts'
+import { StoreFailed } from '../store/store.ts'
+import type { Row } from './cache.ts'
+import type { Changes } from './transaction.ts'
+import type { Turn } from './turn.ts'
+
+/** Keys in one load or commit. @limit Internal */
+const MAX_BATCH_KEYS = 256
+/** A commit ends with the key that passes this size. @limit Internal */
+const MAX_BATCH_BYTES = 16 * 1024 * 1024
+/** Calls that wait for one key in one replica. @limit Entities */
+const MAX_KEY_QUEUE = 100_000
+
+export const STALE: Refusal = { code: 'STALE', message: 'the entity was changed elsewhere' }
+
+/** An entity that has calls now. */
+export class Activation {
+  readonly path: string
+  readonly lock = new Semaphore(1, MAX_KEY_QUEUE, tooManyCalls)
+  /** Dropped when the store refuses a write. */
+  row: Row | undefined
+  /** The changes that wait for the next commit. */
+  pending: Pending | undefined
+  /** Settles when all changes so far are durable or refused. */
+  settled: Promise<Refusal | undefined> | undefined
+  turn: Turn | undefined
+  /** Its calls and commits. */
+  users = 0
+
+  constructor(path: string, row: Row | undefined) {
+    this.path = path
+    this.row = row
+  }
+}
+
+function tooManyCalls(): Error {
+  return new LimitExceeded('MAX_KEY_QUEUE', `${MAX_KEY_QUEUE} calls wait for one entity: await some, or use more keys`)
+}
+
+/** The changes of consecutive calls to one key, which commit together. */
+class Pending {
+  readonly outcome = Promise.withResolvers<Refusal | undefined>()
+  readonly receipts: StoredReceipt[] = []
+  readonly sends: StoredTimer[] = []
+  /** By name; undefined deletes it. */
+  readonly timers = new Map<string, StoredTimer | undefined>()
+  /** The first of the sends that share this commit. The row's revision fences the others. */
+  fired: StoreWrite['fired']
+  fields: StoreWrite['fields']
+  clearsTimers = false
+  isChanged = false
+  revision: number | undefined
+  /** The ids of the first receipts. Only a page's calls need them. */
+  #receiptIds: Set<string> | undefined
+
+  hasReceipt(id: string): boolean {
+    this.#receiptIds ??= new Set()
+    for (const receipt of this.receipts.slice(this.#receiptIds.size)) this.#receiptIds.add(receipt.id)
+    return this.#receiptIds.has(id)
+  }
+
+  add({ fields, clearsTimers, timers, sends, fired, revision }: Changes): void {
+    this.isChanged = true
+    this.fields = fields
+    this.revision = revision
+    this.fired ??= fired
+    if (clearsTimers) {
+      this.clearsTimers = true
+      for (const [name, timer] of this.timers) if (timer !== undefined) this.timers.set(name, undefined)
+    }
+    for (const [name, timer] of timers) this.timers.set(name, timer)
+    for (const send of sends) this.sends.push(send)
+  }
+
+  toWrite(path: string, { rev: base, version, state }: Row): StoreWrite {
+    const { isChanged, fields, receipts, clearsTimers, fired, sends: setTimers } = this
+    const deleteTimers: string[] = []
+    for (const [name, timer] of this.timers)
+      if (timer === undefined) deleteTimers.push(name)
+      else setTimers.push(timer)
+    const rev = !isChanged ? base : state === undefined ? 0 : (this.revision ?? newRevision())
+    const bytes = isChanged && state !== undefined ? toBytes(state) : undefined
+    return { path, base, rev, version, state: bytes, fields, receipts, clearsTimers, deleteTimers, setTimers, fired }
+  }
+}
+
+interface CommitListener {
+  committed(write: StoreWrite): void
+  /** Ends the use of an activation that its commit held. */
+  release(activation: Activation): void
+}
+
+/** Group commit: one request at a time takes all keys that have waited. */
+export class Commits {
+  readonly #store: Store
+  readonly #listener: CommitListener
+  readonly #dirty = new Set<Activation>()
+  readonly #idle = new Condition()
+  #isRunning = false
+
+  constructor(store: Store, listener: CommitListener) {
+    this.#store = store
+    this.#listener = listener
+  }
+
+  /** Queues a call's outcome. Without changes and receipts, the store only confirms that the call saw the newest row. */
+  add(
+    activation: Activation,
+    changes: Changes | undefined,
+    receipts: readonly StoredReceipt[],
+  ): Promise<Refusal | undefined> {
+    // Until the store has answered, the row must not reach the cache.
+    if (activation.pending === undefined) activation.users += 1
+    activation.pending ??= new Pending()
+    const { pending } = activation
+    if (changes !== undefined) {
+      activation.row!.state = changes.state
+      activation.row!.version = changes.version
+      pending.add(changes)
+    }
+    pending.receipts.push(...receipts)
+    this.#dirty.add(activation)
+    if (!this.#isRunning) void this.#run()
+    activation.settled = pending.outcome.promise
+    return activation.settled
+  }
+
+  async idle(): Promise<void> {
+    await this.#idle.until(() => !this.#isRunning)
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    // Each wait lets in the calls that have arrived meanwhile.
+    for (await nextTurn(); this.#dirty.size > 0; await nextTurn()) {
+      const batch = this.#take()
+      let accepted = new Set<string>()
+      let refusal = STALE
+      try {
+        accepted = new Set(await this.#store.commit(batch.map(({ write }) => write)))
+      } catch (error) {
+        refusal = storeRefusal(error)
+      }
+      for (const { activation, pending, write } of batch) {
+        if (accepted.has(write.path)) {
+          activation.row!.rev = write.rev
+          this.#listener.committed(write)
+          this.#settle(activation, pending, undefined)
+          continue
+        }
+        // Later calls have built on the lost state.
+        const later = activation.pending
+        activation.row = undefined
+        activation.pending = undefined
+        this.#dirty.delete(activation)
+        this.#settle(activation, pending, refusal)
+        if (later !== undefined) this.#settle(activation, later, STALE)
+      }
+    }
+    this.#isRunning = false
+    this.#idle.notify()
+  }
+
+  #take(): { activation: Activation; pending: Pending; write: StoreWrite }[] {
+    const batch = []
+    let bytes = 0
+    for (const activation of this.#dirty) {
+      const pending = activation.pending!
+      const write = pending.toWrite(activation.path, activation.row!)
+      activation.pending = undefined
+      this.#dirty.delete(activation)
+      bytes += write.state?.byteLength ?? 0
+      for (const { result } of write.receipts) bytes += result.byteLength
+      for (const { body } of write.setTimers) bytes += body.byteLength
+      batch.push({ activation, pending, write })
+      if (batch.length === MAX_BATCH_KEYS || bytes > MAX_BATCH_BYTES) break
+    }
+    return batch
+  }
+
+  #settle(activation: Activation, { outcome }: Pending, refusal: Refusal | undefined): void {
+    if (activation.settled === outcome.promise) activation.settled = undefined
+    outcome.resolve(refusal)
+    this.#listener.release(activation)
+  }
+}
+
+/** One request at a time takes all questions that have waited. */
+export class Batcher<Question, Answer> {
+  readonly #request: (questions: Question[]) => Promise<Answer[]>
+  readonly #waiting: [Question, PromiseWithResolvers<Answer>][] = []
+  #isRunning = false
+
+  /** @param request answers at least the first question */
+  constructor(request: (questions: Question[]) => Promise<Answer[]>) {
+    this.#request = request
+  }
+
+  ask(question: Question): Promise<Answer> {
+    const answer = Promise.withResolvers<Answer>()
+    this.#waiting.push([question, answer])
+    if (!this.#isRunning) void this.#run()
+    return answer.promise
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    for (await nextTurn(); this.#waiting.length > 0;) {
+      const batch = this.#waiting.splice(0, MAX_BATCH_KEYS)
+      try {
+        const answers = await this.#request(batch.map(([question]) => question))
+        // The unanswered ones keep their order.
+        this.#waiting.unshift(...batch.splice(answers.length))
+        for (const [index, [, answer]] of batch.entries()) answer.resolve(answers[index]!)
+      } catch (error) {
+        // The others would only wait for the same failure.
+        for (const [, answer] of [...batch, ...this.#waiting.splice(0)]) answer.reject(error)
+      }
+    }
+    this.#isRunning = false
+  }
+}
+
+/** Loads all keys that have waited with one request. */
+export class Loads {
+  readonly #batcher: Batcher<StoreRequest, StoreResult>
+
+  constructor(store: Store) {
+    this.#batcher = new Batcher(async (requests) => {
+      const results = await store.load(requests)
+      if (results.length === 0) throw new StoreFailed(`the store ${store.location} loads nothing: correct its load()`)
+      return results
+    })
+  }
+
+  load(request: StoreRequest): Promise<StoreResult> {
+    return this.#batcher.ask(request)
+  }
+
+  async loadTimer({ path, name }: Pick<StoredTimer, 'path' | 'name'>): Promise<StoredTimer | undefined> {
+    return (await this.load({ path, timer: name, skipsState: true })).timer
+  }
+}
+
+/** A store of the user's own may throw anything, which counts as passing. */
+export function storeRefusal(error: unknown): Refusal {
+  if (!(error instanceof StoreFailed))
+    return { code: 'UNAVAILABLE', message: `the store failed: ${describeError(error)}` }
+  return { code: error.isTransient ? 'UNAVAILABLE' : 'STORE_FAILED', message: withoutHiddenValues(error.message) }
+}

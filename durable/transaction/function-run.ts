@@ -1,0 +1,149 @@
+import { areaLog } from '../../node/actor/log.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import type { Refusal, Reply } from '../kind/protocol.ts'
+import { pack, toBytes } from '../store/format.ts'
+import type { Activation } from './batches.ts'
+import type { Row } from './cache.ts'
+import type { Call } from './call.ts'
+import { storesResult } from './receipts.ts'
+import { type Changes, checkSize, Transaction, type TransactionContext } from './transaction.ts'
+import { Turn } from './turn.ts'
+
+/**
+ * A function that ignores a cancel keeps its key for the first time in a timer, and for the second in a call. It is
+ * then abandoned.
+ * @limit Internal, with ABANDON_CALL_MS
+ */
+const ABANDON_TIMER_MS = 1_000
+const ABANDON_CALL_MS = 30_000
+/** The same for a timer of an actor that stops, which must have time left to record the attempt. */
+export const ABANDON_AT_STOP_MS = 400
+
+/** Runs a call's function on the loaded row, and records what it returned and changed. It writes nothing. */
+export class FunctionRun {
+  readonly call: Call
+  /** The row that the function sees. */
+  readonly row: Row
+  /** Set if it has succeeded. */
+  reply: Reply | undefined
+  /** Set if it has failed. */
+  failure: { readonly error: unknown } | undefined
+  changes: Changes | undefined
+  /** The encoded result, if a receipt must hold it. */
+  result: Uint8Array | undefined
+  readonly #activation: Activation
+  readonly #scope: CancelScope
+  readonly #turn: Turn
+  #self: Transaction | undefined
+
+  /** Opens the function's scope, which {@link end} closes. */
+  constructor(activation: Activation, call: Call, scope: CancelScope) {
+    this.call = call
+    this.row = activation.row!
+    this.#activation = activation
+    this.#scope = scope
+    this.#turn = new Turn(scope, call, activation.settled?.then(requireDurable))
+    activation.turn = this.#turn
+    // Only a nested call awaits it. The refusal also reaches this call through its own commit.
+    this.#turn.isDurable?.catch(() => {})
+  }
+
+  get isPastDeadline(): boolean {
+    return now() >= this.#turn.deadline
+  }
+
+  /** Calls the function. Returns its value, which may be a promise. */
+  start(context: TransactionContext): unknown {
+    const { kind, name, args } = this.call
+    this.#self = new Transaction(this.call, this.row, this.#turn, context)
+    return this.#turn.run(kind.functions.get(name)!, this.#self, ...args)
+  }
+
+  /** Waits for an async function. One that ignores a cancel cannot commit, and must not hold its key for ever. */
+  async untilReturned(returned: PromiseLike<unknown>): Promise<unknown> {
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>()
+    const scope = this.#scope
+    let timer: ReturnType<typeof startTimer> | undefined
+    const unlink = scope.onCancel((reason) => {
+      timer = startTimer(this.#abandonMs(), () => {
+        scope.run(warnOfAbandoning, this.call)
+        reject(reason)
+      })
+      // It must not keep a stopped actor's process alive.
+      if ('unref' in timer) timer.unref()
+    })
+    returned.then(resolve, reject)
+    try {
+      return await promise
+    } finally {
+      unlink()
+      stopTimer(timer)
+    }
+  }
+
+  /** Records the value and the changes. Records nothing if it throws: after a cancel, or if they cannot be stored. */
+  succeed(value: unknown): void {
+    const { call } = this
+    const turn = this.#turn
+    turn.throwIfCancelled()
+    if (turn.waits.length > 0) throw unawaitedCall(call, turn.waits[0]!)
+    const changes = Transaction.changesOf(this.#self!, call.timer)
+    if (storesResult(call, changes !== undefined)) this.result = encodeResult(call, value)
+    this.changes = changes
+    this.reply = [value]
+  }
+
+  /** Records an error as the call's outcome. @throws Cancelled if the call itself is cancelled */
+  fail(error: unknown): void {
+    this.#scope.throwIfCancelled()
+    // The caller would take a cancel for this replica's end, and repeat the call.
+    const isCancel = isAnyCancellationError(error)
+    this.failure = { error: isCancel ? new Error(`${this.call.name} was cancelled`, { cause: error }) : error }
+  }
+
+  /** Closes the function's `self`, and cancels the nested calls that it has left running. */
+  end(): void {
+    const turn = this.#turn
+    turn.hasEnded = true
+    if (turn.waits.length > 0) turn.cancel(`${this.call.name} has ended`)
+    turn.close()
+    this.#activation.turn = undefined
+    if (turn.skipped.length > 0 && this.call.timer !== undefined) warnOfSkipped(this.call, turn.skipped)
+  }
+
+  #abandonMs(): number {
+    if (this.call.timer === undefined) return ABANDON_CALL_MS
+    return this.#scope.top.cancelled ? ABANDON_AT_STOP_MS : ABANDON_TIMER_MS
+  }
+}
+
+function warnOfSkipped({ name, kind, key }: Call, functionIds: readonly string[]): void {
+  const calls = Array.from(Map.groupBy(functionIds, String), ([id, { length }]) =>
+    length === 1 ? id : `${id} (${length} times)`,
+  )
+  areaLog('store').warn(
+    `${name} of ${kind.name} ${JSON.stringify(key)} has repeated calls of an earlier attempt, which gave their first results and did not run again: ` +
+      `${calls.join(', ')}. To run such a call in each attempt, use with({ fresh: true })`,
+  )
+}
+
+function warnOfAbandoning({ name, kind, key }: Call): void {
+  areaLog('store').warn(
+    `${name} of ${kind.name} ${JSON.stringify(key)} has ignored its cancel, and may still be running, but cannot commit: pass currentSignal() to what it waits for`,
+  )
+}
+
+function encodeResult({ name }: Call, value: unknown): Uint8Array {
+  return toBytes(checkSize(pack(value, 'result'), `the result of ${name}`, 'read it in another call'))
+}
+
+function requireDurable(refusal: Refusal | undefined): void {
+  if (refusal !== undefined) throw new Error(refusal.message)
+}
+
+function unawaitedCall({ name }: Call, path: string): InvalidArgument {
+  return new InvalidArgument(`${name} returned during its call to ${JSON.stringify(path)}: await it, or use self.send`)
+}

@@ -1,0 +1,285 @@
+import { InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
+import { showGiven } from '../../node/input/read-options.ts'
+import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { currentTracing } from '../../node/scopes/tracing.ts'
+import type { Entity, Self } from '../kind/entity-types.ts'
+import { type Kind, KIND } from '../kind/kind.ts'
+import { MAX_ENTITY_ID_BYTES, type Refusal } from '../kind/protocol.ts'
+import { checkRootKey } from '../kind/run-names.ts'
+import type { WorkflowRun } from '../kind/workflow-types.ts'
+import {
+  MAX_STATE_BYTES,
+  pack,
+  pathOf,
+  SEND_PREFIX,
+  storedText,
+  TIMER_PREFIX,
+  toBytes,
+  unpack,
+} from '../store/format.ts'
+import { PAGE_DUE, pageName } from '../store/pages.ts'
+import type { StoredFields } from '../store/store-queries.ts'
+import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
+import { packCall, type StoredCall } from '../store/stored-call.ts'
+import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
+import type { Row } from './cache.ts'
+import type { Call } from './call.ts'
+import { dueTime } from './due-time.ts'
+import { newId, type Turn } from './turn.ts'
+
+/** Timers and sends that one call sets. @limit Entities */
+const MAX_CALL_TIMERS = 10_000
+/** The encoded arguments of all timers and sends that one call sets. @limit Entities */
+const MAX_CALL_TIMER_BYTES = 16 * 1024 * 1024
+
+/** What a transaction needs of its replica. */
+export interface TransactionContext {
+  /** Throws if sends cannot reach a kind. */
+  checkTarget(kind: string): void
+  /** Whole milliseconds since 1970. */
+  now(): number
+  /** The fields to commit with a state, if any. It throws what the kind's `fields` throws. */
+  fieldsOf(kind: Kind, path: string, state: unknown): StoredFields | undefined
+  loadTimer(timer: Pick<TimerEntry, 'path' | 'name'>): Promise<TimerEntry | undefined>
+}
+
+/** What one call has changed. */
+export interface Changes {
+  /** Packed; undefined if the entity has no row afterwards. */
+  readonly state: string | undefined
+  readonly version: number
+  readonly fields: StoredFields | undefined
+  /** Applies before `timers`. */
+  readonly clearsTimers: boolean
+  /** By stored name; undefined deletes it. */
+  readonly timers: Iterable<readonly [string, StoredTimer | undefined]>
+  readonly sends: readonly StoredTimer[]
+  /** The timer or send that made the call. */
+  readonly fired?: StoreWrite['fired']
+  /** The row's next revision, if it must be a certain one. */
+  readonly revision?: number
+}
+
+/** The `self` of one run of a function. It changes nothing but itself. */
+export class Transaction implements Self<unknown> {
+  readonly key: string
+  readonly user: string | undefined
+  readonly callId: string
+  readonly attempt: number
+  readonly lastError: string | undefined
+  state: unknown
+  readonly #fired: TimerEntry | undefined
+  readonly #kind: Kind
+  readonly #turn: Turn
+  readonly #context: TransactionContext
+  /** The state that needs no write, and whether there is a row for it. */
+  #before: string
+  #hasRow: boolean
+  #isDeleted = false
+  #timers: Map<string, StoredTimer | undefined> | undefined
+  #sends: StoredTimer[] | undefined
+  #count = 0
+  #bytes = 0
+
+  constructor({ kind, key, user, timer }: Call, row: Row, turn: Turn, context: TransactionContext) {
+    this.key = key
+    this.user = user
+    this.callId = turn.of.callId
+    this.attempt = (timer?.attempts ?? 0) + 1
+    this.lastError = (timer && lastErrorOf(timer)) || undefined
+    this.#fired = timer
+    this.#kind = kind
+    this.#turn = turn
+    this.#context = context
+    this.#hasRow = row.state !== undefined
+    // A call that only reads does not store a migration, so that older code can still open the row.
+    this.#before =
+      row.state !== undefined && row.version === kind.migrations.length ? row.state : pack(stateOf(kind, row), 'state')
+    this.state = unpack(this.#before)
+  }
+
+  get now(): number {
+    return this.#context.now()
+  }
+
+  get scheduledAt(): Date | undefined {
+    const time = this.#fired && scheduledTimeOf(this.#fired)
+    return time === undefined ? undefined : new Date(time)
+  }
+
+  send(to: Entity<never>, fn: unknown, ...args: unknown[]): void {
+    const kind = (to as { [KIND]?: Kind } | undefined)?.[KIND]
+    if (kind === undefined) throw new InvalidArgument(`send takes the result of get(key) first, got ${showGiven(to)}`)
+    Transaction.sendTo(this, kind.name, to.key, callOf(kind, fn, args))
+  }
+
+  start(run: WorkflowRun, ...args: unknown[]): void {
+    const { workflow, key } = checkRun('start', run)
+    checkRootKey(key)
+    const origin = { user: this.user, trace: currentTracing()?.trace }
+    Transaction.sendTo(this, workflow, key, { name: '$begin', args: [args, origin], version: 0 })
+  }
+
+  cancel(run: WorkflowRun): void {
+    const { workflow, key } = checkRun('cancel', run)
+    const reason = {
+      by: `the entity '${this.#kind.name}'`,
+      why: `the run ${JSON.stringify(key)} of ${workflow} was cancelled`,
+    }
+    Transaction.sendTo(this, workflow, key, { name: '$stop', args: ['cancel', reason], version: 0 })
+  }
+
+  setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
+    const due = dueTime(when, this.now, this.#kind, this.#turn.of.name)
+    const timer = this.#schedule(this.#turn.of.path, timerName(name), due, callOf(this.#kind, fn, args))
+    this.#timers ??= new Map()
+    this.#timers.set(timer.name, timer)
+  }
+
+  async timerDue(name: string): Promise<Date | undefined> {
+    this.#checkOpen()
+    const timer = await this.#findTimer(timerName(name))
+    return timer === undefined || isParked(timer) ? undefined : new Date(timer.due)
+  }
+
+  clearTimer(name: string): void {
+    this.#checkOpen()
+    this.#timers ??= new Map()
+    this.#timers.set(timerName(name), undefined)
+  }
+
+  delete(): void {
+    this.#checkOpen()
+    this.#before = pack(this.#kind.initial(), 'state')
+    this.state = unpack(this.#before)
+    this.#hasRow = false
+    this.#isDeleted = true
+    this.#timers = undefined
+  }
+
+  /** Like {@link send}, for a kind whose code this process may lack. */
+  static sendTo(given: Self<unknown>, kind: string, key: string, call: StoredCall): void {
+    const self = given as Transaction
+    self.#context.checkTarget(kind)
+    const timer = self.#schedule(pathOf(kind, key), undefined, self.now, call)
+    self.#sends ??= []
+    self.#sends.push(timer)
+  }
+
+  /** Stores a page of this row. */
+  static setPage(given: Self<unknown>, index: number, items: readonly unknown[]): void {
+    const self = given as Transaction
+    const page = self.#schedule(self.#turn.of.path, pageName(index), PAGE_DUE, {
+      name: '$page',
+      args: items,
+      version: 0,
+    })
+    self.#timers ??= new Map()
+    self.#timers.set(page.name, page)
+  }
+
+  /**
+   * What a function that has returned has changed, if anything.
+   *
+   * @param fired the timer that has called it
+   * @throws LimitExceeded, or InvalidArgument if the state cannot be stored
+   */
+  static changesOf(self: Transaction, fired: StoreWrite['fired']): Changes | undefined {
+    const state = pack(self.state, 'state')
+    const isSame = state === self.#before
+    if (isSame && !self.#isDeleted && self.#timers === undefined && self.#sends === undefined && fired === undefined)
+      return undefined
+    const { path, chain } = self.#turn.of
+    // The error of a nested call may reach a user, who must not learn which keys a function calls.
+    checkSize(
+      state,
+      `the state of ${chain.length === 0 ? path : `a '${self.#kind.name}'`}`,
+      'split it over several keys',
+    )
+    const timers = self.#timers ?? new Map<string, StoredTimer | undefined>()
+    if (fired !== undefined && !timers.has(fired.name)) timers.set(fired.name, undefined)
+    // The row's revision fences its timers too, so a timer needs a row.
+    const needsRow = self.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
+    const version = self.#kind.migrations.length
+    return {
+      state: needsRow ? state : undefined,
+      version,
+      fields: needsRow ? self.#context.fieldsOf(self.#kind, path, self.state) : undefined,
+      clearsTimers: self.#isDeleted,
+      timers,
+      sends: self.#sends ?? [],
+      fired,
+    }
+  }
+
+  async #findTimer(name: string): Promise<TimerEntry | undefined> {
+    if (this.#timers?.has(name) === true) return this.#timers.get(name)
+    if (!this.#hasRow || name === this.#fired?.name) return undefined
+    const turn = this.#turn
+    if (turn.isDurable !== undefined) await untilCancelled(turn, turn.isDurable)
+    return await untilCancelled(turn, this.#context.loadTimer({ path: turn.of.path, name }))
+  }
+
+  #schedule(path: string, name: string | undefined, due: number, call: StoredCall): StoredTimer {
+    this.#checkOpen()
+    const body = checkSize(packCall(call), `the arguments for ${call.name}`, 'pass a key to them instead')
+    this.#count += 1
+    if (this.#count > MAX_CALL_TIMERS)
+      throw new LimitExceeded('MAX_CALL_TIMERS', `a call sets over ${MAX_CALL_TIMERS} timers and sends: split it`)
+    this.#bytes += body.length
+    if (this.#bytes > MAX_CALL_TIMER_BYTES)
+      throw new LimitExceeded('MAX_CALL_TIMER_BYTES', `a call's timers and sends have ${this.#bytes} bytes: split it`)
+    const id = newId()
+    return { path, name: name ?? SEND_PREFIX + id, id, due, attempts: 0, error: '', body: toBytes(body) }
+  }
+
+  #checkOpen(): void {
+    if (this.#turn.hasEnded)
+      throw new InvalidArgument(
+        `${this.#turn.of.name} has returned, so its 'self' is closed: await the work that uses it`,
+      )
+  }
+}
+
+function callOf(kind: Kind, fn: unknown, args: readonly unknown[]): StoredCall {
+  return { name: kind.nameOf(fn), args, version: kind.migrations.length }
+}
+
+function checkRun(method: string, run: WorkflowRun): WorkflowRun {
+  if ((run as { [KIND]?: Kind } | undefined)?.[KIND]?.workflow !== undefined && 'key' in run) return run
+  throw new InvalidArgument(`${method} takes the result of a workflow's get(key) first, got ${showGiven(run)}`)
+}
+
+function timerName(name: string): string {
+  return TIMER_PREFIX + storedText(name, "a timer's name", MAX_ENTITY_ID_BYTES)
+}
+
+/** @throws LimitExceeded */
+export function checkSize(packed: string, what: string, cure: string): string {
+  if (packed.length <= MAX_STATE_BYTES) return packed
+  throw new LimitExceeded('MAX_STATE_BYTES', `${what}: ${packed.length} bytes are over ${MAX_STATE_BYTES}; ${cure}`)
+}
+
+/** The state of a row in the version of this code. */
+export function stateOf({ name, initial, migrations }: Kind, { version, state }: Omit<Row, 'rev'>): unknown {
+  if (state === undefined) return initial()
+  let value = unpack(state)
+  for (let at = version; at < migrations.length; at++) {
+    value = migrations[at]!.state(value)
+    if (value === undefined) throw new InvalidArgument(`migrations[${at}] of '${name}' must return the new state`)
+  }
+  return value
+}
+
+/** The state of a row as callers see it. */
+export function shownStateOf(kind: Kind, row: Omit<Row, 'rev'>): unknown {
+  // `initial` may return the same object each time, which a view must not change for others.
+  const state = row.state === undefined ? unpack(pack(kind.initial(), 'state')) : stateOf(kind, row)
+  return kind.show === undefined ? state : kind.show(state)
+}
+
+export function refuseNewer(kind: Kind, path: string, version: number): Refusal | undefined {
+  if (version <= kind.migrations.length) return undefined
+  const versions = `has version ${version}, but this code has migrations up to ${kind.migrations.length}`
+  return { code: 'STATE_TOO_NEW', message: `the state of ${JSON.stringify(path)} ${versions}: run the newer code` }
+}

@@ -1,0 +1,87 @@
+import { createHash, randomBytes } from 'node:crypto'
+import { withoutSources } from '../../node/errors/error-source.ts'
+import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { now } from '../../node/scopes/clock.ts'
+import { isPortal } from '../../rpc/access/loans.ts'
+import { MAX_NESTED_CALLS } from '../kind/protocol.ts'
+import { pack } from '../store/format.ts'
+
+const prefix = randomBytes(12).toString('base64url')
+let serial = 0
+
+/** An id for a call or a timer. Those of one process are in order, so the store appends them to its index. */
+export function newId(): string {
+  return prefix + (serial++).toString(36).padStart(7, '0')
+}
+
+/** What the nested calls of a function need to know of its own call. */
+export interface TurnCall {
+  readonly path: string
+  readonly name: string
+  /** The same in each run. */
+  readonly callId: string
+  /** Until when it may run again, in milliseconds since 1970. */
+  readonly lastRun: number
+  /** The paths that the calls above it hold. */
+  readonly chain: readonly string[]
+}
+
+/** One run of an entity's function, and the scope that it runs in. */
+export class Turn extends CancelScope {
+  readonly of: TurnCall
+  readonly since = now()
+  /** Resolves when the state that the function sees is durable. */
+  readonly isDurable: Promise<void> | undefined
+  /** The paths of its nested calls that are running. */
+  readonly waits: string[] = []
+  hasEnded = false
+  /** The function id of each nested call that has only returned the result of an earlier run. */
+  readonly skipped: string[] = []
+  /** How often it has made each nested call. */
+  #made: Map<string, number> | undefined
+
+  constructor(parent: CancelScope, of: TurnCall, isDurable: Promise<void> | undefined) {
+    super(parent)
+    this.of = of
+    this.isDurable = isDurable
+  }
+
+  /** The function that the calling code is part of, if any. */
+  static current(): Turn | undefined {
+    const turn = currentScope()
+      .lineage()
+      .find((scope) => scope instanceof Turn)
+    return turn?.hasEnded === false ? turn : undefined
+  }
+
+  /** The chain of a nested call. @throws GreenroomError `CALL_CYCLE`, or LimitExceeded */
+  chainTo(path: string): string[] {
+    const chain = [...this.of.chain, this.of.path]
+    if (chain.includes(path)) throw callCycle([...chain, path])
+    if (chain.length > MAX_NESTED_CALLS)
+      throw new LimitExceeded('MAX_NESTED_CALLS', `calls of entities are nested ${chain.length} deep: use self.send`)
+    return chain
+  }
+
+  /** The idempotency id of a nested call. Another run makes the same one, and so finds the receipt. */
+  idOf(path: string, name: string, args: readonly unknown[]): string {
+    const { of } = this
+    const values = args.map((arg) => (isPortal(arg) ? null : arg))
+    const text = withoutSources(() => pack([of.path, of.name, of.callId, path, name, values], 'args'))
+    const hash = createHash('sha256').update(text, 'latin1').digest('base64url').slice(0, 27)
+    this.#made ??= new Map()
+    const count = (this.#made.get(hash) ?? 0) + 1
+    this.#made.set(hash, count)
+    return `${hash}-${count}`
+  }
+}
+
+/** @param paths `undefined` stands for any number of paths that are not known */
+export function callCycle(paths: readonly (string | undefined)[]): GreenroomError {
+  const shown = paths.map((path) => (path === undefined ? '…' : JSON.stringify(path)))
+  return new GreenroomError(
+    'CALL_CYCLE',
+    `calls wait for each other: ${shown.join(' -> ')}. Make one of them with self.send`,
+  )
+}
