@@ -1,5 +1,7 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { fixtureSource } from './fixture-source.ts'
 import { cachedFolder, checkout, execute, npm } from './installed.ts'
 
 /** The commit of each release. Every later build shares a mesh with it and opens its files. */
@@ -57,6 +59,13 @@ export async function releasedBuild(release: Release = '0.1.0'): Promise<string>
     await rm(archive)
     await installWithoutTools(folder)
   })
+}
+
+/** The path of a copy of a fixture that imports a release. The fixture may import only `index.ts` and Node's modules. */
+export async function releasedFixture(fixture: URL, release: Release): Promise<string> {
+  const source = fixtureSource(fixture, pathToFileURL(join(await releasedBuild(release), 'index.ts')).href)
+  const folder = await cachedFolder(source, async (draft) => await writeFile(join(draft, 'fixture.mts'), source))
+  return join(folder, 'fixture.mts')
 }
 
 /** Installs the versions of the release's own lockfile. */
