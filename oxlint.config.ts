@@ -80,6 +80,9 @@ export default defineConfig({
       ),
     ]),
     restrictImports('examples/in-clone/*', []),
+    { files: ['test/**'], rules: { 'greenroom/scaled-timeouts': 'error' } },
+    // A fixture may run outside the checkout. Calls have a deprecated option that is named `timeout`.
+    { files: ['test/**/fixtures/**', 'test/deprecated.test.ts'], rules: { 'greenroom/scaled-timeouts': 'off' } },
     restrictImports('discovery/core/**', [
       ...forbiddenIn('discovery/core'),
       forbid(['rpc'], 'The pure core knows no calls.'),

@@ -25,6 +25,7 @@ export default defineConfig({
     setupFiles: 'test/support/file-setup.ts',
     testTimeout: limit,
     hookTimeout: limit,
+    expect: { poll: { timeout: deadline(1_000) } },
     retry: 0,
     // the sources run on Node's own type stripping, as they do for a person and in the children that tests start
     experimental: { viteModuleRunner: false },

@@ -1,4 +1,5 @@
 // The project's own lint rules. oxlint.config.ts turns them on.
+import { checkScaledTimeouts } from './lint-timeouts.ts'
 
 /** The part of a syntax tree's node that the rules read. */
 interface SyntaxNode {
@@ -35,5 +36,5 @@ function standsAlone(assignment: SyntaxNode): boolean {
 
 export default {
   meta: { name: 'greenroom' },
-  rules: { 'one-effect': { create: checkOneEffect } },
+  rules: { 'one-effect': { create: checkOneEffect }, 'scaled-timeouts': { create: checkScaledTimeouts } },
 }

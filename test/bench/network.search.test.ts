@@ -18,7 +18,7 @@ test('the table between two hosts measures every column over the delay', { timeo
     args: [`--only=${id}`, '--rounds=1', '--window=20', '--json'],
     env: { GREENROOM_BENCH_BRIEF: '1' },
   })
-  const { code } = await program.waitForExit(INSTALL_MS)
+  const { code } = await program.waitForExit(300_000)
   expect({ code, stderr: program.stderr }).toEqual({ code: 0, stderr: [] })
   const { network } = JSON.parse(program.stdout.join('\n')) as { network: NetworkRow[] }
   expect(network.map(({ name }) => name)).toEqual(rows.map(({ name }) => name))

@@ -1,11 +1,14 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { freePort, Site } from './site.ts'
 import { Host, hostHere, useStudio } from './studio.ts'
 import { command } from './support.ts'
+
+vi.setConfig({ testTimeout: deadline(240_000) })
 
 const studio = useStudio()
 let site: Site
@@ -47,7 +50,7 @@ test('--assets has the files of the kept releases after deploys, a rollback and 
   await alpha.start()
   await eventually('it serves', async () => await site.get(scriptOf(6)), 30_000)
   expect(await found(5, 6, 7)).toEqual([5, 6, 7])
-}, 240_000)
+})
 
 test('a deploy that makes hashed files vanish names the flag, which brings them back', async () => {
   await hostHere(studio)

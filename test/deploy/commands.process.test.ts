@@ -40,4 +40,4 @@ test('a release command runs once for a release, and exec and restart use that r
   running.endInput()
   expect((await running.waitForExit(30_000)).code).toBe(7)
   expect([running.stdout, running.stderr]).toEqual([['ran', 'typed'], ['hunter2']])
-}, 120_000)
+})

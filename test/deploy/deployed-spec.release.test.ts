@@ -8,12 +8,13 @@ import { ChildRecorder } from '../../nursery/events/report.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { SupervisedActor } from '../../nursery/supervision/supervised-actor.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { ShopProject } from './support.ts'
 
 const directory = useRuntimeDir()
 expectNothingLeft()
-vi.setConfig({ testTimeout: 60_000 })
+vi.setConfig({ testTimeout: deadline(60_000) })
 
 const START_MS = 4_000
 const RELEASE: Partial<Release> = { version: '0'.repeat(64), groups: [], main: 'serve', drainMs: 0 }

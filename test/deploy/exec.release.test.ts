@@ -3,13 +3,16 @@ import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import { type Command, startGreenroom } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { freePort, Site } from './site.ts'
 import { Host, hostHere, useStudio } from './studio.ts'
 import { command, startCommand } from './support.ts'
+
+vi.setConfig({ testTimeout: deadline(240_000) })
 
 const studio = useStudio()
 let site: Site
@@ -188,4 +191,4 @@ test('a restart goes host by host, keeps the way back, and stops where an instan
     /not stayed up on alpha.*not reached beta/,
   )
   await command(0, 'deploy', 'shop', '--rollback')
-}, 240_000)
+})

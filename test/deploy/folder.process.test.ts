@@ -34,7 +34,7 @@ test('a plain server loses no request to a rollout, a broken version or a rollba
   await command(4, 'logs', 'site', '--where', 'root=beta')
   await command(0, 'undeploy', 'site')
   await expect(site.get()).rejects.toThrow('ECONNREFUSED')
-}, 120_000)
+})
 
 test('a drain names the first few requests that it cuts off, without their queries', async () => {
   await using _alpha = await joinMesh({ mesh: 'studio', name: 'alpha', allowCode: true })

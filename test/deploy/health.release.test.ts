@@ -5,12 +5,13 @@ import { beforeEach, expect, test, vi } from 'vitest'
 import { findActors } from '../../index.ts'
 import { GREENROOM, Session } from '../features/debug/support/session.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { setWaitScale } from '../support/scaled-waits.ts'
 import { CheckedSite, statusOf, untilStatus } from './checked-site.ts'
 import { Host, hostHere, useStudio } from './studio.ts'
 import { command } from './support.ts'
 
-vi.setConfig({ testTimeout: 240_000 })
+vi.setConfig({ testTimeout: deadline(240_000) })
 const studio = useStudio()
 let site: CheckedSite
 beforeEach(async () => {

@@ -30,12 +30,12 @@ test('a line of JSON stays valid', () => {
     ['TOKEN', 'no"way\\in'],
     ['HOSTS', '["a","b"]'],
   ])
-  const line = { time: 1_767_300_000_123, timeout: 300_000, hosts: ['a', 'b'], msg: '\no"way\\in, no"way\\in' }
-  expect(JSON.parse(hide(JSON.stringify({ ...line, inner: JSON.stringify({ timeout: 300_000 }) })))).toEqual({
+  const line = { time: 1_767_300_000_123, waitMs: 300_000, hosts: ['a', 'b'], msg: '\no"way\\in, no"way\\in' }
+  expect(JSON.parse(hide(JSON.stringify({ ...line, inner: JSON.stringify({ waitMs: 300_000 }) })))).toEqual({
     time: line.time,
-    timeout: '[TIMEOUT_MS]',
+    waitMs: '[TIMEOUT_MS]',
     hosts: '[HOSTS]',
     msg: '\no"way\\in, [TOKEN]',
-    inner: '{"timeout":"[TIMEOUT_MS]"}',
+    inner: '{"waitMs":"[TIMEOUT_MS]"}',
   })
 })

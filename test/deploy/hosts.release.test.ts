@@ -4,12 +4,13 @@ import { expect, test, vi } from 'vitest'
 import { findActors, service } from '../../index.ts'
 import { startInProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { diagnose, expectStates } from './states.ts'
 import { expectRedeploysFailNoCall, Host, useStudio } from './studio.ts'
 import { command, price, rows } from './support.ts'
 
 const studio = useStudio()
-vi.setConfig({ testTimeout: 300_000 })
+vi.setConfig({ testTimeout: deadline(300_000) })
 
 async function up(name: string, ...flags: string[]): Promise<Host> {
   return await new Host(studio, name, flags).start()

@@ -72,4 +72,4 @@ test("commands tie a folder's instance to its host, and explain its end", async 
   await site.get('/crash')
   await pollSlowly('why names the error', async () => /first cause: .*no till/.test(await stdout('why', second!.id)))
   await command(0, 'undeploy', 'site')
-}, 120_000)
+})

@@ -9,7 +9,7 @@ import { Host, useStudio } from './studio.ts'
 import { command } from './support.ts'
 
 const studio = useStudio()
-vi.setConfig({ testTimeout: 300_000 })
+vi.setConfig({ testTimeout: deadline(300_000) })
 
 const up = async (name: string, ...flags: string[]) => await new Host(studio, name, ['--tag', 'web', ...flags]).start()
 const deploy = async (code: number, ...args: string[]) => await command(code, 'deploy', ...args)

@@ -1,10 +1,11 @@
 import { expect, test, vi } from 'vitest'
+import { deadline } from '../support/headroom.ts'
 import { crashing, edition, expectEditions, HOST } from './keeping.ts'
 import { Host, useStudio } from './studio.ts'
 import { command } from './support.ts'
 
 const studio = useStudio()
-vi.setConfig({ testTimeout: 180_000 })
+vi.setConfig({ testTimeout: deadline(180_000) })
 
 const up = async (name: string): Promise<Host> => await new Host(studio, name, ['--tag', 'web']).start()
 
@@ -22,7 +23,7 @@ test('an empty host gets a deployment from its peer, a bad release stops at the 
   await command(0, 'undeploy', 'shop')
   await beta.start()
   await expect
-    .poll(async () => (await command(0, 'deployments')).stderr, { timeout: 30_000, interval: 300 })
+    .poll(async () => (await command(0, 'deployments')).stderr, { timeout: deadline(30_000), interval: 300 })
     .toContain('nothing is deployed')
   expect(studio.project.notes().filter((line) => line.includes('beta'))).toEqual(['one on beta!'])
 })

@@ -5,13 +5,14 @@ import { CATCH_UP } from '../../deploy/builtins.ts'
 import { waitForActor } from '../../index.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { setWaitScale } from '../support/scaled-waits.ts'
 import { edition, expectEditions, HOST } from './keeping.ts'
 import { Host, useStudio } from './studio.ts'
 import { command, rows } from './support.ts'
 
 const studio = useStudio()
-vi.setConfig({ testTimeout: 300_000 })
+vi.setConfig({ testTimeout: deadline(300_000) })
 
 const up = async (name: string, ...flags: string[]) => await new Host(studio, name, ['--tag', 'web', ...flags]).start()
 const deploy = async (code: number, ...args: string[]) => await command(code, 'deploy', ...args)
@@ -71,7 +72,9 @@ test('a deployment that is stuck in its start holds up no other on a new host, a
   await using _beta = await up('beta')
   const running = async () =>
     (await rows()).filter(({ actor }) => actor !== null).map(({ name, host }) => `${name} ${host.name}`)
-  await expect.poll(running, { timeout: 60_000, interval: 500 }).toEqual(['a alpha', 'shop alpha', 'shop beta'])
+  await expect
+    .poll(running, { timeout: deadline(60_000), interval: 500 })
+    .toEqual(['a alpha', 'shop alpha', 'shop beta'])
   await deploy(0, edition(studio, 'fixed'), '--name', 'a', ...flags)
   expect(await running()).toContain('a beta')
 })
@@ -87,7 +90,9 @@ test('a host that cannot start the new release serves its old one, says why, and
   writeFileSync(flag, '')
   await beta.start()
   const listed = async (): Promise<string> => (await command(0, 'deployments')).stdout
-  await expect.poll(listed, { timeout: 60_000, interval: 500 }).toMatch(/beta .*running.*catching up[^]*no disk/)
+  await expect
+    .poll(listed, { timeout: deadline(60_000), interval: 500 })
+    .toMatch(/beta .*running.*catching up[^]*no disk/)
   rmSync(flag)
   await expectEditions(studio, { alpha: 'two', beta: 'two' })
 })

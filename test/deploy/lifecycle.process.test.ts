@@ -48,4 +48,4 @@ test('a deployment is replaced, outlasts a broken version and its root, and is r
     { type: 'deployed', data: { rollback: true } },
     { type: 'undeployed', by },
   ])
-}, 120_000)
+})

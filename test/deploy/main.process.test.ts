@@ -31,4 +31,4 @@ test('a main function says when it is ready, uses its pool in the drain, and cle
   expect(project.notes()).toEqual(['ready'])
   await command(0, 'undeploy', 'shop')
   expect(project.notes()).toEqual(['ready', 'one', 'tidied', 'signalled'])
-}, 120_000)
+})

@@ -3,12 +3,13 @@ import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import { findActors, waitForActor } from '../../index.ts'
 import { type Ran, startInProcess } from '../cli/support/greenroom.ts'
+import { deadline } from '../support/headroom.ts'
 import { freePort } from './site.ts'
 import { Host, hostHere, useStudio } from './studio.ts'
 import { command } from './support.ts'
 
 const studio = useStudio()
-vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
+vi.setConfig({ testTimeout: deadline(120_000), hookTimeout: deadline(60_000) })
 
 /** Half of the tests' `--drain`, and of a pool's wait for a host. */
 const PROMPT_MS = 15_000
@@ -74,6 +75,7 @@ describe('clean-up', () => {
     await deployMain(`${handlers}; ${tidyAfter('await sleep(1e9)')}`)
     await stop(alpha)
     const expected = ['draining', 'tidied', 'exit', 'tidied']
+    // oxlint-disable-next-line greenroom/scaled-timeouts -- the wait must stay shorter than the drain
     await expect.poll(() => studio.project.notes(), { timeout: PROMPT_MS }).toEqual(expected)
   })
 
@@ -179,7 +181,7 @@ test('logs --follow shows old and new output of a deployment that has no actor',
   await deployMain("console.log('open')", { top })
   writeFileSync(flag, '')
   await command(0, 'kill', 'shop')
-  await expect.poll(() => findActors('shop'), { timeout: PROMPT_MS }).toEqual([])
+  await expect.poll(() => findActors('shop'), { timeout: deadline(PROMPT_MS) }).toEqual([])
   const following = startInProcess('logs', 'shop', '--follow', '--mesh', 'studio')
   await following.waitForLine('stdout: open')
   await following.waitForLine('stdout: tick 30', PROMPT_MS)

@@ -1,12 +1,15 @@
 // Migrations in a start script, and in `--release-command`.
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { freePort, Site } from './site.ts'
 import { Host, hostHere, useStudio } from './studio.ts'
 import { command, rows, startCommand } from './support.ts'
+
+vi.setConfig({ testTimeout: deadline(240_000) })
 
 const studio = useStudio()
 let site: Site
@@ -102,7 +105,7 @@ test('a release command runs on one host before any instance changes, and not fo
   await eventually('all have started', () => runs().length === 10, 30_000)
   await deploy(0, write('one'))
   expect(runs().slice(6)).toEqual(['one', 'one', 'one', 'one'])
-}, 240_000)
+})
 
 test('Ctrl-C ends a release command with its helpers, and the old version serves', async () => {
   await hostHere(studio)

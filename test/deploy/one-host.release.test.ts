@@ -7,6 +7,7 @@ import { expect, test, vi } from 'vitest'
 import { findActors, service } from '../../index.ts'
 import { startInProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
 import { releasedBuild } from '../support/released.ts'
@@ -15,7 +16,7 @@ import { Host, hostHere, LISTEN, useStudio } from './studio.ts'
 import { command, NEVER_LOADS, price, rows } from './support.ts'
 
 const studio = useStudio()
-vi.setConfig({ testTimeout: 300_000 })
+vi.setConfig({ testTimeout: deadline(300_000) })
 
 async function up(name: string, ...flags: string[]): Promise<Host> {
   return await new Host(studio, name, flags).start()

@@ -2,11 +2,12 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { beforeEach, expect, test, vi } from 'vitest'
 import { HEALTH_CANARY_MS, scaled } from '../../deploy/waits.ts'
+import { deadline } from '../support/headroom.ts'
 import { setWaitScale } from '../support/scaled-waits.ts'
 import { CheckedSite, untilStatus } from './checked-site.ts'
 import { Host, hostHere, useStudio } from './studio.ts'
 
-vi.setConfig({ testTimeout: 240_000 })
+vi.setConfig({ testTimeout: deadline(240_000) })
 const studio = useStudio()
 let site: CheckedSite
 beforeEach(async () => {

@@ -1,9 +1,12 @@
 // The other tests of deployments shorten the waits of deploy/waits.ts. This one has those that users get.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { deadline } from '../support/headroom.ts'
 import { setWaitScale } from '../support/scaled-waits.ts'
 import { CheckedSite, statusOf, untilStatus } from './checked-site.ts'
 import { Host, useStudio } from './studio.ts'
 import { command } from './support.ts'
+
+vi.setConfig({ testTimeout: deadline(240_000) })
 
 const studio = useStudio()
 
@@ -32,4 +35,4 @@ test('at real speed, a file has the default trial and drain, and is restarted ea
   await untilStatus({ ready: 1, restarts: 3 })
   expect(await neverAnswered).toContain('socket hang up')
   expect((await command(0, 'logs', 'site')).stdout).toContain('was restarted, because /healthz has not answered')
-}, 240_000)
+})

@@ -15,13 +15,14 @@ import type { DeploymentRecord } from '../../deploy/records/deployment.ts'
 import { waitForActor } from '../../index.ts'
 import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { Machine } from '../support/machine.ts'
 import { freePort, Site } from './site.ts'
 import { Host, useStudio } from './studio.ts'
 import { command, NEVER_LOADS, price, rows, startCommand } from './support.ts'
 
 const studio = useStudio()
-vi.setConfig({ testTimeout: 300_000 })
+vi.setConfig({ testTimeout: deadline(300_000) })
 
 async function up(name: string, ...flags: string[]): Promise<Host> {
   return await new Host(studio, name, flags).start()

@@ -21,4 +21,4 @@ test('a deployed actor without its store is marked in the table, in JSON and by 
   const { stdout } = await command(1, 'doctor')
   expect(stdout).toMatch(/^problem +deployments: shop on alpha is running, no store$/m)
   expect(stdout).toMatch(/^problem +stores: shop \(\w+\) on alpha cannot use/m)
-}, 60_000)
+})

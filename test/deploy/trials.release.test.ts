@@ -13,7 +13,7 @@ import { Host, hostHere, useStudio } from './studio.ts'
 import { command, price, rows } from './support.ts'
 
 const studio = useStudio()
-vi.setConfig({ testTimeout: 300_000 })
+vi.setConfig({ testTimeout: deadline(300_000) })
 
 const up = async (name: string): Promise<Host> => await new Host(studio, name, []).start()
 const deploy = async (code: number, ...args: string[]) => await command(code, 'deploy', ...args)
@@ -144,6 +144,7 @@ test.each(['SIGINT', 'SIGKILL'] as const)('a host reverts by itself after %s to 
   await running.waitForLine(HOST_RUNS_RELEASE, 60_000)
   running.kill(signal)
   await running.waitForExit()
+  // oxlint-disable-next-line greenroom/scaled-timeouts -- after Ctrl-C, the wait must stay shorter than the lease
   await expect.poll(versions, { timeout: signal === 'SIGINT' ? 20_000 : deadline(20_000), interval: 500 }).toEqual(good)
 })
 

@@ -1,5 +1,6 @@
 // A replaced secret stays replaced.
 import { expect, test } from 'vitest'
+import { deadline } from '../support/headroom.ts'
 import { edition, expectEditions } from './keeping.ts'
 import { Host, useStudio } from './studio.ts'
 import { command } from './support.ts'
@@ -20,7 +21,7 @@ test('a deploy that sees only a stale host spreads its code, and not the old val
 
   await alpha.start()
   await expectEditions(studio, { alpha: 'two', beta: 'two' })
-  await expect.poll(() => lastOn('beta'), { timeout: 60_000 }).toBe('two on beta fresh')
+  await expect.poll(() => lastOn('beta'), { timeout: deadline(60_000) }).toBe('two on beta fresh')
   const ofAlpha = studio.project.notes().filter((line) => line.includes(' on alpha'))
   expect(ofAlpha).toEqual(['one on alpha leaked', 'one on alpha fresh', 'two on alpha fresh'])
 })

@@ -68,6 +68,7 @@ describe('a call', () => {
   test('fails with NO_MEMBER if nobody serves its kind, and with its signal’s reason', async () => {
     const { mesh } = await meshOf('memory:', 0)
     await mesh.act(async () => {
+      // oxlint-disable-next-line greenroom/scaled-timeouts -- this deprecated option of a call must expire
       const error = await failureOf(boxes.get('a').with({ timeout: 20 }).run(read))
       expect(error).toMatchObject({ code: 'NO_MEMBER', message: expect.stringContaining('modules') })
       const signal = AbortSignal.timeout(10)

@@ -7,6 +7,7 @@ import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { TestActor } from '../../testing/index.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { links, SWITCHED } from './fixtures/switched-store.ts'
 import { timer, write } from './store/support.ts'
 import { declareJobs, note, type Notes, serve, statsOf, storeOf } from './timers/support.ts'
@@ -96,7 +97,7 @@ test('a replica leaves a run to a new replica that it has not heard of', async (
 test.each([
   ['from before a restart is counted at once', -3_600_000, 0, 9_000],
   ['that never appears is counted after 10 s', 0, 10_000, Infinity],
-])('the attempt of an unknown replica %s', { timeout: 60_000 }, async (_, startsInMs, leastMs, mostMs) => {
+])('the attempt of an unknown replica %s', { timeout: deadline(60_000) }, async (_, startsInMs, leastMs, mostMs) => {
   const { jobs } = mailJobs()
   const { replicas, untilNotes } = await serve(jobs)
   const now = Date.now()

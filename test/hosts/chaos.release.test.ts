@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { ChaosOptions } from '../../testing/index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import type { Program } from '../support/program.ts'
 import type { ChaosFindings } from './fixtures/chaos-driver.ts'
@@ -20,7 +21,7 @@ const RUNS: ChaosOptions[] = [
 describe.skipIf(reason !== undefined)(`chaos on three hosts${reason === undefined ? '' : `: ${reason}`}`, () => {
   expectNothingLeft()
 
-  test('every death in a run of 200 faults names its fault as the cause', { timeout: 600_000 }, async () => {
+  test('every death in a run of 200 faults names its fault as the cause', { timeout: deadline(600_000) }, async () => {
     using machines = startMachines(3)
     const [berlin, paris, rome] = machines.hosts as [Host, Host, Host]
     const up = async (host: Host, name: string, ...more: string[]): Promise<Program> => {

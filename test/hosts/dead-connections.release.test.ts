@@ -1,15 +1,18 @@
 // Long: it waits for real timeouts of connections.
 import { execFileSync } from 'node:child_process'
 import { setTimeout as delay } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { CONNECTION_CHECK_MS } from '../../node/network/connections/connection-monitor.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { releasedBuild } from '../support/released.ts'
 import { forgetConnections, openPorts } from './support/firewall.ts'
 import type { Machines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, freeze, GRACE_MS, PORT, type Root, startRoot } from './support/routes.ts'
+
+vi.setConfig({ testTimeout: deadline(400_000) })
 
 const reason = whyNoNetwork()
 // The servers may run a released build, which knows only this name.
@@ -42,7 +45,7 @@ describe.skipIf(reason !== undefined)(`calls through a firewall${reason === unde
 
   test.for(['this build', 'a released build'])(
     'fail when it forgets a connection to a child of %s, and the next ones get through',
-    { timeout: 400_000 },
+    { timeout: deadline(400_000) },
     async (build, { skip }) => {
       const serverBuild = build === 'this build' ? undefined : await releasedBuild('0.2.0')
       using machines = firewalledHosts(skip)
@@ -71,7 +74,7 @@ describe.skipIf(reason !== undefined)(`calls through a firewall${reason === unde
     using _ = forgetConnections(machines.network.router, machines.hosts[1]!)
     expect(await callAll()).toContain('may have run')
     expect(await callAll()).toEqual(new Set(['answered']))
-  }, 180_000)
+  })
 
   test('fail when it forgets a connection and blocks new ones', async ({ skip }) => {
     using machines = firewalledHosts(skip)
@@ -82,7 +85,7 @@ describe.skipIf(reason !== undefined)(`calls through a firewall${reason === unde
       expect(await client.call('near', 'outcomeOf', 'far')).toBe('may have run')
     }
     expect(await client.call('near', 'outcomeOf', 'far')).toBe('answered')
-  }, 180_000)
+  })
 
   test('wait for a frozen child, also when its socket is full', async ({ skip }) => {
     using machines = firewalledHosts(skip)
@@ -93,7 +96,7 @@ describe.skipIf(reason !== undefined)(`calls through a firewall${reason === unde
     const calls = Promise.all([...large, client.call('client', 'outcomeOf', 'far')])
     await delay(VERDICT_MS).finally(() => frozen[Symbol.dispose]())
     expect(new Set(await calls)).toEqual(new Set(['answered']))
-  }, 180_000)
+  })
 
   test('carry large values over a slow link to a released build', async ({ skip }) => {
     const build = await releasedBuild('0.2.0')
@@ -113,5 +116,5 @@ describe.skipIf(reason !== undefined)(`calls through a firewall${reason === unde
     // The values take about 30 s, in which the callee has nothing to reply.
     const calls = [1, 2, 3].map(async () => await client.call('near', 'outcomeOf', 'far', 20_000, 40_000))
     expect(new Set(await Promise.all(calls))).toEqual(new Set(['answered']))
-  }, 400_000)
+  })
 })

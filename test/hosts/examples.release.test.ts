@@ -3,11 +3,12 @@ import { chat, countWords, queueJobs, type Stage, visitGreeters } from '../examp
 import { compressFolder } from '../examples/support/compress.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { whyNoNetwork } from './support/network.ts'
 
 const reason = whyNoNetwork()
-const TEST_MS = 180_000
+const TEST_MS = deadline(180_000)
 
 /**
  * The first program opens the mesh; those on other hosts come by an invitation to it. A host that is lost has its cable pulled:

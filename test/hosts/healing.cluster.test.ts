@@ -22,5 +22,5 @@ describe.skipIf(reason !== undefined)(`a resident root${reason === undefined ? '
     const odeon = await up(machines, named(two, 'odeon'), '--join', await eventually('it can invite', invite))
     await expectRoots(machines, one, ['rex', 'odeon'])
     await Promise.all([odeon.stop(), rex.stop()])
-  }, 60_000)
+  })
 })

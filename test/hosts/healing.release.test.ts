@@ -3,12 +3,13 @@ import { describe, expect, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { expectRoots, ip, MESH, named, up } from './support/peers.ts'
 
 const reason = whyNoNetwork()
-const TEST_MS = 240_000
+const TEST_MS = deadline(240_000)
 
 const stateOf = (machines: Machines, host: Host): string => machines.env(host)['XDG_STATE_HOME']!
 

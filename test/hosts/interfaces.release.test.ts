@@ -39,6 +39,6 @@ describe.skipIf(reason !== undefined)(
       await expectAgreement([a, b], ['a', 'b'], 10_000)
       await expectFoundEverywhere([a, b], ['a', 'b'])
       for (const member of [b, a]) await member.leave()
-    }, 60_000)
+    })
   },
 )

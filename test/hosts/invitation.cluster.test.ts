@@ -35,5 +35,5 @@ describe.skipIf(reason !== undefined)(`an invitation${reason === undefined ? '' 
     const refusal = await failureOf(machines.greenroom(three, 'join', invitation), 20_000)
     expect(String((refusal as { stderr?: unknown }).stderr)).toContain('it was used already')
     for (const host of [two, one]) await machines.greenroom(host, 'leave', ...mesh)
-  }, 120_000)
+  })
 })

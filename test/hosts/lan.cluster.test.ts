@@ -51,7 +51,7 @@ describe.skipIf(reason !== undefined)(`mDNS${reason === undefined ? '' : `: ${re
     expect(new Set(said.map(({ length }) => length)).size).toBe(1)
     expect(new Set(said.map((bytes) => bytes.toString('hex', 12, 50))).size).toBe(said.length)
     for (const member of [stranger, b, a]) await member.leave()
-  }, 90_000)
+  })
 
   test('connects roots whose default route uses another interface', async () => {
     using network = makeNetwork(2, 'switched')
@@ -67,7 +67,7 @@ describe.skipIf(reason !== undefined)(`mDNS${reason === undefined ? '' : `: ${re
     }
     await expectAgreement(members, ['root1', 'root2'], 15_000)
     for (const member of members) await member.leave()
-  }, 90_000)
+  })
 
   test('is silent unless it is enabled', async () => {
     using network = makeNetwork(3, 'switched')
@@ -83,5 +83,5 @@ describe.skipIf(reason !== undefined)(`mDNS${reason === undefined ? '' : `: ${re
     await eventually('the other one was heard', () => ear.heard.some(({ from }) => from === two.address))
     for (const member of [quiet, loud]) await member.leave()
     expect(new Set(ear.heard.map(({ from }) => from))).toEqual(new Set([two.address]))
-  }, 90_000)
+  })
 })

@@ -29,6 +29,6 @@ describe.skipIf(reason !== undefined)(
       await eventually('it is named', async () => (await entitiesFailure(machines, laptop)).includes(named), 20_000)
       expect(await entitiesFailure(machines, laptop, 'migrate', '--create')).toContain(named)
       expect(existsSync(join(machines.env(laptop)['XDG_STATE_HOME']!, 'greenroom', 'entities'))).toBe(false)
-    }, 120_000)
+    })
   },
 )

@@ -39,7 +39,7 @@ describe.skipIf(reason !== undefined)(
       expect(await machines.greenroom(server, 'doctor', ...mesh)).toMatch(/^note +reachability: laptop .* no address/m)
       for (const root of [program, caller]) await root.stop()
       expect(warnings(caller)).toEqual([expect.stringMatching(/kid .* no address .* relay: 'use'.*--relay offer/)])
-    }, 90_000)
+    })
 
     test('causes a warning where its child is awaited, if its port is closed', async ({ skip }) => {
       using machines = startMachines(2)
@@ -50,7 +50,7 @@ describe.skipIf(reason !== undefined)(
       caller.program.type(JSON.stringify([0, 'caller', 'pidOf', 'kid']))
       await caller.program.waitForLine(`cannot be reached: nothing answers at /ip4/${laptop.address}/tcp/4002`, 60_000)
       for (const root of [program, caller]) await root.stop()
-    }, 120_000)
+    })
 
     test('has reachable children if it uses a relay', async ({ skip }) => {
       using machines = startMachines(2)
@@ -62,6 +62,6 @@ describe.skipIf(reason !== undefined)(
       expect(await machines.greenroom(server, 'doctor', ...mesh)).not.toContain('reachability')
       for (const root of [program, caller]) await root.stop()
       expect(warnings(caller)).toEqual([])
-    }, 90_000)
+    })
   },
 )

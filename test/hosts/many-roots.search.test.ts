@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { profiles } from '../../discovery/records/profile.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { whyNoPostgres } from '../support/postgres.ts'
 import { Load } from './support/many-roots-load.ts'
 import { ManyRoots } from './support/many-roots.ts'
@@ -16,7 +17,7 @@ const whyNot = whyNoNetwork() ?? whyNoPostgres()
 
 test.skipIf(whyNot)(
   'a hundred roots keep few connections, and lose no call, message or living root when ten and the seed are killed',
-  { timeout: 20 * 60_000 },
+  { timeout: deadline(20 * 60_000) },
   async () => {
     await using mesh = await ManyRoots.open(ROOTS)
     await mesh.start()
@@ -41,7 +42,7 @@ test.skipIf(whyNot)(
 
 test.skipIf(whyNot)(
   'among many hosts, each learns of a deployment, and the history shows the newest root at once',
-  { timeout: 10 * 60_000 },
+  { timeout: deadline(10 * 60_000) },
   async () => {
     await using mesh = await ManyRoots.open(22)
     await mesh.start(22)

@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
@@ -19,6 +20,8 @@ import { type Machines, startMachines } from './support/machines.ts'
 import { shareSecret } from './support/member.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { mesh, PORT, startRoot, startUp } from './support/routes.ts'
+
+vi.setConfig({ testTimeout: deadline(180_000) })
 
 const reason = whyNoNetwork()
 
@@ -45,7 +48,7 @@ describe.skipIf(reason !== undefined)(`a laptop without a profile${reason === un
     await startUp(machines, machines.hosts[0]!, '--allow-spawn')
     await joinLaptop(machines)
     await expectWorkerOutlastsHiccup(machines, 'lan')
-  }, 120_000)
+  })
 
   test.each(ALL_RELEASES)(
     'takes the profile of a host of %s, after joining under that release',
@@ -78,7 +81,7 @@ describe.skipIf(reason !== undefined)(`a laptop without a profile${reason === un
     await first.stop()
     expect(await profileOn(machines, laptop)).toBe('wan')
     expect(await entitiesFailure(machines, laptop)).toContain("this machine has no store of mesh 'routes'")
-  }, 120_000)
+  })
 
   test('follows a change of the profile, and takes the last one or lan while no host answers', async () => {
     using machines = startMachines(2)
@@ -94,7 +97,7 @@ describe.skipIf(reason !== undefined)(`a laptop without a profile${reason === un
     machines.network.split([server], [laptop])
     expect(await profileOn(machines, laptop)).toBe('lan')
     expect(await entitiesFailure(machines, laptop)).toMatch(/no store of mesh 'routes', and cannot ask .* --store/)
-  }, 180_000)
+  })
 
   test.each([
     ['wan', 'wan'],
@@ -108,7 +111,7 @@ describe.skipIf(reason !== undefined)(`a laptop without a profile${reason === un
       await startUp(machines, laptop, '--join', await machines.greenroom(server, 'invite', ...mesh))
       expect(await profileOn(machines, laptop)).toBe(taken)
     },
-    120_000,
+    deadline(120_000),
   )
 
   test.skipIf(whyNoPostgres()).each([undefined, '0.3.0'] as const)(

@@ -7,6 +7,7 @@ import { readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { profiles } from '../../discovery/records/profile.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { within } from '../support/within.ts'
 import { expectAgreement, expectFoundEverywhere, namesIn } from './support/agreement.ts'
@@ -89,9 +90,9 @@ describe.skipIf(reason !== undefined)(`an address change${reason === undefined ?
     // the call between the other two was not disturbed
     expect(undisturbed).toBe(true)
     for (const member of [c, b, a]) await member.leave()
-  }, 60_000)
+  })
 
-  test('during a partition is picked up after the partition heals', { timeout: 90_000 }, async () => {
+  test('during a partition is picked up after the partition heals', { timeout: deadline(90_000) }, async () => {
     using network = makeNetwork(2)
     const [one, two] = network.hosts as [Host, Host]
     const [first, second] = directories(network.hosts) as [string, string]
@@ -137,6 +138,6 @@ describe.skipIf(reason !== undefined)(`an address change${reason === undefined ?
       )
       for (const member of [b, a]) await member.leave()
     },
-    60_000,
+    deadline(60_000),
   )
 })

@@ -1,14 +1,17 @@
 import { randomBytes } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { expectAgreement, expectFoundEverywhere, expectSettled, namesIn } from './support/agreement.ts'
 import { type Member, shareSecret, startMember } from './support/member.ts'
 import { startNameServer } from './support/name-server.ts'
 import { type Host, makeNetwork, whyNoNetwork } from './support/network.ts'
+
+vi.setConfig({ testTimeout: deadline(180_000) })
 
 const reason = whyNoNetwork()
 const NAME = 'mesh.internal'
@@ -59,6 +62,6 @@ describe.skipIf(reason !== undefined)(
       await expectSettled([first, second, third], ['first', 'second', 'third'], 30_000)
       await expectFoundEverywhere([first, second, third], ['first', 'second', 'third'])
       for (const member of [third, second, first]) await member.leave()
-    }, 180_000)
+    })
   },
 )

@@ -66,5 +66,5 @@ describe.skipIf(reason !== undefined)(`hosts behind NAT${reason === undefined ? 
     const again = await startRelay()
     await eventually('it has its place again', async () => (await placesOf(b)) === 1, 20_000)
     for (const member of [c, b, again, a]) await member.leave()
-  }, 120_000)
+  })
 })

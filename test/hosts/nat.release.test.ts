@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { readInvitation } from '../../discovery/admission/invitation-format.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { expectAgreement, expectFoundEverywhere } from './support/agreement.ts'
 import { translate, whyNoFirewall } from './support/firewall.ts'
@@ -35,11 +36,11 @@ describe.skipIf(reason !== undefined)(`hosts behind NAT${reason === undefined ? 
     expect(await b.ways('c')).toEqual(['relayed'])
     await expectFoundEverywhere([r, b, c], ['r', 'b', 'c'])
     for (const member of [c, b, r]) await member.leave()
-  }, 120_000)
+  })
 
   test(
     'with automatic relaying reserve a slot only when unreachable, and announce a forwarded port',
-    { timeout: 120_000 },
+    { timeout: deadline(120_000) },
     async ({ skip }) => {
       using network = makeNetwork(4)
       const [relay, open, ...routers] = network.hosts as [Host, Host, Host, Host]
@@ -93,5 +94,5 @@ describe.skipIf(reason !== undefined)(`hosts behind NAT${reason === undefined ? 
       await expectFoundEverywhere([studio, laptop], ['studio', 'donny', 'laptop'])
       await expectFoundEverywhere([neighbour], ['studio', 'donny'])
       for (const member of [neighbour, laptop, studio]) await member.leave()
-    }, 60_000)
+    })
 })

@@ -1,10 +1,13 @@
 import { readdirSync } from 'node:fs'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { releasedBuild } from '../support/released.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, freeze, PORT, type Root, startRoot, startUp } from './support/routes.ts'
+
+vi.setConfig({ testTimeout: deadline(300_000) })
 
 const reason = whyNoNetwork()
 const OPEN = { listen: [`:${PORT}`], profile: 'lan' } as const
@@ -30,7 +33,7 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     expect(await local.call('local', 'addresses')).toEqual([expect.stringMatching(/^\/ip4\/127\.0\.0\.1\//)])
     expect(await local.call('local', 'profile')).toBe('loopback')
     for (const root of [local, program, client]) await root.stop()
-  }, 90_000)
+  })
 
   test('relays past a busy parent, and connects directly once that parent runs again', async ({ skip }) => {
     using machines = firewalledHosts(skip)
@@ -59,7 +62,7 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     process.kill(parent, 'SIGKILL')
     await server.stop()
     await client.stop()
-  }, 120_000)
+  })
 
   test('makes a running program reachable when `greenroom up` starts, and when it restarts', async ({ skip }) => {
     using machines = firewalledHosts(skip)
@@ -88,7 +91,7 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     }
     await program.program.waitForLine("keeps profile 'loopback', but the resident root has since started with 'lan'")
     await program.stop()
-  }, 120_000)
+  })
 
   test('connects a program directly to a caller with an open port, and sees its death at once', async ({ skip }) => {
     using machines = firewalledHosts(skip)
@@ -103,7 +106,7 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     program.program.kill()
     await eventually('the program is gone', async () => !(await client.call('client', 'knows', 'program')), 6_000)
     await client.stop()
-  }, 120_000)
+  })
 
   test('keeps a program in the mesh while `greenroom up` is down', async ({ skip }) => {
     using machines = firewalledHosts(skip)
@@ -124,7 +127,7 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     await using _ = await startUp(machines, one)
     await eventually('the child is reachable again', async () => (await client.call('child', 'pid')) === child)
     for (const root of [client, program]) await root.stop()
-  }, 120_000)
+  })
 
   test('relays to and from the first release', async ({ skip }) => {
     const build = await releasedBuild()
@@ -151,5 +154,5 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     const neighbour = await startRoot(machines, two, { name: 'neighbour' }, build)
     await eventually('it knows the resident root', () => neighbour.call('neighbour', 'knows', `up${two.number}`))
     for (const root of [neighbour, program, released]) await root.stop()
-  }, 300_000)
+  })
 })

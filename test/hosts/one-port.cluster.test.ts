@@ -38,5 +38,5 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     await client.stop()
     await server.stop()
     expect([...server.program.stderr, ...client.program.stderr]).toEqual([])
-  }, 90_000)
+  })
 })

@@ -71,7 +71,7 @@ describe.skipIf(reason !== undefined)(
 
       await expectAgreement([a, b], ['donny', 'first', 'second'], 10_000)
       for (const member of [b, a]) await member.leave()
-    }, 60_000)
+    })
 
     // Security: Run a mesh of the same name
     test('stays separate when it runs a mesh of the same name', async () => {
@@ -90,6 +90,6 @@ describe.skipIf(reason !== undefined)(
       await eventually('it has given up', async () => (await stranger.sight()).arbiter?.id === stranger.id)
       for (const root of [member, stranger]) expect(namesIn(await root.sight())).toBe(root.name)
       for (const root of [stranger, member]) await root.leave()
-    }, 60_000)
+    })
   },
 )

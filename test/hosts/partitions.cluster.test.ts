@@ -1,5 +1,6 @@
 import { describe, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { expectAgreement } from './support/agreement.ts'
 import { whyNoNetwork } from './support/network.ts'
@@ -11,14 +12,18 @@ describe.skipIf(reason !== undefined)(`a network partition${reason === undefined
   const runtime = useRuntimeDir()
   expectNothingLeft()
 
-  test('of two hosts from three gives each side an arbiter, and healing leaves one', { timeout: TEST_MS }, async () => {
-    await using hosts = await startHosts(5, runtime.path)
-    const { network, members } = hosts
-    network.split(network.hosts.slice(0, 2), network.hosts.slice(2))
-    await Promise.all([
-      expectAgreement(members.slice(0, 2), ['h1', 'h2'], APART_MS),
-      expectAgreement(members.slice(2), ['h3', 'h4', 'h5'], APART_MS),
-    ])
-    await expectHealed(hosts)
-  })
+  test(
+    'of two hosts from three gives each side an arbiter, and healing leaves one',
+    { timeout: deadline(TEST_MS) },
+    async () => {
+      await using hosts = await startHosts(5, runtime.path)
+      const { network, members } = hosts
+      network.split(network.hosts.slice(0, 2), network.hosts.slice(2))
+      await Promise.all([
+        expectAgreement(members.slice(0, 2), ['h1', 'h2'], APART_MS),
+        expectAgreement(members.slice(2), ['h3', 'h4', 'h5'], APART_MS),
+      ])
+      await expectHealed(hosts)
+    },
+  )
 })

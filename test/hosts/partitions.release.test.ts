@@ -61,7 +61,7 @@ describe.skipIf(reason !== undefined)(`hosts under network faults${reason === un
       laws.checkReigns()
       expect(laws.broken).toEqual([])
     },
-    TEST_MS,
+    deadline(TEST_MS),
   )
 
   test(
@@ -76,7 +76,7 @@ describe.skipIf(reason !== undefined)(`hosts under network faults${reason === un
       await expectAgreement(members.slice(4), ['h5'], ALONE_MS)
       await expectHealed(hosts)
     },
-    TEST_MS,
+    deadline(TEST_MS),
   )
 
   test(
@@ -96,7 +96,7 @@ describe.skipIf(reason !== undefined)(`hosts under network faults${reason === un
       )
       await expectHealed(hosts)
     },
-    TEST_MS,
+    deadline(TEST_MS),
   )
 
   test(
@@ -108,7 +108,7 @@ describe.skipIf(reason !== undefined)(`hosts under network faults${reason === un
       expect(await strangeSights(members, names, delay(FAULT_MS))).toEqual([])
       await expectHealed(hosts)
     },
-    TEST_MS,
+    deadline(TEST_MS),
   )
 
   test(
@@ -134,6 +134,6 @@ describe.skipIf(reason !== undefined)(`hosts under network faults${reason === un
       const { term } = (await members[0]!.sight()).arbiter!
       expect(term - before).toBeLessThan(deadline(10))
     },
-    TEST_MS,
+    deadline(TEST_MS),
   )
 })

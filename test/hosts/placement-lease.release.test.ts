@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { type ProfileName, profiles } from '../../discovery/records/profile.ts'
 import { goneAfterMs, placementTimes } from '../../nursery/placement/placement-times.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { checkout, INSTALL_MS } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { type Program, startProgram } from '../support/program.ts'
@@ -78,7 +79,7 @@ async function place(machines: Machines, ofOwner: Side, ofHost: Side, owner = 'r
 
 function runOn({ command: [ip = '', ...inHost] }: Host, args: readonly string[], input?: string): string {
   const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` }
-  return execFileSync(ip, [...inHost, ...args], { env, input, encoding: 'utf8', timeout: 10_000 })
+  return execFileSync(ip, [...inHost, ...args], { env, input, encoding: 'utf8', timeout: deadline(10_000) })
 }
 
 /** Resets the matching packets that a machine sends, and drops those that it receives. The other side sees silence. */

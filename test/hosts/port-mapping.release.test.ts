@@ -57,7 +57,7 @@ describe.skipIf(reason !== undefined)(`port mapping${reason === undefined ? '' :
     await node.waitForLine('no router has renewed the port mapping')
     node.type('{ "refuses": false, "port": 40405 }')
     expect(await node.waitForLine('/ip4/52.0.0.7/tcp/40405')).not.toContain(MAPPED)
-  }, 90_000)
+  })
 
   test('requests the announced port, and warns when the router opens another', async () => {
     await using node = await startNode({ options: { announce: ['/dns4/studio.example/tcp/4400'] } })

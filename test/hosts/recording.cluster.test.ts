@@ -70,6 +70,6 @@ describe.skipIf(reason !== undefined)(
       const inside = invitation.slice(invitation.indexOf(':') + 1)
       for (let part = 0; part + 16 <= inside.length; part += 16)
         expect(all.includes(inside.slice(part, part + 16))).toBe(false)
-    }, 120_000)
+    })
   },
 )

@@ -1,12 +1,13 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { expectRoots, MESH, type ResidentRoot, up } from './support/peers.ts'
 
 const reason = whyNoNetwork()
-const TEST_MS = 120_000
+const TEST_MS = deadline(120_000)
 
 async function addHost(
   machines: Machines,

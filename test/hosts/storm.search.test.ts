@@ -53,7 +53,7 @@ test.each(['elastic', 'quorum'] as const)(
     if (process.env['GREENROOM_STORM_MS'] !== undefined)
       console.log(`${events.join('\n')}\n${laws.looked} sights, ${laws.missed} times a healthy root was missed`)
   },
-  STORM_MS + 240_000,
+  deadline(STORM_MS + 240_000),
 )
 
 async function expectFound(member: Member, name: string): Promise<void> {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { GRACE_MS, mesh, PORT, startRoot } from './support/routes.ts'
@@ -32,6 +33,6 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
       await server.stop()
       expect([...server.program.stderr, ...client.program.stderr]).toEqual([])
     },
-    90_000,
+    deadline(90_000),
   )
 })

@@ -69,7 +69,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
     await eventually('calls work again', async () => (await client.call('child', 'pid')) === child, 30_000)
     await client.stop()
     await server.stop()
-  }, 120_000)
+  })
 
   test('two actors meet through an nng forwarder, also after one was killed', async ({ skip }) => {
     if (!hasLibnng) skip('needs libnng-dev')
@@ -89,7 +89,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
       await client.program[Symbol.asyncDispose]()
     }
     await server.stop()
-  }, 90_000)
+  })
 
   test(
     'the first release calls actors whose records also have WebSocket and nanomsg addresses',

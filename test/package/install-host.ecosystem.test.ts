@@ -1,11 +1,12 @@
 // `greenroom install` on one machine with a real systemd.
 import { expect, test } from 'vitest'
 import type { InstallReport } from '../../cli/commands/install.ts'
+import { deadline } from '../support/headroom.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
 import { prepareShop } from './support/machine-shop.ts'
 import { Datacentre, IMAGE_MS, type SystemdMachine, whyNoSystemd } from './support/systemd-machines.ts'
 
-const LONG = { timeout: IMAGE_MS + 900_000 }
+const LONG = { timeout: deadline(IMAGE_MS + 900_000) }
 const UNIT = 'greenroom@studio'
 const EXAMPLES = '/usr/local/lib/node_modules/greenroom/examples/deploy'
 const GET_TOKEN = `node -e "fetch('http://localhost:3000/token').then((r) => r.text()).then(console.log)"`

@@ -8,7 +8,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startMachines } from '../hosts/support/machines.ts'
 import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
-import { deadline } from '../support/headroom.ts'
 import { checkout, execute, INSTALL_MS, installTools, npm, packedTarball } from '../support/installed.ts'
 import { NURSERY_OUTPUT, nurseryProgram } from './support/nursery-program.ts'
 
@@ -46,7 +45,7 @@ describe.each<[string, (project: string) => Promise<unknown>]>([
     project = await mkdtemp(join(work, 'project-'))
     await writeFile(join(project, 'package.json'), '{ "type": "module" }')
     await install(project)
-  }, deadline(INSTALL_MS))
+  }, INSTALL_MS)
 
   test("the tutorial's nursery runs", async () => {
     await writeFile(join(project, 'scene.ts'), nurseryProgram())

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { startProgram } from '../support/program.ts'
@@ -57,7 +58,7 @@ async function shell(line: string, variables: NodeJS.ProcessEnv = {}): Promise<s
   const home = join(project, 'home')
   const folders = { HOME: home, TMPDIR: home, XDG_RUNTIME_DIR: home, XDG_STATE_HOME: join(home, 'state') }
   const env = { ...folders, PWD: project, NO_COLOR: '1', ...variables }
-  return (await execute(command, args, project, { timeout: 50_000, env })).trim()
+  return (await execute(command, args, project, { timeout: deadline(50_000), env })).trim()
 }
 
 test('node --watch starts actors, and restarts the program when their module changes', async () => {
@@ -199,7 +200,7 @@ describe('vitest', () => {
   async function vitest(folder: string, files: Record<string, string>, settings: object = {}): Promise<string> {
     const all = {
       'package.json': '{ "type": "module" }',
-      'vitest.config.js': `export default ${JSON.stringify({ test: { testTimeout: 30_000, ...settings } })}`,
+      'vitest.config.js': `export default ${JSON.stringify({ test: { testTimeout: deadline(30_000), ...settings } })}`,
       'jobs.ts': `import { factor } from './factor.js'\n${JOBS.replace('=> value', '=> value * factor')}`,
       'jobs.test.ts': `${IMPORTS.replace('jobs.mjs', 'jobs.js')}
         import { expect, test } from 'vitest'

@@ -11,6 +11,7 @@ import { expect, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
 import { readProjectFile } from '../docs/sources.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
 import type { Write } from './fixtures/https-writes.ts'
 import { prepareShop, writeEdition } from './support/machine-shop.ts'
@@ -158,7 +159,7 @@ async function unexplainedFailures(load: Load, machine: SystemdMachine): Promise
 
 test.skipIf(whyNoSystemd() !== undefined)(
   'hosts are installed, upgraded, rebooted and added without a failed request, and lose no write when switched off',
-  { timeout: IMAGE_MS + 1_800_000 },
+  { timeout: deadline(IMAGE_MS + 1_800_000) },
   async ({ annotate }) => {
     await using centre = await Datacentre.open('alpha', 'beta', 'gamma', 'delta')
     const [alpha, beta, gamma, delta] = centre.machines as [

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { run } from '../../index.ts'
 import { mirror } from '../nursery/fixtures/mirror.ts'
+import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { releasedBuild } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -34,7 +35,7 @@ async function checkInPeer(node: string, library: string, value: unknown, assert
     }, { mesh: 'mixed' })`,
   )
   const options = { mesh: 'mixed', name: 'server', modules: [mirror], statespace: { value } }
-  expect(await run(() => execute(node, ['peer.js'], project, { timeout: 45_000 }), options)).toBe('checked\n')
+  expect(await run(() => execute(node, ['peer.js'], project, { timeout: deadline(45_000) }), options)).toBe('checked\n')
 }
 
 test('the first release reads Buffers, URLs, byte order marks and deep values from this build', async () => {

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePort, Site } from '../deploy/site.ts'
+import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { COMMAND, describeOnNode } from './support/on-node.ts'
 
@@ -23,7 +24,7 @@ describe('the package', () => {
       const node = await nodeBinary(version)
       const env = { XDG_RUNTIME_DIR: project, XDG_STATE_HOME: project, XDG_CONFIG_HOME: project }
       const greenroom = async (...args: string[]): Promise<string> =>
-        await execute(node, [COMMAND, ...args, '--mesh', 'rollout'], project, { env, timeout: 60_000 })
+        await execute(node, [COMMAND, ...args, '--mesh', 'rollout'], project, { env, timeout: deadline(60_000) })
       const site = new Site(join(project, version), await freePort())
       const listen = "server.listen(process.env.PORT).on('upgrade', (_, socket) => socket.write(process.versions.node))"
       const flag = JSON.stringify(join(site.folder, 'flag'))

@@ -1,6 +1,7 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 
@@ -28,7 +29,7 @@ test(
     const [project, node] = await Promise.all([newProject(), nodeBinary('22.18.0')])
     onTestFinished(() => rm(project, { recursive: true, force: true }))
     await writeFile(join(project, 'main.js'), PROGRAM)
-    const output = await execute(node, ['main.js'], project, { timeout: 60_000 })
+    const output = await execute(node, ['main.js'], project, { timeout: deadline(60_000) })
     expect(output.split('\n')[0]).toBe('process,thread,pipe')
     expect(output).toMatch(/^greenroom_topic_.*delivered.* 3$/m)
   },

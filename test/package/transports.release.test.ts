@@ -1,6 +1,7 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { hasTools } from '../support/tool.ts'
@@ -32,6 +33,8 @@ test.skipIf(!hasTools('nngcat'))(
     onTestFinished(() => rm(project, { recursive: true, force: true }))
     await writeFile(join(project, 'main.js'), PROGRAM)
     for (const address of ['ws://127.0.0.1:0', 'sp+ipc://mesh.sock'])
-      expect(await execute(node, ['main.js', address], project, { timeout: 60_000 })).toBe('10\n{"result":140}\n')
+      expect(await execute(node, ['main.js', address], project, { timeout: deadline(60_000) })).toBe(
+        '10\n{"result":140}\n',
+      )
   },
 )

@@ -3,6 +3,7 @@ import { basename, join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import type { UpReport } from '../../cli/commands/up.ts'
 import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
 import { checkout, execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startProgram } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -11,7 +12,7 @@ import { hasWine, Wine } from '../support/wine.ts'
 const CLI = 'node_modules/greenroom/dist/cli/index.js'
 const up = (mesh: string): string[] => [CLI, 'up', '--mesh', mesh, '--listen', '/ip4/127.0.0.1/tcp/0']
 
-describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)', { timeout: 120_000 }, () => {
+describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)', { timeout: deadline(120_000) }, () => {
   let project: string
   let wine: Wine
   useRuntimeDir()
@@ -53,7 +54,7 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
     const [, pid] = await root.waitFor(/root (\d+)\s+spinning/)
     expect(wine.processes()).toHaveLength(3)
     await wine.run('-e', `process.kill(${pid}, 'SIGKILL')`)
-    await expect.poll(() => wine.processes(), { timeout: 10_000 }).toEqual([])
+    await expect.poll(() => wine.processes(), { timeout: deadline(10_000) }).toEqual([])
   })
 
   test('ends an actor that exceeds its CPU limit', async () => {
@@ -105,7 +106,7 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
     await root.waitFor(/spinning/)
     expect(wine.processes()).toHaveLength(3)
     await wine.run('-e', `process.kill(${pid}, 'SIGKILL')`)
-    await expect.poll(() => wine.processes(), { timeout: 10_000 }).toEqual([])
+    await expect.poll(() => wine.processes(), { timeout: deadline(10_000) }).toEqual([])
   })
 
   test('does not stop another program that has the pid of a former peer', async () => {

@@ -68,4 +68,4 @@ test('concurrent large items all arrive when together they exceed the assembly b
   }
   const counts = Array.from({ length: 6 }, async () => await a.portalTo(b).run(countItems, large()))
   expect(await within('all of them', Promise.all(counts), 60_000)).toEqual(Array.from({ length: 6 }, () => [1]))
-}, 70_000)
+})

@@ -92,3 +92,21 @@ test('lint refuses the comma operator, and any use of the value of an assignment
   ])
   expect(refused(Object.fromEntries(files))).toEqual(Object.keys(hidden).map((name) => `${name}.js`))
 })
+
+test("lint refuses a test's timeout unless it is scaled exactly once", () => {
+  const wrong = {
+    option: "test('a', { timeout: 5 }, work)",
+    setting: 'vi.setConfig({ testTimeout: 5 })',
+    trailing: "test.each([1])('a', () => work(), 5)",
+    hook: 'const MS = 5\nbeforeAll(work, MS)',
+    twice: 'beforeAll(work, deadline(2 * INSTALL_MS))',
+    wait: 'const ms = deadline(5)\nprogram.waitForExit(ms)',
+  }
+  const right = {
+    scaled: "const timeout = deadline(5)\ntest('a', { timeout }, work)",
+    install: 'beforeAll(work, 2 * INSTALL_MS)',
+    idle: 'program.waitForExit(5)',
+  }
+  const files = Object.entries({ ...wrong, ...right }).map(([name, code]) => [`test/${name}.js`, code])
+  expect(refused(Object.fromEntries(files))).toEqual(Object.keys(wrong).map((name) => `test/${name}.js`))
+})

@@ -1,12 +1,13 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
+import { deadline } from '../support/headroom.ts'
 import { readOptions, USAGE } from './options.ts'
 
 const main = fileURLToPath(new URL('main.ts', import.meta.url))
 
 function simulate(...args: string[]) {
-  return spawnSync(process.execPath, [main, ...args], { encoding: 'utf8', timeout: 30_000 })
+  return spawnSync(process.execPath, [main, ...args], { encoding: 'utf8', timeout: deadline(30_000) })
 }
 
 describe('npm run simulate', () => {

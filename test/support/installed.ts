@@ -13,8 +13,8 @@ import { deadline } from './headroom.ts'
 
 export const checkout = fileURLToPath(new URL('../..', import.meta.url))
 
-/** Timeout in milliseconds for a test or hook that builds or installs. */
-export const INSTALL_MS = 5 * 60_000
+/** Timeout in milliseconds for a test or hook that builds or installs, scaled to this machine. */
+export const INSTALL_MS = deadline(5 * 60_000)
 /** Cached folders that were not used for this many milliseconds are removed. */
 const CACHE_MS = 24 * 60 * 60_000
 const LOCK_POLL_MS = 200
@@ -41,9 +41,10 @@ export async function execute(
   command: string,
   args: readonly string[],
   cwd: string,
-  { timeout = deadline(INSTALL_MS), env = {} }: { timeout?: number; env?: NodeJS.ProcessEnv } = {},
+  { timeout = INSTALL_MS, env = {} }: { timeout?: number; env?: NodeJS.ProcessEnv } = {},
 ): Promise<string> {
   try {
+    // oxlint-disable-next-line greenroom/scaled-timeouts -- the caller has scaled it
     const options = { cwd, timeout, killSignal: 'SIGKILL' as const, env: { ...shellEnvironment(), ...env } }
     return (await promisify(execFile)(command, args, options)).stdout
   } catch (error) {

@@ -4,6 +4,7 @@ import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync,
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { eventually } from './eventually.ts'
+import { deadline } from './headroom.ts'
 import { installTools } from './installed.ts'
 import { within } from './within.ts'
 
@@ -76,7 +77,8 @@ export class Wine {
 
   /** Ends all processes of this installation and removes it. */
   remove(): void {
-    for (const flag of ['--kill', '--wait']) spawnSync('wineserver', [flag], { env: this.#env, timeout: WAIT_MS })
+    for (const flag of ['--kill', '--wait'])
+      spawnSync('wineserver', [flag], { env: this.#env, timeout: deadline(WAIT_MS) })
     rmSync(this.#folder, { recursive: true, force: true })
   }
 

@@ -4,6 +4,7 @@ import { openTestMesh, runChaos } from '../../testing/index.ts'
 import { reaches, staff } from '../features/chaos/fixtures/staff.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { deadline } from '../support/headroom.ts'
 
 expectNothingLeft()
 
@@ -11,7 +12,7 @@ const modules = [staff]
 
 test(
   'a long partition splits the mesh, also for an actor that starts meanwhile, and heals',
-  { timeout: 90_000 },
+  { timeout: deadline(90_000) },
   async () => {
     await using mesh = await openTestMesh()
     const shop = await mesh.startActor('shop')

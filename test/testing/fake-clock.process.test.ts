@@ -165,7 +165,7 @@ describe('a fake clock', () => {
     on = false
     clock[Symbol.dispose]()
     await busy
-  }, 120_000)
+  })
 })
 
 describe('a fake clock with mesh: true', () => {

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
@@ -12,7 +13,7 @@ import type { Ran } from '../support/greenroom.ts'
 const dir = useRuntimeDir()
 expectNothingLeft()
 
-const LONG = { timeout: 600_000 }
+const LONG = { timeout: deadline(600_000) }
 /** The peer id of a member that is not running. */
 const ABSENT = '12D3KooWSvJCWnWCcqdn4dBEPAmPC4WvWmeHKXHJKS8gd53EgTi4'
 

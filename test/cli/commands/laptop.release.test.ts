@@ -32,7 +32,7 @@ describe('a machine that has only joined', () => {
     const failure = await laptop.fail('members')
     expect(failure).toContain(`no root answers at ${alpha.addresses[0]!.split('/p2p/')[0]}\n`)
     expect(failure).not.toContain('greenroom join')
-  }, 90_000)
+  })
 
   test('reaches the mesh through another root while its inviter is down', async () => {
     const [first, second, laptop] = [newMachine(), newMachine(), newMachine()]
@@ -44,7 +44,7 @@ describe('a machine that has only joined', () => {
     await alpha.stop()
     expect(await laptop.members()).toContain('beta')
     await beta.stop()
-  }, 90_000)
+  })
 
   test('is told its meshes when it forgets to name one', async () => {
     const [server, laptop] = [newMachine(), newMachine()]
@@ -62,5 +62,5 @@ describe('a machine that has only joined', () => {
     await using program = await startProgram(PLACE, { args: ['alpha'], env: { GREENROOM_MESH: undefined } })
     await program.waitForLine(/alone in a private mesh.*--mesh/, 30_000)
     await program.waitForExit()
-  }, 90_000)
+  })
 })

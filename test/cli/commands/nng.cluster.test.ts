@@ -6,6 +6,7 @@ import { issueGrant, machineId, readHistory, run, topic } from '../../../index.t
 import { hasLibnng, startForwarder } from '../../node/network/transports/support/forwarder.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { execute } from '../../support/installed.ts'
 import type { Program } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -43,7 +44,7 @@ async function startBridge(...flags: string[]): Promise<Bridge> {
 async function nngcat(url: string, data: string | Buffer, format = '--raw'): Promise<string> {
   writeFileSync(`${directory.path}/request`, data)
   return await execute('nngcat', ['--req', '--dial', url, '--file', 'request', format], directory.path, {
-    timeout: 30_000,
+    timeout: deadline(30_000),
   })
 }
 

@@ -4,6 +4,7 @@ import { serveDashboard } from '../../../cli/dashboard/server.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { hasChromium, launchBrowser } from '../../support/browser.ts'
 import { eventually } from '../../support/eventually.ts'
+import { deadline } from '../../support/headroom.ts'
 import { DASHBOARD_ADDRESS } from '../../support/lines.ts'
 import { watchProcesses } from '../../support/process-watcher.ts'
 import { startProgram } from '../../support/program.ts'
@@ -15,7 +16,7 @@ import { openPage } from './support/open-page.ts'
 import { region, search, shows } from './support/read-page.ts'
 
 const troupe = new URL('../fixtures/troupe.ts', import.meta.url)
-const LONG = { timeout: 180_000 }
+const LONG = { timeout: deadline(180_000) }
 
 async function stop(page: Page, name: 'Kill' | 'Cancel' | 'Drain', reason: string): Promise<void> {
   await page.getByRole('button', { name }).click()

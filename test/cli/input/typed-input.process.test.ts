@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { expose, type JoinedMesh, joinMesh, sleep } from '../../../index.ts'
+import { deadline } from '../../support/headroom.ts'
 import { makeRuntimeDir } from '../../support/runtime-dir.ts'
 
 const command = fileURLToPath(new URL('../../../cli/index.ts', import.meta.url))
@@ -36,7 +37,7 @@ describe('the command in a mesh', () => {
   const printed = async (args: string, input: Buffer | string = ''): Promise<string> =>
     await new Promise((resolve, reject) => {
       const words = ['-c', `"$0" "$1" ${args}`, process.execPath, command]
-      const child = execFile('sh', words, { timeout: 20_000 }, (error, stdout, stderr) =>
+      const child = execFile('sh', words, { timeout: deadline(20_000) }, (error, stdout, stderr) =>
         error?.killed === true ? reject(error) : resolve(stdout + stderr),
       )
       child.stdin!.end(input)

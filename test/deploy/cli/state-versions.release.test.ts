@@ -34,7 +34,7 @@ test('each release of a file reports its own migrations, or none', async () => {
     ['cart', 0],
     ['tally', 2],
   ])
-}, 90_000)
+})
 
 test('the kinds that only a child serves count too', async () => {
   const project = new Site(directory.path, 0)
@@ -50,7 +50,7 @@ test('the kinds that only a child serves count too', async () => {
   )
   await using _alpha = await joinMesh(HOST)
   expect(await afterDeploy(file, '--on', 'alpha', '--main', 'serve')).toEqual([['cart', 3]])
-}, 90_000)
+})
 
 test('a folder reports the kinds that it joins the mesh with, unless it sets its own version', async () => {
   const site = new Site(directory.path, await freePort())
@@ -64,7 +64,7 @@ test('a folder reports the kinds that it joins the mesh with, unless it sets its
   }
   expect(await read("name: 'web'")).toEqual([['cart', 1]])
   expect(await read("version: '2.0'")).toBeUndefined()
-}, 90_000)
+})
 
 test('the migrations of a frozen actor, or of a version that runs nowhere, are unknown', async () => {
   await using _alpha = await joinMesh(HOST)
@@ -79,4 +79,4 @@ test('the migrations of a frozen actor, or of a version that runs nowhere, are u
   } finally {
     process.kill(pid, 'SIGCONT')
   }
-}, 90_000)
+})

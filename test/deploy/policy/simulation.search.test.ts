@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { deadline } from '../../support/headroom.ts'
 import { searchSeeds } from '../../support/seeds.ts'
 import { simulate } from './simulation.ts'
 
@@ -13,5 +14,5 @@ test.each([
     expect(counts['ends running']).toBeGreaterThan(seeds / 3)
     expect(counts['ends without any copy of its release'] ?? 0).toBeLessThan(seeds / 200)
   },
-  600_000,
+  deadline(600_000),
 )

@@ -23,4 +23,4 @@ test('once the faults stop, exactly the right hosts run the newest good release'
     'ends undeployed',
   ]
   expect([...steps, ...events].filter((event) => (counts[event] ?? 0) < 10)).toEqual([])
-}, 60_000)
+})

@@ -49,4 +49,4 @@ test('a program deploys without the command, and gets each step as an event and 
 
   const broken = project.write('two', { top: "throw new Error('no till')" })
   await expect(deploy(broken, mesh, () => {})).rejects.toMatchObject({ code: 'DEPLOY_FAILED', host })
-}, 90_000)
+})

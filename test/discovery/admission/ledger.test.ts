@@ -101,7 +101,7 @@ describe('a ban', () => {
     expect(ledger.banEntries).toHaveLength(MAX_BANS)
     expect(() => ban(ledger, bob.peerId)).toThrow('are banned')
     expect(() => ledger.ban(eve.peerId, '', true, 'x'.repeat(MAX_BAN_REASON + 1), by(ada), ada, now)).toThrow('reason')
-  }, 60_000)
+  })
 })
 
 describe('a secret rotation', () => {

@@ -3,6 +3,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { expect, test } from 'vitest'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
+import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { newFile, opened } from '../store/support.ts'
 import { untilRepaired } from './query-laws.ts'
@@ -28,7 +29,7 @@ async function hotel() {
       .map((line) => (JSON.parse(line) as { key: string }).key)
   }
   const sql = (text: string) => {
-    using db = new DatabaseSync(file, { timeout: 5_000 })
+    using db = new DatabaseSync(file, { timeout: deadline(5_000) })
     return db
       .prepare(text)
       .all()

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { deadline } from '../../support/headroom.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { searchSeeds } from '../../support/seeds.ts'
 import { newFile } from '../store/support.ts'
@@ -6,7 +7,7 @@ import { checkRandomQueries, storeAt } from './query-laws.ts'
 
 describe.skipIf(whyNoPostgres() !== undefined)(
   'random queries equal a filter in JavaScript',
-  { timeout: 300_000 },
+  { timeout: deadline(300_000) },
   () => {
     let server: Postgres
     beforeAll(async () => {

@@ -81,7 +81,7 @@ async function searchViews(): Promise<void> {
 
 describe.skipIf(process.platform !== 'linux' || whyNoPostgres())("a store's password", () => {
   // Security: Find a store's password in `ps`, logs, records, the history or errors
-  test('is in no output, file or command line, whether it is right or wrong', { timeout: 120_000 }, async () => {
+  test('is in no output, file or command line, whether it is right or wrong', async () => {
     await using postgres = await startPostgres({ password: PASSWORD, fsync: false })
     const processes = watchProcesses()
     const project = writeProject(runtime.path)

@@ -16,6 +16,7 @@ import { fakeClock } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { eventually } from '../../support/eventually.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { deadline } from '../../support/headroom.ts'
 import { newFile } from '../store/support.ts'
 import { DAY, declare, gate, hang, range, serve, until } from './support.ts'
 
@@ -86,7 +87,7 @@ test.each(['die', 'leave'] as const)(
     expect(seen[1]).toEqual([name === 'a' ? 'b' : 'a', id, 2])
     expect(caught).toEqual([2])
   },
-  60_000,
+  deadline(60_000),
 )
 
 test('a drain lets the running step finish, and the next one runs elsewhere', async () => {

@@ -3,6 +3,7 @@ import { joinMesh, openNursery, readHistory } from '../../../index.ts'
 import { type ChaosReport } from '../../../testing/index.ts'
 import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { RESTART } from './fixtures/staff.ts'
 import { chaos, expectFaultToUndoItself, STUDIO, UP, up } from './support.ts'
@@ -10,7 +11,7 @@ import { chaos, expectFaultToUndoItself, STUDIO, UP, up } from './support.ts'
 useRuntimeDir()
 expectNothingLeft()
 
-const LONG = { timeout: 120_000 }
+const LONG = { timeout: deadline(120_000) }
 
 async function recordedFaults(): Promise<string[]> {
   const items = await Array.fromAsync(readHistory({ types: ['act'] }))

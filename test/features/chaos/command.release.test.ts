@@ -4,6 +4,7 @@ import { joinMesh, openNursery, waitForActor } from '../../../index.ts'
 import { runChaos } from '../../../testing/index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -12,7 +13,7 @@ import { chaos, expectFaultToUndoItself, STUDIO, UP, up } from './support.ts'
 useRuntimeDir()
 expectNothingLeft()
 
-const LONG = { timeout: 120_000 }
+const LONG = { timeout: deadline(120_000) }
 
 test('a partition undoes itself after the command is killed', LONG, async () => {
   await expectFaultToUndoItself('partition')

@@ -26,4 +26,4 @@ test("a guest's call into a dropped connection fails, and the next one gets thro
   expect(await failureOf(shop.run(price, 1), 30_000)).toMatchObject({ code: 'ACTOR_DIED', mayHaveRun: true })
   expect(await shop.run(price, 2)).toBe(6)
   expect(path.accepted()).toBe(2)
-}, 120_000)
+})

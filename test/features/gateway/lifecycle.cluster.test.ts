@@ -12,6 +12,7 @@ import {
 import { readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { greenroom, greenroomWith } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { price, shop as shopModule } from './fixtures/shop.ts'
 import { joinAsGuest, startOffice } from './support.ts'
@@ -19,7 +20,7 @@ import { joinAsGuest, startOffice } from './support.ts'
 useRuntimeDir()
 expectNothingLeft()
 
-const LONG = { timeout: 180_000 }
+const LONG = { timeout: deadline(180_000) }
 const MARKET = { mesh: 'market' }
 
 test('a gateway whose tree requires grants serves its guests, and its machine can revoke them', LONG, async () => {

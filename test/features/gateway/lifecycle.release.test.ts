@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { invite } from '../../../index.ts'
 import { greenroom, greenroomWith, type Ran, startGreenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { UP, up } from './resident.ts'
 import { startOffice } from './support.ts'
@@ -11,7 +12,7 @@ import { startOffice } from './support.ts'
 const directory = useRuntimeDir()
 expectNothingLeft()
 
-const LONG = { timeout: 180_000 }
+const LONG = { timeout: deadline(180_000) }
 test('the commands serve a guest machine', LONG, async () => {
   await using _peer = await up(await startGreenroom(...UP, '--gateway', '127.0.0.1:0'))
   await using _office = await startOffice()

@@ -1,14 +1,17 @@
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { encodeInvitation, joinKeyOf } from '../../../discovery/admission/invitation-format.ts'
 import { secretHere } from '../../../discovery/admission/stored-mesh.ts'
 import { acceptInvitation, invite, joinMesh, observeMesh, waitForActor } from '../../../index.ts'
 import { encodeGuestInvitation, readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { makeRuntimeDir, useRuntimeDir } from '../../support/runtime-dir.ts'
 import { UP, up } from './resident.ts'
+
+vi.setConfig({ testTimeout: deadline(600_000) })
 
 useRuntimeDir()
 expectNothingLeft()
@@ -16,7 +19,7 @@ expectNothingLeft()
 const MARKET = { mesh: 'market' }
 
 // Security: Exchange its invitation for the secret
-test("the first release never hands out the secret for a guest's invitation", { timeout: 600_000 }, async () => {
+test("the first release never hands out the secret for a guest's invitation", async () => {
   const command = join(await releasedBuild(), 'cli/index.ts')
   const released = (...args: string[]): Promise<Program> => startProgram(command, { args, fromModules: true })
   await using _gateway = await joinMesh({ ...MARKET, gateway: '127.0.0.1:0' })

@@ -27,7 +27,7 @@ beforeAll(async () => {
   for (const [name, value] of Object.entries(laptop)) vi.stubEnv(name, value)
   joined = await joinMesh({ join: [owner.address], profile: 'lan' })
   await grant('call shop#halt, see')
-}, 120_000)
+}, deadline(120_000))
 
 afterAll(async () => {
   await joined.leave()

@@ -6,6 +6,7 @@ import { runChaos } from '../../../testing/index.ts'
 import { greenroomWith } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
 import { startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
@@ -16,7 +17,7 @@ import { type Machine, machineIn, refusalOf, startMember } from './support/membe
 const directory = useRuntimeDir()
 const allowSpawn = { directory: join(import.meta.dirname, '../../..') }
 const machine = (name: string): Machine => machineIn(directory.path, name)
-vi.setConfig({ testTimeout: 180_000 })
+vi.setConfig({ testTimeout: deadline(180_000) })
 afterEach(() => void vi.unstubAllEnvs())
 
 function moveTo(env: Machine): void {

@@ -2,12 +2,13 @@ import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { greenroomWith } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { machineIn, startMember } from './support/members.ts'
 
 const directory = useRuntimeDir()
 expectNothingLeft()
-vi.setConfig({ testTimeout: 180_000 })
+vi.setConfig({ testTimeout: deadline(180_000) })
 
 // Security: Read a placed actor's calls or variables through its open hosting root
 test("an open host shows a guarded actor's stack only to its own user and to holders of the right, although it allows debugging", async () => {

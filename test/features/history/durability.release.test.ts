@@ -5,6 +5,7 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type HistoryEntry, verifyHistory } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { expectKillsLoseNothing } from './kill-writers.ts'
@@ -13,7 +14,7 @@ import { openStore, readAll, STUDIO } from './support.ts'
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-const LONG = { timeout: 240_000 }
+const LONG = { timeout: deadline(240_000) }
 
 test('100 kills of two concurrent writers and sealers lose no acknowledged entry', LONG, async () => {
   expect(await expectKillsLoseNothing(100)).toBeGreaterThan(10_000)

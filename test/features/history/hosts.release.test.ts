@@ -14,6 +14,7 @@ import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { ROOT_IS_UP } from '../../support/lines.ts'
 import { Machine } from '../../support/machine.ts'
 import type { Program } from '../../support/program.ts'
@@ -25,7 +26,7 @@ import { openStore, readAll, STUDIO, untilRecorded } from './support.ts'
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-const LONG = { timeout: 120_000 }
+const LONG = { timeout: deadline(120_000) }
 const machine = (name: string): Machine => new Machine(join(runtime.path, name))
 const storeOf = ({ state }: Machine): string => join(state, 'studio.kept', 'history', 'v1')
 const segmentsOf = (host: Machine, log = '*'): string[] => globSync(join(storeOf(host), 'logs', log, '*.jsonl'))

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
   acceptInvitation,
   bannedMembers,
@@ -20,6 +20,8 @@ import { deadline } from '../../support/headroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { listen, machines, operate, on, secretOf, startOn, sees } from './support/machines.ts'
+
+vi.setConfig({ testTimeout: deadline(240_000) })
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
@@ -72,7 +74,7 @@ describe('banMember', () => {
       await again.leave()
       await one.leave()
     })
-  }, 180_000)
+  })
 })
 
 // Security: Stay after joining during the overlap
@@ -114,4 +116,4 @@ test('a member that joins with the old secret during the overlap is dropped afte
     await eventually('it is back by itself', async () => await sees(again, 'operator'), 40_000)
     await again.leave()
   })
-}, 240_000)
+})

@@ -4,6 +4,7 @@ import { issueGrant, machineId, observeMesh, revokeGrant } from '../../../index.
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -15,7 +16,7 @@ useRuntimeDir()
 expectNothingLeft()
 
 const STUDIO = { mesh: 'studio' }
-const LONG = { timeout: 300_000 }
+const LONG = { timeout: deadline(300_000) }
 
 test.each(['SIGTERM', 'SIGKILL'] as const)('followers miss nothing when their gate gets %s', LONG, async (signal) => {
   await expectFailover(signal)

@@ -2,9 +2,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { installProject, type Project } from '../../../bench/pages/project.ts'
 import { BACKLOG_KEY, Site } from '../../../bench/pages/site.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 
-const timeout = 10 * 60_000
+const timeout = deadline(10 * 60_000)
 
 let project: Project
 

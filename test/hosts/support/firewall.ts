@@ -1,4 +1,5 @@
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
+import { deadline } from '../../support/headroom.ts'
 import type { Host } from './network.ts'
 
 /** Timeout for a system command. */
@@ -31,7 +32,7 @@ export function openOnly(host: Host, port: number): void {
 export function openPorts(host: Host, exceptPid?: number): [near: string, far: string][] {
   const [ip = '', ...inHost] = host.command
   const list = ['ss', '-Htnp', 'state', 'established', 'not', 'dst', '127.0.0.1']
-  const { stdout } = spawnSync(ip, [...inHost, ...list], { encoding: 'utf8', timeout: COMMAND_MS })
+  const { stdout } = spawnSync(ip, [...inHost, ...list], { encoding: 'utf8', timeout: deadline(COMMAND_MS) })
   return [...stdout.matchAll(/:(\d+) +\S+:(\d+) .*pid=(\d+)/g)]
     .filter(([, , , pid]) => Number(pid) !== exceptPid)
     .map(([, near, far]) => [near!, far!])
@@ -180,7 +181,7 @@ function nft(host: Pick<Host, 'command'>, rules: string): SpawnSyncReturns<strin
   return spawnSync(ip, [...inHost, 'nft', '-f', '-'], {
     input: rules,
     encoding: 'utf8',
-    timeout: COMMAND_MS,
+    timeout: deadline(COMMAND_MS),
     env: { ...process.env, PATH: path },
   })
 }

@@ -72,7 +72,10 @@ export function startMachines(count: number): Machines {
     fetch: (host, place) => {
       const script = `fetch('http://127.0.0.1${place}').then((answer) => answer.text()).then(console.log)`
       const [ip = '', ...inHost] = host.command
-      return execFileSync(ip, [...inHost, process.execPath, '-e', script], { encoding: 'utf8', timeout: COMMAND_MS })
+      return execFileSync(ip, [...inHost, process.execPath, '-e', script], {
+        encoding: 'utf8',
+        timeout: deadline(COMMAND_MS),
+      })
     },
     [Symbol.dispose]: () => {
       network[Symbol.dispose]()

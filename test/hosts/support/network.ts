@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ownStartTime, isRunning } from '../../../node/system/platform.ts'
+import { deadline } from '../../support/headroom.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 
 /** Matches our namespace names: the owner's pid, its start time and the host number. */
@@ -311,7 +312,8 @@ function removeLeftovers(): void {
 }
 
 function pidsIn(name: string): number[] {
-  const pids = spawnSync('ip', ['netns', 'pids', name], { encoding: 'utf8', timeout: COMMAND_MS }).stdout ?? ''
+  const pids =
+    spawnSync('ip', ['netns', 'pids', name], { encoding: 'utf8', timeout: deadline(COMMAND_MS) }).stdout ?? ''
   return pids.split('\n').filter(Boolean).map(Number)
 }
 
@@ -328,7 +330,7 @@ function killProcesses(name: string): void {
 /** Kills a namespace's processes, then removes it with its veth pair. */
 function remove(name: string): void {
   killProcesses(name)
-  spawnSync('ip', ['netns', 'del', name], { timeout: COMMAND_MS })
+  spawnSync('ip', ['netns', 'del', name], { timeout: deadline(COMMAND_MS) })
   rmSync(join(CONFIGURATION, name), { recursive: true, force: true })
 }
 
@@ -341,7 +343,10 @@ function untilPluggedIn(name: string): void {
 }
 
 function run(program: string, args: readonly string[]): string {
-  const { status, stdout, stderr, error } = spawnSync(program, args, { encoding: 'utf8', timeout: COMMAND_MS })
+  const { status, stdout, stderr, error } = spawnSync(program, args, {
+    encoding: 'utf8',
+    timeout: deadline(COMMAND_MS),
+  })
   if (status === 0) return stdout
   throw new Error(`${[program, ...args].join(' ')}: ${error?.message ?? stderr.trim()}`)
 }

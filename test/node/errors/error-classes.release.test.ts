@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
+import { deadline } from '../../support/headroom.ts'
 
-test('a built package and its sources recognise each other’s errors', { timeout: 120_000 }, () => {
+test('a built package and its sources recognise each other’s errors', { timeout: deadline(120_000) }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'greenroom-built-'))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
   const root = fileURLToPath(new URL('../../..', import.meta.url))

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { groupMembers, openNursery } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { modules, startHosts, swift, useOwner } from './support/hosts.ts'
 
 expectNothingLeft()
@@ -34,5 +35,5 @@ test.each(['SIGKILL', 'SIGTERM'] as const)(
       nursery.cancel()
     }, swift)
   },
-  90_000,
+  deadline(90_000),
 )

@@ -5,6 +5,7 @@ import { groupMembers, moveOnAfter, openNursery, type Portal, run } from '../../
 import { MAX_OPENS_AT_ONCE } from '../../../node/network/libp2p-internals/open-guard.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import {
@@ -105,7 +106,7 @@ const scenarios: Record<string, (start: Start) => Promise<void>> = {
   },
 }
 
-test('no call fails because a child blocks its event loop', { timeout: 120_000 }, async () => {
+test('no call fails because a child blocks its event loop', { timeout: deadline(120_000) }, async () => {
   const args = [JSON.stringify({ name: 'alpha', allowSpawn: true, profile: PROFILE })]
   const host = await startProgram(new URL('../fixtures/host-program.ts', import.meta.url), { args })
   await host.waitForLine(/^up/)
@@ -131,7 +132,7 @@ test('Promise.all over 500,000 small calls completes', async () => {
   })
 })
 
-test('thousands of streams at once wait for a busy child', { timeout: 240_000 }, async () => {
+test('thousands of streams at once wait for a busy child', { timeout: deadline(240_000) }, async () => {
   await withActors(async (start) => {
     const portal = await start('streamer')
     const jobs = [portal.run(block, 2_500)]

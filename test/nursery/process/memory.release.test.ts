@@ -1,9 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { joinMesh, type JoinedMesh, openNursery, type Portal } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { within } from '../../support/within.ts'
 import { bulk, type Held, held, HighWater, highWater, pieces, swallow } from '../fixtures/bulk.ts'
+
+vi.setConfig({ testTimeout: deadline(180_000) })
 
 /** Megabytes that either process may hold beyond what it held when idle, however much streams through it. */
 const MAX_GROWTH_MB = 128
@@ -52,7 +55,7 @@ test('a gibibyte from another process keeps the memory of both within a bound, a
     expectBounded(water.take(), idle.here)
     expectBounded(await portal.run(highWater), idle.there)
   })
-}, 180_000)
+})
 
 test('a gibibyte as an argument keeps the memory of both processes within a bound', async () => {
   await withActor(async (portal, idle) => {
@@ -68,7 +71,7 @@ test('a gibibyte as an argument keeps the memory of both processes within a boun
     expectBounded(water.take(), idle.here)
     expectBounded(most, idle.there)
   })
-}, 180_000)
+})
 
 test('a million chunks of one byte keep memory within a bound', async () => {
   await withActor(async (portal, idle) => {
@@ -89,4 +92,4 @@ test('a million chunks of one byte keep memory within a bound', async () => {
     expectBounded(water.take(), idle.here)
     expectBounded(await portal.run(highWater), idle.there)
   })
-}, 180_000)
+})

@@ -1,13 +1,14 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { deadline } from '../../support/headroom.ts'
 import { checkout as root, execute, INSTALL_MS, nodeBinary } from '../../support/installed.ts'
 import { NURSERY_OUTPUT, nurseryProgram } from './nursery-program.ts'
 
 export const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
 
 /** The longest that the scene may take, in milliseconds. */
-export const sceneLimit = { timeout: 45_000 }
+export const sceneLimit = { timeout: deadline(45_000) }
 
 /** A test of a user's own, without a test runner. */
 const ownTest = `import { currentActor, expose } from 'greenroom'

@@ -78,7 +78,7 @@ export class Datacentre implements AsyncDisposable {
 
   static async open(...names: string[]): Promise<Datacentre> {
     const build = async (folder: string): Promise<void> =>
-      void (await execute('unshare', ['--mount', 'sh', '-c', BUILD_IMAGE], folder, { timeout: IMAGE_MS }))
+      void (await execute('unshare', ['--mount', 'sh', '-c', BUILD_IMAGE], folder, { timeout: deadline(IMAGE_MS) }))
     return new Datacentre(join(await cachedFolder(BUILD_IMAGE, build), 'fs'), names)
   }
 

@@ -24,7 +24,7 @@ async function untilGroupIsEmpty(): Promise<void> {
   await eventually('the group is empty', () => groupMembers('shop').length === 0)
 }
 
-test('replacing every replica under load fails no call and runs none twice', { timeout: 120_000 }, async () => {
+test('replacing every replica under load fails no call and runs none twice', async () => {
   await using _mesh = await joinMesh({ mesh: 'market' })
   const old = await Promise.all([
     startReplica('root', 'a'),

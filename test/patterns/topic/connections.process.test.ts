@@ -14,6 +14,7 @@ import {
 } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { take } from './fixtures/news.ts'
 
 interface Root {
@@ -50,7 +51,7 @@ beforeAll(async () => {
   clock = fakeClock({ mesh: true })
   mesh = await openTestMesh()
   for (let i = 0; i < 15; i++) roots.push(await start(`root-${i}`))
-}, 120_000)
+}, deadline(120_000))
 
 afterAll(async () => {
   clock[Symbol.dispose]()

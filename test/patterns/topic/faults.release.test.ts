@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openNursery, run, type RunOptions } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
 import { releasedBuild } from '../../support/released.ts'
@@ -47,7 +48,7 @@ test(
     })
     await expect
       .poll(async () => (await greenroom('publish', '-m', 'news', 'mixed', 'x')).stderr, {
-        timeout: 60_000,
+        timeout: deadline(60_000),
         interval: 1_000,
       })
       .toContain('runs a version with topics')
@@ -108,7 +109,7 @@ const reason = whyNoNetwork()
 
 describe.skipIf(reason !== undefined)(
   `between hosts${reason === undefined ? '' : ` (${reason})`}`,
-  { timeout: 120_000 },
+  { timeout: deadline(120_000) },
   () => {
     const secret = randomBytes(32)
     async function startOn(network: Network, index: number, options: RunOptions) {

@@ -24,7 +24,7 @@ test('many roots forward gossip to each other, and each gets every message once'
     await mesh.act(() => topic('wide').publish(n))
     for (const messages of subscriptions) expect(await take(messages, 1)).toEqual([n])
   }
-}, 120_000)
+})
 
 test('a subscriber counts the messages lost in a partition when it heals', async () => {
   using clock = fakeClock({ mesh: true })

@@ -1,9 +1,10 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { deadline } from '../../support/headroom.ts'
 import { checkout, execute } from '../../support/installed.ts'
 import { releasedBuild } from '../../support/released.ts'
 
-test('this build and the first release decode each other’s values', { timeout: 300_000 }, async () => {
+test('this build and the first release decode each other’s values', { timeout: deadline(300_000) }, async () => {
   const program = join(import.meta.dirname, '../fixtures/exchange-values.ts')
   expect(await execute(process.execPath, [program, await releasedBuild()], checkout)).toContain('all equal')
 })

@@ -122,7 +122,7 @@ test('many at once in both directions, more than their budget, all arrive, and s
   expect(await within('a small call', a.portalTo(b).run(add, 1, 2))).toBe(3)
   const all = await within('the large ones', Promise.all(large), 60_000)
   expect(all.map(({ byteLength }) => byteLength)).toEqual(Array.from({ length: 8 }, () => each))
-}, 70_000)
+})
 
 test('a call that is cancelled while its arguments or its result are under way leaves nothing', async () => {
   for (const large of [

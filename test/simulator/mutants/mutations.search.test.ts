@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { deadline } from '../../support/headroom.ts'
 import { makePlan } from '../plan.ts'
 import { runPlan } from '../run-plan.ts'
 import { catchMutant } from './catch-mutant.ts'
@@ -18,7 +19,7 @@ describe('a core with one rule turned off is caught', () => {
   // those without a seed that is known wait for a search
   test.each(mutations.filter(({ seed }) => seed !== undefined || searched !== undefined))(
     '$rule',
-    { timeout: 600_000 },
+    { timeout: deadline(600_000) },
     async (mutation) => {
       const caught = await catchMutant(mutation, { seeds, withinMs })
       if (caught === undefined) throw new Error(`no seed misses the rule: ${mutation.rule}`)

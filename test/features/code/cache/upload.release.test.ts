@@ -11,6 +11,7 @@ import { ask } from '../../../../rpc/functions/define-builtin.ts'
 import { canMount, mountSmallDisk } from '../../../discovery/rendezvous/support/small-disk.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+import { deadline } from '../../../support/headroom.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { type SlowLink, startSlowLink } from '../../../support/slow-link.ts'
 import { contentsOf, startHost } from './support/host-process.ts'
@@ -79,7 +80,7 @@ test('a file with more copies than a file system has hard links arrives', async 
   await expect(host.store.check(version.id)).resolves.toBeUndefined()
 })
 
-describe.concurrent('the stall timeout', { timeout: 3 * UPLOAD_STALL_MS }, () => {
+describe.concurrent('the stall timeout', { timeout: deadline(3 * UPLOAD_STALL_MS) }, () => {
   test('spares an upload that takes longer, on a slow link', async () => {
     await using host = await StoreHost.start()
     let link: SlowLink | undefined

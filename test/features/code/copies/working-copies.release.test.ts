@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { failureOf } from '../../../support/failure-of.ts'
+import { deadline } from '../../../support/headroom.ts'
 import { StoreHost, versionOf } from '../cache/support/store-host.ts'
 
 const SHOP = { name: 'shop', root: '', persist: [] }
@@ -15,7 +16,7 @@ test('a store that stops while it builds a copy leaves no half copy', async () =
   const spec = { ...SHOP, version: version.id }
   await host.send(version)
   const failure = failureOf(host.store.copies.prepare(spec))
-  await expect.poll(() => host.list('tmp'), { interval: 1, timeout: 30_000 }).not.toEqual([])
+  await expect.poll(() => host.list('tmp'), { interval: 1, timeout: deadline(30_000) }).not.toEqual([])
   await host.open()
   await failure
   expect([fs.existsSync(host.store.copies.folderOf(spec)), host.list('tmp')]).toEqual([false, []])

@@ -1,18 +1,21 @@
-import { onTestFinished, test } from 'vitest'
+import { onTestFinished, test, vi } from 'vitest'
 import { openNursery, run } from '../../../../index.ts'
 import { addressIn } from '../../../cli/dashboard/support/client.ts'
 import { openPage } from '../../../cli/dashboard/support/open-page.ts'
 import { search, shows } from '../../../cli/dashboard/support/read-page.ts'
 import { startGreenroom } from '../../../cli/support/greenroom.ts'
 import { hasChromium, launchBrowser } from '../../../support/browser.ts'
+import { deadline } from '../../../support/headroom.ts'
 import { DASHBOARD_ADDRESS } from '../../../support/lines.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { OWNER, startHost } from './support/hosts.ts'
 import { captureLog, checkOut, importShop, shopFiles, write } from './support/projects.ts'
 
+vi.setConfig({ testTimeout: deadline(180_000) })
+
 useRuntimeDir()
 
-test.skipIf(!hasChromium)('the dashboard shows a difference until it is fixed', { timeout: 180_000 }, async () => {
+test.skipIf(!hasChromium)('the dashboard shows a difference until it is fixed', async () => {
   const files = shopFiles()
   captureLog()
   const { price } = await importShop(checkOut(files))

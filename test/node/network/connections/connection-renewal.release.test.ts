@@ -3,6 +3,7 @@ import type { Connection } from '@libp2p/interface'
 import type { startNetwork } from '../../../../node/network/network.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+import { deadline } from '../../../support/headroom.ts'
 import { releasedBuild } from '../../../support/released.ts'
 import { host } from '../nat/support/relayed.ts'
 
@@ -55,5 +56,5 @@ test.each([
     expect(received).toBe(sent)
     expect(own.connections()).toHaveLength(1)
   },
-  300_000,
+  deadline(300_000),
 )

@@ -2,6 +2,7 @@ import { test } from 'vitest'
 import { startNetwork } from '../../../../node/network/network.ts'
 import { relayAddress } from '../../../../node/network/connections/multiaddrs.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
+import { deadline } from '../../../support/headroom.ts'
 import { releasedBuild } from '../../../support/released.ts'
 import { expectRelayed, host } from './support/relayed.ts'
 
@@ -16,5 +17,5 @@ test.each(['relay', 'holder'])(
     await using child = await host({ relay }, old === 'holder' ? released.startHost : startNetwork)
     await expectRelayed(child, relay)
   },
-  300_000,
+  deadline(300_000),
 )
