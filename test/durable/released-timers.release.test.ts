@@ -1,7 +1,5 @@
 // Release 0.3.0 fires timers from the same store, but knows no notices, claims, retries or schedules.
-import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { groupMembers, run } from '../../index.ts'
 import { openStore } from '../../durable/store/open-store.ts'
@@ -11,7 +9,7 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Program, startProgram } from '../support/program.ts'
-import { releasedBuild } from '../support/released.ts'
+import { releasedFixture } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { type Extra, jobs, MESH, type Notes, plan, sendNotes, TICKS, where } from './fixtures/mixed-jobs.ts'
 
@@ -28,7 +26,7 @@ const storeUrl = (): string => `sqlite:${join(folder.path, 'jobs.db')}`
 
 /** Runs a test as a caller of this build, and then stops the members that it has started. */
 async function inMesh(body: (start: Start) => Promise<void>): Promise<void> {
-  const files = { old: await writeOldFixture(), new: FIXTURE }
+  const files = { old: await releasedFixture(FIXTURE, '0.3.0'), new: FIXTURE }
   const members: Program[] = []
   const start: Start = async (age, ...extras) => {
     const member = await startProgram(files[age], { args: [age, storeUrl(), ...extras], fromModules: age === 'old' })
@@ -44,13 +42,6 @@ async function inMesh(body: (start: Start) => Promise<void>): Promise<void> {
     }
   }
   await run(main, { ...MESH, logLevel: 'error' })
-}
-
-async function writeOldFixture(): Promise<string> {
-  const file = join(folder.path, 'old.mts')
-  const library = pathToFileURL(join(await releasedBuild('0.3.0'), 'index.ts')).href
-  writeFileSync(file, readFileSync(FIXTURE, 'utf8').replace('../../../index.ts', library))
-  return file
 }
 
 async function stop(member: Program): Promise<void> {

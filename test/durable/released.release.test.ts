@@ -1,12 +1,10 @@
 // Every release uses entities by their function ids, also one that has no entities of its own.
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { run } from '../../index.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { execute, INSTALL_MS } from '../support/installed.ts'
-import { ALL_RELEASES, oldestAndNewest, releasedBuild } from '../support/released.ts'
+import { ALL_RELEASES, oldestAndNewest, releasedBuild, releasedFixture } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { accounts, statement } from './fixtures/guarded.ts'
 
@@ -14,33 +12,14 @@ const folder = useRuntimeDir()
 expectNothingLeft()
 const mesh = { mesh: 'mixed-entities', profile: 'wan' } as const
 
-const program = (build: string): string => `
-import { observeMesh, readVitals, run, waitForActor } from '${pathToFileURL(join(build, 'index.ts')).href}'
-async function main() {
-  const bank = await waitForActor('bank')
-  const states = bank.stream('account#$watch', 'ada')
-  const before = (await states.next()).value
-  const results = [await bank.call('account#deposit', 'ada', 5)]
-  const after = (await states.next()).value
-  await states.return()
-  for (let i = 0; i < 2; i++) results.push(await bank.call('account#deposit', { key: 'ada', id: 'order-1' }, 2))
-  const listed = await Array.fromAsync(bank.stream('account#$list', {}))
-  const observer = await observeMesh()
-  const members = (await observer.members()).map(({ name }) => name).sort()
-  const { trees } = await observer.trees()
-  const vitals = await readVitals(bank)
-  await observer.leave()
-  console.log(JSON.stringify({ results, watched: [before, after], listed, members, trees: trees.length, pid: vitals.pid }))
-}
-await run(main, { ...${JSON.stringify(mesh)}, name: 'released' })`
+const CLIENT = new URL('fixtures/old-client.ts', import.meta.url)
 
 test.each(oldestAndNewest(ALL_RELEASES))(
   'release %s calls, watches and lists entities by key, and observes their member',
   { timeout: INSTALL_MS },
   async (release) => {
     const build = await releasedBuild(release)
-    const file = join(folder.path, 'client.mjs')
-    writeFileSync(file, program(build))
+    const file = await releasedFixture(CLIENT, release)
     const node = async (...args: string[]): Promise<string> => await execute(process.execPath, args, folder.path)
     const greenroom = (...args: string[]): Promise<string> =>
       node(join(build, 'cli/index.ts'), ...args, '-m', mesh.mesh)

@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { type ProfileName, profiles } from '../../discovery/records/profile.ts'
 import { goneAfterMs, placementTimes } from '../../nursery/placement/placement-times.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { deadline } from '../support/headroom.ts'
 import { checkout, INSTALL_MS } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
@@ -40,13 +41,7 @@ async function place(machines: Machines, ofOwner: Side, ofHost: Side, owner = 'r
   const build = await buildOf(ofHost)
   writeFileSync(
     join(machines.directory, 'stubborn.mjs'),
-    `import { expose } from ${JSON.stringify(join(build, 'index.ts'))}
-    export function block() {
-      process.on('SIGTERM', () => {})
-      setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0), 100)
-      return process.pid
-    }
-    expose(import.meta, { block }, 'stubborn')`,
+    fixtureScript(new URL('fixtures/stubborn.ts', import.meta.url), join(build, 'index.ts')),
   )
   const up = ['up', '--mesh', 'hosts', '--name', 'alpha', '--profile', ofHost.profile]
   const host = await startProgram(join(build, 'cli/index.ts'), {

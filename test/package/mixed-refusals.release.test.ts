@@ -1,40 +1,27 @@
 // Refusals and stops between this build and the releases, each in a process of its own.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { currentActor, expose, findActors, groupMembers, openNursery, run, service } from '../../index.ts'
 import { tasks, work } from '../patterns/pool/fixtures/tasks.ts'
 import { eventually } from '../support/eventually.ts'
 import { INSTALL_MS } from '../support/installed.ts'
-import { ALL_RELEASES, oldestAndNewest, releasedBuild } from '../support/released.ts'
+import { ALL_RELEASES, oldestAndNewest, releasedFixture } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 
-const folder = useRuntimeDir()
+useRuntimeDir()
 const mesh = { mesh: 'mixed-refusals', profile: 'wan' } as const
 
 const added = (): string => currentActor().name
 const shop = expose(import.meta, { added }, 'shop')
 
-/** A replica that lacks `added`, and that can call an actor into an uncaught error. */
-const program = (build: string): string => `
-import { expose, run, sleep, waitForActor } from '${pathToFileURL(join(build, 'index.ts')).href}'
-async function crash(id) {
-  const victim = await waitForActor('victim')
-  await victim.call(id, { n: 0, act: 'reject' })
-  return await victim.call(id, { n: 1 }).catch((error) => error.name)
-}
-const modules = [expose(import.meta, { crash }, 'shop')]
-await run(() => sleep(600_000), { ...${JSON.stringify(mesh)}, name: 'released', modules, groups: ['shop'] })`
+const REPLICA = new URL('fixtures/refusing-replica.ts', import.meta.url)
 
 test.each(oldestAndNewest(ALL_RELEASES))(
   'a call that release %s refuses goes elsewhere, and that release sees a crash as a death',
   { timeout: INSTALL_MS },
   async (release) => {
-    const file = join(folder.path, 'replica.mjs')
-    writeFileSync(file, program(await releasedBuild(release)))
+    const file = await releasedFixture(REPLICA, release)
     await run(
       async () => {
         const replica = spawn(process.execPath, [file], { stdio: 'inherit' })

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { freePort, Site } from '../deploy/site.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { oldestAndNewest, releasesSince } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -12,13 +13,7 @@ const runtime = useRuntimeDir()
 expectNothingLeft()
 const { machine } = useMachines(runtime)
 
-const SHIPPER = `
-import { openPool, run } from 'greenroom'
-import { about, bank } from './bank.js'
-const ask = (pool) => pool.run(about)
-if (import.meta.main)
-  await run(async () => console.log(JSON.stringify(await openPool({ modules: [bank], on: 'alpha', size: 1 }, ask))))
-`
+const SHIPPER = fixtureScript(new URL('fixtures/bank/shipper.ts', import.meta.url))
 
 describe.each(oldestAndNewest(releasesSince('0.3.0')))('with release %s', { timeout: INSTALL_MS }, (release) => {
   test.each([

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import { oldestAndNewest, releasesSince } from '../support/released.ts'
@@ -13,78 +14,15 @@ import { asPackage } from './support/builds.ts'
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-const MEMBER = `
-import { run, sleep } from 'greenroom'
-import { accounts } from './bank.js'
-const [name, store] = process.argv.slice(2)
-async function main() {
-  console.log('serving')
-  await sleep(600_000)
-}
-await run(main, { name, store, modules: [accounts], profile: 'lan' })
-`
+const MEMBER = fixtureScript(new URL('fixtures/bank/member.ts', import.meta.url))
+const CALLER = fixtureScript(new URL('fixtures/bank/caller.ts', import.meta.url))
+const FILLER = fixtureScript(new URL('fixtures/bank/filler.ts', import.meta.url))
 
-/** Takes a key that each member serves, and calls it at both. The other member passes the call on. */
-const CALLER = `
-import { groupMembers, run, sleep, waitForActor } from 'greenroom'
-import { accounts, deposit, depositLater, read, sendBonus, servedBy } from './bank.js'
-
-async function keyServedBy(name) {
-  for (let n = 0; ; n++) {
-    const key = process.argv[2] + n
-    if ((await accounts.get(key).run(servedBy)) === name) return key
-  }
-}
-async function exercise(key, members) {
-  const inTurn = []
-  for (const member of [...members, ...members]) inTurn.push(await member.call('account#deposit', key, 1))
-  const repeated = []
-  for (const member of members) repeated.push(await member.call('account#deposit', { key, id: 'order' }, 10))
-  const burst = (member) => Array.from({ length: 20 }, () => member.call('account#deposit', key, 1))
-  await Promise.all(members.flatMap(burst))
-  return { inTurn, repeated, state: await accounts.get(key).run(read) }
-}
-/** A key gets a timer of its own, and a send from a key of the other member. */
-async function defer(key, other) {
-  await accounts.get(key).run(depositLater, 10, 1000)
-  await accounts.get(other).run(sendBonus, key, 2000)
-  while ((await accounts.get(key).run(deposit, 0)) < 3000) await sleep(50)
-  return await accounts.get(key).run(read)
-}
-async function main() {
-  while (groupMembers('entity:account').length < 2) await sleep(20)
-  const members = [await waitForActor('old'), await waitForActor('new')]
-  const [ofOld, ofNew] = [await keyServedBy('old'), await keyServedBy('new')]
-  const served = [await exercise(ofOld, members), await exercise(ofNew, members)]
-  const nested = [
-    await members[0].call('account#forward', ofOld, ofNew, 100),
-    await members[1].call('account#forward', ofNew, ofOld, 100),
-  ]
-  const deferred = await Promise.all([defer(ofOld, ofNew), defer(ofNew, ofOld)])
-  console.log(JSON.stringify({ served, nested, deferred }))
-}
-await run(main, { profile: 'lan' })
-`
-
+// The filler has made these two calls.
 const ORDER = { key: 'ada', id: 'order-1' }
 const TRANSFER = { key: 'ada', id: 'transfer-1' }
 const ADA =
   "{ cents: 5, notes: Map(1) { 2001-09-09T01:46:40.000Z => [ 1180591620717411303424n, -0, Uint8Array(2) [ 0, 255 ], 'é😀' ] } }"
-
-/** Leaves states and receipts in a store, a timer and a send that cannot succeed yet, and half of a nested call. */
-const FILLER = `
-import { run, waitForActor } from 'greenroom'
-import { accounts } from './bank.js'
-async function main() {
-  const bank = await waitForActor('bank')
-  await bank.call('account#deposit', ${JSON.stringify(ORDER)}, 5)
-  await bank.call('account#annotate', 'ada')
-  await bank.call('account#depositLater', 'bob', 0, 20)
-  await bank.call('account#sendBonus', 'ada', 'bob', 300)
-  await bank.call('account#forward', ${JSON.stringify(TRANSFER)}, 'eve', 7).catch((error) => console.log(error.message))
-}
-await run(main, { name: 'bank', store: process.argv[2], modules: [accounts], profile: 'lan' })
-`
 
 let postgres: Postgres | undefined
 beforeAll(async () => {

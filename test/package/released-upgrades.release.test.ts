@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { GREENROOM_VERSION } from '../../node/system/version.ts'
 import { freePort, Site } from '../deploy/site.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { releasesSince } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -14,14 +15,7 @@ const runtime = useRuntimeDir()
 expectNothingLeft()
 const { machine, upgrade } = useMachines(runtime)
 
-const STARTS = `
-import { appendFileSync, readFileSync } from 'node:fs'
-import { expose } from 'greenroom'
-const file = import.meta.dirname + '/starts.txt'
-appendFileSync(file, 'start;')
-export const read = () => readFileSync(file, 'utf8')
-expose(import.meta, { read }, 'starts')
-`
+const STARTS = fixtureScript(new URL('fixtures/bank/starts.ts', import.meta.url))
 
 describe.each(releasesSince('0.3.0'))('with release %s', { timeout: INSTALL_MS }, (release) => {
   test('an upgraded host keeps its deployment, the settings and the previous version', async () => {

@@ -5,6 +5,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import { type Release, releasesSince } from '../support/released.ts'
@@ -15,34 +16,7 @@ import { asPackage } from './support/builds.ts'
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-/** A replica with a schedule. With FAULTY set, it stores timers and sends, which then fail. */
-const JOBS = `
-import { entity, run, sleep } from 'greenroom'
-function note(self, text) {
-  if (process.env.FAULTY) throw new Error('declined')
-  self.state.push(text)
-}
-const noteOnce = (self, text) => note(self, text)
-const tick = (self) => void self.state.push(self.scheduledAt.getTime())
-function plan(self) {
-  self.setTimer('failing', 0, note, 'failing timer')
-  self.setTimer('parked', 0, noteOnce, 'parked timer')
-  self.setTimer('distant', 86_400_000, note, 'distant timer')
-  self.send(jobs.get('a'), note, 'failing send')
-  self.send(jobs.get('a'), noteOnce, 'parked send')
-}
-const jobs = entity(import.meta, 'job', { note, noteOnce, tick, plan }, {
-  initial: () => [],
-  retries: { noteOnce: { attempts: 1 } },
-  schedules: { tick: { cron: '* * * * * *' } },
-})
-async function main() {
-  if (process.env.FAULTY) await jobs.get('a').run(plan)
-  console.log('serving')
-  await sleep(600_000)
-}
-await run(main, { store: process.argv[2], modules: [jobs], profile: 'lan' })
-`
+const JOBS = fixtureScript(new URL('fixtures/bank/jobs.ts', import.meta.url))
 
 /** The last migration of each store in each release. */
 const MIGRATIONS: Partial<Record<Release, Record<string, number>>> = {

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { startPostgres, whyNoPostgres } from '../support/postgres.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -11,39 +12,9 @@ import { asPackage } from './support/builds.ts'
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-const COUNTERS = `
-import * as greenroom from 'greenroom'
-const add = (self) => ++self.state
-const counter = (name) => greenroom.entity(import.meta, name, { add }, { initial: () => 0 })
-const [first, old] = [counter('a'), counter('old')]
-const options = { mesh: 'studio', store: process.argv[2], profile: 'lan' }
-`
-
-/** Serves a kind, and calls one of the newer replica. */
-const OLDER = `${COUNTERS}
-await greenroom.run(async () => {
-  console.log('added', await first.get('k').run(add))
-  await greenroom.sleep(600_000)
-}, { ...options, name: 'older', modules: [old] })
-`
-
-/** Serves 100 workflows. The journal of its run has several pages before the run waits. */
-const NEWER = `${COUNTERS}
-async function count(flow) {
-  let sum = 0
-  for (let i = 0; i < 200; i++) sum += await flow.step('add', () => old.get('k').run(add))
-  await flow.receive('go')
-  return sum
-}
-const workflows = Array.from({ length: 100 }, (_, i) => greenroom.workflow(import.meta, 'count' + i, count))
-await greenroom.run(async () => {
-  const run = workflows[99].get('1')
-  console.log('serving')
-  if (await run.start()) for await (const { status } of run.watch()) if (status === 'waiting') console.log('waiting')
-  await run.signal('go')
-  console.log('result', await run.result())
-}, { ...options, name: 'newer', modules: [first, ...workflows] })
-`
+const COUNTERS = fixtureScript(new URL('fixtures/many-kinds/counters.ts', import.meta.url))
+const OLDER = fixtureScript(new URL('fixtures/many-kinds/older.ts', import.meta.url))
+const NEWER = fixtureScript(new URL('fixtures/many-kinds/newer.ts', import.meta.url))
 
 describe.for(['SQLite', 'PostgreSQL'] as const)('release 0.4.0 on %s', { timeout: INSTALL_MS }, (kind) => {
   test('works beside 100 workflows, and its export keeps their runs', async ({ skip }) => {
@@ -53,6 +24,7 @@ describe.for(['SQLite', 'PostgreSQL'] as const)('release 0.4.0 on %s', { timeout
     const [store, imported] = [await newStore('shared.db'), await newStore('imported.db')]
     const older = new BankMachine(join(runtime.path, 'old'), await asPackage('0.4.0'))
     const newer = new BankMachine(join(runtime.path, 'new'), await asPackage())
+    for (const machine of [older, newer]) machine.write('counters.js', COUNTERS)
     const oneMachine = { XDG_RUNTIME_DIR: runtime.path, XDG_STATE_HOME: runtime.path }
     const startNewer = (at: string) => newer.start(newer.write('newer.js', NEWER), [at], oneMachine)
 

@@ -1,7 +1,5 @@
 // Members of release 0.3.0 have neither `$read` nor the built-ins that list and repair work.
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { serveDashboard } from '../../../cli/dashboard/server.ts'
 import { joinMesh } from '../../../index.ts'
@@ -10,22 +8,14 @@ import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { releasedFixture } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { tills } from '../../telemetry/fixtures/tills.ts'
 import { parked, postTo, seed } from './support.ts'
 
 const folder = useRuntimeDir()
 
-const oldMember = (build: string, options: object): string => `
-import { entity, run, sleep } from '${pathToFileURL(join(build, 'index.ts')).href}'
-const pay = (self, cents) => (self.state.cents += cents)
-const tills = entity(import.meta, 'till', { pay }, { initial: () => ({ cents: 0 }) })
-async function main() {
-  console.log('serving')
-  await sleep(120_000)
-}
-await run(main, { ...${JSON.stringify(options)}, name: 'old', modules: [tills] })`
+const OLD_REPLICA = new URL('fixtures/old-replica.ts', import.meta.url)
 
 test.each(['open', 'required'] as const)(
   'an operator sees and repairs the work of release 0.3.0 where grants are %s',
@@ -34,9 +24,8 @@ test.each(['open', 'required'] as const)(
     const store = `sqlite:${join(folder.path, 'tills.db')}`
     const options = { mesh: 'mixed', profile: 'wan', logLevel: 'silent', store, grants } as const
     const opened = await seed(store, [parked('ada'), parked('bob', { id: 'second' })])
-    const file = join(folder.path, 'old.mjs')
-    writeFileSync(file, oldMember(await releasedBuild('0.3.0'), options))
-    await using old = await startProgram(file, { fromModules: true })
+    const file = await releasedFixture(OLD_REPLICA, '0.3.0')
+    await using old = await startProgram(file, { args: [JSON.stringify(options)], fromModules: true })
     await old.waitForLine('serving', 30_000)
     await using dashboard = await serveDashboard(':0', { mesh: 'mixed', act: true, intervalMs: 250 })
     const client = new Client(dashboard.url)

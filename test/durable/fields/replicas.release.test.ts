@@ -1,7 +1,4 @@
 // Queries and erasing with replicas in processes of their own, which differ in code and in release, and get killed.
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { readDeclaration } from '../../../durable/fields/declaration.ts'
 import { wholeKind } from '../../../durable/fields/stale-rows.ts'
@@ -11,7 +8,7 @@ import { eventually } from '../../support/eventually.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { releasedFixture } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { newFile } from '../store/support.ts'
 import { contentOf } from './erase-laws.ts'
@@ -19,7 +16,7 @@ import { bookings, type Code, MESH, setStatus } from './fixtures/hotel.ts'
 import { storeAt, untilRepaired } from './query-laws.ts'
 import { importStates, manyStates, range } from './support.ts'
 
-const folder = useRuntimeDir()
+useRuntimeDir()
 
 const FIXTURE = new URL('fixtures/hotel.ts', import.meta.url)
 const STEP_MS = 30_000
@@ -30,7 +27,7 @@ type Start = (name: string, code: Code) => Promise<Program>
 async function inMesh(url: string, body: (start: Start) => Promise<void>): Promise<void> {
   const replicas: Program[] = []
   const start: Start = async (name, code) => {
-    const file = code === 'old' ? await writeOldFixture() : FIXTURE
+    const file = code === 'old' ? await releasedFixture(FIXTURE, '0.4.0') : FIXTURE
     replicas.push(await startProgram(file, { args: [name, url, code], fromModules: code === 'old' }))
     await eventually(`${name} serves`, () => groupMembers('entity:booking').some((one) => one.name === name), STEP_MS)
     return replicas.at(-1)!
@@ -43,13 +40,6 @@ async function inMesh(url: string, body: (start: Start) => Promise<void>): Promi
     }
   }
   await run(main, { ...MESH, logLevel: 'error' })
-}
-
-async function writeOldFixture(): Promise<string> {
-  const file = join(folder.path, 'old.mts')
-  const library = pathToFileURL(join(await releasedBuild('0.4.0'), 'index.ts')).href
-  writeFileSync(file, readFileSync(FIXTURE, 'utf8').replace('../../../../index.ts', library))
-  return file
 }
 
 async function kill(replica: Program): Promise<void> {

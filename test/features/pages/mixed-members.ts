@@ -1,12 +1,10 @@
 // Members of this build and of a release, which serve the same kind to pages.
-import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
 import { groupMembers, waitForActor } from '../../../index.ts'
 import { named } from '../../../web/index.ts'
 import { startProgram } from '../../support/program.ts'
-import { type Release, releasedBuild } from '../../support/released.ts'
+import { type Release, releasedFixture } from '../../support/released.ts'
 import type { enter } from './fixtures/mixed-rooms.ts'
 import { openService, patiently } from './support.ts'
 
@@ -21,7 +19,7 @@ export const openSite = () =>
 /** Starts the member `old` of a release, or `new` of this build. */
 export async function startMember(folder: string, release?: Release): Promise<AsyncDisposable> {
   const name = release === undefined ? 'new' : 'old'
-  const file = release === undefined ? FIXTURE : await writeFixtureFor(FIXTURE, folder, release)
+  const file = release === undefined ? FIXTURE : await releasedFixture(FIXTURE, release)
   const member = await startProgram(file, {
     args: [name, `sqlite:${join(folder, 'halls.db')}`],
     fromModules: true,
@@ -34,14 +32,6 @@ export async function startMember(folder: string, release?: Release): Promise<As
       await member.waitForExit()
     },
   }
-}
-
-/** Returns a copy of a fixture that imports a release. */
-export async function writeFixtureFor(fixture: URL, folder: string, release: Release): Promise<string> {
-  const file = join(folder, 'old.mts')
-  const library = pathToFileURL(join(await releasedBuild(release), 'index.ts')).href
-  writeFileSync(file, readFileSync(fixture, 'utf8').replace('../../../../index.ts', library))
-  return file
 }
 
 export const untilMembers = (count: number) =>

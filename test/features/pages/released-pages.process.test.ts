@@ -7,11 +7,10 @@ import * as web from '../../../web/index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { releasedBuild, releasedFixture } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { MESH } from './fixtures/mixed-rooms.ts'
 import { fill, notes } from './fixtures/notes.ts'
-import { writeFixtureFor } from './mixed-members.ts'
 import { CAN, captureLog, collect, openService, patiently } from './support.ts'
 
 const folder = useRuntimeDir()
@@ -51,7 +50,7 @@ describe('with release 0.4.0', { timeout: INSTALL_MS }, () => {
 
   test('a page of this build works at its instance, and at its replica behind a newer instance', async () => {
     using _log = captureLog()
-    const program = await writeFixtureFor(new URL('fixtures/old-site.ts', import.meta.url), folder.path, '0.4.0')
+    const program = await releasedFixture(new URL('fixtures/old-site.ts', import.meta.url), '0.4.0')
     await run(async () => {
       const old = await startProgram(program, { args: [`sqlite:${join(folder.path, 'notes.db')}`], fromModules: true })
       const [, port] = (await old.waitForLine('port', 30_000)).split(' ')

@@ -1,15 +1,12 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { joinMesh, openNursery, openPool, readVitals, service, waitForActor } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
-import { releasedBuild } from '../../support/released.ts'
+import { releasedFixture } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { shop, who } from './fixtures/shop.ts'
 import { startReplica } from './support/replicas.ts'
@@ -52,16 +49,9 @@ test('a frozen member does not hold up the first calls of a service', async () =
 })
 
 test('an actor of the first release serves as a member, but cannot drain', { timeout: INSTALL_MS }, async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'greenroom-service-'))
-  onTestFinished(async () => await rm(folder, { recursive: true }))
-  await writeFile(
-    join(folder, 'old.mjs'),
-    `import { expose, run, sleep } from ${JSON.stringify(join(await releasedBuild(), 'index.ts'))}
-    const modules = [expose(import.meta, { who: () => 'old' }, 'shop')]
-    await run(() => (console.log('ready'), sleep(600_000)), { mesh: 'market', name: 'old', groups: ['shop'], modules })`,
-  )
+  const file = await releasedFixture(new URL('fixtures/old-shop.ts', import.meta.url), '0.1.0')
   await using _mesh = await joinMesh({ mesh: 'market' })
-  const old = await startProgram(join(folder, 'old.mjs'), { fromModules: true })
+  const old = await startProgram(file, { fromModules: true })
   await old.waitForLine('ready', 30_000)
   expect(await shops.run(who)).toBe('old')
   expect(await failureOf((await waitForActor('old')).drainActor())).toMatchObject({ code: 'NOT_ENDED' })

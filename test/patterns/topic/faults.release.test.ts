@@ -1,10 +1,11 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openNursery, run, type RunOptions } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { fixtureSource } from '../../support/fixture-source.ts'
 import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
@@ -76,8 +77,8 @@ test(
     const index = join(await releasedBuild('0.2.0'), 'index.ts')
     writeFileSync(join(runtimeDir.path, 'package.json'), '{ "name": "news", "type": "module" }')
     for (const name of ['member', 'news']) {
-      const source = readFileSync(new URL(`fixtures/${name}.ts`, import.meta.url), 'utf8')
-      writeFileSync(join(runtimeDir.path, `${name}.ts`), source.replace('../../../../index.ts', index))
+      const source = fixtureSource(new URL(`fixtures/${name}.ts`, import.meta.url), index)
+      writeFileSync(join(runtimeDir.path, `${name}.ts`), source)
     }
     await using old = await startMember({ profile: 'lan' }, { fromModules: true }, join(runtimeDir.path, 'member.ts'))
     await using current = await startMember({ profile: 'lan' })
