@@ -1,4 +1,3 @@
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -8,18 +7,10 @@ import { greenroom, greenroomProcess, startGreenroom } from '../support/greenroo
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-const index = new URL('../../../index.ts', import.meta.url).href
-
-function programOf(code: string): string {
-  const file = join(runtime.path, 'program.ts')
-  writeFileSync(file, `import { currentActor, discovery, run, sleep } from '${index}'\n${code}`)
-  return file
-}
+const programOf = (name: string): string => join(import.meta.dirname, `fixtures/run/${name}.ts`)
 
 test('greenroom run starts a program in the mesh, passes its arguments and returns its exit code', async () => {
-  const file = programOf(`
-    await run(() => console.log(discovery.snapshot().mesh, currentActor().name, ...process.argv.slice(2)), { name: 'soloist' })
-    process.exitCode = 7`)
+  const file = programOf('soloist')
   expect(await greenroomProcess('run', '--mesh', 'stage', file, '--loud', 'twice')).toEqual({
     code: 7,
     stdout: 'stage soloist --loud twice',
@@ -28,13 +19,13 @@ test('greenroom run starts a program in the mesh, passes its arguments and retur
 })
 
 test("greenroom run loads the program's library from the command's bundle", async () => {
-  const file = programOf(`console.log(import.meta.resolve('${index}'))`)
+  const file = programOf('print-library')
   const { stdout } = await greenroomProcess('run', file)
   expect(stdout).toMatch(/\/index\.mjs$/)
 })
 
 test("arguments after the file reach the program unchanged, as in the help's example", async () => {
-  const file = programOf('console.log(JSON.stringify(process.argv.slice(2)))')
+  const file = programOf('print-arguments')
   const { stdout: help } = await greenroom('help', 'run')
   const [, example = ''] = /^ *greenroom (run --mesh .*)$/m.exec(help) ?? []
   const given = example.split(' ').map((word) => (word === 'worker.ts' ? file : word))
@@ -46,11 +37,7 @@ test("arguments after the file reach the program unchanged, as in the help's exa
 })
 
 test('greenroom run forwards SIGTERM to its program', async () => {
-  const file = programOf(`
-    await run(async () => {
-      console.log('it plays')
-      await sleep(60_000)
-    })`)
+  const file = programOf('sleeper')
   const program = await startGreenroom('run', '--mesh', 'stage', file)
   await program.waitForLine('it plays')
   program.kill('SIGTERM')

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-
-const index = new URL('../../../index.ts', import.meta.url).href
+import { join, relative } from 'node:path'
+import { fixtureSource } from '../../support/fixture-source.ts'
+import { checkout } from '../../support/installed.ts'
 
 export const UP = ['up', '--name', 'one', '--listen', '127.0.0.1:0', '--allow-code', '--profile', 'lan']
 export const DEPOSIT = ['call', 'bank', 'account#deposit', 'ada', '5']
@@ -13,10 +13,7 @@ export function writeProject(parent: string): string {
   writeFileSync(join(folder, 'package.json'), '{ "name": "bank", "type": "module" }')
   writeFileSync(
     join(folder, 'bank.ts'),
-    // A checkout has no dist/, and a computed import is not shipped.
-    `const { entity } = await import(String('${index}'))
-    const deposit = (self, cents) => (self.state.cents += cents)
-    export const accounts = entity(import.meta, 'account', { deposit }, { initial: () => ({ cents: 0 }) })`,
+    fixtureSource(new URL('fixtures/deployed-bank.ts', import.meta.url), relative(folder, join(checkout, 'index.ts'))),
   )
   return join(folder, 'bank.ts')
 }

@@ -1,6 +1,7 @@
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { expect, test, vi } from 'vitest'
 import { threadEnvironment } from '../../../node/system/platform.ts'
+import { fixtureScript } from '../../support/fixture-source.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { newFile } from './support.ts'
@@ -9,12 +10,9 @@ useRuntimeDir()
 
 test('node --watch serves entities from SQLite, and keeps them over a save', async () => {
   const main = newFile('main.mjs')
-  const server = new URL('../fixtures/watched-server.ts', import.meta.url).href
-  writeFileSync(
-    main,
-    `await (await import(${JSON.stringify(server)})).serve(${JSON.stringify(`sqlite:${newFile()}`)})\n`,
-  )
-  const watcher = await startProgram(main, { nodeArgs: ['--watch'], fromModules: true })
+  const server = new URL('../fixtures/watched-server.ts', import.meta.url)
+  writeFileSync(main, fixtureScript(server, import.meta.resolve('../../../index.ts')))
+  const watcher = await startProgram(main, { args: [`sqlite:${newFile()}`], nodeArgs: ['--watch'], fromModules: true })
   try {
     await watcher.waitForLine('visits 1', 30_000)
     appendFileSync(main, '// saved\n')

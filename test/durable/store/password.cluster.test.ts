@@ -1,5 +1,6 @@
-import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { describe, expect, test, vi } from 'vitest'
 import { greenroomInProcess, greenroomWith, type Ran } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -12,27 +13,11 @@ import { DEPOSIT, UP, writeProject } from './bank-project.ts'
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
-const index = new URL('../../../index.ts', import.meta.url).href
 const PASSWORD = 'Kq7right@/Zx9tail'
 /** Its parts look the same in a URL. */
 const SECRETS = ['Kq7right', 'Zx9tail']
 const REFUSED = 'password authentication failed'
-
-/** Prints all that a member can learn of the others, and the errors of two starts with all their causes. */
-const PROBE = `
-  import { inspect } from 'node:util'
-  import { observeMesh, openNursery, run } from '${index}'
-  import { accounts } from '${new URL('./bank.ts', import.meta.url).href}'
-  const print = (value) => console.log(inspect(value, { depth: null, showHidden: true, maxStringLength: null, maxArrayLength: null }))
-  await run(async () => {
-    await openNursery(async (nursery) => {
-      await nursery.startActor('teller', { modules: [accounts] })
-      nursery.cancel()
-    }).catch(print)
-    await using observer = await observeMesh()
-    print(await observer.snapshot())
-  })
-  await run(() => {}, { modules: [accounts] }).catch(print)`
+const PROBE = fileURLToPath(new URL('fixtures/print-all.ts', import.meta.url))
 
 /** Reads all files below a folder. It follows no link, since one leads to the library. */
 function filesIn(folder: string, files = new Map<string, string>()): Map<string, string> {
@@ -86,8 +71,6 @@ describe.skipIf(process.platform !== 'linux' || whyNoPostgres())("a store's pass
     const processes = watchProcesses()
     const project = writeProject(runtime.path)
     const deploy = ['deploy', project, '--on', 'one', '--trial', '0']
-    const probe = join(runtime.path, 'probe.ts')
-    writeFileSync(probe, PROBE)
     vi.stubEnv('GREENROOM_STORE', postgres.url)
     vi.stubEnv('GREENROOM_MESH', 'shop')
 
@@ -105,7 +88,7 @@ describe.skipIf(process.platform !== 'linux' || whyNoPostgres())("a store's pass
       await search([5], REFUSED, ...DEPOSIT, '--stack', '--json')
       await search([1], REFUSED, 'entities', '--json')
       await search([1], REFUSED, ...deploy)
-      await searchProcess(0, REFUSED, 'run', probe)
+      await searchProcess(0, REFUSED, 'run', PROBE)
       await searchViews()
 
       const pids = processes.list().map(({ pid }) => pid)

@@ -17,7 +17,7 @@ test("a pool runs the program's pinned code from the host's store, after one upl
     expect(await pool.run(shop.file)).toContain(join(directory.path, 'alpha', 'state'))
     expect(await pool.run(shop.read, 'data/hours.txt')).toBe('9 to 5')
     const { cause } = (await failureOf(pool.run(shop.fail))) as RemoteActorError
-    expect(decodeURI((cause as Error).stack!)).toContain(`${shop.folder}/shop.ts:9:9`)
+    expect(decodeURI((cause as Error).stack!)).toContain(`${shop.folder}/shop.ts:11:9`)
   })
   shop.write('price.ts', 'export const PRICE: number = 30')
   const later = await openNursery(

@@ -8,6 +8,7 @@ import { observeMesh, type Portal } from '../../../index.ts'
 import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { fixtureSource } from '../../support/fixture-source.ts'
 import { deadline } from '../../support/headroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -22,44 +23,6 @@ const FILES = {
   await null
   throw new RangeError('no rate for ' + item)
 }`,
-  'lib/tax.ts': `export function tax(net: number): number {
-  const gross = net * 2
-  return gross
-}`,
-  'shop.ts': `// The tests name this file's lines.
-import { breakpoint, expose } from 'greenroom'
-import { rate } from 'rates'
-
-export function price(item: string): number {
-  throw new RangeError('no price for ' + item)
-}
-export async function load(): Promise<void> {
-  await new Promise((_, reject) => setTimeout(reject, 1, new Error('late')))
-}
-export async function wait(apples: number): Promise<void> {
-  await breakpoint()
-}
-export function halt(count: number): number {
-  debugger
-  return count
-}
-export function spin(): void {
-  console.log('spinning')
-  while (Date.now() > 0);
-}
-export async function total(net: number): Promise<number> {
-  return (await import('./lib/tax.ts')).tax(net)
-}
-export const shop = expose(import.meta, { price, load, wait, halt, spin, total, rate }, 'shop')`,
-  'main.ts': `import { openNursery, run, sleep } from 'greenroom'
-import { price, shop } from './shop.ts'
-
-await run(() => openNursery(async (nursery) => {
-  const miner = await nursery.startActor('miner', { on: 'alpha', modules: [shop] })
-  if (process.argv[2] === 'fail') console.log('cost', await miner.run(price, 'gold'))
-  else console.log('serving'), await sleep(600_000)
-  nursery.cancel()
-}), { mesh: '${MESH}', ship: true })`,
 }
 
 describe.skipIf(process.platform !== 'linux')('debugging shipped code', { timeout: deadline(90_000) }, () => {
@@ -69,9 +32,12 @@ describe.skipIf(process.platform !== 'linux')('debugging shipped code', { timeou
 
   beforeEach(() => {
     project = join(directory.path, 'Zoë (shop)')
-    for (const [path, text] of Object.entries(FILES)) {
+    const files = new Map(Object.entries(FILES))
+    for (const path of ['main.ts', 'shop.ts', 'lib/tax.ts'])
+      files.set(path, fixtureSource(new URL(`fixtures/shipped/${path}`, import.meta.url), relative(project, LIBRARY)))
+    for (const [path, text] of files) {
       mkdirSync(dirname(join(project, path)), { recursive: true })
-      writeFileSync(join(project, path), text.replace('greenroom', relative(project, LIBRARY)))
+      writeFileSync(join(project, path), text)
     }
   })
 

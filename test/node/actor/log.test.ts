@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { InvalidArgument } from '../../../node/errors/errors.ts'
@@ -113,22 +114,12 @@ describe('DEBUG', () => {
 })
 
 test.each([
-  ['log.error(line)', 0, 'went on, 0 listeners'],
+  ['log', 0, 'went on, 0 listeners'],
   // whoever writes to it directly gets Node's own answer
-  ['process.stderr.write(line)', 1, ''],
+  ['directly', 1, ''],
 ])('a line that stderr rejects is dropped without ending the process: %s', async (write, code, said) => {
-  const log = new URL('../../../node/actor/log.ts', import.meta.url).href
-  const program = `
-    import { setTimeout } from 'node:timers/promises'
-    import { areaLog } from '${log}'
-    const log = areaLog('test')
-    for (let i = 0; i < 20; i++) {
-      const line = 'line ' + i
-      ${write}
-      await setTimeout(2)
-    }
-    process.stdout.write('went on, ' + process.stderr.listenerCount('error') + ' listeners')`
-  const child = spawn(process.execPath, ['--input-type=module', '-e', program], { stdio: ['ignore', 'pipe', 'pipe'] })
+  const program = fileURLToPath(new URL('fixtures/write-lines.ts', import.meta.url))
+  const child = spawn(process.execPath, [program, write], { stdio: ['ignore', 'pipe', 'pipe'] })
   child.stderr.destroy()
   const [stdout, [exitCode]] = await Promise.all([text(child.stdout), once(child, 'exit')])
   expect([exitCode, stdout]).toEqual([code, said])

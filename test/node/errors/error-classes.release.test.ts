@@ -17,14 +17,8 @@ test('a built package and its sources recognise each other’s errors', { timeou
     encoding: 'utf8',
   })
   expect(built.stdout + built.stderr).toBe('')
-  const program = `
-      import { Cancelled as Built, registerError as registerBuilt } from '${pathToFileURL(join(folder, 'dist/index.js')).href}'
-      import { Cancelled, registerError } from '${pathToFileURL(join(root, 'index.ts')).href}'
-      const there = class SoldOut extends Error {}, here = class SoldOut extends Error {}
-      registerBuilt(there)
-      registerError(here)
-      console.log(Built !== Cancelled, new Built('a', 'b') instanceof Cancelled, new there() instanceof here)
-    `
-  const { stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })
+  const program = fileURLToPath(new URL('fixtures/two-copies.ts', import.meta.url))
+  const library = pathToFileURL(join(folder, 'dist/index.js')).href
+  const { stdout, stderr } = spawnSync(process.execPath, [program, library], { encoding: 'utf8' })
   expect(stdout + stderr).toBe('true true true\n')
 })

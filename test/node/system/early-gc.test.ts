@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { beforeEach, expect, test } from 'vitest'
 import { ownProcess } from '../../../node/system/process-tuning.ts'
@@ -45,17 +46,9 @@ test('unused buffers are collected every BYTES_PER_COLLECTION, without a collect
 test.each(['--no-expose-gc', '--expose-gc', '--expose-gc-as=sweep'])(
   "early collection leaves V8's flags as they were under %s",
   async (flag) => {
-    const program = `
-      import { cachedDataVersionTag } from 'node:v8'
-      import { runInNewContext } from 'node:vm'
-      import { BYTES_PER_COLLECTION, noteBuffer } from '${import.meta.resolve('../../../node/system/early-gc.ts')}'
-      // The tag is a hash of V8's flags.
-      const show = () => console.log(cachedDataVersionTag(), typeof gc, runInNewContext('typeof gc + typeof sweep'))
-      show()
-      noteBuffer(BYTES_PER_COLLECTION)
-      show()`
+    const program = fileURLToPath(new URL('fixtures/show-flags.ts', import.meta.url))
     const env = { ...process.env, GREENROOM_EARLY_GC: 'on' }
-    const { stdout } = await promisify(execFile)(process.execPath, [flag, '--input-type=module', '-e', program], {
+    const { stdout } = await promisify(execFile)(process.execPath, [flag, program], {
       env,
     })
     const [before, after] = stdout.split('\n')

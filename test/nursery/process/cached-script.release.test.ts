@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
+import { fixtureScript } from '../../support/fixture-source.ts'
 
 /** Long enough that to have it compiled, or not, shows in the size of the cache. */
 const SCRIPT = `(() => {
@@ -29,23 +30,7 @@ describe('the compile cache of the boot script', () => {
     writeFileSync(join(folder, 'library.js'), SCRIPT)
     writeFileSync(
       join(folder, 'boot.mjs'),
-      `import { readFileSync } from 'node:fs'
-       import { once } from 'node:events'
-       import { isMainThread, Worker } from 'node:worker_threads'
-       import { ownProcess, runCached } from './cached-script.ts'
-       ownProcess(process.argv[1].endsWith('boot.mjs') ? 'child' : 'program')
-       const source = readFileSync(new URL('./library.js', import.meta.url), 'latin1')
-       const sources = [{ code: '0', filename: 'first.js' }, { code: source, filename: 'library.js' }]
-       const library = runCached(sources, 'library-' + (process.argv[3] ?? 'hash'))[1]()
-       const run = (names) => names.split(',').filter(Boolean).forEach((name) => console.log(library[name](1)))
-       run(process.argv[2])
-       if (process.argv[4] === 'stay') {
-         process.stdin.resume().on('close', () => run(process.argv[5]))
-         setTimeout(() => {}, 60_000).unref()
-       }
-       if (process.argv[4] === 'thread' && isMainThread)
-         await once(new Worker(new URL('./boot.mjs', import.meta.url), { argv: process.argv.slice(2) }), 'exit')
-       if (process.argv[4] === 'fail') process.exit(1)`,
+      fixtureScript(new URL('fixtures/cached-boot.ts', import.meta.url)).replace('../../../../startup/bundle/', './'),
     )
   })
   afterEach(() => rmSync(folder, { recursive: true, force: true }))

@@ -12,13 +12,14 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { ActorTree } from '../../../nursery/events/actor-tree.ts'
 import { MAX_BUNDLES } from '../../../nursery/process/child-entry.ts'
 import { showTree } from '../../../nursery/inspect/show-tree.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import type { Probe } from './fixtures/probe-module.ts'
 
 const TREE: ActorTree = {
   name: 'opera',
@@ -37,6 +38,12 @@ const TREE: ActorTree = {
 }
 
 expectNothingLeft()
+
+async function probe(name: Probe, ...args: string[]): Promise<string> {
+  const program = fileURLToPath(new URL('fixtures/probe-module.ts', import.meta.url))
+  const { stdout } = await promisify(execFile)(process.execPath, [program, name, ...args])
+  return stdout
+}
 
 describe('the bundle of a copy of the sources', () => {
   const project = fileURLToPath(new URL('../../..', import.meta.url))
@@ -74,10 +81,7 @@ describe('the bundle of a copy of the sources', () => {
 
   /** What a child of a program that starts now would run. */
   async function entry(): Promise<string> {
-    const from = pathToFileURL(join(copy, 'nursery', 'process', 'child-entry.ts')).href
-    const code = `const entry = await import('${from}'); await entry.prepareChildEntry(); console.log(entry.childEntry())`
-    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', code])
-    return stdout.trim()
+    return await probe('entry', join(copy, 'nursery', 'process', 'child-entry.ts'))
   }
 
   test('is made once, also by programs that start at the same time', async () => {
@@ -88,24 +92,14 @@ describe('the bundle of a copy of the sources', () => {
   })
 
   test('keeps the names of the error classes, also of those that have namesakes in other packages', async () => {
-    const index = pathToFileURL(join(dirname(await entry()), 'index.mjs')).href
-    const script = `
-      const renamed = Object.entries(await import(${JSON.stringify(index)}))
-        .filter(([, value]) => value?.prototype instanceof Error)
-        .map(([name, Class]) => [name, Class.name])
-      console.log(JSON.stringify(renamed))`
-    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script])
+    const stdout = await probe('errorNames', join(dirname(await entry()), 'index.mjs'))
     const names = JSON.parse(stdout) as [string, string][]
     expect(names.map(([name]) => name)).toContain('InvalidArgument')
     expect(names.filter(([exported, name]) => exported !== name)).toEqual([])
   })
 
   test('installs no child handlers in a process that merely imports it', async () => {
-    const index = pathToFileURL(join(dirname(await entry()), 'index.mjs')).href
-    const script = `
-      await import(${JSON.stringify(index)})
-      console.log(process.eventNames().filter((name) => /^SIG|uncaught|unhandled|message/.test(String(name))).join())`
-    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script])
+    const stdout = await probe('handlers', join(dirname(await entry()), 'index.mjs'))
     expect(stdout.trim()).toBe('')
   })
 
@@ -122,12 +116,9 @@ describe('the bundle of a copy of the sources', () => {
     const folder = dirname(await entry())
     const code = readFileSync(join(folder, 'library.js'), 'latin1')
     expect(/[^\0-\x7f]/.exec(code)?.[0]).toBeUndefined()
-    const tree = pathToFileURL(join(folder, 'nursery', 'inspect', 'show-tree.mjs')).href
+    const tree = join(folder, 'nursery', 'inspect', 'show-tree.mjs')
     expect(code).toContain('\\u251c')
-    const script = `
-      const { showTree } = await import(${JSON.stringify(tree)})
-      process.stdout.write(showTree(${JSON.stringify({ ...TREE, cancelled: 'nobody' })}))`
-    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script])
+    const stdout = await probe('tree', tree, JSON.stringify({ ...TREE, cancelled: 'nobody' }))
     expect(stdout).toBe(showTree({ ...TREE, cancelled: 'nobody' }))
     expect(showTree(TREE)).toContain('├')
   })

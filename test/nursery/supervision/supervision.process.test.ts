@@ -27,6 +27,7 @@ import { outsideScopes } from '../../../node/scopes/cancel-scope.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { fixtureSource } from '../../support/fixture-source.ts'
 import { deadline } from '../../support/headroom.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 import { within } from '../../support/within.ts'
@@ -142,7 +143,7 @@ describe('the portal of a restarted actor', () => {
     const folder = mkdtempSync(join(tmpdir(), 'greenroom-once-'))
     const file = join(folder, 'once.ts')
     const index = new URL('../../../index.ts', import.meta.url).href
-    writeFileSync(file, `import { expose } from '${index}'\nexpose(import.meta, {}, 'once')\n`)
+    writeFileSync(file, fixtureSource(new URL('fixtures/once.ts', import.meta.url), index))
     const once = { url: pathToFileURL(file).href, namespace: 'once' }
     const error = await failureOf(
       openNursery(

@@ -14,6 +14,7 @@ import {
   watchActors,
 } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { fixtureScript } from '../../support/fixture-source.ts'
 import { within } from '../../support/within.ts'
 
 expectNothingLeft()
@@ -68,12 +69,7 @@ test('a refused second run leaves the first one working', async () => {
 
 test('a program run by node -e can start process and thread actors', async () => {
   const index = new URL('../../../index.ts', import.meta.url).href
-  const program = `import { openNursery, run } from '${index}'
-    await run(() => openNursery(async (nursery) => {
-      for (const startMethod of ['process', 'thread'])
-        console.log((await nursery.startActor(startMethod, { startMethod })).name)
-      nursery.cancel()
-    }))`
+  const program = fixtureScript(new URL('fixtures/two-actors.ts', import.meta.url), index)
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type', 'module', '-e', program])
   expect(stdout).toBe('process\nthread\n')
 })

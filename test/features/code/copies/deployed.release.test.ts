@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Host, useStudio } from '../../../deploy/studio.ts'
 import { command } from '../../../deploy/support.ts'
+import { fixtureScript } from '../../../support/fixture-source.ts'
 
 const studio = useStudio()
 
@@ -19,10 +20,7 @@ test('a deployment that rewrote its module passes the stored one on to a pool on
 test('a user who follows the advice keeps the uploads, also after an undeploy and leave', async () => {
   await using alpha = await new Host(studio, 'alpha', []).start()
   const deploy = async (edition: string, ...flags: string[]): Promise<string> => {
-    const script = `import fs from 'node:fs'
-      fs.mkdirSync('uploads', { recursive: true })
-      fs.writeFileSync('uploads/${edition}', '${edition}')
-      setInterval(() => {}, 1000)`
+    const script = fixtureScript(new URL('fixtures/uploader.ts', import.meta.url)).replaceAll('EDITION', edition)
     writeFileSync(join(studio.project.folder, 'server.js'), script)
     const { stdout, stderr } = await command(0, 'deploy', studio.project.folder, '--name', 'shop', ...flags)
     return stdout + stderr

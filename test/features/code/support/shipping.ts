@@ -15,25 +15,11 @@ import {
 import { redirectLogs } from '../../../../node/actor/log.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { failureOf } from '../../../support/failure-of.ts'
+import { fixtureSource } from '../../../support/fixture-source.ts'
 import { checkout } from '../../../support/installed.ts'
 import { machineIn, type Member, startMember } from '../../grants/support/members.ts'
 
-const MAIN = `
-import { readFileSync } from 'node:fs'
-import { expose, openNursery, waitForActor } from 'GREENROOM'
-import { PRICE } from './price.ts'
-export const price = (): number => PRICE
-export const file = (): string => import.meta.filename
-export const read = (name: string): string => readFileSync(new URL(name, import.meta.url), 'utf8')
-export function fail(): never {
-  throw new RangeError('sold out')
-}
-export async function priceOn(on?: string): Promise<unknown> {
-  if (on !== undefined) await waitForActor(on)
-  return await openNursery(async (nursery) => await (await nursery.runInActor({ name: 'nested', on }, price)).result())
-}
-export const shop = expose(import.meta, { price, file, read, fail, priceOn }, 'NAMESPACE')
-`
+const SHOP = new URL('../fixtures/shop/shop.ts', import.meta.url)
 
 export interface Shop {
   readonly folder: string
@@ -56,8 +42,8 @@ export async function newShop(directory: string, files: Record<string, string | 
   }
   const all = {
     'package.json': JSON.stringify({ name: 'shop', type: 'module', greenroom: { include: ['data/**'] } }),
-    'price.ts': 'export const PRICE: number = 20',
-    'shop.ts': MAIN.replace('GREENROOM', relative(folder, join(checkout, 'index.ts'))).replace('NAMESPACE', id),
+    'price.ts': fixtureSource(new URL('price.ts', SHOP)),
+    'shop.ts': fixtureSource(SHOP, relative(folder, join(checkout, 'index.ts'))).replace('NAMESPACE', id),
     ...files,
   }
   for (const [name, content] of Object.entries(all)) write(name, content)

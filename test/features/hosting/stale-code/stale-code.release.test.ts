@@ -9,6 +9,7 @@ import { shows } from '../../../cli/support/watched.ts'
 import { hosted } from '../../../nursery/spawn/fixtures/released-host.ts'
 import { expectNothingLeft } from '../../../support/expect-nothing-left.ts'
 import { failureOf } from '../../../support/failure-of.ts'
+import { fixtureScript } from '../../../support/fixture-source.ts'
 import { INSTALL_MS } from '../../../support/installed.ts'
 import { startProgram } from '../../../support/program.ts'
 import { releasedBuild, releasesBefore } from '../../../support/released.ts'
@@ -93,16 +94,7 @@ test('doctor and watch show a difference until it is fixed', async () => {
 test('run --stale-code reaches children and placed actors, and a wrong word is refused', async () => {
   const files = {
     ...shopFiles(),
-    'main.js': `
-      import { expose, openNursery, run, waitForActor } from '${LIBRARY}'
-      import { price } from './shop.js'
-      const once = (on, ...call) => openNursery(async (n) => (await n.runInActor({ name: 'step', on }, ...call)).result())
-      export async function step(on, ...rest) {
-        if (on !== undefined) await waitForActor(on)
-        return await (rest.length > 0 ? once(on, step, ...rest) : once(on, price))
-      }
-      expose(import.meta, { step })
-      if (import.meta.main) await run(async () => console.log(await step(undefined, 'beta', 'alpha')), { profile: 'wan' })`,
+    'main.js': fixtureScript(new URL('fixtures/chain.ts', import.meta.url), LIBRARY),
   }
   const main = join(checkOut(files), 'main.js')
   await run(async () => {
