@@ -3,7 +3,7 @@ import { wallTime } from '../../node/scopes/clock.ts'
 import { findHolder } from '../store/holds.ts'
 import { loadEach } from '../store/load-each.ts'
 import type { Store, StoreRequest, StoreResult, StoreWrite, TimerEntry } from '../store/store.ts'
-import { isParked } from '../store/timer-status.ts'
+import { isParked, isWork } from '../store/timer-status.ts'
 import { untilAccepted, writeOver } from './contended-write.ts'
 import { statusOf } from './read-work.ts'
 import type { WorkAct, WorkOutcome } from './work.ts'
@@ -55,7 +55,7 @@ async function loadTargets(store: Store, targets: readonly Target[], needsState:
   const loaded: Loaded = { timers: [], rows: new Map() }
   for await (const result of loadEach(store, wanted)) {
     const { timer } = result
-    if (timer === undefined || !targets.some(({ id }) => id === timer.id)) continue
+    if (timer === undefined || !isWork(timer) || !targets.some(({ id }) => id === timer.id)) continue
     const { body: _body, ...entry } = timer
     loaded.timers.push(entry)
     if (!loaded.rows.has(timer.path)) loaded.rows.set(timer.path, result)

@@ -9,7 +9,7 @@ import { ERASED_RESULT, pathOf, STORE_PAGE } from '../store/format.ts'
 import type { TextRange } from '../store/store-queries.ts'
 import { type Store, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
-import { claimOf } from '../store/timer-status.ts'
+import { isWork, readTimer } from '../store/timer-status.ts'
 import { descendantsOf, sendsAtDeletion } from '../workflow/erase-runs.ts'
 
 /** How often `erase` goes over its keys while calls keep writing them. It then fails with `ENTITY_BUSY`. @limit Internal */
@@ -76,7 +76,7 @@ async function* eraseUntilEmpty(eraser: Eraser, paths: TextRange): AsyncGenerato
   return false
 }
 
-/** They go first, so that the keys become quiet. */
+/** Erases the timers, sends and journals of the paths. They go before the rows, so that the keys become quiet. */
 async function* eraseTimers(
   store: Store,
   paths: TextRange,
@@ -86,8 +86,8 @@ async function* eraseTimers(
     await currentScope().checkpoint()
     const timers = await store.eraseTimers!(paths)
     outcome.hadAny ||= timers.length > 0
-    outcome.wasRunning ||= timers.some((timer) => claimOf(timer) !== undefined)
-    yield { ...NOTHING_ERASED, timers: timers.length }
+    outcome.wasRunning ||= timers.some((timer) => readTimer(timer).type === 'running')
+    yield { ...NOTHING_ERASED, timers: timers.filter(isWork).length }
     // Waiting for an empty answer would never end while sends keep arriving.
     if (timers.length < STORE_PAGE) return outcome
   }

@@ -1,17 +1,11 @@
 // Finds timers and sends with the methods that every store has.
 import { duePages } from '../store/due-pages.ts'
 import { type BulkStore, splitPath, STORE_PAGE } from '../store/format.ts'
-import { isWork } from '../store/pages.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
-import { isParked, PARKED_DUE } from '../store/timer-status.ts'
+import { DUE_BOUNDS, isParked, isWork } from '../store/timer-status.ts'
 
 /** Timers of a kind that a replica searches for those of one key, if its store cannot list them. @limit Internal */
 const MAX_SEARCHED_TIMERS = 20_000
-
-/** Only pages are due later. */
-const END_OF_TIME = PARKED_DUE
-/** Every id comes after the empty one. */
-const BEFORE_PARKED = { due: PARKED_DUE, id: '' }
 
 export interface FoundTimers {
   readonly timers: TimerEntry[]
@@ -20,7 +14,7 @@ export interface FoundTimers {
 }
 
 export function parkedPages(store: Store, kinds: readonly string[]): AsyncGenerator<TimerEntry[]> {
-  return duePages(store, kinds, END_OF_TIME, BEFORE_PARKED)
+  return duePages(store, kinds, DUE_BOUNDS.lastParked, DUE_BOUNDS.beforeParked)
 }
 
 /** Yields all parked work, and then all that is failing. Each comes once, also if the caller retries it meanwhile. */
@@ -29,7 +23,7 @@ export async function* failingPages(store: Store, kinds: readonly string[]): Asy
   if (first.length < STORE_PAGE) return yield first.toSorted(parkedFirst)
   const seen = new Set<string>()
   // The second pass goes to the end, to find work that was parked after the first.
-  for (const pages of [parkedPages(store, kinds), duePages(store, kinds, END_OF_TIME)]) {
+  for (const pages of [parkedPages(store, kinds), duePages(store, kinds, DUE_BOUNDS.lastParked)]) {
     for await (const page of pages) {
       const fresh = page.filter(({ id, attempts }) => attempts > 0 && !seen.has(id))
       for (const { id } of fresh) seen.add(id)
@@ -40,7 +34,7 @@ export async function* failingPages(store: Store, kinds: readonly string[]): Asy
 
 /** Yields all work of a kind. */
 export function allPages(store: Store, kind: string): AsyncGenerator<TimerEntry[]> {
-  return duePages(store, [kind], END_OF_TIME)
+  return duePages(store, [kind], DUE_BOUNDS.lastParked)
 }
 
 /** Up to 1,000 parked and 1,000 failing timers of each kind. It reads no others, so a replica can ask often. */
@@ -51,7 +45,7 @@ export async function firstFailing(store: Store, kinds: readonly string[]): Prom
   for (const kind of kinds) {
     const failing = kinds.length === 1 ? first : await store.failing([kind])
     pages.push(failing.filter((timer) => !isParked(timer)))
-    pages.push(await store.due([kind], END_OF_TIME, BEFORE_PARKED))
+    pages.push(await store.due([kind], DUE_BOUNDS.lastParked, DUE_BOUNDS.beforeParked))
   }
   return { timers: distinct(pages.flat()), isComplete: pages.every(({ length }) => length < STORE_PAGE) }
 }
@@ -75,7 +69,7 @@ export async function timersOfKey(
 async function searchKind(store: Store, path: string): Promise<FoundTimers> {
   const timers: TimerEntry[] = []
   let searched = 0
-  for await (const page of duePages(store, [splitPath(path).kind], END_OF_TIME)) {
+  for await (const page of duePages(store, [splitPath(path).kind], DUE_BOUNDS.lastParked)) {
     timers.push(...page.filter((timer) => timer.path === path))
     searched += page.length
     if (searched >= MAX_SEARCHED_TIMERS) return { timers, isComplete: false }

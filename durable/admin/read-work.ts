@@ -3,7 +3,7 @@ import { fromBytes, splitPath, unescapeText } from '../store/format.ts'
 import { loadEach } from '../store/load-each.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
 import { tryUnpackCall } from '../store/stored-call.ts'
-import { claimOf, isParked, lastErrorOf } from '../store/timer-status.ts'
+import { readTimer } from '../store/timer-status.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import type { Work, WorkStatus } from './work.ts'
 
@@ -27,14 +27,16 @@ export async function reloadTimers(
   return found
 }
 
-/** The store cannot tell that a replica has died, so an attempt counts as running until its timeout. */
+/** The status that operators see. The store cannot tell that a replica has died, so an attempt counts as running until its timeout. */
 export function statusOf(timer: TimerEntry): WorkStatus {
-  if (isParked(timer)) return 'parked'
-  if ((claimOf(timer)?.until ?? 0) > wallTime()) return 'running'
+  const status = readTimer(timer)
+  if (status.type === 'parked') return 'parked'
+  if (status.type === 'running' && status.claim.until > wallTime()) return 'running'
   return timer.attempts > 0 ? 'failing' : 'waiting'
 }
 
 export function workOf(timer: TimerWithFunction): Work {
+  const status = readTimer(timer)
   return {
     key: splitPath(timer.path).key,
     work: unescapeText(timer.name),
@@ -42,7 +44,7 @@ export function workOf(timer: TimerWithFunction): Work {
     function: timer.function ?? null,
     status: statusOf(timer),
     attempts: timer.attempts,
-    due: isParked(timer) ? null : timer.due,
-    error: withoutHiddenValues(lastErrorOf(timer)) || null,
+    due: 'at' in status ? status.at : null,
+    error: withoutHiddenValues(status.lastError) || null,
   }
 }

@@ -9,6 +9,7 @@ import { describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Kind } from '../kind/kind.ts'
+import { ownReplicaId } from '../routing/replica-id.ts'
 import { hasStore } from '../routing/store-group.ts'
 import { storeTask } from '../store/retry-log.ts'
 import type { FieldLayout, StoredFields } from '../store/store-queries.ts'
@@ -203,8 +204,8 @@ export class FieldUpkeep {
   }
 
   #name(): string {
-    const { self, discovery } = this.#runtime
-    return `${self.id} ${discovery.state.registry.get(self.id)?.inc ?? 0}`
+    const { peerId, inc } = ownReplicaId(this.#runtime)
+    return `${peerId} ${inc}`
   }
 }
 

@@ -4,9 +4,10 @@ import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { firstFailing } from '../admin/find-work.ts'
 import { reloadTimers, type TimerWithFunction } from '../admin/read-work.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
-import { splitPath, TIMER_PREFIX, unescapeText } from '../store/format.ts'
+import { splitPath } from '../store/format.ts'
 import type { Store } from '../store/store.ts'
-import { isParked, lastErrorOf } from '../store/timer-status.ts'
+import { sourceOf } from '../store/timer-names.ts'
+import { isParked, readTimer } from '../store/timer-status.ts'
 import { MAX_SHOWN_KEYS } from '../transaction/kind-counts.ts'
 
 /** The wait of the vitals for the failing timers. After it they show the last ones known. */
@@ -61,12 +62,18 @@ export function failureStats(
   const parkedTimers = timers.filter(isParked).length
   const failures = timers.slice(0, MAX_SHOWN_KEYS).map((timer) => ({
     key: splitPath(timer.path).key,
-    name: timer.name.startsWith(TIMER_PREFIX) ? unescapeText(timer.name.slice(TIMER_PREFIX.length)) : undefined,
+    name: givenNameOf(timer),
     function: timer.function,
     attempts: timer.attempts,
     isParked: isParked(timer),
     // Releases before 0.5.0 have stored secrets.
-    error: withoutHiddenValues(lastErrorOf(timer)),
+    error: withoutHiddenValues(readTimer(timer).lastError),
   }))
   return { failingTimers: timers.length - parkedTimers, parkedTimers, failures }
+}
+
+/** The name that `setTimer` was given. A send has none. */
+function givenNameOf(timer: TimerWithFunction): string | undefined {
+  const source = sourceOf(timer)
+  return source.type === 'timer' ? source.name : undefined
 }

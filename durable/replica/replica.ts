@@ -29,6 +29,7 @@ import {
   type Reply,
   WATCH,
 } from '../kind/protocol.ts'
+import { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { hasStore, storeGroupOf, storeIdOf } from '../routing/store-group.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
@@ -73,6 +74,7 @@ interface Served {
 export class Replica {
   readonly #runtime: ActorRuntime
   readonly #directory: ReplicaDirectory
+  readonly #liveness: Liveness
   readonly #replicaStore: ReplicaStore
   readonly #store: Store
   readonly #served: ReadonlyMap<string, Served>
@@ -110,6 +112,7 @@ export class Replica {
     const { store } = replicaStore
     this.#runtime = runtime
     this.#directory = directory
+    this.#liveness = new Liveness(runtime, directory)
     this.#replicaStore = replicaStore
     this.#store = store
     this.#schedulers = schedulers
@@ -133,7 +136,7 @@ export class Replica {
         // A newer copy of the kind's module may compute other fields, so its rows are left to the repair.
         return upkeep?.fields.kind === kind ? upkeep.fieldsOf(path, state) : undefined
       },
-      keepsKey: (path, claim) => this.#timers.claimants.keepsKey(splitPath(path).kind, claim),
+      keepsKey: (path, claim) => this.#liveness.keepsKey(splitPath(path).kind, claim),
       findCycle: async (call) => await findCycle(directory, call),
     })
     this.#failing = new FailingTimers(store, [...this.#served.keys()])
@@ -142,6 +145,7 @@ export class Replica {
     this.#timers = new Timers({
       runtime,
       directory,
+      liveness: this.#liveness,
       store,
       calls: this.#calls,
       clock: replicaStore.clock,
@@ -186,6 +190,7 @@ export class Replica {
         await this.#untilRunsIdle()
       },
     })
+    this.#liveness.start()
     this.#timers.start()
     this.#runs?.start()
     for (const upkeep of this.#upkeeps.values()) upkeep.noteJoined()
@@ -392,9 +397,10 @@ export class Replica {
     this.#runs = new Runs({
       runtime: this.#runtime,
       directory: this.#directory,
+      liveness: this.#liveness,
       store: this.#store,
       calls: this.#calls,
-      timers: this.#timers,
+      owners: this.#timers.owners,
       watches: this.#watches,
       notices: this.#notices,
       upkeeps: new Map(workflows.map(({ name }) => [name, this.#upkeeps.get(name)!])),

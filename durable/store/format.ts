@@ -49,7 +49,7 @@ export type DumpEntry =
 
 /** A built-in store, which `greenroom entities` can also read and write in bulk. */
 export interface BulkStore extends Omit<Store, keyof FieldStore>, FieldStore {
-  /** The number of entities, timers and failing timers of each kind, in the order of the kinds. */
+  /** The number of entities, timers and failing timers of each kind, in the order of the kinds. Pages of journals do not count. */
   kinds(): Promise<{ kind: string; entities: number; timers: number; failing: number }[]>
   /** The first 1,000 timers and sends of one path, in the order of `due`. */
   timersOf(path: string): Promise<StoredTimer[]>

@@ -1,6 +1,5 @@
 // How a timer's `error` says that no replica had the code to run it. Such a failure uses no attempt. Releases 0.3.0 and
 // 0.4.0 store these texts too, and 0.4.0 recognises them. Do not reword them.
-import { looksLikeNote } from './timer-status.ts'
 
 const LACKED_CODE = /^the state of "|^the arguments for "|^NotExposed: '[\w.-]+' has no function '/
 
@@ -18,12 +17,6 @@ export function lackedArgumentsText(name: string, version: number, migrations: n
   return `the arguments for ${JSON.stringify(name)} have version ${version}, but this code has migrations up to ${migrations}: run the newer code`
 }
 
-/** The text to store for any other failure. A function may throw anything, also one of the texts above. */
-export function countedFailureText(text: string): string {
-  return LACKED_CODE.test(text) || looksLikeNote(text) ? `Error: ${text}` : text
-}
-
-/** Whether a timer did not run last time, because a replica lacked its function or a migration. */
-export function lackedCode({ error = '' }: { readonly error?: string }): boolean {
+export function isLackedCodeText(error: string): boolean {
   return LACKED_CODE.test(error)
 }

@@ -1,12 +1,31 @@
-// How a timer's row says that it is running, given up or parked. All use the columns of release 0.3.0, so that its replicas and
-// users' own stores keep working.
-import { SEND_PREFIX } from './format.ts'
-import type { StoredTimer, TimerEntry, TimerSwap } from './store.ts'
+// Reads and writes the status of a stored timer. It is encoded in the columns of release 0.3.0, so that its replicas and
+// users' own stores keep working. Add no further mark here: the next one gets a column.
+//
+//   status     due              error
+//   due        its time         the last failure, or nothing
+//   lacksCode  its time         a text of lacked-code.ts
+//   givenUp    its time         '[given up] ' and the last failure
+//   running    its time         '[running at PEER/INC until TIME] ' and the last failure
+//   parked     1 January 9999   the last failure
+//   page       1 ms later       nothing
+import { isLackedCodeText } from './lacked-code.ts'
+import type { TimerEntry } from './store.ts'
 
-/** The `due` of a timer that has used up its attempts. No release fires it. */
-export const PARKED_DUE: number = Date.UTC(9999, 0, 1)
+const PARKED_DUE = Date.UTC(9999, 0, 1)
+const PAGE_DUE = PARKED_DUE + 1
+const CLAIM = /^\[running at (\w+)\/(\d+) until (\d+)\] /
+const GIVEN_UP = '[given up] '
 
-/** Says who has begun an attempt. It precedes the last failure in the timer's `error`. */
+/** Bounds for searching a store by `due`. Timers that will fire come first, then parked ones, and then pages. */
+export const DUE_BOUNDS = {
+  lastFiring: PARKED_DUE - 1,
+  /** A cursor. Every id comes after the empty one. */
+  beforeParked: { due: PARKED_DUE, id: '' },
+  lastParked: PARKED_DUE,
+  pages: PAGE_DUE,
+} as const
+
+/** Says which replica has begun an attempt. */
 export interface TimerClaim {
   readonly peerId: string
   /** The replica's incarnation. */
@@ -15,58 +34,74 @@ export interface TimerClaim {
   readonly until: number
 }
 
-const CLAIM = /^\[running at (\w+)\/(\d+) until (\d+)\] /
-/** Precedes the failure after which `delayMs` has given up, until `otherwise` replaces the function. */
-const GIVEN_UP = '[given up] '
+/** `at` is in milliseconds since 1970. `lastError` is empty if nothing has failed. */
+export type TimerStatus =
+  /** It waits for its first or next attempt. */
+  | { readonly type: 'due'; readonly at: number; readonly lastError: string }
+  /** It waits because no replica had its function or a migration. That has used no attempt. */
+  | { readonly type: 'lacksCode'; readonly at: number; readonly lastError: string }
+  /** Its `delayMs` has given up, and `otherwise` has not replaced its function yet. */
+  | { readonly type: 'givenUp'; readonly at: number; readonly lastError: string }
+  /** A replica has begun an attempt. It may have died since. */
+  | { readonly type: 'running'; readonly at: number; readonly lastError: string; readonly claim: TimerClaim }
+  /** It has used up its attempts. No release fires it. */
+  | { readonly type: 'parked'; readonly lastError: string }
+  /** It is a part of a run's journal, and no work. As a timer it commits, is exported and is deleted with its row. */
+  | { readonly type: 'page'; readonly lastError: '' }
 
-export function isParked({ due }: Pick<TimerEntry, 'due'>): boolean {
-  return due >= PARKED_DUE
+/** A peer's notice of a timer has no `error`. */
+type Columns = Pick<TimerEntry, 'due'> & Partial<Pick<TimerEntry, 'error'>>
+
+/** Decodes the status of a timer. */
+export function readTimer({ due: at, error = '' }: Columns): TimerStatus {
+  if (at === PAGE_DUE) return { type: 'page', lastError: '' }
+  const status = readError(at, error)
+  return at >= PARKED_DUE ? { type: 'parked', lastError: status.lastError } : status
 }
 
-export function claimOf({ error }: Pick<TimerEntry, 'error'>): TimerClaim | undefined {
-  const [, peerId, inc, until] = CLAIM.exec(error) ?? []
-  return peerId === undefined ? undefined : { peerId, inc: Number(inc), until: Number(until) }
+/** Returns a copy of a timer that has this status. */
+export function withStatus<Timer extends TimerEntry>(timer: Timer, status: TimerStatus): Timer {
+  switch (status.type) {
+    case 'due':
+    case 'lacksCode':
+      return { ...timer, due: status.at, error: status.lastError }
+    case 'givenUp':
+      return { ...timer, due: status.at, error: GIVEN_UP + status.lastError }
+    case 'running': {
+      const { peerId, inc, until } = status.claim
+      return { ...timer, due: status.at, error: `[running at ${peerId}/${inc} until ${until}] ${status.lastError}` }
+    }
+    case 'parked':
+      return { ...timer, due: PARKED_DUE, error: status.lastError }
+    case 'page':
+      return { ...timer, due: PAGE_DUE, error: '' }
+  }
 }
 
-export function withClaim(timer: TimerEntry, { peerId, inc, until }: TimerClaim): TimerEntry {
-  return { ...timer, error: `[running at ${peerId}/${inc} until ${until}] ${lastErrorOf(timer)}` }
+/** Whether it is a timer or send, and not a page of a journal. */
+export function isWork(timer: Columns): boolean {
+  return readTimer(timer).type !== 'page'
 }
 
-/** The last failure, or an empty string. */
-export function lastErrorOf({ error }: Pick<TimerEntry, 'error'>): string {
-  return error.startsWith(GIVEN_UP) ? error.slice(GIVEN_UP.length) : error.replace(CLAIM, '')
+export function isParked(timer: Columns): boolean {
+  return readTimer(timer).type === 'parked'
 }
 
-export function isGivenUp({ error }: Pick<TimerEntry, 'error'>): boolean {
-  return error.startsWith(GIVEN_UP)
+/** Whether a replica runs it at some time, without an operator's help. */
+export function willFire(timer: Columns): boolean {
+  return 'at' in readTimer(timer)
 }
 
-export function asGivenUp(timer: TimerEntry): TimerEntry {
-  return { ...timer, error: GIVEN_UP + timer.error }
+/** Returns the text to store for a failure that uses an attempt. A function may throw a text that reads as a status. */
+export function countedFailureText(text: string): string {
+  return readError(0, text).type === 'due' ? text : `Error: ${text}`
 }
 
-/** Whether a failure's text could be taken for one of these notes. */
-export function looksLikeNote(text: string): boolean {
-  return text.startsWith(GIVEN_UP) || CLAIM.test(text)
-}
-
-/** Whether a timer is still as it was read. */
-export function isUnchanged(read: TimerEntry, stored: TimerEntry | undefined): boolean {
-  if (stored?.id !== read.id) return false
-  return stored.due === read.due && stored.attempts === read.attempts && stored.error === read.error
-}
-
-export function maySwap({ from, body }: TimerSwap, stored: StoredTimer | undefined): boolean {
-  return isUnchanged(from, stored) && (body === undefined || Buffer.compare(body, stored!.body) === 0)
-}
-
-/** The name of the send that a schedule makes for one of its times. */
-export function scheduledName(id: string, time: number): string {
-  return `${SEND_PREFIX}${id}@${time}`
-}
-
-/** The time for which a schedule has made a send. Undefined for other sends, and for timers. */
-export function scheduledTimeOf({ name }: Pick<TimerEntry, 'name'>): number | undefined {
-  const time = name.startsWith(SEND_PREFIX) ? /@(\d+)$/.exec(name)?.[1] : undefined
-  return time === undefined ? undefined : Number(time)
+function readError(at: number, error: string): TimerStatus {
+  if (error === '') return { type: 'due', at, lastError: '' }
+  if (error.startsWith(GIVEN_UP)) return { type: 'givenUp', at, lastError: error.slice(GIVEN_UP.length) }
+  const [prefix, peerId, inc, until] = CLAIM.exec(error) ?? []
+  if (prefix === undefined) return { type: isLackedCodeText(error) ? 'lacksCode' : 'due', at, lastError: error }
+  const claim = { peerId: peerId!, inc: Number(inc), until: Number(until) }
+  return { type: 'running', at, lastError: error.slice(prefix.length), claim }
 }

@@ -2,11 +2,10 @@ import { pause } from '../../node/async/wait-at-most.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { ENTITY_POLL_MS, type Refusal } from '../kind/protocol.ts'
-import { lackedCode } from '../store/lacked-code.ts'
 import type { RetryLog } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import type { TimerEntry } from '../store/store.ts'
-import { lastErrorOf, PARKED_DUE } from '../store/timer-status.ts'
+import { readTimer, withStatus } from '../store/timer-status.ts'
 import type { Loads } from '../transaction/batches.ts'
 import type { KindCounts } from '../transaction/kind-counts.ts'
 import type { Ending } from './attempt.ts'
@@ -77,7 +76,7 @@ export class AttemptRecorder {
   }
 
   async park(work: Work): Promise<void> {
-    const parked = { ...work.timer, due: PARKED_DUE, error: lastErrorOf(work.timer) }
+    const parked = withStatus(work.timer, { type: 'parked', lastError: readTimer(work.timer).lastError })
     const isParked = await this.#swap(work, work.timer, parked)
     if (isParked) this.#log.failed(work, parked, Infinity)
     this.#context.queues.remove(work)
@@ -159,6 +158,8 @@ export class AttemptRecorder {
   async #swapOverwritten({ timer, passed }: Work, to: TimerEntry): Promise<boolean> {
     if (passed.length === 0) return false
     const stored = await this.#context.loads.loadTimer(timer)
-    return stored?.id === timer.id && lackedCode(stored) && (await this.#context.swaps.swap(stored, to))
+    return (
+      stored?.id === timer.id && readTimer(stored).type === 'lacksCode' && (await this.#context.swaps.swap(stored, to))
+    )
   }
 }

@@ -20,12 +20,14 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isCrash } from '../../nursery/runtime/crash.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { IDEMPOTENT_MS, type Refusal } from '../kind/protocol.ts'
+import { ownReplicaId } from '../routing/replica-id.ts'
 import { fromBytes, toBytes } from '../store/format.ts'
 import type { RetryLog } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import type { StoredTimer, TimerEntry } from '../store/store.ts'
 import { packCall } from '../store/stored-call.ts'
-import { isUnchanged, lastErrorOf, withClaim } from '../store/timer-status.ts'
+import { readTimer, withStatus } from '../store/timer-status.ts'
+import { isUnchanged } from '../store/timer-swap.ts'
 import { type Activation, storeRefusal } from '../transaction/batches.ts'
 import type { Call } from '../transaction/call.ts'
 import type { Calls, Outcome } from '../transaction/calls.ts'
@@ -157,7 +159,8 @@ export class Attempt {
     } catch (error) {
       return this.abandon({ type: 'failed', failure: thrownFailure(error) })
     }
-    const timer = { ...work.timer, attempts: 0, error: lastErrorOf(work.timer), body: toBytes(body) }
+    const status = { type: 'due', at: work.timer.due, lastError: readTimer(work.timer).lastError } as const
+    const timer = withStatus({ ...work.timer, attempts: 0, body: toBytes(body) }, status)
     const timers = [[timer.name, timer] as const]
     const { calls } = this.#context
     const changes = { ...calls.rewrite(kindOf(work), activation.path, activation.row!), timers, fired: work.timer }
@@ -177,11 +180,11 @@ export class Attempt {
   }
 
   #newClaim(): TimerEntry {
-    const { self, discovery } = this.#context.runtime
+    const { runtime, clock } = this.#context
     const { timer } = this.work
-    const inc = discovery.state.registry.get(self.id)?.inc ?? 0
-    const until = Math.ceil(this.#context.clock.now() + retryOf(this.work).timeoutMs)
-    return withClaim({ ...timer, attempts: failuresOf(timer) }, { peerId: self.id, inc, until })
+    const claim = { ...ownReplicaId(runtime), until: Math.ceil(clock.now() + retryOf(this.work).timeoutMs) }
+    const { lastError } = readTimer(timer)
+    return withStatus({ ...timer, attempts: failuresOf(timer) }, { type: 'running', at: timer.due, lastError, claim })
   }
 
   #callOf(timer: TimerEntry, body: string): Call {

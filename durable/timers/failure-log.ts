@@ -4,10 +4,9 @@ import { areaLog } from '../../node/actor/log.ts'
 import { RecentCauses } from '../../node/async/recent-causes.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import type { Kind } from '../kind/kind.ts'
-import { TIMER_PREFIX, unescapeText } from '../store/format.ts'
-import { lackedCode } from '../store/lacked-code.ts'
 import type { TimerEntry } from '../store/store.ts'
-import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
+import { sourceOf } from '../store/timer-names.ts'
+import { readTimer } from '../store/timer-status.ts'
 import { isSpent } from './retries.ts'
 import { kindOf, retryOf, type Work } from './work.ts'
 
@@ -21,10 +20,11 @@ export class FailureLog {
   failed(work: Work, stored: TimerEntry, delayMs: number, place?: string): void {
     const { attempts, otherwise } = retryOf(work)
     const limit = attempts === Infinity ? '' : ` of ${attempts}`
-    const event = lackedCode(stored) ? 'cannot run on any replica' : `failed in attempt ${stored.attempts}${limit}`
-    const line = (next: string): string => `${describeWork(work, place)} ${event}, ${next}: ${lastErrorOf(stored)}`
+    const { type, lastError } = readTimer(stored)
+    const event = type === 'lacksCode' ? 'cannot run on any replica' : `failed in attempt ${stored.attempts}${limit}`
+    const line = (next: string): string => `${describeWork(work, place)} ${event}, ${next}: ${lastError}`
     const log = areaLog('store')
-    if (isParked(stored)) log.error(line("and is parked until 'greenroom entities retry' or 'drop'"))
+    if (type === 'parked') log.error(line("and is parked until 'greenroom entities retry' or 'drop'"))
     else if (isSpent(work, stored)) log.warn(line(`so ${otherwise} runs instead`))
     else log.warn(line(`and is tried again in ${Math.round(delayMs / 100) / 10} s`))
   }
@@ -51,9 +51,9 @@ function describeWork(work: Work, place = declarationOf(kindOf(work), work.funct
 }
 
 function describeSource(timer: TimerEntry): string {
-  if (timer.name.startsWith(TIMER_PREFIX))
-    return `the timer ${JSON.stringify(unescapeText(timer.name.slice(TIMER_PREFIX.length)))} of`
-  return scheduledTimeOf(timer) === undefined ? 'a send to' : 'a scheduled run of'
+  const source = sourceOf(timer)
+  if (source.type === 'timer') return `the timer ${JSON.stringify(source.name)} of`
+  return source.type === 'send' ? 'a send to' : 'a scheduled run of'
 }
 
 /** A timeout or a crash has no stack. So this names the kind's file, and the first line that declares or names the function. */

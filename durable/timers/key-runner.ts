@@ -3,15 +3,16 @@ import { pause } from '../../node/async/wait-at-most.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
+import type { Liveness } from '../routing/liveness.ts'
 import { actorPauseMs } from '../routing/retry-policy.ts'
 import { STORE_PAGE_BYTES } from '../store/format.ts'
 import type { RetryLog } from '../store/retry-log.ts'
-import { claimOf, isUnchanged, type TimerClaim } from '../store/timer-status.ts'
+import { readTimer, type TimerClaim } from '../store/timer-status.ts'
+import { isUnchanged } from '../store/timer-swap.ts'
 import type { Loads } from '../transaction/batches.ts'
 import { CLAIM_CHECK_MS } from '../transaction/calls.ts'
 import type { AttemptRecorder } from './attempt-recorder.ts'
 import type { Attempt, Ending } from './attempt.ts'
-import type { Claimants } from './claimants.ts'
 import type { DueQueues, KeyQueue } from './due-queues.ts'
 import type { Slot } from './limiter.ts'
 import type { Limits } from './limits.ts'
@@ -30,7 +31,7 @@ export interface RunnerContext {
   readonly runtime: ActorRuntime
   readonly queues: DueQueues
   readonly owners: Owners
-  readonly claimants: Claimants
+  readonly liveness: Liveness
   readonly turns: TimerTurns
   readonly recorder: AttemptRecorder
   readonly loads: Loads
@@ -76,15 +77,16 @@ export class KeyRunner {
   }
 
   async #advance(work: Work): Promise<void> {
-    const { owners, claimants, queues, recorder } = this.#context
+    const { owners, liveness, queues, recorder } = this.#context
     const route = owners.routeAndNotify(work.timer, work.passed)
     if (route.type !== 'here' || !queues.admitFirst(this.#queue)) return queues.remove(work)
 
-    const claim = claimOf(work.timer)
-    if (claim !== undefined && claimants.keepsAttempt(work.kind, claim)) return await this.#waitForClaimant(work, claim)
+    const status = readTimer(work.timer)
+    if (status.type === 'running' && liveness.keepsAttempt(work.kind, status.claim))
+      return await this.#waitForClaimant(work, status.claim)
     const lack = findLackedCode(work)
     if (lack !== undefined) return await recorder.handOver(work, lack)
-    if (claim !== undefined) return await recorder.recordAbandonedClaim(work)
+    if (status.type === 'running') return await recorder.recordAbandonedClaim(work)
     if (isSpent(work, work.timer)) return await this.#giveUp(work)
     if (limitOf(work) !== undefined) return await this.#runWithinLimit(work)
     await this.#conclude(await this.#runBatch(work))

@@ -4,8 +4,8 @@ import { groupOfKind } from '../../discovery/records/overflow.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { type Kind, type Limit } from '../kind/kind.ts'
+import type { Liveness } from '../routing/liveness.ts'
 import { hasStore } from '../routing/store-group.ts'
-import type { Claimants } from './claimants.ts'
 import { Limiter, type Slot } from './limiter.ts'
 import { kindOf, retryOf, type Work } from './work.ts'
 
@@ -24,14 +24,14 @@ interface Division {
 /** Applies the option `limits` at one replica. */
 export class Limits {
   readonly #runtime: ActorRuntime
-  readonly #claimants: Claimants
+  readonly #liveness: Liveness
   /** Both by function id. */
   readonly #limiters = new Map<string, Limiter>()
   readonly #divisions = new Map<string, Division>()
 
-  constructor(runtime: ActorRuntime, claimants: Claimants) {
+  constructor(runtime: ActorRuntime, liveness: Liveness) {
     this.#runtime = runtime
-    this.#claimants = claimants
+    this.#liveness = liveness
     runtime.scope.onCancel(() => this.interrupt())
   }
 
@@ -72,7 +72,7 @@ export class Limits {
     const lacksStore = (record: ActorRecord): boolean =>
       record.peerId !== self.id && record.meta.groups?.includes(groupOfKind(name)) === true && !hasStore(record)
     const known = [...discovery.state.registry.actors()].filter(({ modules }) => modules.includes(name))
-    const all = [...known.filter((record) => !lacksStore(record)), ...this.#claimants.lostWithin(name, timeoutMs)]
+    const all = [...known.filter((record) => !lacksStore(record)), ...this.#liveness.lostWithin(name, timeoutMs)]
     return all.toSorted(compareAge).map(({ peerId }) => peerId)
   }
 }

@@ -5,8 +5,7 @@ import type { Member } from '../../patterns/service/member.ts'
 import { ENTITY_CALL_MS, ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { splitPath } from '../store/format.ts'
-import { lackedCode } from '../store/lacked-code.ts'
-import type { TimerClaim } from '../store/timer-status.ts'
+import { readTimer, type TimerClaim } from '../store/timer-status.ts'
 import { TimerOutbox } from './notices.ts'
 import type { FoundTimer } from './work.ts'
 
@@ -103,7 +102,7 @@ export class Owners {
     }
     // A replica that takes no notices polls for its own keys, and hands nothing over.
     const lateMs = wallTime() - Math.max(timer.due, outbox.refusedAt)
-    if (passed.length > 0 || lackedCode(timer) || lateMs > TAKE_OVER_MS)
+    if (passed.length > 0 || readTimer(timer).type === 'lacksCode' || lateMs > TAKE_OVER_MS)
       return this.routeAndNotify(timer, [...passed, owner.record.peerId])
     if (lateMs > 2 * ENTITY_POLL_MS) this.#directory.replicasOf(kind).probe(owner)
     return { type: 'elsewhere' }

@@ -1,28 +1,17 @@
 // What follows a failed attempt.
 import { areaLog } from '../../node/actor/log.ts'
-import { backoffMs, jitter } from '../../node/async/backoff.ts'
 import { type Cancelled, describeCauses, describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { placeInProgram } from '../../node/errors/stack-place.ts'
-import { showGiven } from '../../node/input/read-options.ts'
-import { isClockFaked } from '../../node/scopes/clock.ts'
 import type { Kind } from '../kind/kind.ts'
-import { MAX_DELAY_MS, type Refusal } from '../kind/protocol.ts'
-import {
-  countedFailureText,
-  lackedArgumentsText,
-  lackedCode,
-  lackedFunctionText,
-  lackedMigrationText,
-} from '../store/lacked-code.ts'
+import type { Refusal } from '../kind/protocol.ts'
+import { lackedArgumentsText, lackedFunctionText, lackedMigrationText } from '../store/lacked-code.ts'
 import { StoreFailed, type TimerEntry } from '../store/store.ts'
-import { asGivenUp, isGivenUp, PARKED_DUE } from '../store/timer-status.ts'
+import { countedFailureText, readTimer, withStatus } from '../store/timer-status.ts'
+import { defaultDelayMs, retryDelayMs } from './retry-delay.ts'
 import { kindOf, retryOf, type Work } from './work.ts'
 
-/** The first and the longest default delay after a timer or send has failed. @limit Option, with MAX_TIMER_RETRY_MS */
-const TIMER_RETRY_MS = 1_000
-const MAX_TIMER_RETRY_MS = 3_600_000
 const MAX_ERROR_LENGTH = 500
 
 export interface Failure {
@@ -87,28 +76,31 @@ export function lackedMigration({ migrations }: Kind, path: string, version: num
 
 /** The failures that count against `attempts`. Waiting for the right code must not use them up. */
 export function failuresOf(timer: TimerEntry): number {
-  return lackedCode(timer) ? 0 : timer.attempts
+  return readTimer(timer).type === 'lacksCode' ? 0 : timer.attempts
 }
 
 /** Whether a timer's function gets no further attempt. */
 export function isSpent(work: Work, timer: TimerEntry): boolean {
-  return isGivenUp(timer) || failuresOf(timer) >= retryOf(work).attempts
+  return readTimer(timer).type === 'givenUp' || failuresOf(timer) >= retryOf(work).attempts
 }
 
 /** The timer as it is stored after a failure. After the last attempt it is parked, or due at once for its `otherwise`. */
 export function afterFailure(work: Work, timer: TimerEntry, failure: Failure, now: number): TimerEntry {
-  const { otherwise } = retryOf(work)
-  const error = storedText(failure)
   // While the code is lacking, `attempts` only makes the delay grow.
-  if (failure.code === 'LACKED_CODE') return delayed({ ...timer, attempts: timer.attempts + 1, error }, now)
-  const failed = { ...timer, attempts: failuresOf(timer) + 1, error }
+  const attempts = (failure.code === 'LACKED_CODE' ? timer.attempts : failuresOf(timer)) + 1
+  const lastError = storedText(failure)
+  const next = (type: 'due' | 'lacksCode' | 'givenUp', delayMs: number): TimerEntry =>
+    withStatus({ ...timer, attempts }, { type, at: now + delayMs, lastError })
+  if (failure.code === 'LACKED_CODE') return next('lacksCode', defaultDelayMs(attempts))
+
+  const retry = retryOf(work)
   // A failure beyond the last attempt is one of changing to `otherwise`.
-  if (isSpent(work, timer) && otherwise !== undefined) return delayed(asGivenUp(failed), now)
-  const delayMs = isSpent(work, failed) ? false : chosenDelay(work, failure, failed.attempts)
-  if (delayMs === undefined) return delayed(failed, now)
-  if (delayMs !== false) return { ...failed, due: now + Math.max(0, Math.ceil(delayMs)) }
-  if (otherwise === undefined) return { ...failed, due: PARKED_DUE }
-  return { ...(isSpent(work, failed) ? failed : asGivenUp(failed)), due: now }
+  if (isSpent(work, timer) && retry.otherwise !== undefined) return next('givenUp', defaultDelayMs(attempts))
+  const wasLast = attempts >= retry.attempts
+  const delayMs = wasLast ? false : delayAfter(work, failure, attempts)
+  if (delayMs !== false) return next('due', delayMs)
+  if (retry.otherwise === undefined) return withStatus({ ...timer, attempts }, { type: 'parked', lastError })
+  return next(wasLast ? 'due' : 'givenUp', 0)
 }
 
 function storedText({ code, text }: Failure): string {
@@ -116,27 +108,10 @@ function storedText({ code, text }: Failure): string {
   return (code === 'LACKED_CODE' ? shown : countedFailureText(shown)).slice(0, MAX_ERROR_LENGTH).toWellFormed()
 }
 
-/** Random delays keep work apart that has failed together. A test with a fake clock needs to know them. */
-function delayed(timer: TimerEntry, now: number): TimerEntry {
-  const ms = backoffMs(timer.attempts - 1, TIMER_RETRY_MS, MAX_TIMER_RETRY_MS)
-  return { ...timer, due: now + (isClockFaked() ? ms : Math.min(MAX_TIMER_RETRY_MS, Math.ceil(jitter(ms)))) }
-}
-
-/** Asks the function's `delayMs`. A fault in that must not lose the work, so it then gets the default. */
-function chosenDelay(work: Work, { thrown, text }: Failure, attempt: number): number | false | undefined {
-  const { delayMs } = retryOf(work)
-  if (typeof delayMs !== 'function') return delayMs
-  const warn = (fault: string): undefined => {
-    areaLog('store').warn(
-      `the default delay applies, because retries.${work.functionName}.delayMs of '${work.kind}' ${fault}`,
-    )
-  }
-  try {
-    const chosen: unknown = delayMs(thrown === undefined ? new Error(text) : thrown.error, attempt) ?? undefined
-    if (chosen === undefined || chosen === false) return chosen
-    if (typeof chosen === 'number' && chosen <= MAX_DELAY_MS) return chosen
-    return warn(`has returned ${showGiven(chosen)}: return milliseconds, undefined or false`)
-  } catch (error) {
-    return warn(`has thrown ${describeError(error)}`)
-  }
+function delayAfter(work: Work, { thrown, text }: Failure, failures: number): number | false {
+  const error = thrown === undefined ? new Error(text) : thrown.error
+  const option = `retries.${work.functionName}.delayMs of '${work.kind}'`
+  return retryDelayMs(retryOf(work).delayMs, error, failures, (fault) =>
+    areaLog('store').warn(`the default delay applies, because ${option} ${fault}`),
+  )
 }

@@ -5,7 +5,7 @@ import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import { duePages } from '../store/due-pages.ts'
 import { storeTask } from '../store/retry-log.ts'
 import type { Store, TimerEntry } from '../store/store.ts'
-import { PARKED_DUE } from '../store/timer-status.ts'
+import { DUE_BOUNDS } from '../store/timer-status.ts'
 import type { DueQueues } from './due-queues.ts'
 import type { Owners } from './owners.ts'
 
@@ -32,7 +32,7 @@ export interface ScannerOptions {
 
 /** Later timers are left to a later poll, but a fake clock may skip any time before that. */
 export function horizon(): number {
-  return isClockFaked() ? PARKED_DUE - 1 : Math.ceil(wallTime()) + LOOK_AHEAD_MS
+  return isClockFaked() ? DUE_BOUNDS.lastFiring : Math.ceil(wallTime()) + LOOK_AHEAD_MS
 }
 
 /** Finds timers in the store. A poll reads those around now, a sweep all overdue ones, and a refill a backlog. */

@@ -3,7 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { Kind } from '../kind/kind.ts'
 import { unpackCall } from '../store/stored-call.ts'
-import { scheduledTimeOf } from '../store/timer-status.ts'
+import { sourceOf } from '../store/timer-names.ts'
 import { kindOf, type Work } from './work.ts'
 
 /** For each kind, the migrations and functions that have been warned of. */
@@ -15,7 +15,7 @@ export function currentArguments(work: Work, body: string): readonly unknown[] {
   const stored = unpackCall(body)
   let { args } = stored
   // A schedule has no arguments in any version.
-  if (scheduledTimeOf(work.timer) !== undefined) return args
+  if (sourceOf(work.timer).type === 'schedule') return args
   for (let index = stored.version; index < kind.migrations.length; index++)
     args = migrate(kind, index, stored.name, args)
   return args

@@ -1,5 +1,5 @@
 import type { Store, TimerEntry, TimerSwap } from '../store/store.ts'
-import { maySwap } from '../store/timer-status.ts'
+import { maySwap } from '../store/timer-swap.ts'
 import { Batcher, Loads } from '../transaction/batches.ts'
 
 /** Changes timers that are still as they were read. One request at a time takes all changes that have waited. */

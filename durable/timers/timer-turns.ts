@@ -1,7 +1,7 @@
 import { untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { pack } from '../store/format.ts'
 import { newHold } from '../store/holds.ts'
-import { scheduledTimeOf } from '../store/timer-status.ts'
+import { sourceOf } from '../store/timer-names.ts'
 import { type Activation, type Loads, STALE, storeRefusal } from '../transaction/batches.ts'
 import { rowOf } from '../transaction/cache.ts'
 import { refuseNewerRow } from '../transaction/calls.ts'
@@ -90,9 +90,9 @@ export class TimerTurns {
     await Promise.all(checks)
   }
 
-  /** Only a new send of a quick function with no settings may simply run again. A hold would double its writes. */
+  /** Whether an attempt must hold its key. Only a new send of a quick function with no settings may simply run again. A hold would double its writes. */
   #needsHold(work: Work): boolean {
-    if (!isNewSend(work) || scheduledTimeOf(work.timer) !== undefined) return true
+    if (!isNewSend(work) || sourceOf(work.timer).type === 'schedule') return true
     if (!this.isSynchronous(work) || this.#slowFunctions.has(functionOf(work))) return true
     return work.passed.length > 0 || kindOf(work).hasSettings(work.functionName)
   }

@@ -7,18 +7,17 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { TimerNews } from '../kind/builtins.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
+import type { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { toBytes } from '../store/format.ts'
-import { lackedCode } from '../store/lacked-code.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import type { StoreClock } from '../store/store-clock.ts'
 import type { Store, StoredTimer, StoreWrite } from '../store/store.ts'
-import { isParked } from '../store/timer-status.ts'
+import { readTimer, willFire } from '../store/timer-status.ts'
 import { Loads } from '../transaction/batches.ts'
 import type { Calls } from '../transaction/calls.ts'
 import type { KindCounts } from '../transaction/kind-counts.ts'
 import { AttemptRecorder } from './attempt-recorder.ts'
-import { Claimants } from './claimants.ts'
 import { DueQueues } from './due-queues.ts'
 import { KeyRunner, type RunnerContext } from './key-runner.ts'
 import type { Limits } from './limits.ts'
@@ -39,6 +38,7 @@ const MAX_FIRING_KEYS = 1_024
 export interface TimersOptions {
   readonly runtime: ActorRuntime
   readonly directory: ReplicaDirectory
+  readonly liveness: Liveness
   readonly store: Store
   readonly calls: Calls
   readonly clock: StoreClock
@@ -52,7 +52,7 @@ export interface TimersOptions {
 /** Fires the timers and sends of this replica's keys. */
 export class Timers {
   readonly owners: Owners
-  readonly claimants: Claimants
+  readonly #liveness: Liveness
   readonly #runtime: ActorRuntime
   /** Apart from those of calls, which must not wait for a burst of timers. */
   readonly #loads: Loads
@@ -66,7 +66,7 @@ export class Timers {
   /** Loaded only if a kind has the option. */
   #limits: Limits | undefined
 
-  constructor({ runtime, directory, store, calls, clock, kinds, countsOf, receiptTime }: TimersOptions) {
+  constructor({ runtime, directory, liveness, store, calls, clock, kinds, countsOf, receiptTime }: TimersOptions) {
     const { scope } = runtime
     const owners = new Owners(runtime, directory, () => (clock.isRight ? kinds() : []))
     const swaps = new Swaps(store)
@@ -75,7 +75,7 @@ export class Timers {
     const queues = this.#queues
     const offer = (timer: FoundTimer): void => this.offer(timer)
     this.owners = owners
-    this.claimants = new Claimants(runtime, directory)
+    this.#liveness = liveness
     this.#runtime = runtime
     this.#loads = loads
     this.#upcoming = new Upcoming(scope, (work) => this.#enqueue(work))
@@ -84,7 +84,7 @@ export class Timers {
       runtime,
       queues,
       owners,
-      claimants: this.claimants,
+      liveness,
       loads,
       retryLog,
       turns: new TimerTurns({ runtime, calls, swaps, retryLog, clock, receiptTime }),
@@ -99,7 +99,6 @@ export class Timers {
     const { scope, self } = this.#runtime
     localReplicas.set(self.id, async (peer, news) => await scope.run(async () => await this.receive(peer, news)))
     scope.onCancel(() => localReplicas.delete(self.id))
-    this.claimants.start()
     this.#scanner.start()
     this.#watchAttempts()
   }
@@ -130,7 +129,7 @@ export class Timers {
   async loadLimits(): Promise<Limits> {
     if (this.#limits !== undefined) return this.#limits
     const { Limits } = await import('./limits.ts')
-    this.#limits ??= new Limits(this.#runtime, this.claimants)
+    this.#limits ??= new Limits(this.#runtime, this.#liveness)
     return this.#limits
   }
 
@@ -211,7 +210,7 @@ export class Timers {
 
   #hold(work: Work): void {
     // An owner of release 0.3.0 would postpone it again at its due time, and may always be first.
-    const runsEarly = lackedCode(work.timer) && this.owners.hasOldOwner(work.timer)
+    const runsEarly = readTimer(work.timer).type === 'lacksCode' && this.owners.hasOldOwner(work.timer)
     if (work.timer.due > (runsEarly ? wallTime() + 1.5 * ENTITY_POLL_MS : wallTime())) this.#upcoming.add(work)
     else this.#enqueue(work)
   }
@@ -240,5 +239,5 @@ export class Timers {
 
 /** Whether a poll may have passed its time already. The poller's clock may be a little ahead. */
 function isNear(timer: FoundTimer): boolean {
-  return timer.due <= horizon() + ENTITY_POLL_MS && !isParked(timer)
+  return timer.due <= horizon() + ENTITY_POLL_MS && willFire(timer)
 }

@@ -1,8 +1,10 @@
 import type { TimerNotice } from '../kind/builtins.ts'
 import { type Kind, kinds, type Limit, type Retry } from '../kind/kind.ts'
-import { fromBytes, SEND_PREFIX, splitPath } from '../store/format.ts'
+import { fromBytes, splitPath } from '../store/format.ts'
 import type { StoredTimer, TimerEntry } from '../store/store.ts'
 import { tryUnpackCall } from '../store/stored-call.ts'
+import { sourceOf } from '../store/timer-names.ts'
+import { readTimer } from '../store/timer-status.ts'
 
 /** A larger body is read again when its timer runs. @limit Internal */
 export const MAX_KEPT_BODY_BYTES = 512
@@ -45,8 +47,9 @@ export function workOf({ path, name, id, due, attempts, error, body }: StoredTim
 }
 
 /** Whether it is a send that has never begun. */
-export function isNewSend({ timer: { name, attempts, error } }: Work): boolean {
-  return name.startsWith(SEND_PREFIX) && attempts === 0 && error === ''
+export function isNewSend({ timer }: Work): boolean {
+  const { type, lastError } = readTimer(timer)
+  return sourceOf(timer).type !== 'timer' && type === 'due' && timer.attempts === 0 && lastError === ''
 }
 
 export function kindOf({ kind }: Work): Kind {

@@ -6,7 +6,7 @@ import type { Kind } from '../kind/kind.ts'
 import { isAnswer, type Refusal, type Reply } from '../kind/protocol.ts'
 import { findHolder, isMarked } from '../store/holds.ts'
 import type { Store, StoreResult, StoreWrite } from '../store/store.ts'
-import { claimOf, type TimerClaim } from '../store/timer-status.ts'
+import { readTimer, type TimerClaim } from '../store/timer-status.ts'
 import { Activation, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, type Row, rowOf } from './cache.ts'
 import { followsAtOnce, lookUpOrder, noteToken } from './call-order.ts'
@@ -118,8 +118,8 @@ export class Calls {
   /** Whether a row that was just loaded belongs to an attempt at another replica. @throws StoreFailed */
   async isHeldElsewhere(path: string, revision: number): Promise<boolean> {
     const holder = await findHolder((request) => this.loads.load(request), path, revision)
-    const claim = holder && claimOf(holder)
-    return claim !== undefined && this.#options.keepsKey(path, claim)
+    const status = holder && readTimer(holder)
+    return status?.type === 'running' && this.#options.keepsKey(path, status.claim)
   }
 
   /** A call that holds other keys may be waiting for itself. */

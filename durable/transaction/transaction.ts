@@ -17,11 +17,11 @@ import {
   toBytes,
   unpack,
 } from '../store/format.ts'
-import { PAGE_DUE, pageName } from '../store/pages.ts'
 import type { StoredFields } from '../store/store-queries.ts'
 import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
 import { packCall, type StoredCall } from '../store/stored-call.ts'
-import { isParked, lastErrorOf, scheduledTimeOf } from '../store/timer-status.ts'
+import { pageName, sourceOf } from '../store/timer-names.ts'
+import { readTimer, willFire, withStatus } from '../store/timer-status.ts'
 import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
 import { dueTime } from './due-time.ts'
@@ -86,7 +86,7 @@ export class Transaction implements Self<unknown> {
     this.user = user
     this.callId = turn.of.callId
     this.attempt = (timer?.attempts ?? 0) + 1
-    this.lastError = (timer && lastErrorOf(timer)) || undefined
+    this.lastError = (timer && readTimer(timer).lastError) || undefined
     this.#fired = timer
     this.#kind = kind
     this.#turn = turn
@@ -103,8 +103,8 @@ export class Transaction implements Self<unknown> {
   }
 
   get scheduledAt(): Date | undefined {
-    const time = this.#fired && scheduledTimeOf(this.#fired)
-    return time === undefined ? undefined : new Date(time)
+    const source = this.#fired && sourceOf(this.#fired)
+    return source?.type === 'schedule' ? new Date(source.time) : undefined
   }
 
   send(to: Entity<never>, fn: unknown, ...args: unknown[]): void {
@@ -139,7 +139,7 @@ export class Transaction implements Self<unknown> {
   async timerDue(name: string): Promise<Date | undefined> {
     this.#checkOpen()
     const timer = await this.#findTimer(timerName(name))
-    return timer === undefined || isParked(timer) ? undefined : new Date(timer.due)
+    return timer !== undefined && willFire(timer) ? new Date(timer.due) : undefined
   }
 
   clearTimer(name: string): void {
@@ -166,16 +166,12 @@ export class Transaction implements Self<unknown> {
     self.#sends.push(timer)
   }
 
-  /** Stores a page of this row. */
+  /** Stores a page of this row's journal. */
   static setPage(given: Self<unknown>, index: number, items: readonly unknown[]): void {
     const self = given as Transaction
-    const page = self.#schedule(self.#turn.of.path, pageName(index), PAGE_DUE, {
-      name: '$page',
-      args: items,
-      version: 0,
-    })
+    const page = self.#schedule(self.#turn.of.path, pageName(index), 0, { name: '$page', args: items, version: 0 })
     self.#timers ??= new Map()
-    self.#timers.set(page.name, page)
+    self.#timers.set(page.name, withStatus(page, { type: 'page', lastError: '' }))
   }
 
   /**

@@ -2,23 +2,17 @@
 // their runs are about to go on elsewhere.
 import { areaLog } from '../../node/actor/log.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { CUT_OFF_MS, type Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { storeTask } from '../store/retry-log.ts'
-import type { Claimants } from '../timers/claimants.ts'
 import type { Drivers } from './drivers.ts'
 
-/**
- * A replica aborts its steps after it has known for this long that it is cut off. With the time that it takes to notice, that
- * is less than DRIVER_SILENCE_MS.
- * @limit Internal
- */
-const CUT_OFF_MS = 15_000
 const CHECK_MS = 1_000
 
 export interface CutOffOptions {
   readonly runtime: ActorRuntime
   readonly directory: ReplicaDirectory
-  readonly claimants: Claimants
+  readonly liveness: Liveness
   readonly drivers: Drivers
   readonly workflows: readonly string[]
   readonly hasStore: () => boolean
@@ -46,10 +40,10 @@ export function abortStepsWhenCutOff(options: CutOffOptions): void {
 }
 
 /** If every replica answers and none has the store, no run can be taken over. Long steps then outlast the outage. */
-function isCutOff({ runtime, directory, claimants, hasStore }: CutOffOptions, workflow: string): boolean {
+function isCutOff({ runtime, directory, liveness, hasStore }: CutOffOptions, workflow: string): boolean {
   if (hasStore()) return false
   const replicas = directory.replicasOf(workflow)
   const all = replicas.router.members.select()
   for (const replica of all) if (replica.record.peerId !== runtime.self.id) replicas.probe(replica)
-  return replicas.candidates('').length < all.length || claimants.lostWithin(workflow, Infinity).length > 0
+  return replicas.candidates('').length < all.length || liveness.lostWithin(workflow, Infinity).length > 0
 }

@@ -8,6 +8,7 @@ import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import type { Kind } from '../kind/kind.ts'
 import { joinId } from '../kind/run-names.ts'
+import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 import type { Emissions } from './emissions.ts'
 import { type Effects, type Ending, Execution, never } from './flow.ts'
 import { Journal } from './journal.ts'
@@ -21,7 +22,7 @@ import {
   type StepOperation,
 } from './operations.ts'
 import { cancelOf, nurseryOf } from './run-row.ts'
-import { isSameReplica, type ReplicaId, type Run } from './run.ts'
+import type { Run } from './run.ts'
 import { StepAttempt, type StepCode } from './step.ts'
 
 /** Starts of children that share a commit, and the size of their arguments. */

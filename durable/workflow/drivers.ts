@@ -8,12 +8,13 @@ import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isCrash } from '../../nursery/runtime/crash.ts'
 import { type Kind } from '../kind/kind.ts'
+import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import { Driver, type DriverContext } from './driver.ts'
 import { Emissions } from './emissions.ts'
 import type { LocalCalls, RunRef } from './local-calls.ts'
 import type { Finish } from './operations.ts'
-import { isSameReplica, type ReplicaId, type Run } from './run.ts'
+import type { Run } from './run.ts'
 
 /** Runs of one workflow that are at work in one replica. Others wait in its memory: give a long queue `limits`. @limit Internal */
 const MAX_ACTIVE_RUNS = 10_000

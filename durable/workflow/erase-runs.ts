@@ -9,8 +9,8 @@ import type { StoredRow, StoredTimer } from '../store/store.ts'
 import { packCall } from '../store/stored-call.ts'
 import { prefixRange } from '../store/text-order.ts'
 import { newId } from '../transaction/turn.ts'
-import type { FunctionName } from './function-names.ts'
 import { encodeValue } from './journal.ts'
+import type { FunctionName } from './messages.ts'
 import { isOpen, isRunRow, type Run } from './run.ts'
 
 /** The paths of a run's descendants, for each of their workflows that it knows. */

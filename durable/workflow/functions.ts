@@ -1,7 +1,7 @@
 // Runs the functions of a workflow's kind.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isQueueKey } from '../kind/run-names.ts'
-import type { FunctionName } from './function-names.ts'
+import type { FunctionName } from './messages.ts'
 import { advance, showLongStep } from './operations.ts'
 import * as queue from './queue.ts'
 import * as recovery from './recovery.ts'

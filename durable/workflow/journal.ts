@@ -3,9 +3,9 @@ import { LimitExceeded } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import { fromBytes, pack, toBytes } from '../store/format.ts'
-import { pageName } from '../store/pages.ts'
 import type { StoredTimer } from '../store/store.ts'
 import { unpackCall } from '../store/stored-call.ts'
+import { pageName } from '../store/timer-names.ts'
 import type { Cancel, OpenNursery, Run } from './run.ts'
 
 /** The encoded arguments or result of a run, result of a step, or value of a signal. @limit Workflows */

@@ -9,8 +9,8 @@ import { pathOf } from '../store/format.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { Loads } from '../transaction/batches.ts'
 import type { Calls } from '../transaction/calls.ts'
-import type { FunctionName } from './function-names.ts'
 import type { LoadTimer } from './journal.ts'
+import type { FunctionName } from './messages.ts'
 import { isRun, newRun, type Run } from './run.ts'
 
 export interface RunRef {

@@ -2,9 +2,10 @@
 import { Cancelled, DeadlineExceeded, LimitExceeded } from '../../node/errors/errors.ts'
 import { hashText } from '../../patterns/service/balancer.ts'
 import { baseNameOf, childNameOf, treePrefix } from '../kind/run-names.ts'
+import { isSameReplica } from '../routing/replica-id.ts'
 import type { OperationEntry } from './journal.ts'
 import { cancelOf, isReady, nurseryOf, type RunRow } from './run-row.ts'
-import { isSameReplica, type OpenNursery, type Parent, type Run, RUN_SCOPE, type Wait } from './run.ts'
+import { type OpenNursery, type Parent, type Run, RUN_SCOPE, type Wait } from './run.ts'
 
 /**
  * The entries of one run's journal, and their encoded size. An operation or signal takes one, and a child two. Clean-up in a

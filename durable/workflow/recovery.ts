@@ -1,12 +1,12 @@
 // Finds another driver for a run whose own is gone, silent, stopping, or has code that does not fit.
 import { backoffMs, jitter } from '../../node/async/backoff.ts'
+import { DRIVER_SILENCE_MS } from '../routing/liveness.ts'
+import { isSameReplica } from '../routing/replica-id.ts'
 import { type Fence, passesFence } from './operations.ts'
 import { retryStuck } from './requests.ts'
 import { DOUBT_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
-import { isOpen, isSameReplica } from './run.ts'
+import { isOpen } from './run.ts'
 
-/** A silent replica keeps its runs for this long. Its running steps then begin again elsewhere. @limit Internal */
-const DRIVER_SILENCE_MS = 30_000
 /** A run is stuck after it has lost this many replicas without progress. It is tried again with a growing delay. @limit Internal */
 const STUCK_AFTER_CRASHES = 5
 /** The replicas that a run remembers not to fit. */

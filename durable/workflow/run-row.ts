@@ -11,21 +11,11 @@ import type { Kind } from '../kind/kind.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import { hasEnded, type RunStatus } from '../kind/run-state.ts'
 import type { Definition } from '../kind/workflow-definition.ts'
+import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 import { Transaction } from '../transaction/transaction.ts'
 import { newId } from '../transaction/turn.ts'
 import { append, encodeValue, type Entry, type LoadTimer } from './journal.ts'
-import {
-  asRun,
-  type Cancel,
-  isOpen,
-  isSameReplica,
-  type OpenNursery,
-  type QueuedRun,
-  type ReplicaId,
-  type Run,
-  RUN_SCOPE,
-  type Wait,
-} from './run.ts'
+import { asRun, type Cancel, isOpen, type OpenNursery, type QueuedRun, type Run, RUN_SCOPE, type Wait } from './run.ts'
 
 /**
  * How often a run's driver is checked: after its age, within these bounds. The end of a replica is noticed without that.

@@ -4,6 +4,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import type { FieldValue } from '../kind/query-types.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import { hasEnded, type RunState, type RunStatus } from '../kind/run-state.ts'
+import type { ReplicaId } from '../routing/replica-id.ts'
 
 /** Stands for the whole run among the scopes of an operation. The other scopes are the ids of nurseries. */
 export const RUN_SCOPE = ''
@@ -23,12 +24,6 @@ export interface Parent {
   readonly id: string
   readonly nursery: string
   readonly child: string
-}
-
-/** One incarnation of a replica. */
-export interface ReplicaId {
-  readonly peerId: string
-  readonly inc: number
 }
 
 export interface OpenNursery {
@@ -189,10 +184,6 @@ export function asRun(state: unknown): Run {
 
 export function isOpen(run: Run): boolean {
   return run.status !== 'new' && !hasEnded(run)
-}
-
-export function isSameReplica(a: ReplicaId | undefined, b: ReplicaId): boolean {
-  return a?.peerId === b.peerId && a.inc === b.inc
 }
 
 export const RUN_INDEXES = [

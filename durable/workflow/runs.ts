@@ -12,23 +12,25 @@ import { type Kind, kinds } from '../kind/kind.ts'
 import { ENTITY_POLL_MS, type Reply } from '../kind/protocol.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import type { RunStatus } from '../kind/run-state.ts'
+import type { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
+import { isSameReplica, ownReplicaId, type ReplicaId } from '../routing/replica-id.ts'
 import { splitPath } from '../store/format.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
-import type { Timers } from '../timers/timers.ts'
+import type { Owners } from '../timers/owners.ts'
 import type { Calls } from '../transaction/calls.ts'
 import { abortStepsWhenCutOff } from './cut-off.ts'
 import { Drivers } from './drivers.ts'
 import { Follower } from './follower.ts'
-import type { FunctionName } from './function-names.ts'
 import { applyFunction } from './functions.ts'
 import type { LoadTimer } from './journal.ts'
 import { decodeRun, LocalCalls, refOf, type RunRef } from './local-calls.ts'
+import type { FunctionName } from './messages.ts'
 import { RunFinder } from './run-finder.ts'
 import { type RunHost, RunRow } from './run-row.ts'
 import { RunStats } from './run-stats.ts'
-import { isSameReplica, type QueuedRun, type ReplicaId, type Run } from './run.ts'
+import type { QueuedRun, Run } from './run.ts'
 import { TRIAL_VARIABLE } from './trial-variable.ts'
 
 /** Runs that one search for lost drivers repairs at a time. */
@@ -39,7 +41,8 @@ export interface RunsOptions {
   readonly directory: ReplicaDirectory
   readonly store: Store
   readonly calls: Calls
-  readonly timers: Timers
+  readonly liveness: Liveness
+  readonly owners: Owners
   readonly watches: Watches
   readonly notices: ChangeNotices
   /** By workflow. */
@@ -61,7 +64,7 @@ export class Runs implements RunHost {
   readonly #unswept = new Set<string>()
 
   constructor(options: RunsOptions) {
-    const { runtime, store, upkeeps, timers, now } = options
+    const { runtime, store, upkeeps, owners, now } = options
     const isOwn = (ref: RunRef): boolean => this.#isOwn(ref)
     this.#options = options
     this.#log = new RetryLog(runtime.scope)
@@ -69,13 +72,12 @@ export class Runs implements RunHost {
     this.loadTimer = this.calls.loadTimer
     this.finder = new RunFinder(store, upkeeps)
     this.drivers = new Drivers({ runtime, calls: this.calls, replica: () => this.replica, now, isOwn })
-    this.stats = new RunStats(this.finder, this.drivers, (ref) => timers.owners.isOwn(ref))
+    this.stats = new RunStats(this.finder, this.drivers, (ref) => owners.isOwn(ref))
     this.#sweeps = storeTask(runtime.scope, 'looking for runs without a replica', ENTITY_POLL_MS, () => this.#sweep())
   }
 
   get replica(): ReplicaId {
-    const { self, discovery } = this.#options.runtime
-    return { peerId: self.id, inc: discovery.state.registry.get(self.id)?.inc ?? 0 }
+    return ownReplicaId(this.#options.runtime)
   }
 
   /** In a release that starts on trial, checks that the open runs fit its code. @throws GreenroomError `RUNS_DO_NOT_FIT` */
@@ -87,21 +89,14 @@ export class Runs implements RunHost {
 
   /** Runs until the actor is cancelled. */
   start(): void {
-    const { runtime, directory, timers, upkeeps, hasStore } = this.#options
+    const { runtime, directory, liveness, upkeeps, hasStore } = this.#options
     const workflows = [...upkeeps.keys()]
     const unlisten = runtime.discovery.onEvent((event) => {
       if ('record' in event) this.#sweepSoon(event.record?.modules ?? [])
     })
     runtime.atEnd(unlisten)
     this.#sweepSoon(workflows)
-    abortStepsWhenCutOff({
-      runtime,
-      directory,
-      claimants: timers.claimants,
-      drivers: this.drivers,
-      workflows,
-      hasStore,
-    })
+    abortStepsWhenCutOff({ runtime, directory, liveness, drivers: this.drivers, workflows, hasStore })
   }
 
   /** Runs a function of a workflow's kind. */
@@ -145,7 +140,7 @@ export class Runs implements RunHost {
   }
 
   silenceOf(kind: Kind, replica: ReplicaId): number {
-    return this.#options.timers.claimants.silenceOf(kind.name, { ...replica, until: Infinity })
+    return this.#options.liveness.silenceOf(kind.name, replica)
   }
 
   async *queued(kind: Kind, queue: string): AsyncGenerator<QueuedRun> {
@@ -162,8 +157,7 @@ export class Runs implements RunHost {
     for (const name of this.#unswept) {
       this.#unswept.delete(name)
       try {
-        if (this.#options.timers.owners.isActive(name) && this.finder.canFind)
-          await this.#sweepWorkflow(kinds.get(name)!)
+        if (this.#options.owners.isActive(name) && this.finder.canFind) await this.#sweepWorkflow(kinds.get(name)!)
       } catch (error) {
         this.#unswept.add(name)
         throw error
@@ -181,7 +175,7 @@ export class Runs implements RunHost {
     for (const status of ['running', 'stuck']) {
       for await (const { key, run } of this.finder.find(kind, { where: { status }, orderBy: { startedAt: 'asc' } })) {
         const ref = refOf(kind, key)
-        if (this.#options.timers.owners.isOwn(ref) && this.#needsCheck(ref, run)) checks.push(ref)
+        if (this.#options.owners.isOwn(ref) && this.#needsCheck(ref, run)) checks.push(ref)
         if (checks.length === CHECKS_AT_ONCE) await checkAll()
       }
     }

@@ -1,20 +1,20 @@
 // One attempt of a step.
 import { hash } from 'node:crypto'
 import { areaLog } from '../../node/actor/log.ts'
-import { backoffMs, jitter } from '../../node/async/backoff.ts'
 import { Cancelled, describeCauses, describeError, InvalidArgument } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { isError } from '../../node/errors/is-error.ts'
 import { placeInProgram } from '../../node/errors/stack-place.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { isClockFaked, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { hasUnforeseen } from '../../rpc/codec/hide-errors.ts'
 import { RETRY_TYPES } from '../kind/option-types.ts'
-import { IDEMPOTENT_MS, MAX_DELAY_MS } from '../kind/protocol.ts'
+import { IDEMPOTENT_MS } from '../kind/protocol.ts'
 import type { FlowStep, StepRetry } from '../kind/workflow-types.ts'
+import { retryDelayMs } from '../timers/retry-delay.ts'
 import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { Turn } from '../transaction/turn.ts'
 import type { Emissions } from './emissions.ts'
@@ -25,8 +25,6 @@ import type { Outcome, Run } from './run.ts'
 /** The default `attempts` and `timeoutMs` of a step. @limit Option, with STEP_TIMEOUT_MS */
 const STEP_ATTEMPTS = 3
 const STEP_TIMEOUT_MS = 3_600_000
-const FIRST_DELAY_MS = 1_000
-const MAX_RETRY_DELAY_MS = 3_600_000
 /** A step that ignores its timeout or a kill is abandoned after this long. After a cancel, its run waits for it. @limit Internal */
 const ABANDON_STEP_MS = 5_000
 const MAX_ERROR_LENGTH = 500
@@ -173,20 +171,10 @@ export class StepAttempt {
     return { failed, since: this.#since, delayMs }
   }
 
-  /** A fault in `delayMs` must not hide the step's own error, so it then gets the default. */
   #delayAfter(error: unknown, failures: number): number | false {
-    const { delayMs } = this.#code
-    try {
-      const chosen: unknown = (typeof delayMs === 'function' ? delayMs(error, failures) : delayMs) ?? undefined
-      if (chosen === false) return false
-      if (typeof chosen === 'number' && chosen <= MAX_DELAY_MS) return Math.max(0, Math.ceil(chosen))
-      if (chosen !== undefined)
-        this.#warn(`gets the default delay, because its delayMs has returned ${showGiven(chosen)}`)
-    } catch (fault) {
-      this.#warn(`gets the default delay, because its delayMs has thrown ${describeError(fault)}`)
-    }
-    const ms = backoffMs(failures - 1, FIRST_DELAY_MS, MAX_RETRY_DELAY_MS)
-    return isClockFaked() ? ms : Math.min(MAX_RETRY_DELAY_MS, Math.ceil(jitter(ms)))
+    return retryDelayMs(this.#code.delayMs, error, failures, (fault) =>
+      this.#warn(`gets the default delay, because its delayMs ${fault}`),
+    )
   }
 
   #end(outcome: Outcome): StepResult {

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { groupMembers, run } from '../../index.ts'
 import { openStore } from '../../durable/store/open-store.ts'
 import type { TimerEntry } from '../../durable/store/store.ts'
-import { claimOf, isParked, PARKED_DUE } from '../../durable/store/timer-status.ts'
+import { DUE_BOUNDS, isParked, readTimer } from '../../durable/store/timer-status.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
@@ -56,7 +56,7 @@ async function keyAt(age: Age, prefix = 'key'): Promise<string> {
 
 async function storedTimers(): Promise<TimerEntry[]> {
   await using store = await openStore(storeUrl())
-  return await store.due(['job'], PARKED_DUE)
+  return await store.due(['job'], DUE_BOUNDS.lastParked)
 }
 
 /** The notes of a key, when only parked timers are left. */
@@ -123,7 +123,7 @@ describe('beside a member of release 0.3.0', { timeout: INSTALL_MS }, () => {
       await jobs.get('a').run(plan, 'failIfNew')
       await member.waitForLine('is parked')
       const parked = await storedTimers()
-      expect(parked).toMatchObject([{ attempts: 1, due: PARKED_DUE }])
+      expect(parked).toMatchObject([{ attempts: 1, due: DUE_BOUNDS.lastParked }])
       await start('old')
       await stop(member)
       await jobs.get('b').run(sendNotes, 'a', ['later'])
@@ -165,7 +165,7 @@ describe('beside a member of release 0.3.0', { timeout: INSTALL_MS }, () => {
       const key = await keyAt('new')
       await jobs.get(key).run(plan, 'hangIfNew')
       const began = await member.waitForLine('began')
-      expect((await storedTimers()).map(claimOf)).toEqual([expect.anything()])
+      expect((await storedTimers()).map(readTimer)).toMatchObject([{ type: 'running' }])
       member.kill()
       expect(await finalNotes(key)).toEqual([[began, 'old']])
     })

@@ -4,9 +4,10 @@ import type { Output } from '../../../cli/kit/output/output.ts'
 import { fit, showCount, showTime, visible, widthOf } from '../../../cli/kit/output/text.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { workOf } from '../../admin/read-work.ts'
-import { pathOf, SEND_PREFIX, splitPath, STORE_PAGE, unescapeText } from '../../store/format.ts'
-import { isWork } from '../../store/pages.ts'
+import { pathOf, splitPath, STORE_PAGE, unescapeText } from '../../store/format.ts'
 import type { Store, StoredRow, StoredTimer } from '../../store/store.ts'
+import { sourceOf } from '../../store/timer-names.ts'
+import { isWork } from '../../store/timer-status.ts'
 import { jsonFields, showKey, showStored } from '../show-stored.ts'
 import type { StoreOptions } from './declare.ts'
 import { safeJson } from './export-format.ts'
@@ -90,8 +91,8 @@ export async function show(kind: string, given: string, options: StoreOptions['s
       const why = `${store.location} has no ${kind} ${showKey(key)}, so it has its initial state: 'greenroom entities list ${kind}' lists the stored keys`
       throw new CommandError('NO_SUCH_ENTITY', EXIT.noActor, why)
     }
-    const { timers = [], sends = [] } = Object.groupBy(pending, ({ name }) =>
-      name.startsWith(SEND_PREFIX) ? 'sends' : 'timers',
+    const { timers = [], sends = [] } = Object.groupBy(pending, (timer) =>
+      sourceOf(timer).type === 'timer' ? 'timers' : 'sends',
     )
     if (output.json) {
       const stored = state

@@ -5,9 +5,10 @@ import { changeWork } from '../../admin/change-work.ts'
 import { allPages, failingPages } from '../../admin/find-work.ts'
 import { statusOf } from '../../admin/read-work.ts'
 import type { WorkAct, WorkOutcome, WorkStatus } from '../../admin/work.ts'
-import { type BulkStore, escapeText, pathOf, SEND_PREFIX, STORE_PAGE, TIMER_PREFIX } from '../../store/format.ts'
-import { isWork } from '../../store/pages.ts'
+import { type BulkStore, escapeText, pathOf, STORE_PAGE } from '../../store/format.ts'
 import type { TimerEntry } from '../../store/store.ts'
+import { withPrefix } from '../../store/timer-names.ts'
+import { isWork } from '../../store/timer-status.ts'
 import { showKey } from '../show-stored.ts'
 import type { StoreOptions } from './declare.ts'
 import { checkKind } from './kinds.ts'
@@ -61,11 +62,6 @@ function readSelection(act: WorkAct, [kind, key, work, options]: Arguments): Sel
       (status) => options[status] === true || (act === 'drop' && work !== undefined),
     ),
   }
-}
-
-/** `entities show` prints a timer's bare name. */
-function withPrefix(work: string): string {
-  return work.startsWith(TIMER_PREFIX) || work.startsWith(SEND_PREFIX) ? work : TIMER_PREFIX + work
 }
 
 async function changeSelected(store: BulkStore, act: WorkAct, selection: Selection): Promise<Tally> {

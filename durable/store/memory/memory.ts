@@ -13,7 +13,8 @@ import { compareRows, firstPage, type FoundRow, isSelected, type Selection } fro
 import type { StoredFields, StoreFilter } from '../store-queries.ts'
 import { type StoredReceipt, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from '../store.ts'
 import { compareText, isInRange } from '../text-order.ts'
-import { maySwap } from '../timer-status.ts'
+import { isWork } from '../timer-status.ts'
+import { maySwap } from '../timer-swap.ts'
 
 class Data {
   readonly id = randomUUID()
@@ -204,7 +205,7 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
     },
     async kinds() {
       const rows = Map.groupBy(data().rows.keys(), (path) => splitPath(path).kind)
-      const timers = Map.groupBy(data().allTimers(), ({ path }) => splitPath(path).kind)
+      const timers = Map.groupBy(data().allTimers().filter(isWork), ({ path }) => splitPath(path).kind)
       return [...new Set([...rows.keys(), ...timers.keys()])].toSorted().map((kind) => ({
         kind,
         entities: rows.get(kind)?.length ?? 0,

@@ -3,6 +3,7 @@
 // A plan is kept, and may have been made for empty tables. So rows are looked up by their keys alone, and never joined.
 // Results name their columns, because a prepared statement fails if a migration adds one to its result.
 import { ERASE_SLICE, PURGE_SLICE, PURGE_STEP_MS, STORE_FORMAT, STORE_PAGE, STORE_PAGE_BYTES } from '../format.ts'
+import { DUE_BOUNDS } from '../timer-status.ts'
 
 /**
  * Makes the commit wait for the disk and the standby, whatever the server's default. Stronger settings stay. It also
@@ -90,7 +91,10 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
     eraseResults: eraseResults(schema),
     kinds: `
       select split_part(path, '/', 1) kind, sum(entity) entities, sum(1 - entity) timers, count(*) filter (where attempts > 0) failing
-      from (select path, 1 entity, 0 attempts from ${schema}.entities union all select path, 0, attempts from ${schema}.timers) counted
+      from (
+        select path, 1 entity, 0 attempts from ${schema}.entities
+        union all select path, 0, attempts from ${schema}.timers where due <> ${DUE_BOUNDS.pages}
+      ) counted
       where ${isStore} group by 1 order by 1`,
     timersOf: `select ${TIMER}, body from ${schema}.timers where ${isStore} and path = $2 order by due, id limit ${STORE_PAGE}`,
     verify: `select ${isStore}, ${DURABLE}`,

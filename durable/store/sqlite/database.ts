@@ -26,6 +26,7 @@ export interface SqliteSettings {
   /** The SQL that creates a store. */
   readonly creation: string
   readonly timerPrefix: string
+  readonly journalPageDue: number
   readonly pageRows: number
   readonly pageBytes: number
   readonly purgeRows: number
@@ -267,9 +268,9 @@ export class SqliteDatabase {
 
   kinds(): Awaited<ReturnType<BulkStore['kinds']>> {
     const sql = `select ${KIND} kind, sum(1 - timer) entities, sum(timer) timers, sum(failing) failing
-      from (select path, 0 timer, 0 failing from entities union all select path, 1, attempts > 0 from timers)
+      from (select path, 0 timer, 0 failing from entities union all select path, 1, attempts > 0 from timers where due <> ?)
       group by kind order by kind`
-    return this.#sql.prepare(sql).all() as never
+    return this.#sql.prepare(sql).all(this.#settings.journalPageDue) as never
   }
 
   timersOf(path: string): StoredTimer[] {

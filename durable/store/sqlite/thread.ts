@@ -9,6 +9,7 @@ import { findBootFile } from '../../../nursery/process/child-entry.ts'
 import { ERASE_SLICE, PURGE_SLICE, STORE_FORMAT, STORE_PAGE, STORE_PAGE_BYTES, TIMER_PREFIX } from '../format.ts'
 import { recordedSql } from '../migrations.ts'
 import { StoreFailed } from '../store.ts'
+import { DUE_BOUNDS } from '../timer-status.ts'
 import type { SqliteDatabase, SqliteReply, SqliteSettings } from './database.ts'
 import { SQLITE_MIGRATIONS } from './migrations.ts'
 
@@ -56,6 +57,7 @@ export class SqliteThread implements AsyncDisposable {
       format: STORE_FORMAT,
       creation: recordedSql(SQLITE_MIGRATIONS, 'meta'),
       timerPrefix: TIMER_PREFIX,
+      journalPageDue: DUE_BOUNDS.pages,
       pageRows: STORE_PAGE,
       pageBytes: STORE_PAGE_BYTES,
       purgeRows: PURGE_SLICE,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Work } from '../../../durable/admin/work.ts'
-import { withClaim } from '../../../durable/store/timer-status.ts'
+import { withStatus } from '../../../durable/store/timer-status.ts'
 import { sleep } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { greenroom, type Ran, startInProcess } from '../../cli/support/greenroom.ts'
@@ -14,7 +14,8 @@ const refusal = (code: number, text: string): object => ({ code, stderr: expect.
 
 function running(key: string): ReturnType<typeof failing> {
   const timer = failing(key, { due: 1 })
-  return { ...timer, ...withClaim(timer, { peerId: 'peer', inc: 1, until: Date.now() + 3_600_000 }) }
+  const claim = { peerId: 'peer', inc: 1, until: Date.now() + 3_600_000 }
+  return withStatus(timer, { type: 'running', at: timer.due, lastError: timer.error, claim })
 }
 
 /** The subcommands that repair a store. @param newStore returns the URL of an empty one */

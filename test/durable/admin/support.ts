@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { type BulkStore, pack, pathOf, toBytes } from '../../../durable/store/format.ts'
 import type { StoredTimer } from '../../../durable/store/store.ts'
-import { PARKED_DUE } from '../../../durable/store/timer-status.ts'
+import { DUE_BOUNDS } from '../../../durable/store/timer-status.ts'
 import type { Client } from '../../cli/dashboard/support/client.ts'
 import { opened, timer } from '../store/support.ts'
 
@@ -9,7 +9,7 @@ export const encoded = (value: unknown): Uint8Array => toBytes(pack(value, 'valu
 
 /** A parked timer that pays 5 cents into a till once it is retried. */
 export function parked(key: string, fields: Partial<StoredTimer> = {}): StoredTimer {
-  const failure = { due: PARKED_DUE, attempts: 4, error: 'card 4111', body: encoded(['pay', [5]]) }
+  const failure = { due: DUE_BOUNDS.lastParked, attempts: 4, error: 'card 4111', body: encoded(['pay', [5]]) }
   return timer(pathOf('till', key), 'timer:pay', { ...failure, ...fields })
 }
 

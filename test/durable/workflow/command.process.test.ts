@@ -58,6 +58,20 @@ test('the command tells of signals that nobody has received, and of a child that
   ])
 })
 
+test("neither a list of kinds nor an erase counts a journal's pages as timers", async () => {
+  const long = declare('long', async (flow) => {
+    for (const _ of range(5)) await flow.step('big', () => 'x'.repeat(2_000))
+  })
+  const store = `sqlite:${join(folder.path, 'long.db')}`
+  await using _ = await joinMesh({ mesh: 'shop', store, modules: [long], logLevel: 'silent' })
+  await long.get('1').start()
+  await long.get('1').result()
+  // The one timer deletes the run after its `keepMs`.
+  const counts = { entities: 1, timers: 1 }
+  expect(JSON.parse((await greenroom('entities', '--store', store, '--json')).stdout)).toMatchObject([counts])
+  expect(await long.erase({ all: true })).toMatchObject(counts)
+})
+
 test('the command lists runs, shows a tree, and signals, cancels and kills', async () => {
   const { world, order, ship, open } = declareShop()
   await using _ = await open()

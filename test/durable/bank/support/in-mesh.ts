@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { openStore } from '../../../../durable/store/open-store.ts'
 import type { Store } from '../../../../durable/store/store.ts'
-import { PARKED_DUE } from '../../../../durable/store/timer-status.ts'
+import { DUE_BOUNDS } from '../../../../durable/store/timer-status.ts'
 import { cutOff, fakeClock, openTestMesh, type TestActor } from '../../../../testing/index.ts'
 import { seeded, shuffled, wholeBetween } from '../../../simulator/rng.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -140,7 +140,10 @@ export async function runInMesh(
     }
     await eventually(what, step, STEP_MS)
   }
-  await until('all sends and timers have ended', async () => (await memory.due(KINDS, PARKED_DUE - 1)).length === 0)
+  await until(
+    'all sends and timers have ended',
+    async () => (await memory.due(KINDS, DUE_BOUNDS.lastFiring)).length === 0,
+  )
   const hasTicked = async (): Promise<boolean> => hasRunSince((await ledgers.get('tick').read()).ticks, calmAt)
   await until('the schedule still runs', () => mesh.act(hasTicked))
   const books = await mesh.act(readBooks)
@@ -155,7 +158,7 @@ export async function runInMesh(
 }
 
 async function parkedIn(store: Store): Promise<Run[]> {
-  const entries = await store.due(KINDS, PARKED_DUE, { due: PARKED_DUE, id: '' })
+  const entries = await store.due(KINDS, DUE_BOUNDS.lastParked, DUE_BOUNDS.beforeParked)
   const loaded = await Promise.all(entries.map(({ path, name }) => store.load([{ path, timer: name }])))
   return loaded.flat().map(({ timer }) => lastAttemptOf(timer!))
 }

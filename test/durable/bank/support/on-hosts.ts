@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { StoredTimer } from '../../../../durable/store/store.ts'
-import { PARKED_DUE } from '../../../../durable/store/timer-status.ts'
+import { DUE_BOUNDS } from '../../../../durable/store/timer-status.ts'
 import { block, type Verdict } from '../../../hosts/support/firewall.ts'
 import { freeze } from '../../../hosts/support/routes.ts'
 import { CodeHosts, STEP_MS } from '../../../package/support/code-hosts.ts'
@@ -175,11 +175,11 @@ export class Bank {
     const calmAt = Date.now()
     const timersWhere = async (condition: string): Promise<unknown[]> =>
       await primary.sql(`select * from greenroom.timers where ${condition}`)
-    const isSettled = async (): Promise<boolean> => (await timersWhere(`due < ${PARKED_DUE}`)).length === 0
+    const isSettled = async (): Promise<boolean> => (await timersWhere(`due < ${DUE_BOUNDS.lastParked}`)).length === 0
     await eventually('all sends and timers have ended', isSettled, STEP_MS)
     const books = (await eventually('the schedule still runs', () => this.#booksWithTickSince(calmAt), STEP_MS))!
     const calls = [...new Map(readRecords<Call>(this.#journal, /(\d|})}$/).map((call) => [call.serial, call])).values()]
-    const parked = ((await timersWhere(`due = ${PARKED_DUE}`)) as StoredTimer[]).map(lastAttemptOf)
+    const parked = ((await timersWhere(`due = ${DUE_BOUNDS.lastParked}`)) as StoredTimer[]).map(lastAttemptOf)
     const runs = this.runs()
     return { calls, books, timers: { ...bookedTimers(calls, books), runs, parked, deployed: this.#deployed, calmAt } }
   }

@@ -2,8 +2,9 @@ import type { ActorRecord } from '../../discovery/records/record.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { kinds } from '../kind/kind.ts'
-import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import type { TimerClaim } from '../store/timer-status.ts'
+import type { ReplicaDirectory } from './replica-directory.ts'
+import type { ReplicaId } from './replica-id.ts'
 
 /** A living replica has this long after an attempt's timeout to record its failure. @limit Internal */
 const CLAIM_GRACE_MS = 10_000
@@ -12,6 +13,14 @@ const MAX_SILENT_ATTEMPT_MS = 300_000
 /** Calls wait for a key that a silent replica's attempt holds for at most this long a silence. @limit Internal */
 // It is half the default timeout of a call, so that calls outlast the loss of a host.
 const MAX_SILENT_HOLD_MS = 15_000
+/** A silent replica keeps its runs for this long. Its running steps then begin again elsewhere. @limit Internal */
+export const DRIVER_SILENCE_MS = 30_000
+/**
+ * A replica aborts its steps after it has known for this long that it is cut off. With the time that it takes to notice, that
+ * is less than DRIVER_SILENCE_MS.
+ * @limit Internal
+ */
+export const CUT_OFF_MS = 15_000
 /** A new replica can claim work before gossip has brought its record. Others wait this long for it. @limit Internal */
 const NEW_REPLICA_MS = 10_000
 /** A replica that nobody has asked about for this long may have answered in between. */
@@ -23,8 +32,8 @@ interface Loss {
   readonly at: number
 }
 
-/** Judges whether other replicas may still be running the attempts that they have claimed. */
-export class Claimants {
+/** Judges whether other replicas may still be at work on their timers and runs. */
+export class Liveness {
   readonly #runtime: ActorRuntime
   readonly #directory: ReplicaDirectory
   /** By peer id. */
@@ -46,12 +55,12 @@ export class Claimants {
 
   /** Whether a timer must be left to the replica that has claimed it. */
   keepsAttempt(kind: string, claim: TimerClaim): boolean {
-    return this.silenceOf(kind, claim) < MAX_SILENT_ATTEMPT_MS
+    return this.#silenceOfClaim(kind, claim) < MAX_SILENT_ATTEMPT_MS
   }
 
   /** Whether the other calls and timers of a key must wait for the attempt that holds it. */
   keepsKey(kind: string, claim: TimerClaim): boolean {
-    return this.silenceOf(kind, claim) < MAX_SILENT_HOLD_MS
+    return this.#silenceOfClaim(kind, claim) < MAX_SILENT_HOLD_MS
   }
 
   /** The replicas of a kind that were lost in the last `ms`, and may still be running. */
@@ -61,10 +70,13 @@ export class Claimants {
     return recent.map(({ record }) => record).filter(({ modules }) => modules.includes(kind))
   }
 
-  /** For how long a claim's replica has been silent or without its store. It is `Infinity` if the attempt is surely over. */
-  silenceOf(kind: string, { peerId, inc, until }: TimerClaim): number {
+  /**
+   * Probes another replica, and returns the milliseconds for which it has been silent or without its store. Returns
+   * `Infinity` if it has surely ended, and for this actor, whose callers ask only about work that it no longer has.
+   */
+  silenceOf(kind: string, { peerId, inc }: ReplicaId): number {
     const { self, discovery } = this.#runtime
-    if (peerId === self.id || wallTime() > until + CLAIM_GRACE_MS) return Infinity
+    if (peerId === self.id) return Infinity
     if (discovery.state.registry.get(peerId)?.inc === inc)
       return this.#isFit(kind, peerId) ? this.#noteAnswer(peerId) : this.#noteSilence(peerId, performance.now())
     const loss = this.#losses.get(peerId)
@@ -72,6 +84,11 @@ export class Claimants {
     if (!this.#mayBeNew(peerId, inc)) return Infinity
     const unknownMs = this.#noteSilence(peerId, performance.now())
     return unknownMs < NEW_REPLICA_MS ? unknownMs : Infinity
+  }
+
+  /** Like {@link silenceOf}, but also `Infinity` once the attempt has timed out. */
+  #silenceOfClaim(kind: string, claim: TimerClaim): number {
+    return wallTime() > claim.until + CLAIM_GRACE_MS ? Infinity : this.silenceOf(kind, claim)
   }
 
   /** Whether a replica that is neither visible nor lost may only be too new to be visible. */
@@ -109,7 +126,7 @@ export class Claimants {
     return now - since
   }
 
-  /** A replica that has left, or whose parent has seen it exit, is not lost. */
+  /** Records whether a replica that has gone down is lost. One that has left, or whose parent has seen it exit, is not lost. */
   #noteEnd(record: ActorRecord): void {
     const now = performance.now()
     for (const [id, { at }] of this.#losses) if (now - at > MAX_SILENT_ATTEMPT_MS) this.#losses.delete(id)
@@ -118,7 +135,7 @@ export class Claimants {
     else this.#losses.delete(record.peerId)
   }
 
-  /** A root that has returned, left, or been seen to exit has settled the question. */
+  /** Whether a replica's root is only taken for dead. A root that has returned, left, or been seen to exit has settled the question. */
   #mayLive({ root }: ActorRecord): boolean {
     const { registry, exitedRoots } = this.#runtime.discovery.state
     const tombstone = registry.tombstone(root)
