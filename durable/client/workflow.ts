@@ -16,8 +16,9 @@ import { define, type Definition } from '../kind/workflow-definition.ts'
 import type { Flow, RunRequest, Workflow, WorkflowOptions, WorkflowRun } from '../kind/workflow-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
 import { runForUser } from '../workflow/for-users.ts'
-import { FUNCTION_NAMES } from '../workflow/messages.ts'
-import { fieldsOf, newRun, RUN_INDEXES, showRun } from '../workflow/run.ts'
+import { MESSAGE_NAMES } from '../workflow/messages.ts'
+import { newRun } from '../workflow/run.ts'
+import { fieldsOf, RUN_INDEXES, showRun } from '../workflow/show-run.ts'
 import { awaitResult } from './await-result.ts'
 import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
 import { Handle, loadClient } from './handle.ts'
@@ -70,9 +71,9 @@ export function workflow<Args extends any[], Result, Name extends string = strin
 /** A workflow is a kind of entity, with a row for each run. Only its replicas load the code of its functions. */
 function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind {
   const { allow, view, args: schemas } = definition
-  const functions = FUNCTION_NAMES.map((functionName) => {
+  const functions = MESSAGE_NAMES.map((functionName) => {
     const fn = (self: Self<unknown>, ...args: unknown[]): unknown =>
-      replicaHere().runs.apply(kind, functionName, self, args)
+      replicaHere().runs.apply(kind, self, { name: functionName, args })
     return [functionName, fn] as const
   })
   const allowsRun = (request: EntityRequest<unknown>): boolean =>

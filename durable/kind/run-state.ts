@@ -1,14 +1,21 @@
-// What callers see of a run. Pages use it too, so this file imports nothing.
+// What callers see of a run. Pages use it too, so this file imports no Node code.
+import { evictOldest } from '../../node/async/bounded.ts'
 
 export const FOLLOW = '$follow'
 
 /**
  * - `new`: it has not been started, or was deleted.
  * - `queued`: it waits for its workflow's `limits`.
+ * - `running`: a replica runs its function, or is about to.
  * - `waiting`: it waits for a time, a signal, its children or a step's next attempt.
  * - `stuck`: no replica has code that fits it, or it keeps crashing its replica.
+ * - `done`: its function has returned.
+ * - `failed`: its function has thrown, or its arguments were refused.
+ * - `cancelled`: a cancel or a kill has ended it.
  */
 export type RunStatus = 'new' | 'queued' | 'running' | 'waiting' | 'stuck' | 'done' | 'failed' | 'cancelled'
+
+export type EndedStatus = 'done' | 'failed' | 'cancelled'
 
 export const STARTED_STATUSES = ['queued', 'running', 'waiting', 'stuck', 'done', 'failed', 'cancelled'] as const
 
@@ -61,7 +68,10 @@ export interface Emitted {
   readonly value: unknown
 }
 
-export function hasEnded({ status }: Pick<RunState, 'status'>): boolean {
+export function hasEnded<State extends Pick<RunState, 'status'>>(
+  state: State,
+): state is State & { status: EndedStatus } {
+  const { status } = state
   return status === 'done' || status === 'failed' || status === 'cancelled'
 }
 
@@ -86,7 +96,7 @@ export class EmittedFilter {
     const key = `${attempt} ${id}`
     if (index <= (this.#last.get(key) ?? -1)) return false
     this.#last.set(key, index)
-    if (this.#last.size > KNOWN_ATTEMPTS) this.#last.delete(this.#last.keys().next().value!)
+    evictOldest(this.#last, KNOWN_ATTEMPTS)
     return true
   }
 }

@@ -49,7 +49,7 @@ export async function repairRun(runtime: ActorRuntime, peer: string, request: Re
   }
   const args = act === 'restart' ? await argumentsOf(calls, ref, run) : undefined
   if (act === 'restart' && args === undefined) return 'it has ended before its arguments were stored'
-  return ((await calls.callOnce(ref, '$retry', args)) as string | undefined) ?? null
+  return (await calls.callOnce(ref, '$retry', args)) ?? null
 }
 
 async function argumentsOf(calls: LocalCalls, { path }: RunRef, run: Run): Promise<readonly unknown[] | undefined> {

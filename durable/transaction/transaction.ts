@@ -6,6 +6,7 @@ import type { Entity, Self } from '../kind/entity-types.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
 import { MAX_ENTITY_ID_BYTES, type Refusal } from '../kind/protocol.ts'
 import { checkRootKey } from '../kind/run-names.ts'
+import type { RunRequests } from '../kind/run-requests.ts'
 import type { WorkflowRun } from '../kind/workflow-types.ts'
 import {
   MAX_STATE_BYTES,
@@ -114,10 +115,10 @@ export class Transaction implements Self<unknown> {
   }
 
   start(run: WorkflowRun, ...args: unknown[]): void {
-    const { workflow, key } = checkRun('start', run)
+    const { key } = checkRun('start', run)
     checkRootKey(key)
     const origin = { user: this.user, trace: currentTracing()?.trace }
-    Transaction.sendTo(this, workflow, key, { name: '$begin', args: [args, origin], version: 0 })
+    this.#sendToRun(run, '$begin', args, origin)
   }
 
   cancel(run: WorkflowRun): void {
@@ -126,7 +127,7 @@ export class Transaction implements Self<unknown> {
       by: `the entity '${this.#kind.name}'`,
       why: `the run ${JSON.stringify(key)} of ${workflow} was cancelled`,
     }
-    Transaction.sendTo(this, workflow, key, { name: '$stop', args: ['cancel', reason], version: 0 })
+    this.#sendToRun(run, '$stop', 'cancel', reason)
   }
 
   setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
@@ -206,6 +207,14 @@ export class Transaction implements Self<unknown> {
       sends: self.#sends ?? [],
       fired,
     }
+  }
+
+  #sendToRun<Name extends keyof RunRequests>(
+    run: WorkflowRun,
+    name: Name,
+    ...args: Parameters<RunRequests[Name]>
+  ): void {
+    Transaction.sendTo(this, run.workflow, run.key, { name, args, version: 0 })
   }
 
   async #findTimer(name: string): Promise<TimerEntry | undefined> {

@@ -8,21 +8,15 @@ import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import type { Kind } from '../kind/kind.ts'
 import { joinId } from '../kind/run-names.ts'
-import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
+import type { ReplicaId } from '../routing/replica-id.ts'
+import { cancelOf } from './cancels.ts'
 import type { Emissions } from './emissions.ts'
 import { type Effects, type Ending, Execution, never } from './flow.ts'
 import { Journal } from './journal.ts'
 import type { LocalCalls, RunRef } from './local-calls.ts'
-import {
-  type Fence,
-  type Finish,
-  type Operation,
-  refusalOf,
-  type StartOperation,
-  type StepOperation,
-} from './operations.ts'
-import { cancelOf, nurseryOf } from './run-row.ts'
-import type { Run } from './run.ts'
+import type { Fence, Finish, Operation, StartOperation, StepOperation } from './operation-types.ts'
+import { mayBegin } from './operations.ts'
+import { isDrivenBy, nurseryOf, type Run } from './run.ts'
 import { StepAttempt, type StepCode } from './step.ts'
 
 /** Starts of children that share a commit, and the size of their arguments. */
@@ -85,7 +79,7 @@ export class Driver implements Effects {
 
   /** Whether the run was still this replica's at the last commit. */
   get isAssigned(): boolean {
-    return isSameReplica(this.#run.driver, this.#context.replica())
+    return isDrivenBy(this.#run, this.#context.replica())
   }
 
   /** Resolves when the run has ended or cannot go on here, and no step of it is running. */
@@ -116,7 +110,7 @@ export class Driver implements Effects {
   interrupt(run: Run): void {
     const { attempt } = this
     if (attempt === undefined) return
-    if (run.id !== this.#fence.id || !isSameReplica(run.driver, this.#context.replica())) return this.end()
+    if (run.id !== this.#fence.id || !isDrivenBy(run, this.#context.replica())) return this.end()
     const cancel = cancelOf(run, attempt.operation.scopes, this.ref.kind.name)
     if (cancel !== undefined) attempt.cancel(new Cancelled(cancel.by, cancel.why))
   }
@@ -182,7 +176,7 @@ export class Driver implements Effects {
   #isDue(operation: StepOperation): boolean {
     const { wait } = this.#run
     if (wait?.id === operation.id && wait.type === 'step' && wait.until > this.#context.now()) return false
-    return refusalOf(this.#run, operation, this.ref.kind.name) === undefined
+    return mayBegin(this.#run, operation)
   }
 
   async #attempt(operation: StepOperation, code: StepCode): Promise<StepOperation> {
@@ -196,13 +190,13 @@ export class Driver implements Effects {
     }
   }
 
-  /** Returns false if the start may have to wait or to throw. */
+  /** Keeps a child's start for the next commit. Returns false if the start may have to wait or to throw. */
   async #defer(operation: StartOperation): Promise<boolean> {
     this.#context.checkServed(operation.workflow)
     const bytes = this.#deferred.reduce((sum, start) => sum + start.bytes, 0)
     if (this.#deferred.length >= MAX_DEFERRED_STARTS || bytes > MAX_DEFERRED_BYTES) await this.#commitDeferred()
     const { open, atOnce } = nurseryOf(this.#run, operation.nursery)!
-    if (open + this.#deferred.length >= atOnce || refusalOf(this.#run, operation, '') !== undefined) return false
+    if (open + this.#deferred.length >= atOnce || !mayBegin(this.#run, operation)) return false
     this.#deferred.push({ ...operation, isDeferred: true })
     return true
   }
@@ -224,7 +218,7 @@ export class Driver implements Effects {
     const operations = [...this.#deferred, ...last]
     const isLeaving = this.isMisplaced || isDraining() || scope.cancelled
     const hasPassed = await calls.call(this.ref, '$advance', this.#fence, operations, isLeaving)
-    if (hasPassed !== true) this.#stop()
+    if (!hasPassed) this.#stop()
     this.#deferred = []
     this.isMisplaced = false
     this.#fence = { id: this.#fence.id, progress: this.#fence.progress + 1 }
@@ -234,7 +228,10 @@ export class Driver implements Effects {
     await this.#context.calls.retrying(this.#scope, async () => await this.#journal.catchUp(this.#run))
   }
 
-  /** While the run waits, its function stays in memory for a while. That spares a replay if it goes on here soon. */
+  /**
+   * Waits until the run is this replica's and has a permit. Meanwhile its function stays in memory for a while, which spares
+   * a replay if it goes on here soon.
+   */
   async #untilAssigned(): Promise<void> {
     const { onIdle, permitsOf } = this.#context
     while (!this.isAssigned || !this.#hasPermit) {
@@ -263,11 +260,11 @@ export class Driver implements Effects {
   async #giveUp(problem: string): Promise<never> {
     const text = withoutHiddenValues(problem).slice(0, MAX_PROBLEM_LENGTH).toWellFormed()
     const isStuck = await this.#context.calls.call(this.ref, '$misfit', this.#fence, text)
-    if (isStuck === true) areaLog('store').warn(`${this.#name} is stuck, because ${text}`)
+    if (isStuck) areaLog('store').warn(`${this.#name} is stuck, because ${text}`)
     return this.#stop()
   }
 
-  /** A child's error goes to its parent. Nobody need be waiting for that of a topmost run. */
+  /** Counts the end, and logs the error of a topmost run, for which nobody may be waiting. A child's goes to its parent. */
   #reportEnd({ status, outcome }: Finish): void {
     const hasFailed = this.#run.status === 'failed'
     this.#context.onEnd(this.ref.kind, hasFailed ? 'failed' : status)

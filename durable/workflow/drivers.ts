@@ -2,19 +2,21 @@
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import type { BackgroundTask } from '../../node/async/background-task.ts'
+import { evictOldest } from '../../node/async/bounded.ts'
 import { Condition } from '../../node/async/condition.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isCrash } from '../../nursery/runtime/crash.ts'
 import { type Kind } from '../kind/kind.ts'
-import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
+import { hasEnded } from '../kind/run-state.ts'
+import type { ReplicaId } from '../routing/replica-id.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import { Driver, type DriverContext } from './driver.ts'
 import { Emissions } from './emissions.ts'
 import type { LocalCalls, RunRef } from './local-calls.ts'
-import type { Finish } from './operations.ts'
-import type { Run } from './run.ts'
+import type { Finish } from './operation-types.ts'
+import { isDrivenBy, type Run } from './run.ts'
 
 /** Runs of one workflow that are at work in one replica. Others wait in its memory: give a long queue `limits`. @limit Internal */
 const MAX_ACTIVE_RUNS = 10_000
@@ -108,7 +110,7 @@ export class Drivers {
     }
     driver.noteCommit(run)
     // A new copy of the workflow's module replaces the old one's function.
-    if (this.#idle.has(driver) && (driver.ref.kind !== ref.kind || run.id !== driver.fence.id || run.outcome))
+    if (this.#idle.has(driver) && (driver.ref.kind !== ref.kind || run.id !== driver.fence.id || hasEnded(run)))
       driver.end()
   }
 
@@ -163,7 +165,7 @@ export class Drivers {
     this.#changed.notify()
   }
 
-  /** A crash must count, because the run may have caused it. */
+  /** Finds the next driver for a run whose own has ended here. After a crash it does not: that must count, because the run may have caused it. */
   async #passOn({ ref, fence, hasFailed }: Driver): Promise<void> {
     const { calls, runtime } = this.#options
     const { reason } = runtime.scope
@@ -174,7 +176,7 @@ export class Drivers {
   async #poll(): Promise<number | undefined> {
     for (const [driver, since] of this.#idle) if (performance.now() - since > IDLE_RUN_MS) driver.end()
     const active = this.#drivers.values().filter((driver) => !this.#idle.has(driver))
-    const { own = [], misplaced = [] } = Object.groupBy(active, (driver) => (this.#isOwn(driver) ? 'own' : 'misplaced'))
+    const { own = [], misplaced = [] } = Object.groupBy(active, (driver) => this.#checkPlacement(driver))
     const polled = [...misplaced, ...own.slice(0, POLLED_OWN_RUNS)]
     for (const driver of polled) {
       this.#drivers.delete(driver.ref.path)
@@ -193,33 +195,31 @@ export class Drivers {
     if (driver.attempt !== attempt) return
     driver.interrupt(run)
     attempt.polls += 1
-    if (attempt.polls > 1 && run.longStep === undefined) await calls.callOnce(ref, '$longStep', fence, attempt.summary)
+    if (attempt.polls > 1 && run.status === 'running' && run.longStep === undefined)
+      await calls.callOnce(ref, '$longStep', fence, attempt.summary)
   }
 
-  /** A driver that commits step after step would keep the usual replica's commits from ever being the newest. */
-  #isOwn(driver: Driver): boolean {
+  /**
+   * Finds out whether a driver is at its key's usual replica, and asks it to move there after some polls. Otherwise its
+   * commits, step after step, would get all those of the usual replica refused.
+   */
+  #checkPlacement(driver: Driver): 'own' | 'misplaced' {
     const isOwn = this.#options.isOwn(driver.ref)
     const polls = isOwn ? 0 : (this.#misplacedPolls.get(driver) ?? 0) + 1
     this.#misplacedPolls.set(driver, polls)
     driver.isMisplaced = polls >= MISPLACED_POLLS
-    return isOwn
+    return isOwn ? 'own' : 'misplaced'
   }
 
   #noteIdle(driver: Driver, isIdle: boolean): void {
     if (isIdle) this.#idle.set(driver, performance.now())
     else this.#idle.delete(driver)
-    if (this.#idle.size > MAX_IDLE_RUNS) this.#dropOldestIdle()
+    evictOldest(this.#idle, MAX_IDLE_RUNS)?.end()
     this.#changed.notify()
   }
 
-  #dropOldestIdle(): void {
-    const [oldest] = this.#idle.keys()
-    this.#idle.delete(oldest!)
-    oldest!.end()
-  }
-
   #isAssigned(run: Run): boolean {
-    return isSameReplica(run.driver, this.#options.replica())
+    return isDrivenBy(run, this.#options.replica())
   }
 
   #permitsOf({ name }: Kind): Semaphore {

@@ -10,8 +10,8 @@ import { packCall } from '../store/stored-call.ts'
 import { prefixRange } from '../store/text-order.ts'
 import { newId } from '../transaction/turn.ts'
 import { encodeValue } from './journal.ts'
-import type { FunctionName } from './messages.ts'
-import { isOpen, isRunRow, type Run } from './run.ts'
+import type { ArgumentsOf, MessageName } from './messages.ts'
+import { isOpen, isRunRow, type Run, slotOf } from './run.ts'
 
 /** The paths of a run's descendants, for each of their workflows that it knows. */
 export function descendantsOf({ path, state }: StoredRow): TextRange[] {
@@ -29,14 +29,20 @@ export function descendantsOf({ path, state }: StoredRow): TextRange[] {
 export function sendsAtDeletion({ path, state }: StoredRow, tellsParent: boolean): StoredTimer[] {
   if (!isRunRow(state)) return []
   const run = decode(state) as Run
-  const { parent, slot, tenant } = run
+  const { parent, tenant } = run
+  const slot = slotOf(run)
   const sends = slot === undefined ? [] : [send(splitPath(path).kind, tenant!, '$release', slot)]
   if (parent === undefined || !tellsParent || !isOpen(run)) return sends
   const outcome = encodeValue({ error: new Cancelled('an erase', 'the run was erased') }, 'a cancel')
   return [...sends, send(parent.workflow, parent.key, '$childEnded', parent, 'cancelled', outcome, [])]
 }
 
-function send(workflow: string, key: string, name: FunctionName, ...args: unknown[]): StoredTimer {
+function send<Name extends MessageName>(
+  workflow: string,
+  key: string,
+  name: Name,
+  ...args: ArgumentsOf<Name>
+): StoredTimer {
   const id = newId()
   const body = toBytes(packCall({ name, args, version: 0 }))
   return {

@@ -13,7 +13,8 @@ import type { Row } from '../transaction/cache.ts'
 import { refuseUser } from '../transaction/user-access.ts'
 import type { Drivers } from './drivers.ts'
 import { decodeRun, type RunRef } from './local-calls.ts'
-import { type Run, showRun } from './run.ts'
+import { driverOf, type Run } from './run.ts'
+import { showRun } from './show-run.ts'
 
 const FORWARD_AGAIN_MS = 250
 
@@ -85,8 +86,9 @@ export class Follower {
     const refusal = user === undefined ? undefined : refuseUser({ ...ref, name: FOLLOW, user }, () => showRun(run))
     if (refusal !== undefined) return this.#finish(refusal)
     this.#run = run
+    const driver = driverOf(run)
     // A driver that has stopped by itself still has its last values to send.
-    if (run.driver !== undefined && run.driver.peerId !== this.#forwarding?.peerId) this.#forwarding?.scope.cancel()
+    if (driver !== undefined && driver.peerId !== this.#forwarding?.peerId) this.#forwarding?.scope.cancel()
   }
 
   #finish(why: Refusal | null): void {
@@ -96,11 +98,16 @@ export class Follower {
 
   /** Whether the next values will not be emitted here. A run without a driver will get one at its key's usual replica. */
   #isElsewhere(): boolean {
-    return this.#remoteDriver() !== undefined || (this.#options.isForwarded && this.#run?.driver === undefined)
+    return this.#remoteDriver() !== undefined || (this.#options.isForwarded && this.#driver() === undefined)
+  }
+
+  /** The peer id of the run's driver, if it has one. */
+  #driver(): string | undefined {
+    return this.#run && driverOf(this.#run)?.peerId
   }
 
   #remoteDriver(): string | undefined {
-    const peerId = this.#run?.driver?.peerId
+    const peerId = this.#driver()
     return peerId === this.#options.runtime.self.id ? undefined : peerId
   }
 

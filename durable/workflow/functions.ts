@@ -1,16 +1,24 @@
-// Runs the functions of a workflow's kind.
+// The handler of each message in messages.ts.
 import { InvalidArgument } from '../../node/errors/errors.ts'
+import type { Self } from '../kind/entity-types.ts'
+import type { Kind } from '../kind/kind.ts'
 import { isQueueKey } from '../kind/run-names.ts'
-import type { FunctionName } from './messages.ts'
+import type { MessageName, QueueMessages, RunMessages } from './messages.ts'
 import { advance, showLongStep } from './operations.ts'
+import { QueueRow } from './queue-row.ts'
+import { RunRow } from './run-row.ts'
+import type { RunHost, WorkflowRow } from './workflow-row.ts'
 import * as queue from './queue.ts'
 import * as recovery from './recovery.ts'
 import * as requests from './requests.ts'
-import type { RunRow } from './run-row.ts'
 
-type Functions = Partial<Record<FunctionName, (row: RunRow, ...args: never[]) => unknown>>
+type Handlers<Row, Messages> = {
+  readonly [Name in keyof Messages]: Messages[Name] extends (...args: infer Args) => infer Result
+    ? (row: Row, ...args: Args) => Result
+    : never
+}
 
-const OF_RUNS: Functions = {
+const OF_RUNS: Handlers<RunRow, RunMessages> = {
   start: requests.start,
   signal: requests.signal,
   cancel: requests.cancel,
@@ -28,32 +36,38 @@ const OF_RUNS: Functions = {
   $slot: queue.takeSlot,
 }
 
-const OF_QUEUES: Functions = {
+const OF_QUEUES: Handlers<QueueRow, QueueMessages> = {
   $enqueue: queue.enqueue,
   $release: queue.release,
   $readHead: queue.readHead,
   $timer: queue.onTimer,
 }
 
-export function applyFunction(row: RunRow, name: FunctionName, args: readonly unknown[]): unknown {
-  const isQueue = isQueueKey(row.self.key)
-  const fn = (isQueue ? OF_QUEUES : OF_RUNS)[name]
-  if (fn === undefined) throw new InvalidArgument('this key is reserved for a queue: use another one')
-  // The timer that has fired is gone, even if the next is due at the same time.
-  if (name === '$timer') row.run.timerAt = Infinity
-  const settle = (value: unknown): unknown => {
-    if (isQueue) queue.settle(row)
-    else settleRun(row)
-    return value
-  }
-  const returned = fn(row, ...(args as never[]))
-  return returned instanceof Promise ? returned.then(settle) : settle(returned)
+/** A message as it arrives, from a caller or from the store. */
+export interface Message {
+  readonly name: MessageName
+  readonly args: readonly unknown[]
 }
 
-function settleRun(row: RunRow): void {
-  const { run, self } = row
-  const isEmpty = run.status === 'new' && run.entries === 0 && run.cancel === undefined
-  // A send to a deleted run has made a row, which nothing else would remove.
-  if (isEmpty) self.delete()
-  else row.settle()
+/** Runs a message's handler on the row of a run or a queue, and then settles that row. */
+export function applyMessage(kind: Kind, host: RunHost, self: Self<unknown>, message: Message): unknown {
+  if (isQueueKey(self.key)) return handle(new QueueRow(kind, host, self), OF_QUEUES, message, queue.settle)
+  return handle(new RunRow(kind, host, self), OF_RUNS, message, (row) => row.settle())
+}
+
+function handle<Row extends WorkflowRow>(
+  row: Row,
+  handlers: Partial<Record<MessageName, (row: Row, ...args: never[]) => unknown>>,
+  { name, args }: Message,
+  settle: (row: Row) => void,
+): unknown {
+  const handler = handlers[name]
+  if (handler === undefined) throw new InvalidArgument('this key is reserved for a queue: use another one')
+  if (name === '$timer') row.noteTimerFired()
+  const conclude = (result: unknown): unknown => {
+    settle(row)
+    return result
+  }
+  const returned = handler(row, ...(args as never[]))
+  return returned instanceof Promise ? returned.then(conclude) : conclude(returned)
 }

@@ -2,11 +2,12 @@
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { baseNameOf } from '../kind/run-names.ts'
+import type { Cancel } from '../kind/run-requests.ts'
 import { fromBytes, pack, toBytes } from '../store/format.ts'
 import type { StoredTimer } from '../store/store.ts'
 import { unpackCall } from '../store/stored-call.ts'
 import { pageName } from '../store/timer-names.ts'
-import type { Cancel, OpenNursery, Run } from './run.ts'
+import type { OpenNursery, Run } from './run.ts'
 
 /** The encoded arguments or result of a run, result of a step, or value of a signal. @limit Workflows */
 const MAX_RUN_VALUE_BYTES = 1_000_000

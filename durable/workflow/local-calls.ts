@@ -10,7 +10,7 @@ import { type Store, StoreFailed } from '../store/store.ts'
 import { Loads } from '../transaction/batches.ts'
 import type { Calls } from '../transaction/calls.ts'
 import type { LoadTimer } from './journal.ts'
-import type { FunctionName } from './messages.ts'
+import type { ArgumentsOf, MessageName, ResultOf } from './messages.ts'
 import { isRun, newRun, type Run } from './run.ts'
 
 export interface RunRef {
@@ -23,7 +23,7 @@ export function refOf(kind: Kind, key: string): RunRef {
   return { kind, key, path: pathOf(kind.name, key) }
 }
 
-/** A row that is missing, or belongs to an entity, counts as a run that has not started. */
+/** Decodes a stored row. One that is missing, or belongs to an entity, counts as a run that has not started. */
 export function decodeRun(state: Uint8Array | undefined): Run {
   const decoded = state && decode(state)
   return isRun(decoded) ? decoded : newRun()
@@ -53,16 +53,20 @@ export class LocalCalls {
   }
 
   /** Repeats a call through any outage of the store, until the actor stops. @throws what the function throws, or Cancelled */
-  async call(ref: RunRef, name: FunctionName, ...args: unknown[]): Promise<unknown> {
+  async call<Name extends MessageName>(ref: RunRef, name: Name, ...args: ArgumentsOf<Name>): Promise<ResultOf<Name>> {
     return await this.retrying(this.#actor, async () => await this.callOnce(ref, name, ...args))
   }
 
-  /** @throws StoreFailed, or what the function throws */
-  async callOnce({ kind, key, path }: RunRef, name: FunctionName, ...args: unknown[]): Promise<unknown> {
+  /** Runs a message's handler on this replica, and commits. @throws StoreFailed, or what the function throws */
+  async callOnce<Name extends MessageName>(
+    { kind, key, path }: RunRef,
+    name: Name,
+    ...args: ArgumentsOf<Name>
+  ): Promise<ResultOf<Name>> {
     const call = { kind, key, path, name, args, callId: '', lastRun: 0, chain: [] }
     for (let refusals = 0; ; refusals++) {
       const reply = await this.#lasting.run(() => this.#calls.serve(call))
-      if (isAnswer(reply)) return reply[0]
+      if (isAnswer(reply)) return reply[0] as ResultOf<Name>
       if (reply.code !== 'STALE') throw new StoreFailed(reply.message)
       if (refusals > 0) await pause(actorPauseMs(refusals), { timer: startRealTimer, scopes: [this.#actor] })
     }

@@ -1,5 +1,50 @@
-/** The functions of a workflow's kind. Sends and timers store these names. Callers reach only those without a `$`. */
-export const FUNCTION_NAMES = [
+// The messages to the rows of a workflow. Each is a function of the workflow's kind, and functions.ts has their handlers.
+// Sends and timers store the names and arguments, so those are a format. Callers reach only the names without a `$`.
+import type { Cancel, Parent, RunRequests, StopMode } from '../kind/run-requests.ts'
+import type { EndedStatus } from '../kind/run-state.ts'
+import type { Fence, Finish, Operation } from './operation-types.ts'
+import type { LongStep, OpenNursery, QueuedRun } from './run.ts'
+
+export interface RunMessages extends RunRequests {
+  /** From a caller. Each returns false if it has changed nothing. */
+  start: (...args: unknown[]) => boolean
+  signal: (name: unknown, value: unknown) => boolean
+  cancel: () => boolean
+  /** From the run itself: stops the children of a nursery, after the first `skipped`. */
+  $tell: (runId: string, nursery: OpenNursery, how: StopMode, reason: Cancel, skipped: number) => Promise<void>
+  /** From a child: reports its end, and the workflows of its descendants. */
+  $childEnded: (parent: Parent, status: EndedStatus, outcome: Uint8Array, workflows: readonly string[]) => void
+  /** From an operator: tries the run again, from the start if `args` are given. Returns why it cannot, if so. */
+  $retry: (args: readonly unknown[] | undefined) => string | undefined
+  /** From the driver: commits operations. Returns false if it is fenced out. */
+  $advance: (fence: Fence, operations: readonly (Operation | Finish)[], isLeaving: boolean) => boolean
+  /** From the driver: names the step that is taking a while. */
+  $longStep: (fence: Fence, step: LongStep) => void
+  /** From the driver: gives the run up, because its replica stops as planned. */
+  $leave: (fence: Fence) => void
+  /** From the driver: gives the run up, because its code does not fit. Returns whether the run is now stuck. */
+  $misfit: (fence: Fence, problem: string) => boolean
+  /** From any replica: makes sure that the run has a driver if it can go on. */
+  $check: () => void
+  /** From its queue: grants a slot. */
+  $slot: (queueKey: string, id: string) => void
+  $timer: () => void
+}
+
+export interface QueueMessages {
+  /** From a run: asks for a slot. */
+  $enqueue: (queued: QueuedRun) => void
+  /** From a run: returns its slot, or takes its request back. */
+  $release: (id: string) => void
+  /** From the queue itself: reads the next runs that wait. */
+  $readHead: () => Promise<void>
+  $timer: () => void
+}
+
+type Messages = RunMessages & QueueMessages
+
+/** A message that is not listed here cannot be sent. */
+export const MESSAGE_NAMES = [
   'start',
   'signal',
   'cancel',
@@ -20,4 +65,6 @@ export const FUNCTION_NAMES = [
   '$readHead',
 ] as const
 
-export type FunctionName = (typeof FUNCTION_NAMES)[number]
+export type MessageName = (typeof MESSAGE_NAMES)[number]
+export type ArgumentsOf<Name extends MessageName> = Parameters<Messages[Name]>
+export type ResultOf<Name extends MessageName> = Awaited<ReturnType<Messages[Name]>>

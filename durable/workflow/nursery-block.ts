@@ -7,7 +7,7 @@ import { type Kind, KIND } from '../kind/kind.ts'
 import { baseNameOf, checkName, startId, treePrefix } from '../kind/run-names.ts'
 import { pathOf } from '../store/format.ts'
 import { type ChildEntry, encodeValue, type OperationEntry } from './journal.ts'
-import type { StartOperation } from './operations.ts'
+import type { StartOperation } from './operation-types.ts'
 import type { Outcome } from './run.ts'
 
 /** The failures of one nursery that its `AggregateError` holds. Its message counts all. @limit Internal */

@@ -2,10 +2,13 @@
 import { Cancelled, DeadlineExceeded, LimitExceeded } from '../../node/errors/errors.ts'
 import { hashText } from '../../patterns/service/balancer.ts'
 import { baseNameOf, childNameOf, treePrefix } from '../kind/run-names.ts'
+import type { Parent } from '../kind/run-requests.ts'
 import { isSameReplica } from '../routing/replica-id.ts'
+import { cancelOf, isCancelled } from './cancels.ts'
 import type { OperationEntry } from './journal.ts'
-import { cancelOf, isReady, nurseryOf, type RunRow } from './run-row.ts'
-import { type OpenNursery, type Parent, type Run, RUN_SCOPE, type Wait } from './run.ts'
+import type { Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from './operation-types.ts'
+import { isReady, type RunRow } from './run-row.ts'
+import { type LongStep, nurseryOf, type OpenNursery, type Run, RUN_SCOPE, type RunningRun, type Wait } from './run.ts'
 
 /**
  * The entries of one run's journal, and their encoded size. An operation or signal takes one, and a child two. Clean-up in a
@@ -18,54 +21,10 @@ const CLEAN_UP_ROOM = 1.1
 /** An operation is refused up to here. A run that goes on catching that becomes stuck. */
 const REFUSAL_ROOM = 1.2
 
-interface Named {
-  readonly id: string
-  /** The scopes whose cancel reaches it, the outermost first. */
-  readonly scopes: readonly string[]
-}
-
-/** How an attempt of a step has ended: with the step's encoded entry, or with a delay until the next attempt. */
-export type StepResult =
-  | { readonly entry: Uint8Array; readonly hasFailed: boolean }
-  | { readonly failed: NonNullable<Wait['failed']>; readonly since: number; readonly delayMs: number }
-
-export type StepOperation = Named & { readonly type: 'step'; readonly result?: StepResult | undefined }
-
-export type StartOperation = Named & {
-  readonly type: 'start'
-  readonly nursery: string
-  readonly workflow: string
-  readonly args: readonly unknown[]
-  readonly bytes: number
-  /** Set if the code has gone on already. A cancel then only keeps the child from starting. */
-  readonly isDeferred?: true
-}
-
-export type Operation =
-  | StepOperation
-  | StartOperation
-  | (Named & { readonly type: 'sleep'; readonly when: number | Date })
-  | (Named & { readonly type: 'receive'; readonly timeoutMs: number })
-  | (Named & {
-      readonly type: 'nursery'
-      readonly atOnce: number
-      readonly timeoutMs: number
-      readonly isRace: boolean
-    })
-  | (Named & { readonly type: 'join'; readonly nursery: string; readonly hasFailed: boolean })
-
-/** The function has returned or thrown. `outcome` is encoded. */
-export interface Finish {
-  readonly type: 'finish'
-  readonly status: 'done' | 'failed' | 'cancelled'
-  readonly outcome: Uint8Array
-}
-
-/** What a driver has last seen. If the row differs, another driver has been at work. */
-export type Fence = Pick<Run, 'id' | 'progress'>
-
-export function passesFence({ run, host }: RunRow, { id, progress }: Fence): boolean {
-  return run.id === id && run.progress === progress && isSameReplica(run.driver, host.replica)
+/** Returns the run if this replica still drives it, and has missed no commit. */
+export function drivenRun({ run, host }: RunRow, { id, progress }: Fence): RunningRun | undefined {
+  if (run.status !== 'running' || !isSameReplica(run.driver, host.replica)) return undefined
+  return run.id === id && run.progress === progress ? run : undefined
 }
 
 /**
@@ -79,27 +38,38 @@ export function advance(
   operations: readonly (Operation | Finish)[],
   isLeaving: boolean,
 ): boolean {
-  if (!passesFence(row, fence)) return false
-  const { run } = row
+  const run = drivenRun(row, fence)
+  if (run === undefined) return false
   run.progress += 1
   run.crashes = 0
   run.stops = 0
   run.longStep = undefined
   for (const operation of operations) apply(row, operation)
-  if (run.status !== 'running') run.misfits = []
+  if (row.run.status !== 'running') run.misfits = []
   else if (isLeaving) row.drive(true)
   return true
 }
 
-export function showLongStep(row: RunRow, fence: Fence, step: Run['longStep']): void {
-  if (passesFence(row, fence)) row.run.longStep = step
+export function showLongStep(row: RunRow, fence: Fence, step: LongStep): void {
+  const run = drivenRun(row, fence)
+  if (run !== undefined) run.longStep = step
 }
 
-/** Why an operation must not begin, if it must not. */
-export function refusalOf(run: Run, { scopes }: Named, workflow: string): Error | undefined {
+/** Whether an operation is not cancelled, and has room in the journal. */
+export function mayBegin(run: Run, { scopes }: Operation): boolean {
+  return !isCancelled(run, scopes) && fullJournal(run, roomIn(scopes)) === undefined
+}
+
+/** The error of an operation that may not begin. */
+function refusalOf(run: Run, { scopes }: Operation, workflow: string): Error | undefined {
   const cancel = cancelOf(run, scopes, workflow)
   if (cancel !== undefined) return new Cancelled(cancel.by, cancel.why)
-  return fullJournal(run, scopes[0] === RUN_SCOPE ? 1 : CLEAN_UP_ROOM)
+  return fullJournal(run, roomIn(scopes))
+}
+
+/** The share of the journal's limits that an operation may use. Only one in a shield lacks the run's scope. */
+function roomIn(scopes: readonly string[]): number {
+  return scopes[0] === RUN_SCOPE ? 1 : CLEAN_UP_ROOM
 }
 
 /** @throws LimitExceeded */
@@ -126,7 +96,9 @@ function apply(row: RunRow, operation: Operation | Finish): void {
   if (refusal !== undefined) return refuse(row, operation, refusal)
   switch (operation.type) {
     case 'step':
-      return void isOver(row, operation, row.now)
+      // A step without a result has come before its next attempt is due.
+      beginWait(row, operation, row.now)
+      return
     case 'sleep':
       return sleep(row, operation)
     case 'receive':
@@ -134,7 +106,7 @@ function apply(row: RunRow, operation: Operation | Finish): void {
     case 'nursery':
       return openNursery(row, operation)
     case 'start':
-      if (isOver(row, operation, Infinity)) startChild(row, operation)
+      if (beginWait(row, operation, Infinity) === 'ready') startChild(row, operation)
   }
 }
 
@@ -156,19 +128,19 @@ function endAttempt(row: RunRow, operation: StepOperation, result: StepResult): 
   }
   const { failed, since, delayMs } = result
   run.wait = { type: 'step', id, scopes, since, until: row.now + delayMs, failed }
-  isOver(row, operation, run.wait.until)
+  beginWait(row, operation, run.wait.until)
 }
 
 function sleep(row: RunRow, operation: Extract<Operation, { type: 'sleep' }>): void {
   const { when } = operation
-  if (isOver(row, operation, typeof when === 'number' ? row.now + Math.ceil(when) : when.getTime()))
-    record(row, operation)
+  const until = typeof when === 'number' ? row.now + Math.ceil(when) : when.getTime()
+  if (beginWait(row, operation, until) === 'ready') record(row, operation)
 }
 
 function receive(row: RunRow, operation: Extract<Operation, { type: 'receive' }>): void {
   const { unread } = row.run
   const { id, timeoutMs } = operation
-  if (!isOver(row, operation, row.now + Math.ceil(timeoutMs))) return
+  if (beginWait(row, operation, row.now + Math.ceil(timeoutMs)) === 'waiting') return
   const name = baseNameOf(id)
   const count = unread.get(name)
   if (count === undefined)
@@ -191,7 +163,7 @@ function startChild(row: RunRow, operation: StartOperation): void {
   const { run, kind, self } = row
   const { id, workflow, args } = operation
   const nursery = nurseryOf(run, operation.nursery)!
-  if (cancelOf(run, nursery.scopes, kind.name) !== undefined) return record(row, operation)
+  if (isCancelled(run, nursery.scopes)) return record(row, operation)
   const parent: Parent = { workflow: kind.name, key: self.key, id: run.id, nursery: nursery.id, child: childNameOf(id) }
   row.send(workflow, treePrefix(kind.name, self.key) + id, '$begin', args, { user: run.user, trace: run.trace, parent })
   nursery.open += 1
@@ -203,19 +175,27 @@ function join(row: RunRow, operation: Extract<Operation, { type: 'join' }>): voi
   const { run } = row
   const nursery = nurseryOf(run, operation.nursery)!
   if (operation.hasFailed) nursery.cause ??= 'body'
-  if (!isOver(row, operation, Infinity)) return
+  if (beginWait(row, operation, Infinity) === 'waiting') return
   const cancel = cancelOf(run, nursery.scopes.slice(0, -1), row.kind.name)
   run.nurseries = run.nurseries.filter((other) => other !== nursery)
   record(row, operation, { cause: nursery.cause, cancel })
 }
 
-/** `Cancelled` from elsewhere, such as from another run's result, is a failure. */
+/** Ends the run as its function has ended. `Cancelled` from elsewhere, such as from another run's result, is a failure. */
 function finish(row: RunRow, { status, outcome }: Finish): void {
   row.end(status === 'cancelled' && row.run.cancel === undefined ? 'failed' : status, outcome)
 }
 
-/** Returns whether an operation can end now. If not, the run waits. @param until applies if it has not waited before */
-function isOver(row: RunRow, operation: Exclude<Operation, { type: 'nursery' }>, until: number): boolean {
+/**
+ * Records an operation as the run's wait, and suspends the run unless the operation can end now.
+ *
+ * @param until applies only if the operation has not waited before
+ */
+function beginWait(
+  row: RunRow,
+  operation: Exclude<Operation, { type: 'nursery' }>,
+  until: number,
+): 'ready' | 'waiting' {
   const { run, now } = row
   const { type, id, scopes } = operation
   const fresh: Wait = {
@@ -227,9 +207,9 @@ function isOver(row: RunRow, operation: Exclude<Operation, { type: 'nursery' }>,
     ...('nursery' in operation && { nursery: operation.nursery }),
   }
   run.wait = run.wait?.id === id && run.wait.type === type ? { ...run.wait, scopes } : fresh
-  if (isReady(run, run.wait, now)) return true
-  row.halt('waiting')
-  return false
+  if (isReady(run, run.wait, now)) return 'ready'
+  row.suspend(run.wait)
+  return 'waiting'
 }
 
 function record(row: RunRow, operation: Operation, fields: Partial<OperationEntry> = {}): void {

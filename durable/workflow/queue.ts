@@ -2,8 +2,9 @@
 // It keeps only the head of the line. The others are `queued` runs, which it finds by their fields.
 import { isClockFaked } from '../../node/scopes/clock.ts'
 import { MAX_SLOTS } from '../kind/workflow-definition.ts'
+import type { Queue, QueueRow } from './queue-row.ts'
 import type { RunRow } from './run-row.ts'
-import type { Queue, QueuedRun } from './run.ts'
+import { type QueuedRun, slotOf } from './run.ts'
 
 /** The runs at the head of a queue. It reads more when a quarter is left. */
 const MAX_NEXT = 128
@@ -15,8 +16,8 @@ const MINUTE_MS = 60_000
 /** A run begins a moment after it has got its slot, and that moment varies. */
 const RATE_MARGIN_MS = 500
 
-export function enqueue(row: RunRow, queued: QueuedRun): void {
-  const queue = queueOf(row)
+export function enqueue(row: QueueRow, queued: QueuedRun): void {
+  const queue = row.openQueue()
   const [, id, ticket] = queued
   const isKnown = queue.holders.some((holder) => holder[1] === id) || queue.next.some((other) => other[1] === id)
   const isBehindHead = queue.hasMore && ticket > (queue.next.at(-1)?.[2] ?? 0)
@@ -27,14 +28,14 @@ export function enqueue(row: RunRow, queued: QueuedRun): void {
 }
 
 /** Frees a slot, or forgets the request for it. */
-export function release(row: RunRow, id: string): void {
-  const queue = queueOf(row)
+export function release(row: QueueRow, id: string): void {
+  const queue = row.openQueue()
   queue.holders = queue.holders.filter((holder) => holder[1] !== id)
   queue.next = queue.next.filter((queued) => queued[1] !== id)
 }
 
-export async function readHead(row: RunRow): Promise<void> {
-  const queue = queueOf(row)
+export async function readHead(row: QueueRow): Promise<void> {
+  const queue = row.openQueue()
   const held = new Set(queue.holders.map(([, id]) => id))
   const next: QueuedRun[] = []
   for await (const queued of row.host.queued(row.kind, row.self.key)) {
@@ -48,8 +49,8 @@ export async function readHead(row: RunRow): Promise<void> {
 }
 
 /** Gives each holder its slot again. One that has lost its row, as by an operator's edit, then returns it. */
-export function onTimer(row: RunRow): void {
-  const queue = queueOf(row)
+export function onTimer(row: QueueRow): void {
+  const queue = row.openQueue()
   if (row.now < queue.auditAt) return
   const audited = queue.holders.splice(0, MAX_SLOTS / 2)
   for (const [key, id] of audited) row.send(row.kind.name, key, '$slot', row.self.key, id)
@@ -61,14 +62,14 @@ export function onTimer(row: RunRow): void {
 /** A function of a run, which gets a slot. */
 export function takeSlot(row: RunRow, queueKey: string, id: string): void {
   const { run } = row
-  if (run.slot !== id) row.send(row.kind.name, queueKey, '$release', id)
+  if (slotOf(run) !== id) row.send(row.kind.name, queueKey, '$release', id)
   else if (run.status === 'queued') row.drive()
 }
 
 /** Hands out the free slots. Every function of a queue ends with it. */
-export function settle(row: RunRow): void {
+export function settle(row: QueueRow): void {
   const { now, kind, self } = row
-  const queue = queueOf(row)
+  const queue = row.openQueue()
   const windowMs = MINUTE_MS + (isClockFaked() ? 0 : RATE_MARGIN_MS)
   queue.begun = queue.begun.filter(([at]) => at + windowMs > now)
   handOut(row, queue)
@@ -82,7 +83,7 @@ export function settle(row: RunRow): void {
   row.setTimer(Math.min(queue.auditAt, (queue.begun[0]?.[0] ?? Infinity) + windowMs))
 }
 
-function handOut(row: RunRow, queue: Queue): void {
+function handOut(row: QueueRow, queue: Queue): void {
   // Runs that were queued under earlier code go on at once.
   const { atOnce = MAX_SLOTS, perMinute = Infinity } = row.definition.limits ?? {}
   let begun = queue.begun.reduce((sum, [, count]) => sum + count, 0)
@@ -107,9 +108,4 @@ function noteBegun({ begun }: Queue, now: number): void {
   const isSameSecond = last !== undefined && Math.floor(last[0] / 1_000) === Math.floor(now / 1_000)
   if (isSameSecond) begun.splice(-1, 1, [now, last[1] + 1])
   else begun.push([now, 1])
-}
-
-function queueOf({ run }: RunRow): Queue {
-  run.queue ??= { holders: [], next: [], hasMore: false, isReading: false, begun: [], auditAt: Infinity }
-  return run.queue
 }

@@ -3,10 +3,12 @@ import { Cancelled, describeCauses, describeError } from '../../node/errors/erro
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { baseNameOf, childNameOf, joinId, treePrefix } from '../kind/run-names.ts'
+import { hasEnded } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
 import { type Entry, type OperationEntry, PageMissing, readEntries } from './journal.ts'
 import type { LocalCalls } from './local-calls.ts'
-import { isOpen, type Run, showRun } from './run.ts'
+import { isOpen, type Run } from './run.ts'
+import { showRun } from './show-run.ts'
 import { MAX_TREE_ROWS, type TreeRow } from './tree-rows.ts'
 
 /** A tree shows the last operations of each run, and this many children of each nursery. @limit Internal, with SHOWN_CHILDREN */
@@ -90,7 +92,7 @@ class TreeReader {
   ): Promise<void> {
     const children = [...(history.children.get(entry.id)?.values() ?? [])]
     const join = history.joins.get(joinId(entry.id))
-    const endedAt = join === undefined ? (run.endedAt ?? this.#options.now) : join.at + join.ms
+    const endedAt = join === undefined ? this.#endOf(run) : join.at + join.ms
     this.rows.push({ ...this.#rowOf(depth, entry), status: statusOfNursery(run, join), ms: endedAt - entry.at })
     const rank = ({ end }: Child): number => (end === 'failed' ? 0 : end === undefined ? 1 : 2)
     const shown = new Set(children.toSorted((a, b) => rank(a) - rank(b)).slice(0, SHOWN_CHILDREN))
@@ -112,10 +114,15 @@ class TreeReader {
     return {
       status: run.status,
       at,
-      ms: (run.endedAt ?? this.#options.now) - at,
+      ms: this.#endOf(run) - at,
       error,
       isCancelling: state.isCancelling,
     }
+  }
+
+  /** When a run has ended, or the present time if it is open. */
+  #endOf(run: Run): number {
+    return hasEnded(run) ? run.endedAt : this.#options.now
   }
 
   #rowOf(depth: number, entry: OperationEntry): TreeRow {
@@ -127,11 +134,12 @@ class TreeReader {
   }
 
   /** The operation that has begun, if the row tells of one. A wait for children shows as their nursery. */
-  #currentRows(depth: number, { wait, longStep }: Run): TreeRow[] {
+  #currentRows(depth: number, run: Run): TreeRow[] {
+    const { wait } = run
     const { now } = this.#options
     const error = wait?.failed && this.#text(wait.failed.error)
-    if (longStep !== undefined) {
-      const { id, since, attempt } = longStep
+    if (run.status === 'running' && run.longStep !== undefined) {
+      const { id, since, attempt } = run.longStep
       const row = { depth, type: 'step', name: baseNameOf(id), status: 'running', at: since, ms: now - since } as const
       return [{ ...row, attempt: attempt > 1 ? attempt : undefined, error }]
     }

@@ -2,21 +2,22 @@
 import { backoffMs, jitter } from '../../node/async/backoff.ts'
 import { DRIVER_SILENCE_MS } from '../routing/liveness.ts'
 import { isSameReplica } from '../routing/replica-id.ts'
-import { type Fence, passesFence } from './operations.ts'
+import type { Fence } from './operation-types.ts'
+import { drivenRun } from './operations.ts'
 import { retryStuck } from './requests.ts'
 import { DOUBT_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
-import { isOpen } from './run.ts'
+import { driverOf, isOpen, type RunningRun } from './run.ts'
 
 /** A run is stuck after it has lost this many replicas without progress. It is tried again with a growing delay. @limit Internal */
 const STUCK_AFTER_CRASHES = 5
 /** The replicas that a run remembers not to fit. */
 const MAX_MISFITS = 256
 
-/** The row's timer. `settle` then sees to the waits and deadlines. */
+/** Deletes an expired run, tries a stuck one again, or checks the driver. `settle` then sees to the waits and deadlines. */
 export function onTimer(row: RunRow): void {
   const { run } = row
   if (row.now < run.checkAt) return
-  if (!isOpen(run)) row.self.delete()
+  if (!isOpen(run)) row.delete()
   else if (run.status === 'stuck') retryStuck(row)
   else check(row)
 }
@@ -26,12 +27,12 @@ export function check(row: RunRow): void {
   const { run, host, kind, self } = row
   if (run.status === 'stuck' && run.misfits.length > 0 && host.chooseDriver(kind, self.key, run.misfits, false))
     row.wake()
-  else if (run.status === 'running') checkDriver(row)
+  else if (run.status === 'running') checkDriver(row, run)
 }
 
 /** A replica that stops as planned gives its run up. */
 export function leave(row: RunRow, fence: Fence): void {
-  if (!passesFence(row, fence)) return
+  if (drivenRun(row, fence) === undefined) return
   row.run.stops += 1
   row.drive()
   row.doubtDriver()
@@ -39,18 +40,17 @@ export function leave(row: RunRow, fence: Fence): void {
 
 /** Passes a run to the next replica. If none is left, the run is stuck, and this returns true. */
 export function misfit(row: RunRow, fence: Fence, problem: string): boolean {
-  if (!passesFence(row, fence)) return false
+  if (drivenRun(row, fence) === undefined) return false
   const { run } = row
   run.misfits = [...run.misfits, row.host.replica].slice(-MAX_MISFITS)
-  run.problem = problem
   row.drive()
   row.doubtDriver()
-  if (run.driver === undefined) row.halt('stuck', row.now + STUCK_RETRY_MS)
+  if (driverOf(run) === undefined) row.markStuck(problem, STUCK_RETRY_MS)
   return run.status === 'stuck'
 }
 
-function checkDriver(row: RunRow): void {
-  const { run, host, kind } = row
+function checkDriver(row: RunRow, run: RunningRun): void {
+  const { host, kind } = row
   if (run.driver === undefined) return row.drive()
   const silentMs = isSameReplica(run.driver, host.replica) ? 0 : host.silenceOf(kind, run.driver)
   if (silentMs >= DRIVER_SILENCE_MS) return takeOver(row)
@@ -65,7 +65,7 @@ function takeOver(row: RunRow): void {
   run.crashes += 1
   if (run.crashes < STUCK_AFTER_CRASHES) return row.drive()
   run.misfits = []
-  run.problem = `its replica has ended or fallen silent ${run.crashes} times in a row, which its next step may cause: correct that step, or cancel the run`
+  const problem = `its replica has ended or fallen silent ${run.crashes} times in a row, which its next step may cause: correct that step, or cancel the run`
   const delayMs = Math.ceil(jitter(backoffMs(run.crashes - STUCK_AFTER_CRASHES, 1_000, STUCK_RETRY_MS / 2)))
-  row.halt('stuck', row.now + delayMs)
+  row.markStuck(problem, delayMs)
 }

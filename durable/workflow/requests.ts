@@ -7,14 +7,16 @@ import { showGiven } from '../../node/input/read-options.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from '../kind/run-names.ts'
-import { hasEnded, type RunStatus } from '../kind/run-state.ts'
+import type { Cancel, Origin, Parent, StopMode } from '../kind/run-requests.ts'
+import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
 import { newId } from '../transaction/turn.ts'
+import { isCancelled } from './cancels.ts'
 import { logForUsers } from './for-users.ts'
 import { type ChildEntry, encodeValue, readEntries } from './journal.ts'
 import { checkJournalRoom } from './operations.ts'
-import { cancelOf, nurseryOf, type RunRow } from './run-row.ts'
-import { type Cancel, isOpen, type OpenNursery, type Outcome, type Parent } from './run.ts'
+import type { RunRow } from './run-row.ts'
+import { isOpen, nurseryOf, type OpenNursery, type Outcome } from './run.ts'
 
 /** The signals of one run that it has not received, and their different names. @limit Workflows, with MAX_SIGNAL_NAMES */
 const MAX_UNREAD_SIGNALS = 10_000
@@ -24,35 +26,30 @@ const EARLY_KEEP_MS = 24 * 60 * 60 * 1_000
 /** Children that one commit cancels. */
 const TOLD_AT_ONCE = 2_000
 
-/** What a run inherits from whoever starts it. */
-export interface Origin {
-  readonly user?: string | undefined
-  readonly trace?: string | undefined
-  readonly parent?: Parent
-}
-
-/** A call of `start`. Its caller gets any error. */
+/** Starts a run for a caller, who gets any error. Returns false if it was started before. */
 export function start(row: RunRow, ...args: unknown[]): boolean {
   checkRootKey(row.self.key)
   if (row.run.status !== 'new') return false
   const tenant = tenantOf(row, args)
   open(row, { user: row.self.user, trace: currentTracing()?.trace })
-  admit(row, args, tenant)
+  storeArguments(row, args, tenant)
+  admit(row)
   return true
 }
 
-/** A send of a parent or an entity. Nobody could catch an error, so it fails the run. */
+/** Starts a run for a parent or an entity. Nobody could catch an error, so it fails the run. */
 export function begin(row: RunRow, args: readonly unknown[], origin: Origin): void {
   if (origin.parent !== undefined && !adopt(row, origin.parent))
     throw new GreenroomError('ENTITY_BUSY', 'a child of an earlier run with the same key has not ended yet')
   if (row.run.status !== 'new') return
   open(row, origin)
   try {
-    admit(row, args, tenantOf(row, args))
+    storeArguments(row, args, tenantOf(row, args))
   } catch (error) {
     logForUsers(row.kind, row.self.key, error)
-    row.end('failed', encodeValue({ error }, 'an error'))
+    return row.end('failed', encodeValue({ error }, 'an error'))
   }
+  admit(row)
 }
 
 export function signal(row: RunRow, name: unknown, value: unknown): boolean {
@@ -67,7 +64,7 @@ export function signal(row: RunRow, name: unknown, value: unknown): boolean {
   return true
 }
 
-/** A call of `cancel`. */
+/** Cancels a run for a caller. Returns false unless it is open. */
 export function cancel(row: RunRow): boolean {
   if (!isOpen(row.run)) return false
   const by = row.self.user === undefined ? 'a caller' : `the user ${row.self.user}`
@@ -76,7 +73,7 @@ export function cancel(row: RunRow): boolean {
 }
 
 /** Cancels a run, or kills it: then it ends at once, and none of its code runs. */
-export function stop(row: RunRow, how: 'cancel' | 'kill', reason: Cancel, parent?: Parent): void {
+export function stop(row: RunRow, how: StopMode, reason: Cancel, parent?: Parent): void {
   if (parent !== undefined && !adopt(row, parent)) return
   const { run } = row
   if (hasEnded(run)) return
@@ -94,7 +91,7 @@ export async function tell(
   row: RunRow,
   runId: string,
   nursery: OpenNursery,
-  how: 'cancel' | 'kill',
+  how: StopMode,
   reason: Cancel,
   skipped: number,
 ): Promise<void> {
@@ -117,7 +114,7 @@ export async function tell(
 export function childEnded(
   row: RunRow,
   { id, nursery: nurseryId, child }: Parent,
-  status: RunStatus,
+  status: EndedStatus,
   encoded: Uint8Array,
   workflows: readonly string[],
 ): void {
@@ -125,7 +122,7 @@ export function childEnded(
   const nursery = nurseryOf(run, nurseryId)
   if (run.id !== id || !isOpen(run) || nursery === undefined) return
   const outcome = decode(encoded) as Outcome
-  const isExpected = status === 'cancelled' && cancelOf(run, nursery.scopes, '') !== undefined
+  const isExpected = status === 'cancelled' && isCancelled(run, nursery.scopes)
   const ending = isExpected ? {} : status === 'cancelled' ? cancelledAlone(child, outcome) : outcome
   const entry: ChildEntry = { type: 'child', nursery: nurseryId, child, ...ending }
   row.append(entry)
@@ -149,8 +146,8 @@ export function retry(row: RunRow, args: readonly unknown[] | undefined): string
   if (hasEnded(run))
     return 'it has not ended with the failure of its last step: use --from-start, which runs all steps again, but does not undo a clean-up that has run'
   if (run.status === 'stuck') return retryStuck(row)
-  if (run.status !== 'waiting' || run.wait!.type !== 'step') return `it is ${run.status}, and nothing has failed`
-  run.wait!.until = row.now
+  if (run.status !== 'waiting' || run.wait.type !== 'step') return `it is ${run.status}, and nothing has failed`
+  run.wait.until = row.now
   return undefined
 }
 
@@ -161,7 +158,7 @@ export function retryStuck(row: RunRow): undefined {
 
 function restart(row: RunRow, args: readonly unknown[]): undefined {
   const { user, trace } = row.run
-  row.self.delete()
+  row.delete()
   begin(row, args, { user, trace })
 }
 
@@ -169,8 +166,6 @@ function repeatFailedStep(row: RunRow, id: string): undefined {
   const { run } = row
   row.append({ type: 'retry', id })
   run.failedStep = undefined
-  run.outcome = undefined
-  run.endedAt = undefined
   run.progress += 1
   row.wake()
 }
@@ -188,12 +183,19 @@ function open(row: RunRow, { user, trace, parent }: Origin): void {
   run.parent = parent
 }
 
-function admit(row: RunRow, args: readonly unknown[], tenant: string | undefined): void {
+/** Stores the arguments and the tenant, unless a cancel has come first. @throws InvalidArgument, LimitExceeded */
+function storeArguments(row: RunRow, args: readonly unknown[], tenant: string | undefined): void {
   const { run } = row
-  if (run.cancel !== undefined) return row.endCancelled(run.cancel)
+  if (run.cancel !== undefined) return
   row.append({ type: 'args', args }, `the arguments of ${row.kind.name}`)
   run.tenant = tenant
-  row.wake()
+}
+
+/** Lets a new run go on, or ends it if a cancel has come first. */
+function admit(row: RunRow): void {
+  const { run } = row
+  if (run.cancel === undefined) row.wake()
+  else row.endCancelled(run.cancel)
 }
 
 function kill(row: RunRow, reason: Cancel): void {
@@ -208,7 +210,7 @@ function kill(row: RunRow, reason: Cancel): void {
 function adopt(row: RunRow, parent: Parent): boolean {
   const isOther = row.run.parent !== undefined && row.run.parent.id !== parent.id
   if (isOther && isOpen(row.run)) return false
-  if (isOther) row.self.delete()
+  if (isOther) row.delete()
   row.run.parent = parent
   return true
 }
@@ -242,7 +244,7 @@ function checkSignalRoom(unread: ReadonlyMap<string, number>, name: string): voi
     throw new LimitExceeded('MAX_SIGNAL_NAMES', `this run has unread signals of ${MAX_SIGNAL_NAMES} names: ${cure}`)
 }
 
-/** As `Cancelled`, it would pass for the parent's own cancel. */
+/** The failure of a child that was cancelled from outside. As `Cancelled`, it would pass for the parent's own cancel. */
 function cancelledAlone(child: string, outcome: Outcome): Outcome {
   const cause = 'error' in outcome ? outcome.error : undefined
   const why = cause instanceof Cancelled ? ` by ${cause.by}` : ''

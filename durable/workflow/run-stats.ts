@@ -63,6 +63,6 @@ export class RunStats {
     const found = await Array.fromAsync(this.#finder.find(kind, query))
     return found
       .filter(({ key }) => this.#isOwn(refOf(kind, key)))
-      .map(({ key, run }) => ({ key, error: run.problem! }))
+      .flatMap(({ key, run }) => (run.status === 'stuck' ? { key, error: run.problem } : []))
   }
 }

@@ -1,30 +1,14 @@
 // The row of a run. Whatever can grow is in its journal, so that a step writes little. See docs/internals/workflows.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import type { FieldValue } from '../kind/query-types.ts'
-import { baseNameOf } from '../kind/run-names.ts'
-import { hasEnded, type RunState, type RunStatus } from '../kind/run-state.ts'
-import type { ReplicaId } from '../routing/replica-id.ts'
+import type { Cancel, Parent } from '../kind/run-requests.ts'
+import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
+import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 
 /** Stands for the whole run among the scopes of an operation. The other scopes are the ids of nurseries. */
 export const RUN_SCOPE = ''
 
 export type Outcome = { readonly value: unknown } | { readonly error: unknown }
-
-/** The fields of a `Cancelled`. */
-export interface Cancel {
-  readonly by: string
-  readonly why: string
-}
-
-export interface Parent {
-  readonly workflow: string
-  readonly key: string
-  /** The parent's {@link Run.id}. */
-  readonly id: string
-  readonly nursery: string
-  readonly child: string
-}
 
 export interface OpenNursery {
   readonly id: string
@@ -63,36 +47,49 @@ export interface Wait {
 /** A run that waits for a slot. `id` names this one request. */
 export type QueuedRun = readonly [key: string, id: string, ticket: number, isNew: boolean]
 
-/** The queue of one tenant. The runs that wait are found by their fields. */
-export interface Queue {
-  holders: (readonly [key: string, id: string])[]
-  /** The first runs that wait, in order. */
-  next: QueuedRun[]
-  /** Whether others wait behind those. */
-  hasMore: boolean
-  isReading: boolean
-  /** How many runs have begun in each second of the last minute, and when the last of them did. */
-  begun: [at: number, count: number][]
-  auditAt: number
+/** A step that is running, once it has taken a while. A write at the start of each step would double its cost. */
+export interface LongStep {
+  readonly id: string
+  readonly since: number
+  readonly attempt: number
 }
 
-export interface Run {
+/** A status, with the fields that a run surely has in it. Only transitions.ts changes the status. */
+export type Phase =
+  /** The row is missing, or has only the signals and the cancel that have come before the start. */
+  | { readonly status: 'new' }
+  /** `slot` is the id of its request to its tenant's queue. */
+  | { readonly status: 'queued'; readonly tenant: string; readonly slot: string }
+  | {
+      readonly status: 'running'
+      /** The replica that runs its function. It is undefined while none can. */
+      readonly driver: ReplicaId | undefined
+      /** The slot that it holds, if it was queued. */
+      readonly slot?: string | undefined
+      longStep?: LongStep | undefined
+    }
+  | { readonly status: 'waiting'; readonly wait: Wait }
+  | { readonly status: 'stuck'; readonly problem: string }
+  /** `outcome` is an encoded {@link Outcome}. */
+  | { readonly status: EndedStatus; readonly endedAt: number; readonly outcome: Uint8Array }
+
+/** Set at the start. */
+interface Identity {
   /** The format. It comes first, so that {@link isRunRow} finds it. */
   readonly greenroomRun: 1
-  status: RunStatus
   /** Random, and empty before the start. It tells a run from an earlier one with the same key. */
   id: string
   /** Microseconds since 1970 at its start. */
   ticket: number
-  endedAt?: number | undefined
-  /** An encoded {@link Outcome}. */
-  outcome?: Uint8Array | undefined
   user?: string | undefined
   trace?: string | undefined
   parent?: Parent | undefined
-  /** The workflows of its descendants, as far as it knows. */
-  workflows: string[]
+  /** The key of its tenant's queue, if the workflow has limits. */
+  tenant?: string | undefined
+}
 
+/** What the row knows of the journal, so that a commit need not read it. */
+interface JournalSummary {
   /** The journal's numbers of entries, bytes and full pages, and its encoded entries after the last page. */
   entries: number
   bytes: number
@@ -103,17 +100,22 @@ export interface Run {
   /** A hash of the names of its operations, without their repeats. */
   shape: number
   lastStep?: string | undefined
-  /** The step that is running, once it has taken a while. A write at the start of each step would double its cost. */
-  longStep?: { readonly id: string; readonly since: number; readonly attempt: number } | undefined
   /** The id of its last operation, if that was a step that failed. */
   failedStep?: string | undefined
+  /** The workflows of its descendants, as far as it knows. */
+  workflows: string[]
+}
 
+/** Where the function is. */
+interface Position {
   cancel?: Cancel | undefined
   nurseries: OpenNursery[]
+  /** It stays after the run has woken, until a driver ends the operation. */
   wait?: Wait | undefined
+}
 
-  /** The replica that runs its function now. */
-  driver?: ReplicaId | undefined
+/** Fences out old drivers, and finds the next one. */
+interface Supervision {
   /** Counts the commits of drivers. One whose own count differs has missed something, and cannot commit. */
   progress: number
   /** Counts requests to the driver's replica, so that each changes the row. */
@@ -130,15 +132,12 @@ export interface Run {
   stops: number
   /** The replicas whose code does not fit it. */
   misfits: ReplicaId[]
-  problem?: string | undefined
-
-  /** The key of its tenant's queue, if the workflow has limits. */
-  tenant?: string | undefined
-  /** The id of the slot that it holds or waits for. */
-  slot?: string | undefined
-  /** Set only in the row of a queue, which uses nothing else but `timerAt`. */
-  queue?: Queue | undefined
 }
+
+/** A run's row. It is stored as one flat object. */
+export type Run = Phase & Identity & JournalSummary & Position & Supervision
+
+export type RunningRun = Extract<Run, { status: 'running' }>
 
 export function newRun(): Run {
   return {
@@ -186,49 +185,20 @@ export function isOpen(run: Run): boolean {
   return run.status !== 'new' && !hasEnded(run)
 }
 
-export const RUN_INDEXES = [
-  ['status', 'startedAt'],
-  ['group', 'ticket'],
-]
-
-/** `group` is the queue of a queued run, or the shape of a waiting one. No run is both, so they share an index. */
-export function fieldsOf(state: unknown): Record<string, FieldValue> {
-  const { status, ticket, user = null, tenant = null, shape, wait } = isRun(state) ? state : newRun()
-  const group = status === 'queued' ? tenant : status === 'waiting' ? `shape ${shape} ${baseNameOf(wait!.id)}` : null
-  return { status, startedAt: status === 'new' ? null : startedAt(ticket), user, group, ticket }
+/** The replica that runs its function now, if any. */
+export function driverOf(run: Run): ReplicaId | undefined {
+  return run.status === 'running' ? run.driver : undefined
 }
 
-const WAITS = { sleep: 'sleep', receive: 'signal', step: 'retry', start: 'children', join: 'children' } as const
-
-/** What callers see of a row. */
-export function showRun(state: unknown): RunState {
-  const run = asRun(state)
-  const { status, ticket, user, lastStep, wait, cancel, problem, endedAt, outcome } = run
-  if (status === 'new') return { status }
-  const ending = outcome && (decode(outcome) as Outcome)
-  return {
-    status,
-    startedAt: startedAt(ticket),
-    ...(user !== undefined && { user }),
-    ...(lastStep !== undefined && { lastStep }),
-    ...(run.longStep && { runningStep: baseNameOf(run.longStep.id) }),
-    ...(status === 'waiting' && { waitingFor: showWait(wait!) }),
-    ...(cancel !== undefined && isOpen(run) && { isCancelling: true }),
-    ...(status === 'stuck' && { problem: problem! }),
-    ...(ending && { endedAt: new Date(endedAt!), ...('error' in ending ? ending : { result: ending.value }) }),
-  }
+export function isDrivenBy(run: Run, replica: ReplicaId): boolean {
+  return isSameReplica(driverOf(run), replica)
 }
 
-function showWait({ type, id, until, failed }: Wait): NonNullable<RunState['waitingFor']> {
-  return {
-    type: WAITS[type],
-    name: baseNameOf(id),
-    ...(until !== Infinity && { until: new Date(until) }),
-    ...(failed && { error: failed.error }),
-    ...(failed?.isUnforeseen === true && { isUnforeseen: true }),
-  }
+/** The id of the slot that it holds or waits for, if any. */
+export function slotOf(run: Run): string | undefined {
+  return run.status === 'queued' || run.status === 'running' ? run.slot : undefined
 }
 
-function startedAt(ticket: number): Date {
-  return new Date(Math.floor(ticket / 1_000))
+export function nurseryOf(run: Run, id: string | undefined): OpenNursery | undefined {
+  return run.nurseries.find((nursery) => nursery.id === id)
 }

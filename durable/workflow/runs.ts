@@ -23,15 +23,14 @@ import type { Calls } from '../transaction/calls.ts'
 import { abortStepsWhenCutOff } from './cut-off.ts'
 import { Drivers } from './drivers.ts'
 import { Follower } from './follower.ts'
-import { applyFunction } from './functions.ts'
+import { applyMessage, type Message } from './functions.ts'
 import type { LoadTimer } from './journal.ts'
 import { decodeRun, LocalCalls, refOf, type RunRef } from './local-calls.ts'
-import type { FunctionName } from './messages.ts'
 import { RunFinder } from './run-finder.ts'
-import { type RunHost, RunRow } from './run-row.ts'
 import { RunStats } from './run-stats.ts'
-import type { QueuedRun, Run } from './run.ts'
+import { driverOf, type QueuedRun, type Run } from './run.ts'
 import { TRIAL_VARIABLE } from './trial-variable.ts'
+import type { RunHost } from './workflow-row.ts'
 
 /** Runs that one search for lost drivers repairs at a time. */
 const CHECKS_AT_ONCE = 256
@@ -99,9 +98,9 @@ export class Runs implements RunHost {
     abortStepsWhenCutOff({ runtime, directory, liveness, drivers: this.drivers, workflows, hasStore })
   }
 
-  /** Runs a function of a workflow's kind. */
-  apply(kind: Kind, name: FunctionName, self: Self<unknown>, args: readonly unknown[]): unknown {
-    return applyFunction(new RunRow(kind, this, self), name, args)
+  /** Handles a message within the transaction of its row. */
+  apply(kind: Kind, self: Self<unknown>, message: Message): unknown {
+    return applyMessage(kind, this, self, message)
   }
 
   /** Starts or informs the driver of a row that this replica has changed. Returns the run's status, if it is one. */
@@ -110,8 +109,9 @@ export class Runs implements RunHost {
     if (ref === undefined) return undefined
     const run = decodeRun(state)
     this.drivers.noteCommit(ref, run)
-    if (run.driver !== undefined && run.driver.peerId !== this.#options.runtime.self.id)
-      this.#options.notices.tellReplica(path, run.driver.peerId)
+    const driver = driverOf(run)
+    if (driver !== undefined && driver.peerId !== this.#options.runtime.self.id)
+      this.#options.notices.tellReplica(path, driver.peerId)
     return run.status
   }
 
@@ -145,7 +145,7 @@ export class Runs implements RunHost {
 
   async *queued(kind: Kind, queue: string): AsyncGenerator<QueuedRun> {
     for await (const { key, run } of this.finder.find(kind, { where: { group: queue }, orderBy: { ticket: 'asc' } }))
-      yield [key, run.slot!, run.ticket, run.begunAt === undefined]
+      if (run.status === 'queued') yield [key, run.slot, run.ticket, run.begunAt === undefined]
   }
 
   #sweepSoon(modules: readonly string[]): void {
@@ -182,7 +182,8 @@ export class Runs implements RunHost {
     await checkAll()
   }
 
-  #needsCheck({ kind, path }: RunRef, { driver }: Run): boolean {
+  #needsCheck({ kind, path }: RunRef, run: Run): boolean {
+    const driver = driverOf(run)
     if (driver === undefined) return true
     return isSameReplica(driver, this.replica) ? !this.drivers.isActive(path) : this.silenceOf(kind, driver) > 0
   }

@@ -19,8 +19,8 @@ import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { Turn } from '../transaction/turn.ts'
 import type { Emissions } from './emissions.ts'
 import { encodeValue, type OperationEntry } from './journal.ts'
-import type { StepOperation, StepResult } from './operations.ts'
-import type { Outcome, Run } from './run.ts'
+import type { StepOperation, StepResult } from './operation-types.ts'
+import type { LongStep, Outcome, Run } from './run.ts'
 
 /** The default `attempts` and `timeoutMs` of a step. @limit Option, with STEP_TIMEOUT_MS */
 const STEP_ATTEMPTS = 3
@@ -97,7 +97,7 @@ export class StepAttempt {
     )
   }
 
-  get summary(): Run['longStep'] {
+  get summary(): LongStep {
     return { id: this.operation.id, since: this.#since, attempt: this.#number }
   }
 
@@ -207,7 +207,7 @@ export class StepAttempt {
   }
 }
 
-/** It must fit into a header, a file's name and the `id` of a call, whatever the step is called. */
+/** Returns a step's `id`. It must fit into a header, a file's name and the `id` of a call, whatever the step is called. */
 function idempotencyKey(runId: string, operationId: string): string {
   if (/^[\w-]{1,32}#\d+$/.test(operationId)) return `${runId}-${operationId.replace('#', '-')}`
   return `${runId}_${hash('sha256', operationId, 'base64url').slice(0, 22)}`

@@ -8,7 +8,7 @@ import { pathOf } from '../store/format.ts'
 import { Execution, never } from './flow.ts'
 import { Journal, type LoadTimer, PageMissing } from './journal.ts'
 import type { FoundRun, RunFinder } from './run-finder.ts'
-import { fieldsOf } from './run.ts'
+import { fieldsOf } from './show-run.ts'
 
 /** A trial replays the oldest and the newest waiting run of each shape, and this many running and queued ones. @limit Internal */
 const SAMPLED_RUNS = 20

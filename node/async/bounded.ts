@@ -1,9 +1,11 @@
 // Bounds a map or set. Both keep the order of insertion, so the first entry is the oldest.
 
-/** Removes the oldest entry of a map or set that has more than `max`. Returns whether it did. */
-export function evictOldest<K>(entries: Map<K, unknown> | Set<K>, max: number): boolean {
-  if (entries.size <= max) return false
-  return entries.delete(entries.keys().next().value!)
+/** Removes the oldest entry of a map or set that has more than `max`. Returns its key, if it has removed one. */
+export function evictOldest<K>(entries: Map<K, unknown> | Set<K>, max: number): K | undefined {
+  if (entries.size <= max) return undefined
+  const oldest = entries.keys().next().value!
+  entries.delete(oldest)
+  return oldest
 }
 
 /** Sets a key as the newest of a map, and drops the oldest one if there are then more than `max`. */

@@ -20,7 +20,7 @@ export function enqueue(turn: Turn, audience: Audience, fact: Fact, batches = 1)
   const key = keyOf(fact)
   queue.delete(key)
   queue.set(key, fact)
-  if (evictOldest(queue, turn.state.limits.queue)) turn.state.counters.dropped++
+  if (evictOldest(queue, turn.state.limits.queue) !== undefined) turn.state.counters.dropped++
   schedule(turn, audience, batches)
 }
 

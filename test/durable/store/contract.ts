@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import type { BulkStore, DumpEntry } from '../../../durable/store/format.ts'
 import { openStore } from '../../../durable/store/open-store.ts'
 import type { Store } from '../../../durable/store/store.ts'
+import { withStatus } from '../../../durable/store/timer-status.ts'
 import { storeContract } from '../../../store.ts'
 import { eventually } from '../../support/eventually.ts'
 import { bytes, opened, receipt, timer, write } from './support.ts'
@@ -99,7 +100,12 @@ export function describeBuiltInStore(name: string, newUrl: () => string | Promis
       const own = range(1_003).map((at) => timer('m/1', `timer:${at}`, { due: 1_003 - at, attempts: at === 0 ? 1 : 0 }))
       const large = range(6).map((at) => write(`l/${at}`, { state: new Uint8Array(1024 * 1024) }))
       const many = range(1_001).map((at) => write(`m/${at}`, { setTimers: at === 0 ? own : [] }))
-      await store.commit([...large, ...many, write('a/1', { setTimers: [timer('ab/1', 'send:1', { attempts: 1 })] })])
+      const journalPage = withStatus(timer('a/1', 'timer:page 0'), { type: 'page', lastError: '' })
+      await store.commit([
+        ...large,
+        ...many,
+        write('a/1', { setTimers: [journalPage, timer('ab/1', 'send:1', { attempts: 1 })] }),
+      ])
       expect((await store.list('l/')).length).toBe(5)
       expect((await store.list('m/')).length).toBe(1_000)
       expect(names(await store.timersOf('m/1'))).toEqual(names(own.toReversed().slice(0, 1_000)))

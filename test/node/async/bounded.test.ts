@@ -18,6 +18,7 @@ test('a bounded set drops the item that was added longest ago', () => {
 
 test('an eviction says whether it has removed an entry', () => {
   const set = new Set(['a', 'b'])
-  expect([evictOldest(set, 2), evictOldest(set, 1), evictOldest(set, 1)]).toEqual([false, true, false])
+  const [oldest] = set
+  expect([evictOldest(set, 2), evictOldest(set, 1), evictOldest(set, 1)]).toEqual([undefined, oldest, undefined])
   expect([...set]).toEqual(['b'])
 })

@@ -1,0 +1,33 @@
+// The messages that start and stop a run. Entities send them too, so they lie below workflow/, which has the others.
+
+/** The fields of a `Cancelled`. */
+export interface Cancel {
+  readonly by: string
+  readonly why: string
+}
+
+export interface Parent {
+  readonly workflow: string
+  readonly key: string
+  /** The parent's random id. */
+  readonly id: string
+  readonly nursery: string
+  readonly child: string
+}
+
+/** What a run inherits from whoever starts it. */
+export interface Origin {
+  readonly user?: string | undefined
+  readonly trace?: string | undefined
+  readonly parent?: Parent
+}
+
+/** After a cancel a run cleans up. After a kill none of its code runs. */
+export type StopMode = 'cancel' | 'kill'
+
+export interface RunRequests {
+  /** From a parent or an entity: starts the run. */
+  $begin: (args: readonly unknown[], origin: Origin) => void
+  /** From a parent, an entity or an operator: cancels or kills the run. */
+  $stop: (how: StopMode, reason: Cancel, parent?: Parent) => void
+}

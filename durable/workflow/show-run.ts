@@ -1,0 +1,63 @@
+// What callers and queries see of a run's row.
+import { decode } from '../../rpc/codec/codec.ts'
+import type { FieldValue } from '../kind/query-types.ts'
+import { baseNameOf } from '../kind/run-names.ts'
+import { hasEnded, type RunState } from '../kind/run-state.ts'
+import { asRun, isOpen, isRun, newRun, type Outcome, type Run, type Wait } from './run.ts'
+
+export const RUN_INDEXES = [
+  ['status', 'startedAt'],
+  ['group', 'ticket'],
+]
+
+/** The fields by which queries find a row. */
+export function fieldsOf(state: unknown): Record<string, FieldValue> {
+  const run = isRun(state) ? state : newRun()
+  const { status, ticket, user = null } = run
+  return { status, startedAt: status === 'new' ? null : startedAt(ticket), user, group: groupOf(run), ticket }
+}
+
+/** The queue of a queued run, or the shape of a waiting one. No run is both, so they share an index. */
+function groupOf(run: Run): string | null {
+  if (run.status === 'queued') return run.tenant
+  return run.status === 'waiting' ? `shape ${run.shape} ${baseNameOf(run.wait.id)}` : null
+}
+
+const WAITS = { sleep: 'sleep', receive: 'signal', step: 'retry', start: 'children', join: 'children' } as const
+
+/** What callers see of a row. */
+export function showRun(state: unknown): RunState {
+  const run = asRun(state)
+  const { status, ticket, user, lastStep, cancel } = run
+  if (status === 'new') return { status }
+  return {
+    status,
+    startedAt: startedAt(ticket),
+    ...(user !== undefined && { user }),
+    ...(lastStep !== undefined && { lastStep }),
+    ...(status === 'running' && run.longStep && { runningStep: baseNameOf(run.longStep.id) }),
+    ...(status === 'waiting' && { waitingFor: showWait(run.wait) }),
+    ...(cancel !== undefined && isOpen(run) && { isCancelling: true }),
+    ...(status === 'stuck' && { problem: run.problem }),
+    ...(hasEnded(run) && { endedAt: new Date(run.endedAt), ...showOutcome(run.outcome) }),
+  }
+}
+
+function showOutcome(encoded: Uint8Array): Pick<RunState, 'result' | 'error'> {
+  const outcome = decode(encoded) as Outcome
+  return 'error' in outcome ? outcome : { result: outcome.value }
+}
+
+function showWait({ type, id, until, failed }: Wait): NonNullable<RunState['waitingFor']> {
+  return {
+    type: WAITS[type],
+    name: baseNameOf(id),
+    ...(until !== Infinity && { until: new Date(until) }),
+    ...(failed && { error: failed.error }),
+    ...(failed?.isUnforeseen === true && { isUnforeseen: true }),
+  }
+}
+
+function startedAt(ticket: number): Date {
+  return new Date(Math.floor(ticket / 1_000))
+}

@@ -1,0 +1,67 @@
+// All transitions between the statuses of a run. Its usual way is:
+//
+//   new ──▶ queued ──▶ running ──▶ done        Without limits, it passes over `queued`.
+//             ▲           │
+//             └─ waiting ◀┘
+import { hasEnded, type RunStatus } from '../kind/run-state.ts'
+import type { Phase, Run } from './run.ts'
+
+/** For each status, the statuses that can follow it, and when. A deleted run is `new` again. */
+const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>>> = {
+  new: {
+    queued: 'it starts, and has limits',
+    running: 'it starts',
+    failed: 'a send starts it, and its arguments are refused',
+    cancelled: 'it starts after its cancel',
+    new: 'nobody has started it, and its early messages are deleted',
+  },
+  queued: {
+    running: 'it gets a slot',
+    cancelled: 'it is killed, or cancelled before it has ever run',
+  },
+  running: {
+    running: 'it gets another driver',
+    waiting: 'an operation cannot end yet',
+    stuck: 'no replica fits it, or it has lost too many drivers in a row',
+    done: 'its function returns',
+    failed: 'its function throws',
+    cancelled: 'its function throws its cancel, or it is killed',
+  },
+  waiting: {
+    queued: 'its wait is over or cancelled, and it has limits',
+    running: 'its wait is over or cancelled',
+    cancelled: 'it is killed',
+  },
+  stuck: {
+    queued: 'it is tried again, and has limits',
+    running: 'it is tried again',
+    cancelled: 'it is killed',
+  },
+  done: { new: 'it expires, or begins again' },
+  failed: {
+    queued: 'its last step is retried, and it has limits',
+    running: 'its last step is retried',
+    new: 'it expires, or begins again',
+  },
+  cancelled: { new: 'it expires, or begins again' },
+}
+
+/** Refuses a transition that is not in the table. The error rolls the transaction back, so the row stays as it was. */
+export function checkTransition(from: RunStatus, to: RunStatus): void {
+  if (TRANSITIONS[from][to] === undefined)
+    throw new Error(`a run that is ${from} cannot become ${to}: please report this as a bug in greenroom`)
+}
+
+/** Gives a run its next status, in place. @throws Error as {@link checkTransition} does */
+export function moveTo(run: Run, next: Exclude<Phase, { status: 'new' }>): void {
+  checkTransition(run.status, next.status)
+  Object.assign(run, clearedFields(run, next.status), next)
+}
+
+/** The fields that a transition unsets. Release 0.5.0 reads them without a look at the status. */
+function clearedFields(run: Run, to: RunStatus): Readonly<Record<string, undefined>> {
+  if (hasEnded(run)) return { outcome: undefined, endedAt: undefined }
+  if (to === 'queued') return {}
+  if (to === 'running') return { longStep: undefined }
+  return { slot: undefined, driver: undefined, longStep: undefined }
+}

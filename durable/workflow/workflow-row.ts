@@ -1,0 +1,62 @@
+import type { Self } from '../kind/entity-types.ts'
+import type { Kind } from '../kind/kind.ts'
+import type { Definition } from '../kind/workflow-definition.ts'
+import type { ReplicaId } from '../routing/replica-id.ts'
+import { Transaction } from '../transaction/transaction.ts'
+import type { LoadTimer } from './journal.ts'
+import type { ArgumentsOf, MessageName } from './messages.ts'
+import { asRun, type QueuedRun } from './run.ts'
+
+/** What a transaction needs of the replica that runs it. */
+export interface RunHost {
+  readonly replica: ReplicaId
+  readonly loadTimer: LoadTimer
+  /** The replica that should drive a run, if any can. It prefers this one, unless that is stopping or `prefersOwner` is set. */
+  chooseDriver(kind: Kind, key: string, misfits: readonly ReplicaId[], prefersOwner: boolean): ReplicaId | undefined
+  /** Milliseconds for which another replica has been silent. It is `Infinity` if that has surely ended. */
+  silenceOf(kind: Kind, replica: ReplicaId): number
+  /** Yields the runs of a queue in order. */
+  queued(kind: Kind, queue: string): AsyncIterable<QueuedRun>
+}
+
+/** One transaction on a row of a workflow, which is a run or a queue. Either can send messages, and has one timer. */
+export abstract class WorkflowRow {
+  readonly kind: Kind
+  readonly host: RunHost
+  readonly self: Self<unknown>
+  readonly now: number
+
+  constructor(kind: Kind, host: RunHost, self: Self<unknown>) {
+    this.kind = kind
+    this.host = host
+    this.self = self
+    this.now = self.now
+  }
+
+  get definition(): Definition {
+    return this.kind.workflow!
+  }
+
+  /** Calls a function of a run or a queue after this commit. */
+  send<Name extends MessageName>(workflow: string, key: string, name: Name, ...args: ArgumentsOf<Name>): void {
+    Transaction.sendTo(this.self, workflow, key, { name, args, version: 0 })
+  }
+
+  /** Sets the row's timer, unless it has that time already. `Infinity` clears it. */
+  setTimer(at: number): void {
+    const { self, kind } = this
+    if (at === this.#state.timerAt) return
+    this.#state.timerAt = at
+    if (at === Infinity) self.clearTimer('next')
+    else self.setTimer('next', new Date(at), kind.functions.get('$timer')!)
+  }
+
+  /** Notes that the timer has fired and is gone. The next one is then set even if it has the same time. */
+  noteTimerFired(): void {
+    this.#state.timerAt = Infinity
+  }
+
+  get #state(): { timerAt: number } {
+    return asRun(this.self.state)
+  }
+}
