@@ -1,6 +1,6 @@
 import { ENTITY_CALL_MS, LIST } from '../durable/kind/protocol.ts'
 import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
-import { InvalidArgument, NotExposed, RemoteActorError } from '../node/errors/errors.ts'
+import { InvalidArgument } from '../node/errors/errors.ts'
 import * as option from '../node/input/option-types.ts'
 import { readOptions, showGiven } from '../node/input/read-options.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
@@ -8,7 +8,7 @@ import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../rpc/cal
 import { CallScope } from '../rpc/caller/call-scope.ts'
 import type { Directory } from './directory.ts'
 import { EntityAttempts } from './entity-attempts.ts'
-import { PagePortal } from './portal.ts'
+import { explainQueryError } from './old-releases.ts'
 import type { Session } from './session.ts'
 import type { WebEntities, WebEntityOptions, WebPortal } from './types.ts'
 
@@ -68,25 +68,16 @@ export class PageEntities<State> implements WebEntities<State> {
     )
     const read = async (portal: WebPortal): Promise<unknown[]> => await readOrExplain(portal, functionId, request)
     const attempts = new EntityAttempts(this.#session, this.#directory, this.kind)
-    const gateway = new PagePortal(this.#session, undefined, { signals: [scope.signal] })
-    const isUser = this.#session.welcome.user !== undefined
-    const answer = isUser ? attempts.atGateway(scope, () => read(gateway)) : attempts.atMembers(functionId, scope, read)
-    return (await scope.translate(answer)) as unknown[]
+    return await scope.translate(attempts.request(functionId, scope, read))
   }
 }
 
-/** An older release finds fault with every query, so a valid one tells its error from that of a malformed query. */
 async function readOrExplain(portal: WebPortal, functionId: string, request: object): Promise<unknown[]> {
+  const query = async (sent: object): Promise<unknown[]> => await readAll(portal.stream(functionId, sent))
   try {
-    return await readAll(portal.stream(functionId, request))
+    return await query(request)
   } catch (error) {
-    if (!isInvalid(error)) throw error
-    const isTooOld = await readAll(portal.stream(functionId, { limit: 0 })).then(() => false, isInvalid)
-    if (!isTooOld) throw error
-    throw new NotExposed(
-      functionId,
-      `${portal.name} cannot run queries, because its release is before 0.5.0: upgrade it`,
-    )
+    throw await explainQueryError(error, portal, functionId, query)
   }
 }
 
@@ -94,8 +85,4 @@ async function readAll(stream: AsyncIterable<unknown>): Promise<unknown[]> {
   const items = []
   for await (const item of stream) items.push(item)
   return items
-}
-
-function isInvalid(error: unknown): boolean {
-  return error instanceof RemoteActorError && error.cause instanceof InvalidArgument
 }

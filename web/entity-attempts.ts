@@ -1,16 +1,17 @@
-import { type ActorRef, GreenroomError, LimitExceeded, NotExposed, RemoteActorError } from '../node/errors/errors.ts'
+import { type ActorRef, GreenroomError } from '../node/errors/errors.ts'
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { sleep } from '../node/scopes/timeouts.ts'
-import { isReplicaLost, PAGE_REPLICA_WAIT_MS, pagePauseMs } from '../durable/routing/retry-policy.ts'
+import { isReplicaLost, pagePauseMs } from '../durable/routing/retry-policy.ts'
 import type { CallScope } from '../rpc/caller/call-scope.ts'
-import { refusesFunction, wasRefused } from '../rpc/caller/refusals.ts'
 import type { Directory } from './directory.ts'
 import { PagePortal } from './portal.ts'
+import { afterError, afterProgress, type Failure, FIRST_ATTEMPT, type RetryState } from './retry-state.ts'
 import type { Session } from './session.ts'
 import type { WebPortal } from './types.ts'
 
-/** A rollout or an operator can end these. */
-const FAULTS_OF_THE_STORE: ReadonlySet<unknown> = new Set(['STORE_FAILED', 'STORE_MISMATCH', 'STATE_TOO_NEW'])
+/** One attempt of a request. A stream calls `onProgress` for each value. */
+type Attempt<T> = (portal: WebPortal, onProgress: () => void) => Promise<T>
+type Outcome<T> = { readonly value: T } | Failure
 
 /** Repeats a page's requests to one kind of entity. */
 export class EntityAttempts {
@@ -24,73 +25,62 @@ export class EntityAttempts {
     this.#kind = kind
   }
 
-  /** Repeats a request for which the gateway chooses the member. Ends like {@link atMembers}. */
-  async atGateway<T>(scope: CallScope, attempt: (onProgress: () => void) => Promise<T>): Promise<T> {
-    let pauses = 0
-    let mayHaveRun = false
-    let hasBegun = false
-    let waitsUntil: number | undefined
-    const onProgress = (): void => {
-      pauses = 0
-      mayHaveRun = true
-      hasBegun = true
-    }
-    for (;;) {
-      try {
-        return await attempt(onProgress)
-      } catch (error) {
-        scope.throwIfCancelled()
-        if (error instanceof GreenroomError && error.code === 'NO_MEMBER') {
-          waitsUntil ??= performance.now() + PAGE_REPLICA_WAIT_MS
-          if (!mayHaveRun && performance.now() > waitsUntil) throw error
-        } else if (isReplicaLost(error) || isStoreAway(error)) mayHaveRun ||= !wasRefused(error)
-        else if (!(hasBegun && mayPass(error))) throw error
-      }
-      await scope.run(sleep, pagePauseMs(pauses))
-      pauses += 1
-    }
+  /** Repeats a user's request at the gateway, and an invited page's at any member. */
+  async request<T>(functionId: string, scope: CallScope, attempt: Attempt<T>): Promise<T> {
+    if (this.#session.welcome.user === undefined) return await this.atMembers(functionId, scope, attempt)
+    const gateway = this.#portalOf(undefined, scope)
+    return await this.atGateway(scope, (onProgress) => attempt(gateway, onProgress))
   }
 
-  /** Tries members until one answers. Ends with the scope, or with an error that another attempt would meet too. */
-  async atMembers(
-    functionId: string,
-    scope: CallScope,
-    attempt: (member: WebPortal, onProgress: () => void) => Promise<unknown>,
-  ): Promise<unknown> {
-    const refusals = new Map<string, unknown>()
-    let pauses = 0
-    let mayHaveRun = false
-    let waitsUntil: number | undefined
-    const onProgress = (): void => {
-      pauses = 0
-    }
-    for (;;) {
-      let member: ActorRef | undefined
+  /** Repeats a request for which the gateway chooses the member. */
+  async atGateway<T>(scope: CallScope, attempt: (onProgress: () => void) => Promise<T>): Promise<T> {
+    return await repeat<T>(scope, async (_state, onProgress) => {
       try {
-        const members = await this.#directory.members(this.#kind, scope)
-        member = members.find(({ id }) => !refusals.has(id))
-        if (member !== undefined)
-          return await this.#whileAnswering(member, scope, (portal) => attempt(portal, onProgress))
-        if (members[0] !== undefined) throw refusals.get(members[0].id)
-        waitsUntil ??= performance.now() + PAGE_REPLICA_WAIT_MS
-        // NO_MEMBER says that the call has not run.
-        if (!mayHaveRun && performance.now() > waitsUntil)
-          throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${this.#kind}': start one that has it`)
-        // A missing right hides the members too. The gateway checks the right first, and then finds no such actor.
-        await this.#portalOf({ name: this.#kind, id: '' }, scope).call(functionId)
+        return { value: await attempt(onProgress) }
       } catch (error) {
-        // Also after a timeout, which may mean a frozen member.
-        if (isReplicaLost(error) || scope.cancelled || member === undefined) this.#directory.forget(this.#kind, member)
-        scope.throwIfCancelled()
-        // During a deploy, only some members have a new function.
-        if (member !== undefined && (refusesFunction(error) || error instanceof NotExposed))
-          refusals.set(member.id, error)
-        else if (!isReplicaLost(error)) throw error
-        mayHaveRun ||= member !== undefined && !wasRefused(error)
+        return { at: 'gateway', error }
       }
-      const ms = pagePauseMs(pauses)
-      pauses += 1
-      await scope.run(sleep, ms)
+    })
+  }
+
+  /** Tries members until one answers. */
+  async atMembers<T>(functionId: string, scope: CallScope, attempt: Attempt<T>): Promise<T> {
+    return await repeat<T>(scope, async (state, onProgress) => {
+      let member: ActorRef
+      try {
+        member = await this.#chooseMember(functionId, state, scope)
+      } catch (error) {
+        this.#directory.forget(this.#kind, undefined)
+        return { at: 'directory', error }
+      }
+      try {
+        return { value: await this.#whileAnswering(member, scope, (portal) => attempt(portal, onProgress)) }
+      } catch (error) {
+        // A timeout may mean a frozen member.
+        if (isReplicaLost(error) || scope.cancelled) this.#directory.forget(this.#kind, member)
+        return { at: 'member', error, peerId: member.id }
+      }
+    })
+  }
+
+  /** Returns a member that has not refused the function. @throws a refusal if all have, or GreenroomError `NO_MEMBER` */
+  async #chooseMember(functionId: string, { refusals }: RetryState, scope: CallScope): Promise<ActorRef> {
+    const members = await this.#directory.members(this.#kind, scope)
+    const member = members.find(({ id }) => !refusals.has(id))
+    if (member !== undefined) return member
+    if (members[0] !== undefined) throw refusals.get(members[0].id)
+    // A missing right hides the members too.
+    await this.#checkRight(functionId, scope)
+    throw new GreenroomError('NO_MEMBER', `no actor serves the entity '${this.#kind}': start one that has it`)
+  }
+
+  /** Throws the gateway's refusal if the page may not call a function. */
+  async #checkRight(functionId: string, scope: CallScope): Promise<void> {
+    try {
+      await this.#portalOf({ name: this.#kind, id: '' }, scope).call(functionId)
+    } catch (error) {
+      // The gateway checks the right first, and then finds no such actor.
+      if (!isReplicaLost(error)) throw error
     }
   }
 
@@ -108,22 +98,27 @@ export class EntityAttempts {
     }
   }
 
-  #portalOf(actor: ActorRef, { signal }: CancelScope): WebPortal {
+  #portalOf(actor: ActorRef | undefined, { signal }: CancelScope): WebPortal {
     return new PagePortal(this.#session, actor, { signals: [signal] })
   }
 }
 
-function isStoreAway(error: unknown): boolean {
-  const cause = causeOf(error)
-  return cause?.code === 'STORE_FAILED' && 'isTransient' in cause && cause.isTransient === true
-}
-
-/** Whether a watch that has worked may work again. */
-function mayPass(error: unknown): boolean {
-  // After a reconnect, the lost connection's watches count until the gateway notices.
-  return error instanceof LimitExceeded || FAULTS_OF_THE_STORE.has(causeOf(error)?.code)
-}
-
-function causeOf(error: unknown): GreenroomError | undefined {
-  return error instanceof RemoteActorError && error.cause instanceof GreenroomError ? error.cause : undefined
+/** Makes attempts until one succeeds, the scope is cancelled, or an error is final. */
+async function repeat<T>(
+  scope: CallScope,
+  attempt: (state: RetryState, onProgress: () => void) => Promise<Outcome<T>>,
+): Promise<T> {
+  let state = FIRST_ATTEMPT
+  const onProgress = (): void => {
+    state = afterProgress(state)
+  }
+  for (;;) {
+    const outcome = await attempt(state, onProgress)
+    if ('value' in outcome) return outcome.value
+    scope.throwIfCancelled()
+    const next = afterError(state, outcome, performance.now())
+    if (next === undefined) throw outcome.error
+    await scope.run(sleep, pagePauseMs(next.pauses))
+    state = { ...next, pauses: next.pauses + 1 }
+  }
 }

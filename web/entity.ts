@@ -14,10 +14,11 @@ import { Subscriber } from '../rpc/streams/subscriber.ts'
 import { EntityAttempts } from './entity-attempts.ts'
 import { followKey } from './follow-key.ts'
 import type { MeshParts } from './mesh-parts.ts'
+import { sendAlone } from './old-releases.ts'
 import type { Progress } from './own-commits.ts'
-import { idOf, PagePortal } from './portal.ts'
+import { idOf } from './portal.ts'
 import { storeOf } from './store.ts'
-import type { Named, WebEntity, WebEntityOptions, WebPortal, WebStore } from './types.ts'
+import type { Named, WebEntity, WebEntityOptions, WebStore } from './types.ts'
 
 const OPTIONS: OptionTypes<WebEntityOptions> = {
   signal: option.signal,
@@ -121,25 +122,20 @@ export class PageEntity<State> implements WebEntity<State> {
   async #send(functionId: string, args: unknown[], order: CallOrder, scope: CallScope): Promise<Answer | null> {
     const { key } = this
     const { id } = this.#options
-    const [token, after] = order
     return await this.#parts.session.whenConnected(scope, async (connection) => {
       if (connection.welcome.keepsOrder === true) {
         const sent = connection.call(routed(functionId, IN_ORDER), [[key, id ?? null, order], ...args], scope)
         const reply = (await sent) as readonly [value: unknown, commits: number] | null
         return reply && { value: reply[0], commit: { connection: connection.number, commits: reply[1] } }
       }
-      // An older gateway gets one call to a key at a time.
-      if (after !== null) return null
-      return { value: await this.#callUnordered(functionId, [{ key, id: id ?? token }, ...args], scope) }
+      return await sendAlone(order, (token) =>
+        this.#callUnordered(functionId, [{ key, id: id ?? token }, ...args], scope),
+      )
     })
   }
 
   async #callUnordered(functionId: string, args: readonly unknown[], scope: CallScope): Promise<unknown> {
-    const { session } = this.#parts
-    const call = (portal: WebPortal): Promise<unknown> => portal.call(functionId, ...args)
-    if (session.welcome.user === undefined) return await this.#attempts.atMembers(functionId, scope, call)
-    const gateway = new PagePortal(session, undefined, { signals: [scope.signal] })
-    return await this.#attempts.atGateway(scope, () => call(gateway))
+    return await this.#attempts.request(functionId, scope, (portal) => portal.call(functionId, ...args))
   }
 
   #subscribe(name: string): Subscription<unknown> {

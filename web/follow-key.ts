@@ -1,19 +1,11 @@
 import { WATCH } from '../durable/kind/protocol.ts'
-import { ActorDied, InvalidArgument, NotExposed } from '../node/errors/errors.ts'
+import { InvalidArgument, NotExposed } from '../node/errors/errors.ts'
 import { untilCancelled } from '../node/scopes/cancel-scope.ts'
 import type { CallScope } from '../rpc/caller/call-scope.ts'
 import { EntityAttempts } from './entity-attempts.ts'
+import type { KeyWatch } from './key-watch.ts'
 import type { MeshParts } from './mesh-parts.ts'
-
-export interface KeyWatch {
-  readonly kind: string
-  /** `$watch` or `$presence`. */
-  readonly name: string
-  readonly key: string
-  readonly onValue: (value: unknown) => void
-  /** Changes may be missed until the next value. */
-  readonly onInterrupted?: () => void
-}
+import { followAtMembers } from './old-releases.ts'
 
 /** Follows a key through all passing failures, until the scope is cancelled or the watch is refused. */
 export async function followKey(parts: MeshParts, watch: KeyWatch, scope: CallScope): Promise<void> {
@@ -58,19 +50,4 @@ async function followAtGateway(
   } finally {
     tracked?.end()
   }
-}
-
-async function followAtMembers(attempts: EntityAttempts, watch: KeyWatch, scope: CallScope): Promise<void> {
-  const functionId = `${watch.kind}#${watch.name}`
-  await attempts.atMembers(functionId, scope, async (member, onProgress) => {
-    try {
-      for await (const value of member.stream(functionId, watch.key)) {
-        onProgress()
-        watch.onValue(value)
-      }
-    } finally {
-      watch.onInterrupted?.()
-    }
-    throw new ActorDied({ name: member.name, id: '' }, 'it is draining')
-  })
 }

@@ -10,7 +10,6 @@ import { CallScope } from '../rpc/caller/call-scope.ts'
 import { EntityAttempts } from './entity-attempts.ts'
 import { PageEntity } from './entity.ts'
 import type { MeshParts } from './mesh-parts.ts'
-import { PagePortal } from './portal.ts'
 import type { WebEntityOptions, WebPortal, WebRun, WebStore } from './types.ts'
 
 type Options = Pick<WebEntityOptions, 'signal'>
@@ -117,9 +116,6 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
       }
       throw new ActorDied({ name: portal.name, id: '' }, 'it is draining')
     }
-    const attempts = new EntityAttempts(session, directory, this.workflow)
-    const gateway = new PagePortal(session, undefined, { signals: [scope.signal] })
-    if (session.welcome.user === undefined) await attempts.atMembers(functionId, scope, read)
-    else await attempts.atGateway(scope, (onProgress) => read(gateway, onProgress))
+    await new EntityAttempts(session, directory, this.workflow).request(functionId, scope, read)
   }
 }

@@ -1,7 +1,8 @@
 import { CancelScope } from '../node/scopes/cancel-scope.ts'
 import { NO_OPTIONS } from '../rpc/caller/call-options.ts'
 import { CallScope } from '../rpc/caller/call-scope.ts'
-import { followKey, type KeyWatch } from './follow-key.ts'
+import { followKey } from './follow-key.ts'
+import type { KeyWatch } from './key-watch.ts'
 import type { MeshParts } from './mesh-parts.ts'
 import type { WebSnapshot, WebStore } from './types.ts'
 
