@@ -34,7 +34,7 @@ export async function chooseVersion(
   })
   const hasChanged = rows.some((row) => {
     const own = computeFields(fields, row)
-    return typeof own === 'string' || names.some((name) => own[name] !== row.values[name])
+    return own.type === 'refused' || names.some((name) => own.values[name] !== row.values[name])
   })
   if (!hasChanged) return version
   areaLog('store').warn(

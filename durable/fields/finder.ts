@@ -7,7 +7,6 @@ import type { StoreFilter } from '../store/store-queries.ts'
 import type { Store } from '../store/store.ts'
 import { compareText, isInRange } from '../store/text-order.ts'
 import { storeRefusal } from '../transaction/batches.ts'
-import { refuseNewer } from '../transaction/transaction.ts'
 import { chooseIndex } from './choose-index.ts'
 import { type Page, PageBuilder } from './page-builder.ts'
 import { type Query, usedFields } from './read-query.ts'
@@ -98,11 +97,9 @@ export class Finder {
     )
     for (let next = await this.#ask(rows.next()); next.done !== true; next = await this.#ask(rows.next())) {
       const row = next.value
-      const values = computeFields(upkeep.fields, row)
-      if (typeof values === 'string')
-        throw new QueryRefused(
-          refuseNewer(this.kind, row.path, row.version) ?? { code: 'FIELDS_FAILED', message: values },
-        )
+      const computed = computeFields(upkeep.fields, row)
+      if (computed.type === 'refused') throw new QueryRefused(computed.refusal)
+      const { values } = computed
       if (isSelected(query, { path: row.path, values })) yield { ...row, values }
     }
   }

@@ -66,11 +66,12 @@ export class Repair {
     const repaired = []
     let failure: string | undefined
     for await (const row of loadRows(this.#store, paths)) {
-      const values = computeFields(this.#fields, row)
-      if (typeof values === 'string') {
-        failure ??= values
+      const computed = computeFields(this.#fields, row)
+      if (computed.type === 'refused') {
+        failure ??= computed.refusal.message
         continue
       }
+      const { values } = computed
       this.#noteTypes(values)
       repaired.push({ path: row.path, rev: row.rev, fields: { version, values } })
     }

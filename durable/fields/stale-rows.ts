@@ -1,5 +1,6 @@
 // A row is stale if it lacks fields of the current version. Its fields are then computed from its state.
 import { describeError } from '../../node/errors/errors.ts'
+import type { Refusal } from '../kind/protocol.ts'
 import { fromBytes, splitPath } from '../store/format.ts'
 import { loadEach } from '../store/load-each.ts'
 import type { StoreFilter } from '../store/store-queries.ts'
@@ -20,16 +21,21 @@ export async function* loadRows(store: Store, paths: readonly string[]): AsyncGe
   }
 }
 
+export type ComputedFields =
+  | { readonly type: 'computed'; readonly values: FieldValues }
+  | { readonly type: 'refused'; readonly refusal: Refusal }
+
 /** Returns the fields of a stored row, or why this code cannot compute them. */
-export function computeFields(fields: KindFields, { path, version, state }: StoredRow): FieldValues | string {
+export function computeFields(fields: KindFields, { path, version, state }: StoredRow): ComputedFields {
   const { kind } = fields
   const tooNew = refuseNewer(kind, path, version)
-  if (tooNew !== undefined) return tooNew.message
+  if (tooNew !== undefined) return { type: 'refused', refusal: tooNew }
   try {
-    return fields.valuesOf(path, stateOf(kind, { version, state: fromBytes(state) }))
+    return { type: 'computed', values: fields.valuesOf(path, stateOf(kind, { version, state: fromBytes(state) })) }
   } catch (error) {
     const what = `the fields of ${kind.name} ${JSON.stringify(splitPath(path).key)} cannot be computed`
-    return `${what} (${describeError(error)}): correct 'fields' or that state`
+    const message = `${what} (${describeError(error)}): correct 'fields' or that state`
+    return { type: 'refused', refusal: { code: 'FIELDS_FAILED', message } }
   }
 }
 

@@ -132,8 +132,8 @@ export class FieldUpkeep {
   async #chooseVersion(stored: Declaration | undefined): Promise<number> {
     const sample = await this.#store.list(`${this.fields.kind.name}/`)
     // So the view has the right types from the start.
-    for (const values of sample.map((row) => computeFields(this.fields, row)))
-      if (typeof values !== 'string') this.#noteTypes(values)
+    for (const computed of sample.map((row) => computeFields(this.fields, row)))
+      if (computed.type === 'computed') this.#noteTypes(computed.values)
     return await chooseVersion(this.#store, this.fields, stored, sample)
   }
 
