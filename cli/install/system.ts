@@ -1,7 +1,8 @@
 // Runs the system's programs for `install`.
 import { spawnSync, type SpawnSyncOptions } from 'node:child_process'
-import { chownSync, existsSync, mkdirSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { chownSync, existsSync, mkdirSync, realpathSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { replaceTextFile } from '../../node/files/replace-file.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'
 import { currentIo } from '../kit/io.ts'
 import { HOME_FOLDER, HOST_USER, HOST_VARIABLES, RUNTIME_FOLDER } from './places.ts'
@@ -69,12 +70,10 @@ export function openHostFolders(): Account {
   return account
 }
 
-/** A power cut leaves the old file or the new one. */
+/** Replaces a file atomically, and creates its folder if that is missing. */
 export function replaceFile(file: string, text: string): void {
-  const aside = join(dirname(file), `.${basename(file)}.new`)
   mkdirSync(dirname(file), { recursive: true })
-  writeFileSync(aside, text, { mode: 0o644, flush: true })
-  renameSync(aside, file)
+  replaceTextFile(file, text)
 }
 
 export function notInstalled(message: string): CommandError {

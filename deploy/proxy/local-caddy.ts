@@ -1,8 +1,9 @@
-import { readFile, rename, rm, writeFile } from 'node:fs/promises'
-import { basename, dirname, join, matchesGlob, resolve } from 'node:path'
+import { readFile } from 'node:fs/promises'
+import { dirname, matchesGlob, resolve } from 'node:path'
 import { describeError, GreenroomError } from '../../node/errors/errors.ts'
 import { codeOf, unlessMissing } from '../../node/files/private-files.ts'
 import * as shape from '../../node/input/shapes.ts'
+import { replaceTextFile } from '../../node/files/replace-file.ts'
 import type { CaddyAdmin } from './caddy-admin.ts'
 import { block, CADDYFILE_HEADER, caddyfileOf } from './caddyfile.ts'
 import { type Site, SITES } from './sites.ts'
@@ -112,7 +113,7 @@ export class LocalCaddy {
     const { file } = this.#places
     // In base64, no name can end the comment or hold a placeholder.
     const text = `${caddyfileOf(sites)}\n${SITES_COMMENT}${Buffer.from(JSON.stringify(sites)).toString('base64')}\n`
-    if ((await readOwnFile(file)) !== text) await replaceFile(file, text)
+    if ((await readOwnFile(file)) !== text) writeOwnFile(file, text)
     this.sites = sites
   }
 }
@@ -134,15 +135,11 @@ async function readOwnFile(file: string): Promise<string | undefined> {
   throw new GreenroomError('NOT_OUR_CONFIG', `${file} was not written by greenroom, and stays as it is: ${cure}`)
 }
 
-/** Caddy runs as another user, and never sees half a file. */
-async function replaceFile(file: string, text: string): Promise<void> {
-  const aside = join(dirname(file), `.${basename(file)}.new`)
+/** @throws GreenroomError `NOT_WRITTEN` */
+function writeOwnFile(file: string, text: string): void {
   try {
-    await writeFile(aside, text, { mode: 0o644, flush: true })
-    await rename(aside, file)
+    replaceTextFile(file, text)
   } catch (cause) {
-    // The error below has the cause, which this one would repeat.
-    await rm(aside, { force: true }).catch(() => {})
     const message = `${file} cannot be written (${describeError(cause)}): free some space, or give another --file`
     throw new GreenroomError('NOT_WRITTEN', message, { cause })
   }

@@ -1,11 +1,12 @@
 import fs from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import * as v from '../../../node/input/shapes.ts'
+import { flush, replaceFile } from '../../../node/files/replace-file.ts'
 import type { EncodedManifest, FileEntry } from '../format/manifest.ts'
 import { statOf } from '../cache/stored-files.ts'
 import { storedManifest } from '../cache/stored-version.ts'
 import { linksOf, type StorePlace } from '../cache/trees.ts'
-import { exists, flush, listFiles, remove, removeEmptyFolders, replaceFile } from './files.ts'
+import { exists, listFiles, remove, removeEmptyFolders } from './files.ts'
 
 /** Stored beside a copy's folder. */
 export interface CopyRecord {

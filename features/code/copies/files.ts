@@ -1,7 +1,6 @@
 // Blocking file operations, for the store's thread.
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
-import { codeOf } from '../../../node/files/private-files.ts'
 import { statOf } from '../cache/stored-files.ts'
 
 /** The files and links at or below `path`, relative to `top`. It follows no link. */
@@ -41,33 +40,6 @@ export function removeEmptyFolders(folder: string): void {
   for (const entry of fs.readdirSync(folder, { withFileTypes: true }))
     if (entry.isDirectory()) removeEmptyFolders(join(folder, entry.name))
   if (fs.readdirSync(folder).length === 0) fs.rmdirSync(folder)
-}
-
-/** Lets `make` create a file or link beside `path`, and then puts it there in one step. */
-export function replaceFile(path: string, make: (temporary: string) => void): void {
-  const temporary = join(dirname(path), '.greenroom-partial')
-  makeParent(path)
-  remove(temporary)
-  try {
-    make(temporary)
-    if (fs.lstatSync(temporary).isFile()) flush(temporary)
-    fs.renameSync(temporary, path)
-  } finally {
-    remove(temporary)
-  }
-}
-
-/** Writes a file, or the names in a folder, through to the disk. */
-export function flush(path: string): void {
-  const fd = fs.openSync(path, 'r')
-  try {
-    fs.fsyncSync(fd)
-  } catch (error) {
-    // Not every system can flush a directory.
-    if (!['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error
-  } finally {
-    fs.closeSync(fd)
-  }
 }
 
 /** The database of one of SQLite's side files, or else the path itself. A side file corrupts any other database. */

@@ -1,12 +1,13 @@
 // Puts files into working copies.
 import fs from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
+import { replaceFile } from '../../../node/files/replace-file.ts'
 import { foldersOf } from '../format/read-manifest.ts'
 import { treeFolder } from '../cache/layout.ts'
 import { linksOf } from '../cache/trees.ts'
 import { isWithin } from './copy-spec.ts'
 import { type Copy, linkPaths, type ShippedFile } from './copy.ts'
-import { databaseOf, exists, isReachable, listFiles, makeParent, remove, replaceFile } from './files.ts'
+import { databaseOf, exists, isReachable, listFiles, makeParent, remove } from './files.ts'
 
 /** Generators such as Prisma's rewrite these folders at each start, while the replaced copy still runs. */
 const GENERATED = /(?:^|\/)node_modules\/\.(?!pnpm\/)/

@@ -1,9 +1,10 @@
 // The files of `--assets`. A page that is open still asks for the scripts of the release that it came from.
 import { join, posix } from 'node:path'
+import { replaceFile } from '../../../node/files/replace-file.ts'
 import { storedManifest } from '../cache/stored-version.ts'
 import { type CopySpec, isWithin, outermost } from './copy-spec.ts'
 import type { Copy, ShippedFile } from './copy.ts'
-import { exists, isReachable, replaceFile } from './files.ts'
+import { exists, isReachable } from './files.ts'
 import { copyShipped } from './fill-copy.ts'
 
 /** The end of a script's or a style's name, where bundlers put the hash of its content. */

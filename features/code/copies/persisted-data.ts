@@ -2,20 +2,11 @@
 // as its successor, and a failed release leaves nothing to undo.
 import fs from 'node:fs'
 import { dirname, extname, join, sep } from 'node:path'
+import { flush, replaceFile } from '../../../node/files/replace-file.ts'
 import { statOf } from '../cache/stored-files.ts'
 import { isWithin, outermost } from './copy-spec.ts'
 import type { Copy } from './copy.ts'
-import {
-  databaseOf,
-  exists,
-  flush,
-  isReachable,
-  listFiles,
-  makeParent,
-  remove,
-  removeEmptyFolders,
-  replaceFile,
-} from './files.ts'
+import { databaseOf, exists, isReachable, listFiles, makeParent, remove, removeEmptyFolders } from './files.ts'
 import { copyShipped } from './fill-copy.ts'
 
 interface Source {

@@ -1,0 +1,42 @@
+// Replaces files atomically, with blocking calls. An actor's own files use private-files.ts, which does not block.
+import fs from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { codeOf } from './private-files.ts'
+
+/** Replaces a text file that other users may read. A reader, or a power cut, finds the old text or the new one. */
+export function replaceTextFile(path: string, text: string): void {
+  // Other programs may be replacing other files of that folder.
+  const temporary = join(dirname(path), `.${basename(path)}.new`)
+  replaceThrough(temporary, path, () => fs.writeFileSync(temporary, text, { mode: 0o644 }))
+}
+
+/** Lets `make` create a file or link beside `path`, and then puts it there in one step. It creates a missing folder. */
+export function replaceFile(path: string, make: (temporary: string) => void): void {
+  const temporary = join(dirname(path), '.greenroom-partial')
+  fs.mkdirSync(dirname(path), { recursive: true })
+  replaceThrough(temporary, path, () => make(temporary))
+}
+
+function replaceThrough(temporary: string, path: string, make: () => void): void {
+  fs.rmSync(temporary, { recursive: true, force: true })
+  try {
+    make()
+    if (fs.lstatSync(temporary).isFile()) flush(temporary)
+    fs.renameSync(temporary, path)
+  } finally {
+    fs.rmSync(temporary, { recursive: true, force: true })
+  }
+}
+
+/** Writes a file, or the names in a folder, through to the disk. */
+export function flush(path: string): void {
+  const fd = fs.openSync(path, 'r')
+  try {
+    fs.fsyncSync(fd)
+  } catch (error) {
+    // Not every system can flush a directory.
+    if (!['EINVAL', 'EPERM', 'EISDIR', 'ENOTSUP'].includes(codeOf(error) ?? '')) throw error
+  } finally {
+    fs.closeSync(fd)
+  }
+}
