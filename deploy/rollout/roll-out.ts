@@ -19,6 +19,7 @@ import type { OnEvent, Ordered } from './events.ts'
 import { changeTimeout, type Hosts, type MeshAccess, portalTo, reportsFullDisk, whyAbsent } from './hosts.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
 import { type Outcome, sendOrder, sendOrderWithCommand } from './send-order.ts'
+import { type SentOrder, SentOrders } from './sent-orders.ts'
 import { readStateVersions } from './state-versions.ts'
 import { TrialWatch } from './trial-watch.ts'
 
@@ -52,14 +53,10 @@ class RunningRollout {
   readonly #mesh: MeshAccess
   readonly #onEvent: OnEvent
   readonly #watch: TrialWatch
-  /** The hosts that were sent the release, and their versions. */
-  readonly #ordered = new Map<HostRef, string>()
+  readonly #orders = new SentOrders()
   /** Each host that was left out, with the reason. */
   readonly #skipped: string[] = []
-  /** Set once the first host has the code. */
-  #rollout: Rollout | undefined
-  /** Whether the release command has begun on a host, and whether it has succeeded. */
-  #command: 'due' | 'running' | 'done' = 'due'
+  #stateVersions: Rollout['stateVersions']
   /** Set if the change of a host has failed. */
   #failure: Verdict | undefined
 
@@ -82,6 +79,15 @@ class RunningRollout {
     await this.#end(verdict)
     this.#requirePassed(verdict)
     this.#requireComplete()
+  }
+
+  /** The record that the hosts get. There is none without a valid order, so a release that no host has run cannot pass. */
+  get #rollout(): Rollout | undefined {
+    const [first] = this.#orders.valid
+    if (first === undefined) return undefined
+    const { draft, target = first.release } = this.#request
+    const stateVersions = this.#stateVersions
+    return { ...draft, release: target.id, version: target.version, ...(stateVersions && { stateVersions }) }
   }
 
   #requirePassed(verdict: Verdict): void {
@@ -136,38 +142,33 @@ class RunningRollout {
       const failure = failureOn(host, error)
       const cause = error instanceof RemoteActorError ? error.cause : error
       const hasOthers = this.#request.placement.targets.length > 1
-      if (hasOthers && (await this.#isFull(portal, error))) return this.#skipFull(host, failure)
+      if (hasOthers && (await this.#isFull(host, portal, error))) return this.#skipFull(host, failure)
       const outcome = isFailedStart(cause) ? 'failed' : 'interrupted'
       this.#failure = { outcome, fault: { host: host.name, why: reasonOf(cause) } }
       throw failure
     }
   }
 
-  async #isFull(portal: Portal | undefined, error: unknown): Promise<boolean> {
+  async #isFull(host: HostRef, portal: Portal | undefined, error: unknown): Promise<boolean> {
     if (portal === undefined) return false
     if (error instanceof RemoteActorError && isDiskFull(error.cause)) return true
     // A program that crashes for lack of space need not say so. But a release command that has failed must not run again.
-    return this.#command !== 'running' && (await reportsFullDisk(portal))
+    return !this.#orders.isInCommand(host) && (await reportsFullDisk(portal))
   }
 
   /** The rollout may be the cure for what has filled the disk, so the other hosts must get it. */
   #skipFull(host: HostRef, { message }: RolloutError): false {
     this.#onEvent({ type: 'warning', text: message })
     this.#skip(host, 'has a full disk')
-    this.#ordered.delete(host)
-    if (this.#command === 'running') this.#command = 'due'
-    // A release that no host has run must not pass.
-    if (this.#ordered.size === 0) this.#rollout = undefined
+    this.#orders.markVoid(host)
     return false
   }
 
   async #order(host: HostRef, portal: Portal, release: Ordered): Promise<boolean> {
-    const { deployment, draft, target = release } = this.#request
-    const before = statusOn(deployment, host)
-    this.#rollout ??= { ...draft, release: target.id, version: target.version }
-    this.#ordered.set(host, release.version)
+    const before = statusOn(this.#request.deployment, host)
+    const order = this.#orders.add(host, release)
     this.#onEvent({ type: 'changing', host, release })
-    const outcome = await this.#send(host, portal, release)
+    const outcome = await this.#send(order, portal)
     this.#onEvent({ type: 'changed', host, release, outcome })
     const restarts = outcome.hasStarted ? 0 : (before?.restarts ?? 0)
     await this.#watch.add({ host, portal, older: outcome.isOlder ? { restarts } : undefined })
@@ -175,7 +176,8 @@ class RunningRollout {
     return outcome.hasStarted || earlier === undefined || !isGood(earlier)
   }
 
-  async #send(host: HostRef, portal: Portal, release: Ordered): Promise<Outcome> {
+  async #send(order: SentOrder, portal: Portal): Promise<Outcome> {
+    const { host, release } = order
     const { deployment, draft } = this.#request
     const { timeoutMs } = changeTimeout(deployment.latest, release)
     const waits = {
@@ -187,22 +189,22 @@ class RunningRollout {
       slowTimer ??= setTimeout(() => this.#onEvent({ type: 'slow', host, ...waits }), SLOW_CHANGE_MS)
     }
     // A release that was deployed before has kept its id, and has had its command.
-    const runsCommand = release.start?.release !== undefined && release.id === draft.id && this.#command === 'due'
+    const runsCommand = release.start?.release !== undefined && release.id === draft.id && !this.#orders.hasRunCommand
     try {
       if (!runsCommand) {
         expectStart()
         return await sendOrder(portal.with({ timeoutMs }), this.#orderOf(release))
       }
-      this.#command = 'running'
+      order.command = 'running'
       this.#onEvent({ type: 'running command', host, command: release.settings!.releaseCommand! })
       const patient = portal.with({ timeoutMs: Math.min(MAX_TIMEOUT_MS, timeoutMs + RELEASE_COMMAND_MS) })
       const outcome = await sendOrderWithCommand(patient, this.#orderOf(release), (progress) => {
         if (progress.type === 'output') return this.#onEvent({ ...progress, host })
-        this.#command = 'done'
+        order.command = 'done'
         this.#onEvent({ type: 'ran command' })
         expectStart()
       })
-      this.#command = 'done'
+      order.command = 'done'
       return outcome
     } finally {
       clearTimeout(slowTimer)
@@ -224,10 +226,9 @@ class RunningRollout {
 
   async #readStateVersions(): Promise<void> {
     if (this.#rollout === undefined) return
-    const stateVersions = await readStateVersions(this.#mesh, this.#request.deployment.name, [
-      ...this.#ordered.values(),
-    ])
-    if (stateVersions !== undefined) this.#rollout = { ...this.#rollout, stateVersions }
+    const versions = this.#orders.valid.map(({ release }) => release.version)
+    const read = await readStateVersions(this.#mesh, this.#request.deployment.name, versions)
+    if (read !== undefined) this.#stateVersions = read
   }
 
   async #end({ outcome, fault }: Verdict): Promise<void> {
@@ -240,7 +241,7 @@ class RunningRollout {
     await endRollout({
       ...this.#request,
       rollout,
-      ordered: [...this.#ordered.keys()],
+      ordered: this.#orders.valid.map(({ host }) => host),
       changed: this.#watch.changed,
       mesh: this.#mesh,
       warn: (text) => this.#onEvent({ type: 'warning', text }),
