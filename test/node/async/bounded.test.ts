@@ -16,9 +16,8 @@ test('a bounded set drops the item that was added longest ago', () => {
   expect([...set]).toEqual(['a', 'c'])
 })
 
-test('an eviction says whether it has removed an entry', () => {
+test('an eviction returns the key that it has removed', () => {
   const set = new Set(['a', 'b'])
-  const [oldest] = set
-  expect([evictOldest(set, 2), evictOldest(set, 1), evictOldest(set, 1)]).toEqual([undefined, oldest, undefined])
+  expect([evictOldest(set, 2), evictOldest(set, 1), evictOldest(set, 1)]).toEqual([undefined, 'a', undefined])
   expect([...set]).toEqual(['b'])
 })
