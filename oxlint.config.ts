@@ -14,11 +14,14 @@ const IMPURE = {
   'The core does no I/O, and reads nothing of its surroundings.': ['process', 'console', 'fetch'],
 }
 
+/** `npm test` leaves the rules that need types to CI, because they take most of the time. */
+const typeAware = process.env['LINT_WITHOUT_TYPES'] === undefined
+
 export default defineConfig({
   plugins: ['eslint', 'typescript', 'unicorn', 'oxc', 'import', 'promise', 'vitest'],
   jsPlugins: ['./scripts/lint-plugin.ts'],
   env: { builtin: true, node: true },
-  options: { typeAware: true, denyWarnings: true, reportUnusedDisableDirectives: 'error' },
+  options: { typeAware, denyWarnings: true, reportUnusedDisableDirectives: typeAware ? 'error' : 'off' },
   categories: { correctness: 'error' },
   ignorePatterns: ['dist', 'coverage'],
   rules: {

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
-import { CI_TIERS, FILES_VARIABLE, testFiles, type Tier, tierOf, TIERS } from './scripts/tests/tiers.ts'
+import { readRunList } from './scripts/tests/run-list.ts'
+import { CI_TIERS, testFiles, type Tier, tierOf, TIERS } from './scripts/tests/tiers.ts'
 import { groupFiles } from './scripts/tests/worker-groups.ts'
 import { deadline } from './test/support/headroom.ts'
 
@@ -34,8 +35,8 @@ export default defineConfig({
 })
 
 function chosenFiles(): string[] {
-  const list = process.env[FILES_VARIABLE]
-  return list === undefined ? testFiles() : readFileSync(list, 'utf8').split('\n')
+  const list = readRunList()
+  return list === undefined ? testFiles() : Object.keys(list)
 }
 
 /** A worker runs the files of one project only. */

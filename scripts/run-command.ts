@@ -11,6 +11,13 @@ export interface CommandResult {
   output: string
 }
 
+interface CommandOptions {
+  /** Prints the output as it arrives instead of returning it. */
+  readonly live?: boolean
+  /** Further variables. */
+  readonly env?: NodeJS.ProcessEnv
+}
+
 /** How long a command's last output is waited for after its end, in milliseconds. */
 const outputGrace = 2_000
 
@@ -23,20 +30,19 @@ const running = new Set<number>()
  * The command gets a process group of its own, so that at its limit everything that it started ends with it.
  *
  * @param limit milliseconds after which the group is killed and the command counts as failed; may be `Infinity`
- * @param live prints the output as it arrives instead of returning it
  */
 export async function runCommand(
   command: string,
   args: readonly string[],
   limit: number,
-  live = false,
+  { live = false, env = {} }: CommandOptions = {},
 ): Promise<CommandResult> {
   const path = [join(root, 'node_modules', '.bin'), process.env['PATH'] ?? ''].join(delimiter)
   // On Windows the tools are batch files, which only a shell runs.
   const child = spawn(windows ? [command, ...args.map((arg) => `"${arg}"`)].join(' ') : command, windows ? [] : args, {
     shell: windows,
     cwd: root,
-    env: { ...process.env, PATH: path },
+    env: { ...process.env, ...env, PATH: path },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: !windows,
   })

@@ -1,48 +1,135 @@
-// The areas of the product, so that a change can run its own part of the release tier.
+// The areas of the product, and the files that lie outside them. inputs.ts makes a test file's inputs from these tables.
 
-/** A test file belongs to each area that lists a part of its path. Every file belongs to at least one. */
-export const AREAS: Readonly<Record<string, readonly string[]>> = {
-  entities: ['test/durable/', 'entit', 'package/released-work', 'package/tutorial'],
-  deploy: [
-    'deploy',
-    '/ship',
-    'features/code/',
-    'features/hosting/',
-    'package/tutorial',
-    'package/recipes',
-    'package/machines',
-    'package/install-host',
-    'package/released-plan',
-    'package/released-upgrades',
-    'package/troubleshooting',
-  ],
-  patterns: [
-    'pool',
-    'service',
-    'topic',
-    'patterns/operators',
-    'patterns/model/',
-    'patterns/signals',
-    'patterns/late-cancel',
-    'package/patterns',
-  ],
-  calls: ['test/rpc/', 'test/node/', 'package/mixed-'],
-  nursery: ['test/nursery/', 'test/startup/', 'hosts/placement'],
-  discovery: ['test/discovery/', 'test/simulator/', 'features/joining/', 'package/many-programs'],
-  hosts: ['test/hosts/', 'node/network/', 'package/transports'],
-  guests: [
-    'guest',
-    'grant',
-    'features/gateway/',
-    'features/pages/',
-    'test/web/',
-    'package/web',
-    'package/tutorial',
-    'package/chat-pages',
-    'package/page-servers',
-  ],
-  observing: ['observer', 'history', 'debug', 'chaos', 'telemetry', 'metrics', 'dashboard', 'watch'],
-  command: ['test/cli/', 'command'],
-  package: ['test/package/', 'startup/bundle/', 'released', 'test/deprecated'],
-  project: ['test/bench/', 'test/docs/', 'examples/', 'test/scripts/', 'test/support/', 'test/testing/'],
+export interface Area {
+  /** Parts of the paths of its test files. Every test file is in at least one area. */
+  readonly tests: readonly string[]
+  /** Its folders and files. A source in no area is part of the core, so the core's areas list none. */
+  readonly sources?: readonly string[]
+  /** Shows that another area's test uses this one, through a public name, an option or a command. */
+  readonly words?: RegExp
+}
+
+export const AREAS: Readonly<Record<string, Area>> = {
+  entities: {
+    tests: ['test/durable/', 'entit', 'package/released-work', 'package/tutorial'],
+    sources: ['durable/', 'store.ts', 'testing/store-contract/'],
+    words: /\bentit(y|ies)|Entit(y|ies)|[wW]orkflow|--store\b|GREENROOM_STORE|\bstore: |('|greenroom )runs\b/,
+  },
+  deploy: {
+    tests: [
+      'deploy',
+      '/ship',
+      'features/code/',
+      'features/hosting/',
+      'package/tutorial',
+      'package/recipes',
+      'package/machines',
+      'package/install-host',
+      'package/released-plan',
+      'package/released-upgrades',
+      'package/troubleshooting',
+    ],
+    sources: ['deploy/', 'features/code/'],
+    words: /(?<!,)deploy|\bship|allowCode|allow-code|runProcess|deferReady/,
+  },
+  patterns: {
+    tests: [
+      'pool',
+      'service',
+      'topic',
+      'patterns/operators',
+      'patterns/model/',
+      'patterns/signals',
+      'patterns/late-cancel',
+      'package/patterns',
+    ],
+    sources: ['patterns/'],
+    words:
+      /openPool|\bservice\b|\btopic|mapConcurrent|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
+  },
+  calls: { tests: ['test/rpc/', 'test/node/', 'package/mixed-'] },
+  nursery: { tests: ['test/nursery/', 'test/startup/', 'hosts/placement'] },
+  discovery: { tests: ['test/discovery/', 'test/simulator/', 'features/joining/', 'package/many-programs'] },
+  hosts: { tests: ['test/hosts/', 'node/network/', 'package/transports'] },
+  guests: {
+    tests: [
+      'guest',
+      'grant',
+      'features/gateway/',
+      'features/pages/',
+      'test/web/',
+      'package/web',
+      'package/tutorial',
+      'package/chat-pages',
+      'package/page-servers',
+    ],
+    sources: ['features/gateway/', 'features/guest/', 'features/pages/', 'features/grant-admin/'],
+    words: /[gG]uest|[gG]ateway|[gG]rant|machineId|acceptPages/,
+  },
+  web: { tests: ['test/web/', 'package/web'], sources: ['web/'], words: /(greenroom|dist)\/web/ },
+  observing: {
+    tests: ['observer', 'history', 'debug', 'chaos', 'telemetry', 'metrics', 'dashboard', 'watch'],
+    sources: [
+      'features/history/',
+      'features/debug/',
+      'features/chaos/',
+      'features/metrics/',
+      'cli/dashboard/',
+      'cli/watch/',
+    ],
+    words:
+      /[hH]istory|explainActor|[cC]haos|[mM]etrics|dashboard|breakpoint|-debug|allowDebug|\bdebug: |('|greenroom )(debug|attach|profile|heap|watch|why|logs)\b/,
+  },
+  command: {
+    tests: ['test/cli/', 'command'],
+    sources: ['cli/'],
+    words: /\bgreenroom [a-z]|bin\/greenroom|'greenroom'[,)\]]|cli\/index/,
+  },
+  package: { tests: ['test/package/', 'startup/bundle/', 'released', 'test/deprecated'] },
+  project: { tests: ['test/bench/', 'test/docs/', 'examples/', 'test/scripts/', 'test/support/', 'test/testing/'] },
+}
+
+/** Tests, texts and tools. Such a file is an input only of the tests that name it. */
+const NO_SOURCES = [
+  /^(test|docs|examples|bench|\.ci)\//,
+  /^scripts\/(check|tests|docs|record|screenshot|import-order|lint-plugin|complete-lockfile)/,
+  /^([^/]+\.(md|txt)|LICENSE|knip\.json|oxlint\.config\.ts|\.oxfmtrc\.json|\.editorconfig)$/,
+]
+
+/** Parts of the paths of tests that list, compile or bundle the sources of all areas. */
+export const READ_ALL_SOURCES: readonly string[] = [
+  'test/cli/command.',
+  'test/cli/program.',
+  'test/cli/commands/completion.',
+  'test/deprecated.',
+  'test/features/code/scan/against-node.',
+  'test/nursery/process/child-entry.',
+  'test/package/dependencies.',
+  'test/package/launchers.',
+  'test/package/node-versions.',
+  'test/package/released-names.',
+  'test/startup/bundle/',
+]
+
+/** Parts of the paths of tests that search the whole checkout. */
+export const READ_ALL_FILES: readonly string[] = [
+  'test/docs/',
+  'test/examples/examples.test',
+  'test/package/pack.',
+  'test/scripts/project.',
+]
+
+export function isSource(path: string): boolean {
+  return !NO_SOURCES.some((pattern) => pattern.test(path))
+}
+
+/** The first area that lists this source. A `feature.ts` is in none, because every actor runs it at its start. */
+export function areaOfSource(path: string): Area | undefined {
+  if (path.endsWith('/feature.ts')) return undefined
+  return Object.values(AREAS).find(({ sources = [] }) => sources.some((source) => path.startsWith(source)))
+}
+
+/** Whether a file is an input of every test, as the lower layers, the build and the lockfile are. */
+export function isCore(path: string): boolean {
+  return isSource(path) && areaOfSource(path) === undefined
 }

@@ -1,69 +1,59 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
+import { root } from '../run-command.ts'
 
-/** Tell the reporter, which runs in vitest's process, the journal to write and the commit under test. */
-const PATH_VARIABLE = 'GREENROOM_TEST_JOURNAL'
-const COMMIT_VARIABLE = 'GREENROOM_TEST_COMMIT'
+/** A file stays `started` if its run is killed. It is `skipped` if any of its tests was, and none failed. */
+export type Result = 'started' | 'passed' | 'skipped' | 'failed'
 
-export interface FileTimes {
-  readonly wallMs: number
+/** Test files, each with the fingerprint of its inputs. */
+export type Fingerprints = Readonly<Record<string, string>>
+
+export interface Entry {
+  readonly result: Result
+  readonly fingerprint: string
+  readonly wallSeconds: number
   /** Of the file's worker, and of the processes that it has waited for. */
-  readonly cpuMs: number
+  readonly cpuSeconds: number
+  readonly file: string
 }
 
 /**
- * Records each test file's result and times, so that a long run can continue after an interruption.
+ * Records the result and times of each run of a test file.
  *
- * A line has five fields, separated by tabs: `pending`, `passed` or `failed`; the commit; seconds of wall time; seconds of
- * CPU time; the file. A file's last line counts. Lines are only appended, so a kill loses no earlier result.
+ * A line has the fields of an {@link Entry}, separated by tabs. Lines are only appended, so a kill loses no earlier result.
  */
 export class Journal {
-  readonly path: string
-  readonly commit: string
+  readonly #path: string
 
-  /** The journal that {@link passToChildren} has named, if any. */
-  static inherited(): Journal | undefined {
-    const path = process.env[PATH_VARIABLE]
-    return path === undefined ? undefined : new Journal(path, process.env[COMMIT_VARIABLE]!)
+  constructor(path: string = join(root, 'node_modules', '.cache', 'test-journal.tsv')) {
+    this.#path = path
   }
 
-  constructor(path: string, commit: string) {
-    this.path = path
-    this.commit = commit
+  record({ result, fingerprint, wallSeconds, cpuSeconds, file }: Entry): void {
+    const fields = [result, fingerprint, wallSeconds.toFixed(1), cpuSeconds.toFixed(1), file]
+    mkdirSync(dirname(this.#path), { recursive: true })
+    appendFileSync(this.#path, `${fields.join('\t')}\n`)
   }
 
-  passToChildren(): void {
-    process.env[PATH_VARIABLE] = this.path
-    process.env[COMMIT_VARIABLE] = this.commit
+  /** The files that lack a pass on these inputs, each with its last result on them. */
+  lacking(fingerprints: Fingerprints): Map<string, Result | 'not run'> {
+    const results = new Map<string, Result | 'not run'>(Object.keys(fingerprints).map((file) => [file, 'not run']))
+    for (const { file, fingerprint, result } of this.#entries())
+      if (fingerprints[file] === fingerprint) results.set(file, result)
+    return new Map([...results].filter(([, result]) => result !== 'passed'))
   }
 
-  /** Forgets the earlier results of these files. */
-  markPending(files: readonly string[]): void {
-    this.#append(files.map((file) => ['pending', this.commit, '', '', file]))
+  /** The CPU seconds of each file's last pass, on any inputs. */
+  cpuSeconds(): Map<string, number> {
+    const passes = this.#entries().filter(({ result }) => result === 'passed')
+    return new Map(passes.map(({ file, cpuSeconds }) => [file, cpuSeconds]))
   }
 
-  record(file: string, result: 'passed' | 'failed', { wallMs, cpuMs }: FileTimes): void {
-    this.#append([[result, this.commit, seconds(wallMs), seconds(cpuMs), file]])
+  #entries(): Entry[] {
+    const text = existsSync(this.#path) ? readFileSync(this.#path, 'utf8') : ''
+    return text.split('\n').map((line) => {
+      const [result, fingerprint = '', wall, cpu, file = ''] = line.split('\t')
+      return { result: result as Result, fingerprint, wallSeconds: Number(wall), cpuSeconds: Number(cpu), file }
+    })
   }
-
-  /** The files whose last run has passed, at this commit. */
-  passedFiles(): Set<string> {
-    const text = existsSync(this.path) ? readFileSync(this.path, 'utf8') : ''
-    const passed = new Set<string>()
-    for (const line of text.split('\n')) {
-      const [result, commit, , , file = ''] = line.split('\t')
-      if (result === 'passed' && commit === this.commit) passed.add(file)
-      else passed.delete(file)
-    }
-    return passed
-  }
-
-  #append(lines: readonly (readonly string[])[]): void {
-    mkdirSync(dirname(this.path), { recursive: true })
-    appendFileSync(this.path, lines.map((fields) => `${fields.join('\t')}\n`).join(''))
-  }
-}
-
-function seconds(ms: number): string {
-  return (ms / 1_000).toFixed(1)
 }

@@ -1,23 +1,26 @@
 import { relative } from 'node:path'
 import type { TestError } from 'vitest'
 import type { Reporter, TestModule } from 'vitest/node'
-import { Journal } from './journal.ts'
+import { Journal, type Result } from './journal.ts'
+import { readRunList } from './run-list.ts'
 import { type Tier, tierOf } from './tiers.ts'
 
 /** How many of the slowest files are listed at the end. */
 const SLOWEST = 10
 /** Characters that are shown of a failure's message, and of its diff. */
 const MAX_ERROR_TEXT = 3_000
-/** Milliseconds that the tests of one quick file may take, while three files share two cores. */
-const QUICK_BUDGET_MS = 10_000
+/** Milliseconds of CPU that one quick file may use. */
+const QUICK_BUDGET_MS = 5_000
 
 /**
  * Prints a line as each test file ends, with its failures and skips, so that a long run shows where it is. The run ends
- * with the time of each tier, the slowest files, and the quick files that exceed their budget.
+ * with the time of each tier, the slowest files, and the quick files that exceed their budget. Results go to the journal.
  */
 export default class ProgressReporter implements Reporter {
   /** When each tier's first file started and its last one ended. */
   readonly #tiers = new Map<Tier, { start: number; end: number }>()
+  readonly #journal = new Journal()
+  readonly #fingerprints = readRunList() ?? {}
   #total = 0
   #done = 0
 
@@ -29,6 +32,7 @@ export default class ProgressReporter implements Reporter {
     const tier = tierOf(file.moduleId)
     const now = performance.now()
     if (!this.#tiers.has(tier)) this.#tiers.set(tier, { start: now, end: now })
+    this.#record(file, 'started')
   }
 
   onTestModuleEnd(file: TestModule): void {
@@ -36,18 +40,25 @@ export default class ProgressReporter implements Reporter {
     if (tier !== undefined) tier.end = performance.now()
     this.#done += 1
     printFile(file, `${this.#done}/${this.#total}`)
-    record(file)
+    this.#record(file, resultOf(file))
   }
 
-  onTestRunEnd(files: readonly TestModule[]): void {
+  onTestRunEnd(files: readonly TestModule[], unhandled: readonly TestError[]): void {
+    for (const error of unhandled) for (const file of suspectsOf(error, files)) this.#record(file, 'failed')
     const slowestFirst = files.toSorted((a, b) => timeOf(b) - timeOf(a))
     console.log('tiers:')
     for (const [name, { start, end }] of this.#tiers) console.log(`${showTime(end - start)}  ${name}`)
     printList('slowest files:', slowestFirst.slice(0, SLOWEST))
     printList(
-      `quick files over their budget of ${QUICK_BUDGET_MS / 1000} s (make them cheaper, or move them to the process tier):`,
-      slowestFirst.filter((file) => tierOf(file.moduleId) === 'quick' && timeOf(file) > QUICK_BUDGET_MS),
+      `quick files over their budget of ${QUICK_BUDGET_MS / 1000} CPU s (make them cheaper, or move them to the process tier):`,
+      slowestFirst.filter((file) => tierOf(file.moduleId) === 'quick' && cpuOf(file) > QUICK_BUDGET_MS),
     )
+  }
+
+  #record(module: TestModule, result: Result): void {
+    const file = pathOf(module)
+    const times = { wallSeconds: timeOf(module) / 1000, cpuSeconds: cpuOf(module) / 1000 }
+    this.#journal.record({ result, fingerprint: this.#fingerprints[file] ?? '', file, ...times })
   }
 }
 
@@ -78,12 +89,14 @@ function printList(title: string, files: readonly TestModule[]): void {
 }
 
 /** A file with a skipped test has not passed, because an interruption skips the remaining tests too. */
-function record(file: TestModule): void {
-  const hasPassed = file.ok() && [...file.children.allTests()].every((test) => test.result().state === 'passed')
-  Journal.inherited()?.record(pathOf(file), hasPassed ? 'passed' : 'failed', {
-    wallMs: timeOf(file),
-    cpuMs: cpuOf(file),
-  })
+function resultOf(file: TestModule): Result {
+  if (!file.ok()) return 'failed'
+  return [...file.children.allTests()].every((test) => test.result().state === 'passed') ? 'passed' : 'skipped'
+}
+
+/** The file during which an unhandled error was thrown. If its worker died instead, the file is still `started`. */
+function suspectsOf(error: TestError, files: readonly TestModule[]): TestModule[] {
+  return files.filter(({ moduleId }) => moduleId === error['VITEST_TEST_PATH'])
 }
 
 /** Milliseconds that a file's hooks and tests took. Imports are left out, because a worker's first file pays for all. */

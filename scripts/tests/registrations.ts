@@ -4,10 +4,13 @@ import { type Argument, type CallExpression, parseSync, Visitor } from 'oxc-pars
 export interface Registrations {
   /** Such as `namespace shop` or `error SoldOut`. */
   readonly names: readonly string[]
-  /** True if a name is computed, so that it could be any name. */
+  /** True if the name of a module or an error is computed, so that it could be any name. */
   readonly hasUnknownName: boolean
+  /** True if the name of an entity kind or a workflow is computed. */
+  readonly computesKind: boolean
 }
 
+const COMPUTED_KIND = 'computed kind'
 const MAY_REGISTER = /\b(expose|entity|workflow|registerError)[(<]/
 
 /** The names that a module registers with `expose`, `entity`, `workflow` and `registerError`. */
@@ -17,10 +20,14 @@ export function registrationsOf(path: string, text: string): Registrations {
     const visitor = new Visitor({ CallExpression: (call) => void found.push(...namesOf(call)) })
     visitor.visit(parseSync(path, text).program)
   }
-  return { names: found.filter((name) => name !== undefined), hasUnknownName: found.includes(undefined) }
+  return {
+    names: found.filter((name) => name !== undefined).filter((name) => name !== COMPUTED_KIND),
+    hasUnknownName: found.includes(undefined),
+    computesKind: found.includes(COMPUTED_KIND),
+  }
 }
 
-/** No name if the call registers nothing that can clash, and `undefined` for a name that is computed. */
+/** No name if the call registers nothing that can clash, and `undefined` for an unknown name. */
 function namesOf({ callee, arguments: [first, second, third] }: CallExpression): (string | undefined)[] {
   if (callee.type !== 'Identifier' || first === undefined) return []
   switch (callee.name) {
@@ -29,7 +36,7 @@ function namesOf({ callee, arguments: [first, second, third] }: CallExpression):
       return third === undefined ? [] : [literalName('namespace', third)]
     case 'entity':
     case 'workflow':
-      return second === undefined ? [] : [literalName('namespace', second)]
+      return second === undefined ? [] : [literalName('namespace', second) ?? COMPUTED_KIND]
     case 'registerError':
       if (second !== undefined) return [literalName('error', second)]
       return [first.type === 'Identifier' ? `error ${first.name}` : undefined]

@@ -28,5 +28,5 @@ export function selectFiles(files: readonly string[], { tiers, areas, parts }: S
 function partsOfArea(name: string): readonly string[] {
   if (!Object.hasOwn(AREAS, name))
     throw new Error(`There is no area named ${name}: choose from ${Object.keys(AREAS).join(', ')}.`)
-  return AREAS[name]!
+  return AREAS[name]!.tests
 }

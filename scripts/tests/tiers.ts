@@ -10,10 +10,8 @@ export type Tier = (typeof TIERS)[number]
 /** The tiers that must pass before a release. A search draws new seeds, so it may fail without a change. */
 export const RELEASE_TIERS: readonly Tier[] = TIERS.filter((tier) => tier !== 'search')
 
+/** The tiers from which CI chooses its files. */
 export const CI_TIERS: readonly Tier[] = ['quick', 'process', 'cluster']
-
-/** Tells vitest's configuration the path of a file that lists the test files to run, one on each line. */
-export const FILES_VARIABLE = 'GREENROOM_TEST_FILES'
 
 export function tierOf(file: string): Tier {
   return TIERS.find((tier) => file.endsWith(`.${tier}.test.ts`)) ?? 'quick'

@@ -22,6 +22,7 @@ const RELATIVE_IMPORT = /(?:^import (?!type )[^']*|^export [^'=(]* from |\bimpor
 interface TestModule {
   readonly needsOwnProcess: boolean
   readonly skipsMeshTime: boolean
+  readonly computesKind: boolean
   /** Such as `namespace shop`. */
   readonly names: readonly string[]
   /** The paths of the fixtures, support files and examples that it imports. */
@@ -31,6 +32,8 @@ interface TestModule {
 interface Group {
   readonly files: string[]
   readonly skipsMeshTime: boolean
+  /** Computed names cannot be checked here. So these few files share only with each other, and must use distinct names. */
+  readonly computesKind: boolean
   /** The module that registers each name. */
   readonly owners: Map<string, TestModule>
 }
@@ -58,11 +61,15 @@ export function groupFiles(files: readonly string[], folder: string): WorkerGrou
 /** The first group in which these modules can load. Adds one if there is none. */
 function groupFor(modules: readonly TestModule[], groups: Group[]): Group {
   const skipsMeshTime = modules.some((module) => module.skipsMeshTime)
+  const computesKind = modules.some((module) => module.computesKind)
   const fitting = groups.find(
-    (group) => group.skipsMeshTime === skipsMeshTime && !modules.some((module) => clashes(module, group)),
+    (group) =>
+      group.skipsMeshTime === skipsMeshTime &&
+      group.computesKind === computesKind &&
+      !modules.some((module) => clashes(module, group)),
   )
   if (fitting !== undefined) return fitting
-  const group: Group = { files: [], skipsMeshTime, owners: new Map() }
+  const group: Group = { files: [], skipsMeshTime, computesKind, owners: new Map() }
   groups.push(group)
   return group
 }
@@ -88,7 +95,7 @@ function modulesOf(file: string, folder: string, read: Map<string, TestModule>):
 
 function readModule(path: string, folder: string): TestModule {
   const text = readFileSync(join(folder, path), 'utf8')
-  const { names, hasUnknownName } = registrationsOf(path, text)
+  const { names, hasUnknownName, computesKind } = registrationsOf(path, text)
   const imports = [...text.matchAll(RELATIVE_IMPORT)]
     .map(([, specifier]) => posix.join(path, '..', specifier!))
     // A test may hold the text of a program, whose imports lead elsewhere.
@@ -96,6 +103,7 @@ function readModule(path: string, folder: string): TestModule {
   return {
     needsOwnProcess: hasUnknownName || NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text)),
     skipsMeshTime: SKIPS_MESH_TIME.test(text),
+    computesKind,
     names,
     imports,
   }

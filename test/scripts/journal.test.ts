@@ -1,56 +1,38 @@
-import { execFileSync } from 'node:child_process'
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { Journal } from '../../scripts/tests/journal.ts'
-import { testedCommit } from '../../scripts/tests/tested-commit.ts'
+import { Journal, type Result } from '../../scripts/tests/journal.ts'
+import { readTimes, refreshTimes } from '../../scripts/tests/times.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { write } from './support.ts'
 
 const directory = useRuntimeDir()
-const TIMES = { wallMs: 12_340, cpuMs: 5_000 }
+const journal = () => new Journal(join(directory.path, 'cache', 'journal.tsv'))
 
-function journalAt(commit: string): Journal {
-  return new Journal(join(directory.path, 'cache', 'journal.tsv'), commit)
+function record(file: string, result: Result, fingerprint: string, cpuSeconds = 1): void {
+  journal().record({ file, result, fingerprint, wallSeconds: 9, cpuSeconds })
 }
 
-test('a file counts as passed only until a later run takes it up again', () => {
-  const journal = journalAt('one')
-  expect(journal.passedFiles()).toEqual(new Set())
-  journal.markPending(['a.test.ts', 'b.test.ts', 'c.test.ts'])
-  journal.record('a.test.ts', 'passed', TIMES)
-  journal.record('b.test.ts', 'passed', TIMES)
-  journal.record('c.test.ts', 'failed', TIMES)
-  journal.markPending(['b.test.ts'])
-  expect(journalAt('one').passedFiles()).toEqual(new Set(['a.test.ts']))
+test('a pass counts only for its inputs, also after a run on others', () => {
+  expect([...journal().lacking({ a: 'one' })]).toEqual([['a', 'not run']])
+  record('a', 'passed', 'one')
+  expect([...journal().lacking({ a: 'two' })]).toEqual([['a', 'not run']])
+  record('a', 'failed', 'two')
+  expect([...journal().lacking({ a: 'one' })]).toEqual([])
 })
 
-test('a pass is recorded with its times, and does not count for another commit', () => {
-  journalAt('one').record('a.test.ts', 'passed', TIMES)
-  expect(readFileSync(journalAt('one').path, 'utf8')).toBe('passed\tone\t12.3\t5.0\ta.test.ts\n')
-  expect(journalAt('two').passedFiles()).toEqual(new Set())
+test.each(['started', 'skipped', 'failed'] as const)('a file that has since %s loses its pass', (result) => {
+  record('a', 'passed', 'one')
+  record('b', 'passed', 'one')
+  record('a', result, 'one')
+  expect([...journal().lacking({ a: 'one', b: 'one' })]).toEqual([['a', result]])
 })
 
-test('each commit, and each uncommitted change, gives the tested code another name', () => {
-  const folder = directory.path
-  const git = (...args: string[]) =>
-    execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args], { cwd: folder })
-  expect(testedCommit(folder)).not.toBe(testedCommit(folder))
-  git('init', '--quiet')
-  writeFileSync(join(folder, 'a.ts'), '1')
-  git('add', '.')
-  git('commit', '--quiet', '--no-gpg-sign', '-m', 'first')
-  const steps = [
-    () => {},
-    () => writeFileSync(join(folder, 'a.ts'), '2'),
-    () => writeFileSync(join(folder, 'a.ts'), '3'),
-    () => writeFileSync(join(folder, 'new.ts'), '1'),
-    () => rmSync(join(folder, 'a.ts')),
-    () => git('commit', '--quiet', '--no-gpg-sign', '-am', 'second'),
-  ]
-  const names = steps.map((step) => {
-    step()
-    return testedCommit(folder)
-  })
-  expect(new Set(names).size).toBe(steps.length)
-  expect(testedCommit(folder)).toBe(names.at(-1))
+test('the times take each last pass, keep files that have not run, and drop deleted ones', () => {
+  const path = join(directory.path, 'times.tsv')
+  write(directory.path, { 'times.tsv': '1.0\ta\n2.0\tb\n3.0\tdeleted\n' })
+  record('a', 'passed', 'one', 4)
+  record('a', 'passed', 'two', 5.5)
+  record('a', 'skipped', 'two', 0)
+  refreshTimes(['a', 'b', 'new'], journal().cpuSeconds(), path)
+  expect(Object.fromEntries(readTimes(path))).toEqual({ a: 5.5, b: 2 })
 })

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
-import { AREAS } from '../../scripts/tests/areas.ts'
 import { selectFiles } from '../../scripts/tests/select-files.ts'
-import { testFiles, TIERS } from '../../scripts/tests/tiers.ts'
+import { TIERS } from '../../scripts/tests/tiers.ts'
 
 const QUICK = 'test/durable/entity.test.ts'
 const RELEASE = 'test/web/entity.release.test.ts'
@@ -20,12 +19,4 @@ test('tiers narrow a selection, and areas and parts of paths add up', () => {
 test('a misspelt area or path is an error, not a shorter run', () => {
   expect(() => selectFiles(FILES, { ...ALL, areas: ['entity'] })).toThrow('no area named entity: choose from entities,')
   expect(() => selectFiles(FILES, { ...ALL, parts: ['web', 'test/rcp'] })).toThrow('No test file has test/rcp')
-})
-
-test('every test file is in an area, and every part of an area matches a file', () => {
-  const files = testFiles()
-  const inAreas = new Set(selectFiles(files, { ...ALL, areas: Object.keys(AREAS) }))
-  expect(files.filter((file) => !inAreas.has(file))).toEqual([])
-  const parts = Object.values(AREAS).flat()
-  expect(parts.filter((part) => !files.some((file) => file.includes(part)))).toEqual([])
 })

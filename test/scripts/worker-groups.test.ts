@@ -62,3 +62,12 @@ test('files that skip mesh time share only with each other', () => {
   const { shared } = groupsOf({ 'a.test.ts': skipping, 'b.test.ts': call('fakeClock', ''), 'c.test.ts': skipping })
   expect(shared).toEqual([['test/a.test.ts', 'test/c.test.ts'], ['test/b.test.ts']])
 })
+
+test('files that compute the name of a kind share only with each other', () => {
+  const { shared } = groupsOf({
+    'a.test.ts': call('entity', 'import.meta, name, { add }'),
+    'b.test.ts': call('entity', "import.meta, 'cart', { add }"),
+    'c.test.ts': call('workflow', 'import.meta, name, order'),
+  })
+  expect(shared).toEqual([['test/a.test.ts', 'test/c.test.ts'], ['test/b.test.ts']])
+})
