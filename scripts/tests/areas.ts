@@ -100,6 +100,7 @@ const NO_SOURCES = [
 export const READ_ALL_SOURCES: readonly string[] = [
   'test/cli/command.',
   'test/cli/program.',
+  'test/cli/usage.',
   'test/cli/commands/completion.',
   'test/deprecated.',
   'test/features/code/scan/against-node.',
