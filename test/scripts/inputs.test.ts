@@ -16,9 +16,9 @@ const TESTS = [OWN, IMPORTS, STARTS, READS]
 
 const PROJECT = {
   [OWN]: 'new URL(`fixtures/${name}.sql`, import.meta.url)',
-  [IMPORTS]: "import { a } from '../hosts/support/a.ts'\nimport '../../index.ts'\n// An entity: docs/unread.md",
+  [IMPORTS]: "import { a } from '../hosts/support/a.ts'\nimport '../../index.ts'\n// An entity: docs/unread.txt",
   [STARTS]: "new URL('./fixtures/program.ts', import.meta.url)",
-  [READS]: "read('docs/one.md'); page('guides/two.md'); join(root, 'examples', name); import('../../bench/a.ts')",
+  [READS]: "read('docs/one.txt'); page('guides/two.txt'); join(root, 'examples', name); import('../../bench/a.ts')",
   'test/hosts/support/a.ts': "export * from './b.ts'",
   'test/hosts/support/b.ts': "import '../../../web/a.ts'",
   'test/rpc/fixtures/program.ts': "import { entity } from 'greenroom'",
@@ -63,11 +63,11 @@ test.each([
   ['test/hosts/support/b.ts', [IMPORTS]],
   ['test/rpc/fixtures/program.ts', [STARTS]],
   ['test/durable/fixtures/any.sql', [OWN]],
-  ['docs/one.md', [READS]],
-  ['docs/guides/two.md', [READS]],
+  ['docs/one.txt', [READS]],
+  ['docs/guides/two.txt', [READS]],
   ['examples/any.ts', [READS]],
   ['bench/a.ts', [READS]],
-  ['docs/unread.md', []],
+  ['docs/unread.txt', []],
   ['dist/index.js', []],
 ])('writing %s affects %j', (path, expected) => {
   expect(affectedBy((folder) => write(folder, { [path]: 'changed' }))).toEqual(expected)
