@@ -30,7 +30,7 @@ test.for(['0.1.0', '0.2.0'] as const)(
   'a host of release %s that leaves is a planned stop, and so is SIGTERM to the moved actor',
   { timeout: INSTALL_MS },
   async (release) => {
-    await using _mesh = await joinMesh({ mesh: 'library', history: true })
+    await using _mesh = await joinMesh({ mesh: 'library', profile: 'lan', history: true })
     const old = await startHost('old', release)
     let fresh: Program | undefined
     await openNursery(async (nursery) => {
@@ -55,7 +55,7 @@ test(
   'an owner of release 0.2.0 restarts an actor that has drained on this build',
   { timeout: INSTALL_MS },
   async () => {
-    await using _mesh = await joinMesh({ mesh: 'library' })
+    await using _mesh = await joinMesh({ mesh: 'library', profile: 'lan' })
     const host = await startHost('new')
     const owner = await startProgram(await releasedFixture(OWNER, '0.2.0'), { fromModules: true })
     expect(await owner.waitForExit(60_000)).toEqual({ code: 0, signal: null })
