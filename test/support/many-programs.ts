@@ -3,17 +3,9 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fixtureScript } from './fixture-source.ts'
 
-/** A root that does nothing but answer each message with its CPU time. */
-const PROGRAM = `
-import { run } from 'greenroom'
-import { once } from 'node:events'
-await run(async () => {
-  process.on('message', () => process.send(process.cpuUsage()))
-  process.send('joined')
-  await once(process, 'disconnect')
-}, { mesh: 'many', profile: 'lan', logLevel: 'warn' })
-`
+const PROGRAM = fixtureScript(new URL('fixtures/idle-root.ts', import.meta.url))
 
 /** Writes the program into a folder in which `greenroom` can be imported. */
 export function writeIdleProgram(project: string): void {
