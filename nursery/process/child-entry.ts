@@ -19,6 +19,12 @@ import { readEnv } from '../../node/input/environment.ts'
 /** Maximum cached bundles. Old ones are kept because running programs may still start children from them. */
 export const MAX_BUNDLES = 8
 
+/**
+ * Names the folder of a checkout's current bundle. The test runner sets it, to spare each program the fingerprint of
+ * the sources. An installed package never reads it.
+ */
+export const BUNDLE_VARIABLE = 'GREENROOM_CHECKOUT_BUNDLE'
+
 /** The exports of scripts/boot-bundle.ts. The published package ships the bundle instead of the script. */
 interface Bundler {
   writeBootBundle(from: string, extension: '.ts', to: string): Promise<void>
@@ -111,7 +117,7 @@ async function locateBootFile(): Promise<string | undefined> {
 async function bundleOf(library: string): Promise<string | undefined> {
   try {
     const cache = join(library, 'node_modules', '.cache', 'greenroom')
-    const folder = join(cache, fingerprint(library))
+    const folder = givenBundle(cache) ?? join(cache, fingerprint(library))
     const file = join(folder, 'boot.mjs')
     if (!existsSync(file)) await makeBundle(library, cache, folder)
     else utimesSync(folder, new Date(), new Date())
@@ -123,6 +129,12 @@ async function bundleOf(library: string): Promise<string | undefined> {
     areaLog('nursery').debug('no bundle to boot from', error)
     return undefined
   }
+}
+
+/** The folder that {@link BUNDLE_VARIABLE} names, if it is in this checkout's cache. Other checkouts inherit it too. */
+function givenBundle(cache: string): string | undefined {
+  const folder = process.env[BUNDLE_VARIABLE]
+  return folder !== undefined && dirname(folder) === cache && existsSync(folder) ? folder : undefined
 }
 
 /** Builds in a temporary folder and renames it, because programs may build concurrently or be killed midway. */

@@ -1,12 +1,18 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { findBootFile } from '../../nursery/process/child-entry.ts'
+import { dirname, join } from 'node:path'
+import { BUNDLE_VARIABLE, findBootFile } from '../../nursery/process/child-entry.ts'
 
 export async function setup(): Promise<() => void> {
-  // Otherwise each worker would build the children's bundle, during whichever test it runs first.
-  await findBootFile()
+  await shareBundle()
   return useTemporaryHome()
+}
+
+/** Builds the children's bundle once, and names it to every worker and program, which then need not look for it. */
+async function shareBundle(): Promise<void> {
+  delete process.env[BUNDLE_VARIABLE]
+  const boot = await findBootFile()
+  if (boot !== undefined) process.env[BUNDLE_VARIABLE] = dirname(boot)
 }
 
 /** Keeps every test, and every process that one starts, away from the user's own meshes and contexts. */

@@ -1,5 +1,8 @@
+import { cpSync, rmSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { BUNDLE_VARIABLE, findBootFile } from '../../../nursery/process/child-entry.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
 
@@ -30,4 +33,20 @@ test('GREENROOM_BOOT=modules boots children from the modules one by one', async 
     expect.stringMatching(/child\/child\.ts level-1 true$/),
     expect.stringMatching(/child\/child\.ts level-0 true$/),
   ])
+})
+
+test('a checkout takes the bundle that a variable names, but only from its own cache', async () => {
+  const own = dirname((await findBootFile())!)
+  const isTaken = async (folder: string): Promise<boolean> => {
+    vi.stubEnv(BUNDLE_VARIABLE, folder)
+    return (await findBootFile()) === join(folder, 'boot.mjs')
+  }
+  const [inside, outside] = [`${own}-${process.pid}`, `${dirname(own)}-${process.pid}`]
+  expect(await isTaken(inside)).toBe(false)
+  for (const copy of [inside, outside]) {
+    onTestFinished(() => rmSync(copy, { recursive: true }))
+    cpSync(own, copy, { recursive: true })
+  }
+  expect(await isTaken(inside)).toBe(true)
+  expect(await isTaken(outside)).toBe(false)
 })
