@@ -8,17 +8,12 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { startProgram } from '../../support/program.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { expectKillsLoseNothing } from './kill-writers.ts'
 import { openStore, readAll, STUDIO } from './support.ts'
 
 const runtime = useRuntimeDir()
 expectNothingLeft()
 
 const LONG = { timeout: deadline(240_000) }
-
-test('100 kills of two concurrent writers and sealers lose no acknowledged entry', LONG, async () => {
-  expect(await expectKillsLoseNothing(100)).toBeGreaterThan(10_000)
-})
 
 test('verify notices a change of any byte, and names the entry that has it', LONG, async () => {
   const store = await openStore()

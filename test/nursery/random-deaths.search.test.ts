@@ -11,6 +11,7 @@ import { deadline } from '../support/headroom.ts'
 import { watchProcesses } from '../support/process-watcher.ts'
 import { startProgram } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
+import { searchSeeds } from '../support/seeds.ts'
 import { growTree } from './fixtures/actors.ts'
 import type { Shape } from './fixtures/random-tree.ts'
 
@@ -24,7 +25,7 @@ const KILLING_MS = 4_000
 /** `GREENROOM_DEATHS=5-24` plays these seeds as well, each with a tree of 40 processes. */
 const [firstLarge = 1, lastLarge = 0] = (process.env['GREENROOM_DEATHS'] ?? '').split('-').filter(Boolean).map(Number)
 const games: [number, string][] = [
-  ...[1, 2, 3, 4].map((seed): [number, string] => [seed, 'up to 15']),
+  ...searchSeeds(4).map((seed): [number, string] => [seed, 'up to 15']),
   ...Array.from({ length: Math.max(0, lastLarge - firstLarge + 1) }, (_, i): [number, string] => [
     firstLarge + i,
     '40',
