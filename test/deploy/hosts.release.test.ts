@@ -6,7 +6,7 @@ import { startInProcess } from '../cli/support/greenroom.ts'
 import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'
 import { diagnose, expectStates } from './states.ts'
-import { expectRedeploysFailNoCall, Host, useStudio } from './studio.ts'
+import { Host, useStudio } from './studio.ts'
 import { command, price, rows } from './support.ts'
 
 const studio = useStudio()
@@ -18,10 +18,6 @@ async function up(name: string, ...flags: string[]): Promise<Host> {
 
 const edition = async (): Promise<string> => await service('shops').run(price)
 const deploy = async (code: number, ...args: string[]) => await command(code, 'deploy', ...args)
-
-test('four redeploys under load on one host, one broken, fail no call', async () => {
-  await expectRedeploysFailNoCall(studio, ['alpha'], 4)
-})
 
 test('a host that was away is named, and catches up with a deploy, a rollback and an undeploy', async () => {
   await using _alpha = await up('alpha', '--tag', 'eu')

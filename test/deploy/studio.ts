@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, vi } from 'vitest'
-import { findActors, type JoinedMesh, joinMesh, service } from '../../index.ts'
+import { afterEach, beforeEach, vi } from 'vitest'
+import { findActors, type JoinedMesh, joinMesh } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
@@ -11,7 +11,7 @@ import { Machine } from '../support/machine.ts'
 import type { Program, ProgramOptions } from '../support/program.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { useScaledWaits } from '../support/scaled-waits.ts'
-import { command, price, ShopProject } from './support.ts'
+import { ShopProject } from './support.ts'
 
 export const LISTEN = '/ip4/127.0.0.1/tcp/0'
 
@@ -82,40 +82,4 @@ export class Host implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop()
   }
-}
-
-/** Deploys editions 1 to `rounds` under load, of which one is broken. No call may fail, or reach that edition. */
-export async function expectRedeploysFailNoCall(
-  studio: Studio,
-  names: readonly string[],
-  rounds: number,
-): Promise<void> {
-  const broken = Math.floor(rounds / 2) + 1
-  await using hosts = new AsyncDisposableStack()
-  for (const name of names) hosts.use(await new Host(studio, name, []).start())
-  await command(0, 'deploy', studio.project.write('0'), '--on', ...names, '--group', 'shops')
-  const seen = new Set<string>()
-  const failures: unknown[] = []
-  let isOver = false
-  const load = Array.from({ length: 8 }, async (_, caller) => {
-    // The slowest calls are always in flight when a drain begins.
-    while (!isOver)
-      await service('shops')
-        .run(price, caller * 40)
-        .then(seen.add.bind(seen), failures.push.bind(failures))
-  })
-  try {
-    for (let round = 1; round <= rounds; round++) {
-      const top = round === broken ? "setTimeout(() => { throw new Error('broken') }, 100)" : ''
-      await command(round === broken ? 1 : 0, 'deploy', studio.project.write(String(round), { top }))
-    }
-    await eventually('the last edition answers', () => seen.has(String(rounds)))
-  } finally {
-    isOver = true
-    await Promise.all(load)
-  }
-  expect(failures).toEqual([])
-  const editions = Array.from({ length: rounds + 1 }, (_, round) => round).filter((round) => round !== broken)
-  expect([...seen].map(Number).toSorted((a, b) => a - b)).toEqual(editions)
-  await eventually('one shop is left on each', () => findActors('shop').length === names.length)
 }

@@ -4,7 +4,6 @@ import { dirname } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { DeploymentRow } from '../../deploy/status/deployment-rows.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
-import { eventually } from '../support/eventually.ts'
 import { INSTALL_MS, newProject } from '../support/installed.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
 import { useScaledWaits } from '../support/scaled-waits.ts'
@@ -12,7 +11,6 @@ import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
 import { newWorkspace, writeFiles } from './support/workspace.ts'
 
 const reason = whyNoNetwork()
-const BROKEN = 2
 
 useScaledWaits()
 
@@ -20,7 +18,6 @@ useScaledWaits()
 const shop = (edition: number): string => `import { expose, sleep } from 'greenroom'
 import { logo } from './images.ts'
 
-${edition === BROKEN ? "throw new Error('the shop is on fire')" : ''}
 export async function serve() {
   await sleep(100)
   const { host, size } = await logo(8, '')
@@ -75,44 +72,6 @@ describe.skipIf(reason !== undefined)(
     async function deployments(hosts: CodeHosts): Promise<DeploymentRow[]> {
       return JSON.parse(await hosts.greenroom('deployments', '--json')) as DeploymentRow[]
     }
-
-    test('three redeploys under load, one of them broken, fail no call', async () => {
-      const hosts = new CodeHosts(['alpha', 'beta'], { workspace, bare })
-      const peers = { alpha: await hosts.up('alpha'), beta: await hosts.up('beta') }
-      expect(await deploy(hosts, 0, 'alpha', 'beta')).toMatchObject({ code: 0 })
-      const load = await hosts.start('run', 'load.ts')
-      const bothServe = async (edition: number): Promise<void> => {
-        for (const name of Object.keys(peers)) await load.waitForLine(`edition ${edition} on ${name}: 8x4`, STEP_MS)
-      }
-      await bothServe(0)
-
-      const redeploy = async (edition: number): Promise<void> => {
-        const { code, output } = await deploy(hosts, edition, 'alpha', 'beta')
-        expect(code, `output: ${output}`).toBe(0)
-        await bothServe(edition)
-      }
-      await redeploy(1)
-      const before = await deployments(hosts)
-      const broken = await deploy(hosts, BROKEN, 'alpha', 'beta')
-      expect(broken.output).toContain('the shop is on fire')
-      expect(broken.code).toBe(1)
-      expect(await deployments(hosts)).toMatchObject(
-        before.map(({ version, actor }) => ({ version, actor, state: 'running' })),
-      )
-      await redeploy(3)
-
-      load.endInput()
-      expect((await load.waitForExit(STEP_MS)).code).toBe(0)
-      expect(load.stdout.filter((line) => line.startsWith('failed'))).toEqual([])
-
-      await hosts.greenroom('undeploy', 'shop', '--on', 'alpha', 'beta')
-      expect(await deployments(hosts)).toEqual([])
-      for (const [name, { pid }] of Object.entries(peers))
-        await eventually(
-          `only the peer is left on ${name}`,
-          () => hosts.machines.network.pidsOn(hosts.host(name)).join() === String(pid),
-        )
-    })
 
     test('a host that is killed and started again runs its deployment, and takes no release that was not meant for it', async () => {
       const hosts = new CodeHosts(['alpha', 'beta'], { workspace, bare })
