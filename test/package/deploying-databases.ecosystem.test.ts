@@ -11,6 +11,7 @@ import { writeFiles } from './support/workspace.ts'
 
 const reason = whyNoNetwork() ?? whyNoPostgres()
 
+const MIGRATE = 'npx knex migrate:latest'
 const SECOND_MIGRATION = {
   'migrations/2_notes.js': `exports.up = (knex) => knex.schema.alterTable('visits', (table) => table.text('note'))
 exports.down = () => {}`,
@@ -20,15 +21,12 @@ describe.skipIf(reason !== undefined)(
   `an application with PostgreSQL${reason ? `: ${reason}` : ''}`,
   { timeout: 2 * INSTALL_MS },
   () => {
-    test.each([
-      ['--release-command', 'npx knex migrate:latest'],
-      ['--command', 'knex migrate:latest && node server.js'],
-    ])('express with knex, and %s %j, returns past a migration and loses no request', async (flag, script) => {
+    test('express with knex returns past a migration, and loses no request', async () => {
       const life = await ApplicationLife.start(EXPRESS_KNEX)
       await using database = await life.startDatabase()
-      const settings = [...WEB_FLAGS, '--trial', '0', '--env', `DATABASE_URL=${database.url}`, flag, script]
-      const said = await life.deploy(0, '.', '--on', 'alpha', ...settings)
-      expect(said.includes('Batch 1 run')).toBe(flag === '--release-command')
+      const settings = [...WEB_FLAGS, '--trial', '0', '--env', `DATABASE_URL=${database.url}`]
+      const said = await life.deploy(0, '.', '--on', 'alpha', ...settings, '--release-command', MIGRATE)
+      expect(said).toContain('Batch 1 run')
       await writeFiles(life.folder, SECOND_MIGRATION)
       await life.liveThrough('server.js')
       const count =

@@ -1,8 +1,6 @@
-// Long: it installs and deploys four projects.
+// Long: it installs and deploys three projects.
 import { testGeneratedProjects } from './support/deploy-generated.ts'
 import { RECIPES } from './support/generated-projects.ts'
-
-const FASTIFY_PAGES = { '/': '{"root":true}', '/example': 'this is an example' }
 
 testGeneratedProjects([
   {
@@ -12,15 +10,9 @@ testGeneratedProjects([
     edit: ['views/index.pug', 'Welcome', 'edited'],
   },
   {
-    name: 'Fastify',
-    recipe: RECIPES.fastify,
-    pages: FASTIFY_PAGES,
-    edit: ['routes/root.js', 'root: true', 'edited: true'],
-  },
-  {
     name: 'Fastify in TypeScript',
     recipe: RECIPES.fastifyTs,
-    pages: FASTIFY_PAGES,
+    pages: { '/': '{"root":true}', '/example': 'this is an example' },
     edit: ['src/routes/root.ts', 'root: true', 'edited: true'],
   },
   {

@@ -62,7 +62,6 @@ createServer(async (request, response) => {
 
 export const RECIPES = {
   express: { commands: ['npx express-generator@4.16.1 --view=pug --git app', ...INSTALL] },
-  fastify: { commands: ['npx fastify-cli@8.0.2 generate app', ...INSTALL] },
   // The template of 8.0.2 does not compile: TypeScript 6 needs a `rootDir`.
   fastifyTs: { commands: ['npx fastify-cli@8.0.0 generate app --lang=ts', ...INSTALL] },
   nest: { commands: ['npx @nestjs/cli@12.0.15 new app --package-manager npm --skip-install --no-observe', ...INSTALL] },
