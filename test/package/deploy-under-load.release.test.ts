@@ -8,7 +8,9 @@ import { hasTools } from '../support/tool.ts'
 import { underWrk } from '../support/wrk.ts'
 import { unusedPort, WebHost } from './support/web-host.ts'
 
-const ROLLOUTS = 5
+const MIN_ROLLOUTS = 2
+/** A slow machine goes on with more rollouts until it has served this many. */
+const MIN_REQUESTS = 1_000
 
 useScaledWaits()
 expectNothingLeft()
@@ -23,18 +25,16 @@ async function answerOf(port: number): Promise<string> {
 test.skipIf(!hasTools('wrk')).for([
   { how: 'keep-alive', headers: [] },
   { how: 'a connection for each', headers: ['Connection: close'] },
-])('five rollouts cut no request, with $how', { timeout: 2 * INSTALL_MS }, async ({ headers }, { annotate }) => {
+])('rollouts cut no request, with $how', { timeout: 2 * INSTALL_MS }, async ({ headers }, { annotate }) => {
   await using host = await WebHost.start()
   const port = await unusedPort()
   await host.deploy('edition 0', port)
-  const rollOut = async (): Promise<void> => {
-    for (let round = 1; round <= ROLLOUTS; round++) {
-      await host.deploy(`edition ${round}`, port)
-      expect(await answerOf(port)).toBe(`edition ${round}`)
-    }
+  let requests = 0
+  for (let round = 1; round <= MIN_ROLLOUTS || requests < MIN_REQUESTS; round++) {
+    const report = await underWrk(port, async () => await host.deploy(`edition ${round}`, port), headers)
+    expect(report.failures).toEqual([])
+    expect(await answerOf(port)).toBe(`edition ${round}`)
+    requests += report.requests
   }
-  const { requests, failures } = await underWrk(port, rollOut, headers)
   await annotate(`${requests} requests`)
-  expect(failures).toEqual([])
-  expect(requests).toBeGreaterThan(1_000)
 })
