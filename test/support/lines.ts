@@ -15,6 +15,9 @@ export const DASHBOARD_ADDRESS = '#token='
 /** `deploy` begins to change a host. The version and the host follow. */
 export const DEPLOYING_VERSION = 'deploying version'
 
+/** `deploy` waits out the trial of a release that is ready. */
+export const TRIAL_HAS_BEGUN = 'on trial for'
+
 /** `deploy` could not tell a host the verdict. */
 export const HOST_MISSED_VERDICT = 'has not learnt that the trial has passed'
 

@@ -4,6 +4,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { execute, newProject } from '../../support/installed.ts'
+import { TRIAL_HAS_BEGUN } from '../../support/lines.ts'
 import { pollSlowly } from '../../support/poll-slowly.ts'
 import { type Postgres, startPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
@@ -50,11 +51,16 @@ export class ApplicationLife {
 
   /** Expects an exit code, and returns stderr. */
   async deploy(code: number, ...args: string[]): Promise<string> {
-    const running = await this.hosts.start('deploy', ...args)
-    const exit = await running.waitForExit(2 * STEP_MS)
-    const stderr = running.stderr.join('\n')
-    assert.equal(exit.code, code, stderr)
-    return stderr
+    return await stderrOf(await this.hosts.start('deploy', ...args), code)
+  }
+
+  /** Deploys a release, and crashes it once its trial has begun. Returns stderr. */
+  async #crashOnTrial(): Promise<string> {
+    const trigger = join(this.hosts.machines.directory, 'crash')
+    const running = await this.hosts.start('deploy', '.', '--env', `CRASH=${trigger}`, '--trial', '1h')
+    await running.waitForLine(TRIAL_HAS_BEGUN, 2 * STEP_MS)
+    await writeFile(trigger, '')
+    return await stderrOf(running, 1)
   }
 
   async reboot(): Promise<void> {
@@ -107,9 +113,16 @@ export class ApplicationLife {
       await this.deploy(0, 'app', '--rollback')
     })
     // A crash takes the requests of its process with it, so this one has no load.
-    assert.match(await this.deploy(1, '.', '--env', 'CRASH=8000', '--trial', '1m'), /code 3/)
+    assert.match(await this.#crashOnTrial(), /code 3/)
     await this.reboot()
     assert.match(await this.get('/'), /first edition/)
     for (const script of both) await this.get(script)
   }
+}
+
+async function stderrOf(command: Program, expectedCode: number): Promise<string> {
+  const { code } = await command.waitForExit(2 * STEP_MS)
+  const stderr = command.stderr.join('\n')
+  assert.equal(code, expectedCode, stderr)
+  return stderr
 }

@@ -3,9 +3,9 @@ import type { Recipe } from './generated-projects.ts'
 
 const INSTALL = ['cd app', 'npm install']
 
-/** With `CRASH=0` it fails before it serves, and with a larger number so many milliseconds later. */
+/** With `CRASH=0` it fails before it serves, and with a path as soon as that file exists. */
 const CRASH = `if (process.env.CRASH === '0') process.exit(3)
-if (process.env.CRASH) setTimeout(() => process.exit(3), Number(process.env.CRASH))
+if (process.env.CRASH) setInterval(() => process.getBuiltinModule('fs').existsSync(process.env.CRASH) && process.exit(3), 100)
 `
 
 export const SVELTEKIT: Recipe = {
