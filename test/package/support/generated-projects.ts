@@ -15,6 +15,9 @@ export interface Recipe {
 
 export const NO_TELEMETRY = { NEXT_TELEMETRY_DISABLED: '1' }
 
+/** npm installs nothing that was published later, which stands in for a lockfile. Move it on with a recipe's versions. */
+const PUBLISHED_BEFORE = '2026-12-31'
+
 const INSTALL = ['cd app', 'npm install']
 const PNPM = 'npx pnpm@12.30.1'
 
@@ -79,9 +82,15 @@ export const RECIPES = {
 
 /** Returns a folder whose `app` is the test's own copy of the project. It is removed after the test. */
 export async function generateProject(recipe: Recipe): Promise<string> {
-  const cached = await cachedFolder(JSON.stringify(recipe), async (folder) => {
+  const cached = await cachedFolder(JSON.stringify([recipe, PUBLISHED_BEFORE]), async (folder) => {
     await writeFiles(join(folder, 'app'), recipe.files ?? {})
-    const env = { ...NO_TELEMETRY, CI: '1', npm_config_yes: 'true', npm_config_audit: 'false' }
+    const env = {
+      ...NO_TELEMETRY,
+      CI: '1',
+      npm_config_yes: 'true',
+      npm_config_audit: 'false',
+      npm_config_before: PUBLISHED_BEFORE,
+    }
     await execute('sh', ['-c', ['exec </dev/null', ...recipe.commands].join(' && ')], folder, { env })
   })
   const workspace = await realpath(await mkdtemp(join(tmpdir(), 'greenroom-generated-')))
