@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { CancelScope, currentScope } from '../scopes/cancel-scope.ts'
 import { InvalidArgument, LimitExceeded } from '../errors/errors.ts'
-import { areaLog } from './log.ts'
+import { areaLog, warnOfSlowness } from './log.ts'
 import { runningTime, startRealTimer } from '../scopes/clock.ts'
 import { HoldableTimer } from '../scopes/holds.ts'
 
@@ -51,7 +51,7 @@ export class ExitHandlers {
     scope.deadline = runningTime() + ms
     const over = Promise.withResolvers<void>()
     const cutOff = (): void => {
-      areaLog('actor').warn(`onExit handlers did not finish within ${Math.round(ms)} ms and were cut off`)
+      warnOfSlowness('actor', `onExit handlers did not finish within ${Math.round(ms)} ms and were cut off`)
       scope.cancel(`the onExit handlers timed out after ${ms} ms`)
       over.resolve()
     }

@@ -103,6 +103,14 @@ export function areaLog(area: string): Log {
   return { trace: at('trace'), debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
 }
 
+/** Ends a warning that a busy machine alone can cause, so that readers of the log can filter it. */
+export const SLOW_CODE = '[SLOW]'
+
+/** Warns that something has not ended or answered in time. The line ends with {@link SLOW_CODE}. */
+export function warnOfSlowness(area: string, message: string): void {
+  areaLog(area).warn(`${message} ${SLOW_CODE}`)
+}
+
 /** Logs at `info`, but also at the default level `warn`. It is for progress that the user waits for. */
 export function logProgress(area: string, message: string): void {
   if (threshold <= LOG_LEVELS.indexOf('warn')) emit('info', area, message, [])

@@ -1,12 +1,10 @@
 import type { Cancelled } from '../../node/errors/errors.ts'
-import { areaLog } from '../../node/actor/log.ts'
+import { warnOfSlowness } from '../../node/actor/log.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { Carrier, Shutdown } from './carrier.ts'
 import { type StepName, whyCancelled } from '../events/report.ts'
 import { HoldableTimer, isHeld } from '../../node/scopes/holds.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
-
-const log = areaLog('nursery')
 
 /**
  * Stops a local child in steps: cancel, SIGTERM after the grace period, and SIGKILL after another quarter of it. The
@@ -80,7 +78,7 @@ export class ShutdownEscalation implements Shutdown {
   #stepAfter(ms: number, signal: 'SIGTERM' | 'SIGKILL', why: string, next?: () => void): void {
     const step = (): void => {
       if (this.#carrier.gone) return
-      log.warn(`${this.#name}: ${why}: ${signal}`)
+      warnOfSlowness('nursery', `${this.#name}: ${why}: ${signal}`)
       this.#force(signal, why)
       next?.()
     }

@@ -1,4 +1,4 @@
-import { areaLog } from '../../node/actor/log.ts'
+import { warnOfSlowness } from '../../node/actor/log.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
 import { type Cancelled, NotExposed, RemoteActorError } from '../../node/errors/errors.ts'
 import type { Network } from '../../node/network/network.ts'
@@ -337,7 +337,8 @@ export class Drain {
 
   #warn(ms: number, what: string): void {
     if (this.#discovery.scope.cancelled) return
-    areaLog('nursery').warn(
+    warnOfSlowness(
+      'nursery',
       `the drain time of ${ms} ms is over (drainMs extends it, or --drain for a deployment); ${what}`,
     )
   }

@@ -1,5 +1,5 @@
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { areaLog } from '../../node/actor/log.ts'
+import { warnOfSlowness } from '../../node/actor/log.ts'
 import { namedWaits } from '../../node/scopes/waits.ts'
 import type { ActorRuntime, LiveNursery } from './actor-runtime.ts'
 import { isHeld, SHUTDOWN } from '../../node/scopes/holds.ts'
@@ -57,7 +57,8 @@ export function warnIfCancelIgnored(
         const running = work()
         if (running.length === 0 || isHeld(SHUTDOWN)) return
         clearInterval(timer)
-        areaLog('nursery').warn(
+        warnOfSlowness(
+          'nursery',
           `${waiter} was cancelled (by ${by}: ${why}) and still waits for ${listWork(running)}. Pass currentSignal() to whatever that code awaits, so that it can stop`,
         )
       },

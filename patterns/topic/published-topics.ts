@@ -1,4 +1,4 @@
-import { areaLog } from '../../node/actor/log.ts'
+import { areaLog, warnOfSlowness } from '../../node/actor/log.ts'
 import { Condition } from '../../node/async/condition.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
@@ -77,7 +77,7 @@ export class PublishedTopics {
     for (const [peerId, error] of failures) {
       const root = registry.get(peerId)
       if (root === undefined || this.#silent.has(peerId) || this.#scope.cancelled) continue
-      areaLog('actor').warn(`${root.name} does not answer: topic messages to its tree may be lost until it does`)
+      warnOfSlowness('actor', `${root.name} does not answer: topic messages to its tree may be lost until it does`)
       areaLog('actor').debug(`${root.name} was not told of a new topic: ${describeError(error)}`)
     }
     this.#silent = new Set(failures.keys())

@@ -1,6 +1,6 @@
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import type { Discovery } from '../../discovery/shell/discovery.ts'
-import { areaLog } from '../../node/actor/log.ts'
+import { warnOfSlowness } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { DeadlineExceeded } from '../../node/errors/errors.ts'
 import { isStopping } from '../../rpc/caller/refusals.ts'
@@ -175,7 +175,8 @@ export class RootDirectory {
     for (const root of waiting) {
       const { peer } = root.announcer
       if (!root.isSilent && !peer.isClosed)
-        areaLog('actor').warn(
+        warnOfSlowness(
+          'actor',
           `${peer.name} does not answer: topic messages to and from its tree may be lost until it does`,
         )
       root.isSilent = true

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { isAnyCancellationError, isCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
-import { areaLog } from '../../node/actor/log.ts'
+import { areaLog, warnOfSlowness } from '../../node/actor/log.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { MAX_TREE_CHILDREN, TREE_TIMEOUT_MS } from '../../nursery/events/actor-tree.ts'
 import { describeActor } from '../../nursery/inspect/describe-tree.ts'
@@ -38,7 +38,8 @@ export class ProcessSignals {
       noteStopSignal()
       void this.#stop(known)
     } else if (known !== 'SIGHUP' && performance.now() - this.#receivedAt > SAME_SIGNAL_MS) {
-      this.#force(known === 'SIGINT' ? known : this.#received, `a second signal (${known}) forces the exit`)
+      areaLog('nursery').warn(`a second signal (${known}) forces the exit; cut off: ${this.#listUnfinished()}`)
+      process.exit(EXIT_CODES[known === 'SIGINT' ? known : this.#received])
     }
   }
   readonly #onShow = (): void => void this.#show()
@@ -84,17 +85,18 @@ export class ProcessSignals {
     // On a loaded machine the final clean-up needs the time that the drain has left. A main function that ignores its
     // cancel does not get that time.
     const notBefore = (): number => (this.isMainRunning ? 0 : drainEnd)
-    startStopDeadline(this.#runtime, notBefore, () =>
-      this.#force(signal, `the grace period after ${signal} is over (a nursery's graceMs extends it)`),
-    )
+    startStopDeadline(this.#runtime, notBefore, () => {
+      const why = `the grace period after ${signal} is over (a nursery's graceMs extends it)`
+      warnOfSlowness('nursery', `${why}; cut off: ${this.#listUnfinished()}`)
+      process.exit(EXIT_CODES[signal])
+    })
     this.#cancel()
   }
 
-  #force(signal: EndingSignal, why: string): never {
+  #listUnfinished(): string {
     const work = this.#runtime === undefined ? ['the start of the actor'] : unfinishedWork(this.#runtime)
     if (this.isMainRunning) work.unshift(MAIN_FUNCTION)
-    areaLog('nursery').warn(`${why}; cut off: ${listWork(work) || 'the final clean-up of the actor'}`)
-    process.exit(EXIT_CODES[signal])
+    return listWork(work) || 'the final clean-up of the actor'
   }
 
   #cancel(): void {

@@ -1,6 +1,6 @@
 import type { Discovery } from '../../discovery/shell/discovery.ts'
 import { EXIT_HANDLERS_MS, type ExitHandlers } from '../../node/actor/exit-handlers.ts'
-import { areaLog } from '../../node/actor/log.ts'
+import { warnOfSlowness } from '../../node/actor/log.ts'
 import type { Cancelled } from '../../node/errors/errors.ts'
 import { outerRelay, relayAddress } from '../../node/network/connections/multiaddrs.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
@@ -143,7 +143,7 @@ async function stopRuntime(
   const releaseMs = Math.min(RELEASE_MS, graceMs / 4)
   await holdableWait(graceMs - releaseMs, rpc.idle())
   const cut = unfinishedCalls(runtime)
-  if (cut.length > 0) areaLog('nursery').warn(`the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}`)
+  if (cut.length > 0) warnOfSlowness('nursery', `the grace period of ${graceMs} ms is over; cut off: ${listWork(cut)}`)
   const leftMs = (options.graceMs ?? Infinity) - (runningTime() - heldMs(SHUTDOWN) - begun)
   await exits.run(Math.max(releaseMs, Math.min(EXIT_HANDLERS_MS, leftMs)))
   // Clean-up code may have left new nurseries open. Their children get the usual time.

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { type Program, startProgram } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 
 const file = new URL('../../bench/main.ts', import.meta.url)
@@ -16,7 +17,7 @@ async function bench(...args: readonly string[]): Promise<Program> {
     env: { TMPDIR: runtime.path },
   })
   const exit = await program.waitForExit(LIMIT)
-  expect({ ...exit, stderr: program.stderr }).toEqual({ code: 0, signal: null, stderr: [] })
+  expect({ ...exit, stderr: program.stderr }).toEqual({ code: 0, signal: null, stderr: QUIET })
   return program
 }
 

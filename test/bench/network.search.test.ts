@@ -5,6 +5,7 @@ import type { NetworkRow } from '../../bench/network/table.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { startProgram } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 
 const file = new URL('../../bench/main.ts', import.meta.url)
 
@@ -19,7 +20,7 @@ test('the table between two hosts measures every column over the delay', { timeo
     env: { GREENROOM_BENCH_BRIEF: '1' },
   })
   const { code } = await program.waitForExit(300_000)
-  expect({ code, stderr: program.stderr }).toEqual({ code: 0, stderr: [] })
+  expect({ code, stderr: program.stderr }).toEqual({ code: 0, stderr: QUIET })
   const { network } = JSON.parse(program.stdout.join('\n')) as { network: NetworkRow[] }
   expect(network.map(({ name }) => name)).toEqual(rows.map(({ name }) => name))
   const sequential = network.find((row) => row.id === `${id}-call-rate`)!

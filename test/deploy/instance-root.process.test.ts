@@ -4,6 +4,7 @@ import { findActors, joinMesh } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
+import { QUIET } from '../support/quiet.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { useScaledWaits } from '../support/scaled-waits.ts'
 import { freePort, Site } from './site.ts'
@@ -66,7 +67,7 @@ test("commands tie a folder's instance to its host, and explain its end", async 
   })
   const replaced = await command(0, 'why', printed)
   expect(replaced.stdout).toMatch(RegExp(`first cause: alpha .* drained site .*replaced by version ${second!.version}`))
-  expect(replaced.stderr).toBe('')
+  expect(replaced.stderr).toEqual(QUIET)
   expect(await stdout('history', '--type', 'up')).not.toMatch(/site \(\w+\) saw/)
 
   await site.get('/crash')

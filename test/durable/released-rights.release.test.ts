@@ -8,6 +8,7 @@ import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import { type Program, startProgram } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 import { releasedBuild, releasedFixture } from '../support/released.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { kiosk } from './fixtures/kiosk.ts'
@@ -61,7 +62,7 @@ test(
     })
     await resident.waitForLine(ROOT_IS_UP, 30_000)
     const health = async () => await greenroomProcess('health', '--mesh', MESH.mesh)
-    expect(await health()).toMatchObject({ code: 0, stderr: '' })
+    expect(await health()).toMatchObject({ code: 0, stderr: QUIET })
     await using _shop = await joinMesh({
       ...MESH,
       name: 'shop',

@@ -7,6 +7,7 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { watchProcesses } from '../support/process-watcher.ts'
 import { startProgram } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { chat, queueJobs, visitGreeters } from './support/company.ts'
 import { compressFolder } from './support/compress.ts'
@@ -41,7 +42,7 @@ describe('examples with several programs', () => {
     await using observer = await observeMesh({ mesh: 'web' })
     for (const member of await observer.members()) await observer.cancel(member)
     expect(await cancelled.waitForExit(LIMIT)).toEqual({ code: 0, signal: null })
-    for (const { stderr } of [...instances, cancelled]) expect(stderr).toEqual([])
+    for (const { stderr } of [...instances, cancelled]) expect(stderr).toEqual(QUIET)
   })
 
   test('a fenced counter has one writer at a time, and rejects a stale one', async () => {

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { commandsOf, readPage } from '../package/support/reader.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { type Program, startProgram } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 import { LIMIT, root } from './support/play.ts'
 
 const SHOWN = commandsOf(readPage('README.md'))[0]!.shown.trim().split('\n')
@@ -24,7 +25,7 @@ async function startRide(cwd: string): Promise<Program> {
 test("the README's program prints what the README shows", async () => {
   await using program = await startRide(newFolder())
   expect(await program.waitForExit(LIMIT)).toEqual({ code: 0, signal: null })
-  expect(program.stderr).toEqual([])
+  expect(program.stderr).toEqual(QUIET)
   // The two offers run side by side.
   expect(program.stdout.slice(0, 2).toSorted()).toEqual(SHOWN.slice(0, 2).toSorted())
   expect(program.stdout.slice(2)).toEqual(SHOWN.slice(2))

@@ -4,6 +4,7 @@ import { compressFolder } from '../examples/support/compress.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
+import { QUIET } from '../support/quiet.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { whyNoNetwork } from './support/network.ts'
 
@@ -73,7 +74,7 @@ describe.skipIf(reason !== undefined)(
         await eventually('the other one goes on alone', () => (health(0) as { instances: number }).instances === 1)
         services[0]!.kill('SIGTERM')
         expect(await services[0]!.waitForExit()).toEqual({ code: 0, signal: null })
-        for (const { stderr } of services) expect(stderr).toEqual([])
+        for (const { stderr } of services) expect(stderr).toEqual(QUIET)
       },
       TEST_MS,
     )

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { QUIET } from '../support/quiet.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { firewalledHosts, freeze, GRACE_MS, PORT, startRoot } from './support/routes.ts'
 
@@ -37,6 +38,6 @@ describe.skipIf(reason !== undefined)(`a host with one open port${reason === und
     }
     await client.stop()
     await server.stop()
-    expect([...server.program.stderr, ...client.program.stderr]).toEqual([])
+    expect([...server.program.stderr, ...client.program.stderr]).toEqual(QUIET)
   })
 })

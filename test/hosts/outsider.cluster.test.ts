@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { startProgram } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 import { expectAgreement, namesIn } from './support/agreement.ts'
 import { forgedOffer, recordedOffer } from './support/intruder.ts'
@@ -25,7 +26,7 @@ async function intrudeFrom(host: Host, on: Host, offer?: Buffer): Promise<string
   const args = [on.address, String(PORT), ...(offer === undefined ? [] : [offer.toString('hex')])]
   const intruder = await startProgram(new URL('fixtures/intruder.ts', import.meta.url), { command: host.command, args })
   const exit = await intruder.waitForExit(30_000)
-  expect({ ...exit, complaints: intruder.stderr }).toEqual({ code: 0, signal: null, complaints: [] })
+  expect({ ...exit, complaints: intruder.stderr }).toEqual({ code: 0, signal: null, complaints: QUIET })
   return intruder.stdout.map((line) => Buffer.from(line, 'hex').toString('latin1'))
 }
 

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { QUIET } from '../support/quiet.ts'
 import { type Machines, startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { record, whyNoRecording } from './support/recording.ts'
@@ -47,7 +48,7 @@ describe.skipIf(reason !== undefined)(
       expect({ ...(await client.waitForExit(40_000)), stderr: client.stderr }).toEqual({
         code: 0,
         signal: null,
-        stderr: [],
+        stderr: QUIET,
       })
       expect(client.stdout.slice(0, 2)).toEqual(['persimmon-result-tamarillo-argument', '20'])
       await sayInClear(machines, two, one)

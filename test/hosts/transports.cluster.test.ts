@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { deadline } from '../support/headroom.ts'
+import { QUIET } from '../support/quiet.ts'
 import { startMachines } from './support/machines.ts'
 import { type Host, whyNoNetwork } from './support/network.ts'
 import { GRACE_MS, mesh, PORT, startRoot } from './support/routes.ts'
@@ -31,7 +32,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
         expect((await client.call(name, 'addresses')).join()).not.toMatch(/\/tcp\/\d+\/p2p/)
       await client.stop()
       await server.stop()
-      expect([...server.program.stderr, ...client.program.stderr]).toEqual([])
+      expect([...server.program.stderr, ...client.program.stderr]).toEqual(QUIET)
     },
     deadline(90_000),
   )

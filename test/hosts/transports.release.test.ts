@@ -7,6 +7,7 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { execute, INSTALL_MS } from '../support/installed.ts'
 import { nginxExample, startNginx } from '../support/nginx.ts'
+import { QUIET } from '../support/quiet.ts'
 import { releasedBuild } from '../support/released.ts'
 import { hasTools, type Tool } from '../support/tool.ts'
 import { type Machines, startMachines } from './support/machines.ts'
@@ -105,7 +106,7 @@ describe.skipIf(reason !== undefined)(`a mesh on other transports${reason === un
       expect([await old.call('server', 'pid'), await old.call('child', 'pid')]).toEqual([server.program.pid, child])
       await old.stop()
       await server.stop()
-      expect([...server.program.stderr, ...old.program.stderr]).toEqual([])
+      expect([...server.program.stderr, ...old.program.stderr]).toEqual(QUIET)
     },
     INSTALL_MS,
   )

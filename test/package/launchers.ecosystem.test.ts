@@ -8,6 +8,7 @@ import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { startProgram } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 
 const TOOLS = ['esbuild@0.28.2', 'jest@30.5.2', 'pm2@7.0.4', 'tsx@4.23.16', 'vitest@5.1.1']
 
@@ -73,7 +74,7 @@ test('node --watch starts actors, and restarts the program when their module cha
     await watcher.waitForLine('answers 1 2', 20_000)
     await write({ 'watch/jobs.mjs': JOBS.replace('=> value', '=> value * 10') })
     await watcher.waitForLine('answers 10 20', 20_000)
-    expect(watcher.stderr).toEqual([])
+    expect(watcher.stderr).toEqual(QUIET)
   } finally {
     watcher.kill('SIGTERM')
     await watcher.waitForExit()

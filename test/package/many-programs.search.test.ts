@@ -4,6 +4,7 @@ import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { ManyPrograms, writeIdleProgram } from '../support/many-programs.ts'
+import { QUIET } from '../support/quiet.ts'
 
 const PROGRAMS = 64
 
@@ -34,6 +35,6 @@ test(
       const lines = (await execute(process.execPath, args, project, { env: programs.env })).split('\n')
       expect(lines.filter((line) => /^[* ]*root /.test(line))).toHaveLength(PROGRAMS)
     }
-    expect(programs.stderr).toBe('')
+    expect(programs.stderr).toEqual(QUIET)
   },
 )

@@ -7,6 +7,7 @@ import type * as Web from '../../web/index.ts'
 import { hasChromium, launchBrowser } from '../support/browser.ts'
 import { checkout, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startProgram } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 
 const PACKAGES = [
@@ -160,7 +161,7 @@ describe.skipIf(!hasChromium)('acceptPages (needs chromium)', () => {
       // The page is still connected, and must not keep the server from closing.
       server.endInput()
       expect(await server.waitForExit(30_000)).toEqual({ code: 0, signal: null })
-      expect(server.stderr).toEqual([])
+      expect(server.stderr).toEqual(QUIET)
     },
   )
 })

@@ -9,6 +9,7 @@ import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'
 import { INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import type { Program } from '../support/program.ts'
+import { QUIET } from '../support/quiet.ts'
 import { releasedBuild, releasesBefore } from '../support/released.ts'
 import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
 import { newWorkspace, sizes, writeFiles } from './support/workspace.ts'
@@ -182,7 +183,7 @@ describe.skipIf(reason !== undefined)(
       unlimit()
       await main.waitForLine('resized to 64x32,64x32', STEP_MS)
       await finish(main)
-      expect(main.stderr.filter((line) => !/shipp(ing|ed)/.test(line))).toEqual([])
+      expect(main.stderr.filter((line) => !/shipp(ing|ed)/.test(line))).toEqual(QUIET)
     })
   },
 )

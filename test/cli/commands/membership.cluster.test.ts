@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { isRunning } from '../../../node/system/platform.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { ID, inviteBy, listen, machine } from '../support/detached-peer.ts'
 
@@ -13,7 +14,7 @@ expectNothingLeft()
 test('up, invite, join, members and leave make a mesh of two machines, and leave nothing behind', async () => {
   const [one, two] = [machine(runtime.path, 'one'), machine(runtime.path, 'two')]
   const up = await one.run('up', '--mesh', 'studio', '--name', 'one', '--detach', ...listen)
-  expect(up).toMatchObject({ code: 0, stderr: '' })
+  expect(up).toMatchObject({ code: 0, stderr: QUIET })
   expect(up.stdout).toMatch(/^one is up in mesh 'studio', process \d+, and listens on:\n {2}\/ip4\/127/)
   expect(up.stdout).toContain("'greenroom leave --mesh studio' also deletes")
   const pid = Number(/process (\d+)/.exec(up.stdout)?.[1])
@@ -30,10 +31,10 @@ test('up, invite, join, members and leave make a mesh of two machines, and leave
   })
   const invitation = await inviteBy(one, '--uses', '1', '--expires', '1h')
   const joined = await two.run('context', 'add', 'work', invitation, '--json')
-  expect(joined).toMatchObject({ code: 0, stderr: '' })
+  expect(joined).toMatchObject({ code: 0, stderr: QUIET })
   expect(JSON.parse(joined.stdout)).toEqual({ name: 'work', mesh: 'studio', current: true })
   const second = await two.run('up', '--name', 'two', '--detach', '--json', '--metrics', ':0', ...listen)
-  expect(second).toMatchObject({ code: 0, stderr: '' })
+  expect(second).toMatchObject({ code: 0, stderr: QUIET })
   expect(JSON.parse(second.stdout)).toMatchObject({
     name: 'two',
     mesh: 'studio',
@@ -63,7 +64,7 @@ test('up, invite, join, members and leave make a mesh of two machines, and leave
   )
   expect((await one.run('members', '--mesh', 'studio')).stdout).toMatch(/^\* (one|two) /m)
   const bench = await one.run('bench', 'one', 'two', '--mesh', 'studio', '--for', '100ms', '--json')
-  expect(bench).toMatchObject({ code: 0, stderr: '' })
+  expect(bench).toMatchObject({ code: 0, stderr: QUIET })
   const numbers = JSON.parse(bench.stdout) as Record<'callsPerS' | 'itemsPerS' | 'streamBytesPerS', number>
   expect(numbers).toMatchObject({ from: { name: 'one' }, to: { name: 'two' }, forMs: 100 })
   for (const rate of [numbers.callsPerS, numbers.itemsPerS, numbers.streamBytesPerS]) expect(rate).toBeGreaterThan(0)
@@ -74,7 +75,7 @@ test('up, invite, join, members and leave make a mesh of two machines, and leave
     stderr: expect.stringContaining('used already') as string,
   })
   for (const { run, path } of [two, one]) {
-    expect(await run('leave', '--mesh', 'studio')).toMatchObject({ code: 0, stderr: '' })
+    expect(await run('leave', '--mesh', 'studio')).toMatchObject({ code: 0, stderr: QUIET })
     expect(existsSync(join(path, 'studio'))).toBe(false)
   }
   expect(isRunning(pid, null)).toBe(false)

@@ -20,6 +20,7 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { execute, INSTALL_MS } from '../../support/installed.ts'
 import { Machine } from '../../support/machine.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { expectMembers, secretOf, STOLEN } from '../support/reboot.ts'
@@ -118,7 +119,7 @@ describe('a founder', () => {
       const saved = await sandboxed.up('a')
       expect(saved.id).toBe(first.id)
       await saved.stop()
-      expect(saved.program.stderr).toEqual([])
+      expect(saved.program.stderr).toEqual(QUIET)
 
       const secret = secretOf(a)
       await sandboxed.run('rotate')
@@ -251,7 +252,7 @@ describe('in a container', () => {
     expect(secretOf(b)).toBe(secret.toString('hex'))
     await eventually('the new secret is saved', () => secretOf(a) !== secretOf(b))
     await Promise.all([first.stop(), second.stop()])
-    expect([...first.program.stderr, ...second.program.stderr]).toEqual([])
+    expect([...first.program.stderr, ...second.program.stderr]).toEqual(QUIET)
   })
 
   test.each(['hex', 'base64'] as const)('a mounted secret may be in %s', async (encoding) => {

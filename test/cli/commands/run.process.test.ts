@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greenroom, greenroomProcess, startGreenroom } from '../support/greenroom.ts'
 
@@ -14,7 +15,7 @@ test('greenroom run starts a program in the mesh, passes its arguments and retur
   expect(await greenroomProcess('run', '--mesh', 'stage', file, '--loud', 'twice')).toEqual({
     code: 7,
     stdout: 'stage soloist --loud twice',
-    stderr: '',
+    stderr: QUIET,
   })
 })
 

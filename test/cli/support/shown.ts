@@ -1,5 +1,6 @@
 import { expect } from 'vitest'
 import { deadline } from '../../support/headroom.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { greenroom } from './greenroom.ts'
 
 /** Selects the mesh that the command tests look at. */
@@ -16,7 +17,7 @@ export interface Named {
 /** Runs a subcommand that must succeed on that mesh, and parses its output. */
 export async function json<T>(...args: string[]): Promise<T> {
   const { stdout, stderr, code } = await greenroom(...args, '--json', ...mesh)
-  expect(stderr).toBe('')
+  expect(stderr).toEqual(QUIET)
   expect(code).toBe(0)
   return JSON.parse(stdout) as T
 }

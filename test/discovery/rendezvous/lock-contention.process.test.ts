@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { lockForProcess, type ProcessLock } from '../../../node/files/process-lock.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 const runtime = useRuntimeDir()
@@ -19,7 +20,7 @@ test('processes that compete for released and stale locks never hold one togethe
   for (const program of programs) await program.waitForLine('ready')
   for (const program of programs) program.endInput()
   const exits = await Promise.all(programs.map(async (program) => await program.waitForExit(40_000)))
-  expect(programs.flatMap(({ stderr }) => stderr)).toEqual([])
+  expect(programs.flatMap(({ stderr }) => stderr)).toEqual(QUIET)
   expect(exits.map(({ code }) => code)).toEqual([0, 0, 0])
   expect(readdirSync(runtime.path)).toEqual([])
 })

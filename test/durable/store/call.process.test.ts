@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { greenroomInProcess, type Ran, startInProcess } from '../../cli/support/greenroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { makeRuntimeDir, type RuntimeDir } from '../../support/runtime-dir.ts'
 
 let runtime: RuntimeDir
@@ -26,7 +27,7 @@ const deposit = async (key: string): Promise<Ran> => await greenroom('call', 'ba
 
 test('call takes a key as the text typed or as a JSON string, at any replica of that name', async () => {
   const keys = ['007', '12345678901234567890', '1e3', '[1]', 'true']
-  for (const key of keys) expect(await deposit(key)).toEqual({ code: 0, stdout: '5', stderr: '' })
+  for (const key of keys) expect(await deposit(key)).toEqual({ code: 0, stdout: '5', stderr: QUIET })
   expect((await deposit('"1e3"')).stdout).toBe('10')
   const listed = await greenroom('stream', 'bank', 'account#$list', '{"after":"0"}', '-n', '4', '--json')
   const rows = listed.stdout.split('\n').map((line): unknown => JSON.parse(line))

@@ -3,6 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { threadEnvironment } from '../../../node/system/platform.ts'
 import { fixtureScript } from '../../support/fixture-source.ts'
 import { startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { newFile } from './support.ts'
 
@@ -17,7 +18,7 @@ test('node --watch serves entities from SQLite, and keeps them over a save', asy
     await watcher.waitForLine('visits 1', 30_000)
     appendFileSync(main, '// saved\n')
     await watcher.waitForLine('visits 2', 30_000)
-    expect(watcher.stderr).toEqual([])
+    expect(watcher.stderr).toEqual(QUIET)
   } finally {
     watcher.kill('SIGTERM')
     await watcher.waitForExit()

@@ -2,6 +2,7 @@ import { expect } from 'vitest'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Program } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 /** Milliseconds that a program may take: enough for a machine that is busy with something else. */
@@ -19,7 +20,7 @@ async function expectExit(program: Program): Promise<void> {
   expect({ ...(await program.waitForExit(LIMIT)), stderr: program.stderr }).toEqual({
     code: 0,
     signal: null,
-    stderr: [],
+    stderr: QUIET,
   })
 }
 
@@ -62,7 +63,7 @@ export async function chat(stage: Stage): Promise<void> {
   donny.kill('SIGINT')
   for (const program of [donny, gretchen]) {
     expect(await program.waitForExit(LIMIT)).toEqual({ code: 130, signal: null })
-    expect(program.stderr).toEqual([])
+    expect(program.stderr).toEqual(QUIET)
   }
   expect(donny.stdout).toEqual(['(gretchen is here)', 'donny: have you ever seen a portal?', '(gretchen has left)'])
 }

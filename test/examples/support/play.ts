@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url'
 import { expect } from 'vitest'
 import { type Program, startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import type { Stage } from './company.ts'
 
 export const root = fileURLToPath(new URL('../../../', import.meta.url))
@@ -34,7 +35,7 @@ export async function play(
   const program = await start(name, env, args)
   const exit = await program.waitForExit(LIMIT)
   const complaints = LOGGING.has(name) ? [] : program.stderr
-  expect({ ...exit, complaints }).toEqual({ code: 0, signal: null, complaints: [] })
+  expect({ ...exit, complaints }).toEqual({ code: 0, signal: null, complaints: QUIET })
   return program
 }
 

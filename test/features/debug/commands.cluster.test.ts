@@ -6,6 +6,7 @@ import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { halt, price, spin, threads, wait } from './fixtures/shop.ts'
 import { GREENROOM, Session } from './support/session.ts'
@@ -44,7 +45,7 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
     served.miner.run(spin, 'for ever').catch(() => {})
     await served.program.waitForLine('spinning')
     const { stdout, stderr } = await greenroom('debug', '--stuck', 'miner')
-    expect(stderr).toBe('')
+    expect(stderr).toEqual(QUIET)
     expect(stdout).toMatch(/spin +\S+shop.ts:\d+[^]*> \d+ +while[^]*label = 'for ever'\n +state = \{ isDone: false/)
   })
 

@@ -11,6 +11,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 import { type Program, startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { readAll, untilRecorded } from '../history/support.ts'
 import { halt, pid, price, spin, wait } from './fixtures/shop.ts'
@@ -89,7 +90,7 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
       const [busy, waiting, unhandled] = await Promise.all(
         names.map(async (name) => await greenroom('debug', '--stuck', name, '--mesh', name)),
       )
-      expect(busy).toMatchObject({ code: 0, stderr: '' })
+      expect(busy).toMatchObject({ code: 0, stderr: QUIET })
       expect(busy?.stdout).toMatch(/spin +\S+shop.ts:\d+[^]*label = 'busy'/)
       const [, port] = /127.0.0.1:(\d+)/.exec(roots[0]!.stderr.join())!
       expect(execFileSync('ss', ['-ltnpH', `sport = ${port}`], { encoding: 'utf8' })).not.toContain(
@@ -168,13 +169,13 @@ describe.skipIf(process.platform !== 'linux')('debugging a running program', { t
   test('profile and heap write private files in the standard formats', async () => {
     await using served = await serve()
     const [profile, heap] = [join(directory.path, 'a.cpuprofile'), join(directory.path, 'a.heapsnapshot')]
-    expect(await greenroom('heap', 'miner', '-o', heap)).toEqual({ code: 0, stdout: heap, stderr: '' })
+    expect(await greenroom('heap', 'miner', '-o', heap)).toEqual({ code: 0, stdout: heap, stderr: QUIET })
     expect((await greenroom('heap', 'miner', '-o', heap)).stderr).toContain('already exists')
     expect((await greenroom('heap', 'director')).stderr).toContain('--force')
     expect((JSON.parse(readFileSync(heap, 'utf8')) as { strings: string[] }).strings.includes('shop#price')).toBe(true)
     served.miner.run(spin, '').catch(() => {})
     await served.program.waitForLine('spinning')
-    expect((await greenroom('profile', 'miner', '--for', '300ms', '-o', profile)).stderr).toBe('')
+    expect((await greenroom('profile', 'miner', '--for', '300ms', '-o', profile)).stderr).toEqual(QUIET)
     const { nodes } = JSON.parse(readFileSync(profile, 'utf8')) as { nodes: { callFrame: { functionName: string } }[] }
     expect(nodes.map(({ callFrame }) => callFrame.functionName)).toContain('spin')
     expect([profile, heap].map((file) => statSync(file).mode & 0o777)).toEqual([0o600, 0o600])

@@ -11,6 +11,7 @@ import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { fixtureSource } from '../../support/fixture-source.ts'
 import { deadline } from '../../support/headroom.ts'
 import { type Program, startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { GREENROOM, Session } from './support/session.ts'
 
@@ -128,7 +129,7 @@ describe.skipIf(process.platform !== 'linux')('debugging shipped code', { timeou
     expect(stdout).toContain(`spin  ${join(project, 'shop.ts')}:20`)
     expect(stdout).toContain('> 20    while (Date.now() > 0);')
     const file = join(directory.path, 'a.cpuprofile')
-    expect((await greenroom('profile', 'miner', '--for', '300ms', '-o', file, '--mesh', MESH)).stderr).toBe('')
+    expect((await greenroom('profile', 'miner', '--for', '300ms', '-o', file, '--mesh', MESH)).stderr).toEqual(QUIET)
     expect(readFileSync(file, 'utf8')).toContain(`"url":"${pathToFileURL(join(project, 'shop.ts')).href}"`)
     await greenroom('kill', 'miner', '--mesh', MESH)
   })

@@ -13,6 +13,7 @@ import { readGuestInvitation } from '../../../rpc/guest/guest-invitation.ts'
 import { greenroom, greenroomWith } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { price, shop as shopModule } from './fixtures/shop.ts'
 import { joinAsGuest, startOffice } from './support.ts'
@@ -38,10 +39,10 @@ test('a gateway whose tree requires grants serves its guests, and its machine ca
   await expect(shop.call('shop#price', shop)).rejects.toThrow(/only a member can lend/)
   expect(
     await greenroomWith({ GREENROOM_JOIN: invitation }, 'publish', '--mesh', 'market', 'orders', 'tea'),
-  ).toMatchObject({ code: 0, stderr: '' })
+  ).toMatchObject({ code: 0, stderr: QUIET })
   expect((await orders.next()).value).toBe('tea')
   const revoked = await greenroom('revoke', '--mesh', 'market', guest.self.id, '--reason', 'unpaid', '--json')
-  expect(revoked).toMatchObject({ code: 0, stderr: '' })
+  expect(revoked).toMatchObject({ code: 0, stderr: QUIET })
   const { told } = JSON.parse(revoked.stdout) as { told: unknown[] }
   expect(JSON.parse(revoked.stdout)).toMatchObject({ confirmed: told, unconfirmed: [], untold: [] })
   await expect(shop.run(price, 1)).rejects.toThrow(/was revoked by .* \(unpaid\)/)

@@ -5,6 +5,7 @@ import { invite } from '../../../index.ts'
 import { greenroom, greenroomWith, type Ran, startGreenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { UP, up } from './resident.ts'
 import { startOffice } from './support.ts'
@@ -30,7 +31,7 @@ test('the commands serve a guest machine', LONG, async () => {
   expect(await guest('can')).toMatchObject(says(/call shop#price, publish orders/))
   expect(await guest('call shop shop#price 14')).toMatchObject(says(/^42$/))
   expect(await guest('describe shop')).toMatchObject(says(/shop#price/))
-  expect(await guest('publish orders tea')).toMatchObject({ code: 0, stderr: '' })
+  expect(await guest('publish orders tea')).toMatchObject({ code: 0, stderr: QUIET })
   expect((await guest('call shop vault#open')).stderr).toContain("greenroom invite --can 'call vault#open'")
   for (const command of ['arbiter', 'logs', 'events']) {
     const refused = await guest(command)
@@ -45,7 +46,7 @@ test('the commands serve a guest machine', LONG, async () => {
   expect((await guest('actors')).stderr).toContain('was revoked')
 
   await guest(`join ${await invite('market', { can: 'observe, end, call greenroom-bench#*' })}`)
-  expect(await guest('bench --for 20ms')).toMatchObject({ code: 0, stderr: '' })
+  expect(await guest('bench --for 20ms')).toMatchObject({ code: 0, stderr: QUIET })
   expect(await guest('tree')).toMatchObject(says(/office[^]*shop/))
   expect(await guest('cancel shop')).toMatchObject({ code: 0 })
   expect(await guest('history')).toMatchObject(says(/guest .* used greenroom#cancelActor on shop/))

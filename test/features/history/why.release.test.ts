@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { explainActor } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 useRuntimeDir()
@@ -12,6 +13,6 @@ test('a signalled root stops in time although its disk hangs, and loses no entry
   await program.waitForLine('ready')
   program.kill('SIGTERM')
   expect((await program.waitForExit()).code).toBe(143)
-  expect(program.stderr).toEqual([])
+  expect(program.stderr).toEqual(QUIET)
   expect((await explainActor('owner')).chain).toMatchObject([{ type: 'ended', what: 'stopped' }, { type: 'stopping' }])
 })

@@ -6,6 +6,7 @@ import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { deadline } from '../../support/headroom.ts'
 import { startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { collect } from './support/collect.ts'
@@ -83,7 +84,7 @@ test.each(['0.1.0', '0.2.0'] as const)(
       expect(await old.waitForExit(30_000)).toMatchObject({ code: 0 })
       expect({ stdout: old.stdout.join('\n'), stderr: old.stderr }).toEqual({
         stdout: expect.stringContaining(expected),
-        stderr: [],
+        stderr: QUIET,
       })
     }
   },

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 useRuntimeDir()
@@ -28,5 +29,5 @@ test.runIf(process.platform === 'linux')('a feature whose code could not be load
   expect(program.stdout).toEqual(
     ['service', 'topic'].map((name) => expect.stringMatching(`^${name}: .*EMFILE.*; then works$`)),
   )
-  expect(program.stderr).toEqual([])
+  expect(program.stderr).toEqual(QUIET)
 })

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { type ProgramOptions, startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 
 useRuntimeDir()
@@ -12,7 +13,7 @@ async function outcomes(args: string[], options: ProgramOptions = {}): Promise<r
   const file = new URL('../fixtures/thread-limits.ts', import.meta.url)
   await using program = await startProgram(file, { args, ...options })
   expect(await program.waitForExit(20_000)).toEqual({ code: 0, signal: null })
-  expect(program.stderr).toEqual([])
+  expect(program.stderr).toEqual(QUIET)
   return program.stdout
 }
 

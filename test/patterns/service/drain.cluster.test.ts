@@ -5,6 +5,7 @@ import { SIGNAL_GRACE_MS } from '../../../nursery/runtime/stop-deadline.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { hold, open, shop, work } from './fixtures/shop.ts'
@@ -51,7 +52,8 @@ test('replacing every replica under load fails no call and runs none twice', asy
   fresh.kill('SIGTERM')
   const all = [...old, fresh]
   const codes = await Promise.all(all.map(async (one) => (await one.waitForExit()).code))
-  expect([...load.errors, ...all.flatMap(({ stderr }) => stderr)]).toEqual([])
+  expect(load.errors).toEqual([])
+  expect(all.flatMap(({ stderr }) => stderr)).toEqual(QUIET)
   expect(codes).toEqual([143, 143, 0, 0, 143])
   const ran = all.flatMap(({ stdout }) => stdout.filter((line) => line.startsWith('ran ')))
   expect([ran.length, new Set(ran).size]).toEqual([load.sent, load.sent])

@@ -9,6 +9,7 @@ import { fixtureSource } from '../../support/fixture-source.ts'
 import { deadline } from '../../support/headroom.ts'
 import { INSTALL_MS } from '../../support/installed.ts'
 import { startProgram } from '../../support/program.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { releasedBuild } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { greenroom, startGreenroom } from '../../cli/support/greenroom.ts'
@@ -63,7 +64,8 @@ test(
       expect(await one.ask('tally')).toEqual(complete(1_000))
       await command.waitForExit()
       expect(command.stdout).toEqual(['["other",0,""]', '["other",1,""]'])
-      expect([...one.program.stderr, ...other.program.stderr, ...one.accusations()]).toEqual([])
+      expect([...one.program.stderr, ...other.program.stderr]).toEqual(QUIET)
+      expect(one.accusations()).toEqual([])
     }
     old.kill('SIGTERM')
     await old.waitForExit()

@@ -19,6 +19,7 @@ import {
   throwTwice,
   wait,
 } from '../../nursery/fixtures/careless.ts'
+import { QUIET } from '../../support/quiet.ts'
 import { cleanUpSecond, patient } from './fixtures/patient.ts'
 import { openPatientNursery } from '../../nursery/support/patient-nursery.ts'
 
@@ -200,7 +201,7 @@ describe('in a root of run()', () => {
     const root = await startProgram(program, { args: ['echo', file] })
     expect(await root.waitForExit(20_000)).toEqual({ code: 0, signal: null })
     expect(root.stdout).toEqual(['up', 'run has ended'])
-    expect(root.stderr).toEqual([])
+    expect(root.stderr).toEqual(QUIET)
   })
 
   test('a program with its own unhandledRejection listener keeps running', async () => {

@@ -12,6 +12,7 @@ import { failureOf } from '../../../support/failure-of.ts'
 import { fixtureScript } from '../../../support/fixture-source.ts'
 import { INSTALL_MS } from '../../../support/installed.ts'
 import { startProgram } from '../../../support/program.ts'
+import { QUIET } from '../../../support/quiet.ts'
 import { releasedBuild, releasesBefore } from '../../../support/released.ts'
 import { useRuntimeDir } from '../../../support/runtime-dir.ts'
 import { OWNER, startHost } from './support/hosts.ts'
@@ -107,7 +108,7 @@ test('run --stale-code reaches children and placed actors, and a wrong word is r
     expect(await greenroom('run', ...MESH, '--stale-code', 'allow', main)).toEqual({
       code: 0,
       stdout: '19',
-      stderr: '',
+      stderr: QUIET,
     })
     expect((await greenroomWith({ GREENROOM_STALE_CODE: 'refus' }, 'run', ...MESH, main)).stderr).toContain(
       "GREENROOM_STALE_CODE 'refus' is unknown: use one of warn, refuse, allow",
