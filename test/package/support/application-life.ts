@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { execute, newProject } from '../../support/installed.ts'
 import { TRIAL_HAS_BEGUN } from '../../support/lines.ts'
-import { pollSlowly } from '../../support/poll-slowly.ts'
 import { type Postgres, startPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { CodeHosts, STEP_MS } from './code-hosts.ts'
@@ -67,7 +66,7 @@ export class ApplicationLife {
     this.#root.kill('SIGTERM')
     await this.#root.waitForExit(STEP_MS)
     this.#root = await this.hosts.up('alpha')
-    await pollSlowly('it runs', async () => /running(?! 1\/2)/.test(await this.hosts.greenroom('deployments')), STEP_MS)
+    await this.hosts.untilDeployments(/running(?! 1\/2)/)
   }
 
   /** The body of a path. @throws Error unless the status is 200 */

@@ -9,6 +9,7 @@ import { ROOT_IS_UP } from '../../support/lines.ts'
 import { pollSlowly } from '../../support/poll-slowly.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import { COMMAND } from './on-node.ts'
+import { untilPrinted } from './until-printed.ts'
 
 /** Timeout for a command or a program's next line, in milliseconds on an idle machine. */
 export const STEP_MS = 60_000
@@ -92,6 +93,11 @@ export class CodeHosts {
   /** Runs a command on the laptop that must succeed, and returns its stdout. */
   async greenroom(...args: string[]): Promise<string> {
     return await outputOf(await this.start(...args))
+  }
+
+  /** Waits until `deployments` on the laptop prints a line that matches. */
+  async untilDeployments(pattern: RegExp): Promise<void> {
+    await untilPrinted(this.machines, this.laptop, ['deployments', '--mesh', 'studio'], pattern)
   }
 
   /** The matching paths in a host's state directory. */

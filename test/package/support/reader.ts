@@ -13,6 +13,7 @@ import { deadline } from '../../support/headroom.ts'
 import { checkout, execute, shellEnvironment } from '../../support/installed.ts'
 import { isAlive } from '../../support/process-watcher.ts'
 import { within } from '../../support/within.ts'
+import { untilPrinted } from './until-printed.ts'
 
 /** Milliseconds for one command or wait on an idle machine. */
 export const STEP_MS = 60_000
@@ -90,6 +91,11 @@ export class Reader implements Disposable {
   /** Runs a command, which must print what the page shows. */
   async expectShown(command: Command): Promise<void> {
     assert.equal(await this.type(command), command.shown)
+  }
+
+  /** Repeats a plain `greenroom` command until it prints a line that matches. */
+  async repeatUntil({ machine, line }: Command, pattern: RegExp): Promise<void> {
+    await untilPrinted(this.#machines, this.host(machine), line.split(' ').slice(1), pattern)
   }
 
   /** Starts a command. At the latest, it ends with its machine. */

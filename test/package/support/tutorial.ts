@@ -62,12 +62,12 @@ export async function playTutorial(): Promise<void> {
   await update(reader, script.next('greenroom deploy .'), load, [ada, bob])
 
   await reader.type(script.next('--name gamma'))
-  await waitForDeployments(reader, script.next('deployments'), /gamma +\w+ +running /)
+  await reader.repeatUntil(script.next('deployments'), /gamma +\w+ +running /)
   const cy = await logIn(browser, 'gamma', 'cy')
   await waitForPresent(bob, ['ada', 'bob', 'cy'])
 
   await reader.kill('alpha')
-  await waitForDeployments(reader, script.next('deployments'), /alpha.*away/)
+  await reader.repeatUntil(script.next('deployments'), /alpha.*away/)
   await ada.getByText('reconnecting').waitFor()
   await waitForPresent(bob, ['bob', 'cy'])
   await send(cy, 'alpha is gone :)')
@@ -121,13 +121,13 @@ export async function playOnOneMachine(): Promise<void> {
   expect(await reader.type(deployments!)).toMatch(/alpha.*running[^]*beta.*running/)
   const load = await startLoad(reader, script.next('load.ts'))
   await reader.type(script.next('--name gamma'))
-  await waitForDeployments(reader, deployments!, /gamma +\w+ +running /)
+  await reader.repeatUntil(deployments!, /gamma +\w+ +running /)
 
   process.kill(alphaPid, 'SIGKILL')
   await load.waitForLine(/ [1-9]\d* repeated/)
   await stopLoad(load)
   await reader.type({ machine: 'laptop', line: /^on alpha up .*/m.exec(pasted)![0] })
-  await waitForDeployments(reader, deployments!, /alpha +\w+ +running /)
+  await reader.repeatUntil(deployments!, /alpha +\w+ +running /)
 
   await reader.type(script.next('leave'))
   await eventually('the laptop is empty', () => reader.isEmpty('laptop'), STEP_MS)
@@ -225,10 +225,6 @@ async function stopLoad(load: Terminal): Promise<void> {
   const code = await load.interrupt()
   expect(load.lines.at(-1)).toMatch(/^(\d+) sent, [1-9]\d* repeated, \1 stored$/)
   expect(code).toBe(0)
-}
-
-async function waitForDeployments(reader: Reader, command: Command, state: RegExp): Promise<void> {
-  await pollSlowly(`deployments shows ${state}`, async () => state.test(await reader.type(command)), STEP_MS)
 }
 
 async function cleanUp(reader: Reader, script: Script): Promise<void> {

@@ -14,6 +14,7 @@ import { isAlive } from '../../../support/process-watcher.ts'
 import { type Program, startProgram } from '../../../support/program.ts'
 import { STEP_MS } from '../code-hosts.ts'
 import { COMMAND } from '../on-node.ts'
+import { untilPrinted } from '../until-printed.ts'
 import { writeFiles } from '../workspace.ts'
 
 /** Timeout for a command that changes every host, in milliseconds on an idle machine. */
@@ -130,6 +131,11 @@ export class Fleet {
 
   async deployments(): Promise<DeploymentRow[]> {
     return JSON.parse(await outputOf(await this.#startCommand('laptop', ['deployments', '--json']))) as DeploymentRow[]
+  }
+
+  /** Waits until `deployments` on the laptop prints a line that matches. */
+  async untilDeployments(pattern: RegExp): Promise<void> {
+    await untilPrinted(this.machines, this.machine('laptop'), ['deployments', '--mesh', 'studio'], pattern)
   }
 
   /** Makes a folder of the workspace a project that can import greenroom. Returns its path. */
