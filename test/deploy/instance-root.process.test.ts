@@ -3,6 +3,7 @@ import type { ActorReport } from '../../cli/commands/actors.ts'
 import { findActors, joinMesh } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript, withComputedImport } from '../support/fixture-source.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
 import { QUIET } from '../support/quiet.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
@@ -14,11 +15,7 @@ const directory = useRuntimeDir()
 useScaledWaits()
 expectNothingLeft()
 
-const MEMBER = `const { joinMesh } = await import(String('${new URL('../../index.ts', import.meta.url).href}'))
-const { actor } = await joinMesh()
-actor.setTags(['own'])
-actor.log.error('no bids')
-await import('./server.js')`
+const MEMBER = withComputedImport(fixtureScript(new URL('fixtures/tagged-member.ts', import.meta.url)))
 
 async function stdout(...args: string[]): Promise<string> {
   return (await command(0, ...args)).stdout

@@ -6,6 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
+import { fixtureScript, withComputedImport } from '../support/fixture-source.ts'
 
 /** Between two requests of a client. It leaves CPU time for the rollout. */
 const PAUSE_MS = 3
@@ -64,10 +65,10 @@ export class Site {
     this.script('node member.mjs')
     this.put(
       'member.mjs',
-      `const { expose, joinMesh, sleep } = await import(String('${new URL('../../index.ts', import.meta.url).href}'))
-      const price = async (ms = 0) => (await sleep(ms), '${edition}')
-      await joinMesh({ mesh: process.env.UNSET, modules: [expose(import.meta, { price }, 'shop')] })
-      await import('./server.js')`,
+      withComputedImport(fixtureScript(new URL('fixtures/shop-member.ts', import.meta.url))).replace(
+        '$EDITION',
+        edition,
+      ),
     )
     return this.write(edition)
   }

@@ -1,6 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
@@ -87,13 +88,8 @@ describe.skipIf(reason !== undefined)(`the test network${reason === undefined ? 
   })
 
   test('cleans up the namespaces and processes of a killed run', async () => {
-    const module = new URL('./support/network.ts', import.meta.url).href
-    const script = `import { makeNetwork } from '${module}'
-      import { spawn } from 'node:child_process'
-      const [command, ...args] = [...makeNetwork(1).hosts[0].command, 'sleep', '600']
-      console.log(spawn(command, args, { stdio: 'ignore' }).pid)
-      setInterval(() => {}, 1_000)`
-    const run = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
+    const program = fileURLToPath(new URL('fixtures/network-owner.ts', import.meta.url))
+    const run = spawn(process.execPath, [program], { stdio: ['ignore', 'pipe', 'inherit'] })
     const [said] = (await once(run.stdout, 'data')) as [Buffer]
     await untilAsleepInHost(Number(said))
     // Once the run is dead, any test file that makes a network removes these.

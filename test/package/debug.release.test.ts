@@ -3,29 +3,10 @@ import { join } from 'node:path'
 import { build } from 'rolldown'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Session } from '../features/debug/support/session.ts'
+import { fixtureSource } from '../support/fixture-source.ts'
 import { INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 
-const SOURCE = `import { expose, openNursery, run } from 'greenroom'
-
-interface Order {
-  item: string
-}
-
-function price(order: Order): number {
-  throw new RangeError(order.item as string)
-}
-expose(import.meta, { price })
-
-async function main(): Promise<void> {
-  await openNursery(async (nursery) => {
-    const miner = await nursery.runInActor('miner', price, { item: 'gold' })
-    const cost: number = await miner.result()
-    debugger
-    console.log('cost', cost)
-  })
-}
-if (import.meta.main) await run(main, { debug: true })
-`
+const SOURCE = fixtureSource(new URL('fixtures/debugged-shop.ts', import.meta.url))
 
 let project: string
 beforeAll(async () => {

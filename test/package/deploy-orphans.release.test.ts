@@ -4,22 +4,11 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { UpReport } from '../../cli/commands/up.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
 
-const ACTOR = `
-import { spawn } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
-import { setTimeout as delay } from 'node:timers/promises'
-import { currentActor, expose } from 'greenroom'
-
-export function serve() {
-  writeFileSync('helper.pid', String(spawn('sleep', ['60'], { detached: true, stdio: 'ignore' }).pid))
-  process.on('SIGTERM', () => process.exit())
-  currentActor().onExit(() => delay(200).then(() => writeFileSync('cleaned', '')))
-}
-expose(import.meta, { serve }, 'printer')
-`
+const ACTOR = fixtureScript(new URL('fixtures/printer.ts', import.meta.url))
 
 expectNothingLeft()
 

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { INSTALL_MS, newProject } from '../support/installed.ts'
 import { startProgram } from '../support/program.ts'
 import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
@@ -12,38 +13,10 @@ import { writeFiles } from './support/workspace.ts'
 
 const PORT = '8123'
 
-const work = (edition: string): string => `import { entity, expose } from 'greenroom'
-import { describeTree } from 'greenroom/observe'
+const work = (edition: string): string =>
+  fixtureScript(new URL('fixtures/member/work.ts', import.meta.url)).replace('$EDITION', edition)
 
-export const visit = (self) => ++self.state.count
-export const counters = entity(import.meta, 'counter', { visit }, { initial: () => ({ count: 0 }) })
-export const where = () => 'edition ${edition} on ' + process.env.TEST_HOST
-export const ownName = async () => (await describeTree()).name
-export const work = expose(import.meta, { where, ownName })
-`
-
-const SERVER = `import { existsSync } from 'node:fs'
-import { createServer } from 'node:http'
-import { joinMesh, openPool } from 'greenroom'
-import { counters, ownName, visit, where, work } from './work.js'
-
-async function serve(local, remote) {
-  const routes = {
-    '/visit': async () => 'visit ' + (await counters.get('door').run(visit)),
-    '/local': () => local.run(where),
-    '/remote': () => remote.run(where),
-    '/observed': async () => (await local.run(ownName)) + ' ' + (await remote.run(ownName)),
-    '/parts': () => ['dist', 'docs', 'examples'].filter((part) => existsSync('node_modules/greenroom/' + part)).join(),
-    '/library': () => import.meta.resolve('greenroom'),
-  }
-  createServer(async (request, response) => response.end(await routes[request.url]())).listen(process.env.PORT)
-  await new Promise(() => {})
-}
-
-await joinMesh({ modules: [counters] })
-const options = { modules: [work], size: 1 }
-await openPool(options, (local) => openPool({ ...options, on: 'beta' }, (remote) => serve(local, remote)))
-`
+const SERVER = fixtureScript(new URL('fixtures/member/server.ts', import.meta.url))
 
 async function installProjects(): Promise<{ workspace: string; bare: string }> {
   const bare = await newProject()

@@ -4,8 +4,8 @@ import { dirname } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { DeploymentRow } from '../../deploy/status/deployment-rows.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
+import { fixtureSource } from '../support/fixture-source.ts'
 import { INSTALL_MS, newProject } from '../support/installed.ts'
-import { pollSlowly } from '../support/poll-slowly.ts'
 import { useScaledWaits } from '../support/scaled-waits.ts'
 import { CodeHosts, STEP_MS } from './support/code-hosts.ts'
 import { newWorkspace, writeFiles } from './support/workspace.ts'
@@ -14,33 +14,10 @@ const reason = whyNoNetwork()
 
 useScaledWaits()
 
-/** Calls take a while, so that each drain meets some. */
-const shop = (edition: number): string => `import { expose, sleep } from 'greenroom'
-import { logo } from './images.ts'
+const shop = (edition: number): string =>
+  fixtureSource(new URL('fixtures/workspace/shop.ts', import.meta.url)).replace('$EDITION', String(edition))
 
-export async function serve() {
-  await sleep(100)
-  const { host, size } = await logo(8, '')
-  return 'edition ${edition} on ' + host + ': ' + size
-}
-export const shop = expose(import.meta, { serve }, 'shop')
-`
-
-/** Eight callers without retries. Prints each new answer and every failure, until its input ends. */
-const LOAD = `import { run, service } from 'greenroom'
-
-let isOver = false
-process.stdin.on('end', () => (isOver = true)).resume()
-const seen = new Set()
-async function keepCalling() {
-  while (!isOver) {
-    const answer = await service('shops').call('shop#serve').catch((error) => console.log('failed: ' + error))
-    if (answer !== undefined && !seen.has(answer)) console.log(answer)
-    seen.add(answer)
-  }
-}
-await run(() => Promise.all(Array.from({ length: 8 }, keepCalling)))
-`
+const LOAD = fixtureSource(new URL('fixtures/workspace/load.ts', import.meta.url))
 
 describe.skipIf(reason !== undefined)(
   `deploying${reason === undefined ? '' : `: ${reason}`}`,
@@ -80,22 +57,15 @@ describe.skipIf(reason !== undefined)(
         (await deployments(hosts))
           .map(({ host, state, behind }) => `${host.name} ${state}${behind ? ' behind' : ''}`)
           .join(', ')
-      const until = async (expected: string): Promise<unknown> =>
-        await pollSlowly(
-          expected,
-          async () => {
-            expect(await states()).toBe(expected)
-            return true
-          },
-          STEP_MS,
-        )
       expect(await deploy(hosts, 1, 'alpha', 'beta')).toMatchObject({ code: 0 })
 
       hosts.machines.network.killProcesses(hosts.host('beta'))
-      await until('alpha running, beta away')
+      await hosts.untilDeployments(/beta.*away/)
+      expect(await states()).toBe('alpha running, beta away')
       expect(await deploy(hosts, 3, 'alpha')).toMatchObject({ code: 0 })
       await hosts.up('beta')
-      await until('alpha running, beta running behind')
+      await hosts.untilDeployments(/beta.*running, behind/)
+      expect(await states()).toBe('alpha running, beta running behind')
 
       const load = await hosts.start('run', 'load.ts')
       for (const answer of ['edition 3 on alpha', 'edition 1 on beta']) await load.waitForLine(answer, STEP_MS)

@@ -1,18 +1,11 @@
 import { expect, test } from 'vitest'
 import type { Host } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { COMMAND, installedHosts } from './support/installed-hosts.ts'
 
-const SHOP = `import { expose, invite, openNursery, run } from 'greenroom'
-export const price = () => 'nine euros'
-export const refund = () => 'refunded'
-const modules = [expose(import.meta, { price, refund }, 'shop')]
-if (import.meta.main) await run(() => openNursery(async (nursery) => {
-  await nursery.startActor('direct', { modules })
-  await nursery.startActor('relayed', { modules, startMethod: 'thread' })
-  console.log(await invite('routes'))
-}), { mesh: 'routes', name: 'shop', listen: [':4001'], profile: 'lan', grants: 'required' })`
+const SHOP = fixtureScript(new URL('fixtures/guarded-shop.ts', import.meta.url))
 
 test('grants guard direct and relayed children against another host', { timeout: INSTALL_MS }, async ({ skip }) => {
   const { hosts, start } = await installedHosts({ 'shop.js': SHOP }, skip)

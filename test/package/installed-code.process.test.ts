@@ -4,33 +4,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Profiler } from 'node:inspector'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 
-/** Prints the stack of a refusal in the program, a process and a thread. No branch with NEVER runs. */
-const PROGRAM = `import { entity, expose, openNursery, run } from 'greenroom'
-if (process.env.UNSET) {
-  console.log('NEVER')
-}
-const cart = entity(import.meta, 'cart', {}, { initial: () => 0 })
-export function refusal(length = 2000) {
-  if (length < 0) {
-    return 'NEVER'
-  }
-  try {
-    cart.get('k'.repeat(length))
-  } catch (error) {
-    return error.stack
-  }
-}
-expose(import.meta, { refusal }, 'refusals')
-const inActor = (startMethod) =>
-  openNursery(async (nursery) => {
-    const portal = await nursery.runInActor({ name: startMethod, startMethod, graceMs: 60_000 }, refusal)
-    return await portal.result()
-  })
-if (import.meta.main)
-  await run(async () => console.log(JSON.stringify([refusal(), await inActor('process'), await inActor('thread')])))
-`
+const PROGRAM = fixtureScript(new URL('fixtures/refusal-stacks.ts', import.meta.url))
 
 let project: string
 let dist: string

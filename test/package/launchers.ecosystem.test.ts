@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
@@ -12,27 +13,8 @@ import { QUIET } from '../support/quiet.ts'
 
 const TOOLS = ['esbuild@0.28.2', 'jest@30.5.2', 'pm2@7.0.4', 'tsx@4.23.16', 'vitest@5.1.1']
 
-/** A module that actors run. `inActor` calls one of its functions in a new actor. */
-const JOBS = `
-import { currentActor, expose, openNursery } from 'greenroom'
-export const echo = (value) => value
-export const name = () => currentActor().name
-export const fail = () => { throw new RangeError('too large') }
-export const setting = () => [process.env.REGION, globalThis.preloaded, process.cwd()].join(' ')
-export const nested = () => inActor('process', setting)
-export const jobs = expose(import.meta, { echo, name, fail, setting, nested }, 'jobs')
-// On a busy machine an exit takes longer than the default grace, which would be logged.
-export const inActor = (startMethod, job, ...args) =>
-  openNursery(async (nursery) => (await nursery.runInActor({ name: 'worker', startMethod }, job, ...args)).result(), { graceMs: 10_000 })
-`
-const IMPORTS = `
-import { joinMesh, run, sleep, waitForActor } from 'greenroom'
-import { echo, fail, inActor, jobs, name, nested, setting } from './jobs.mjs'
-`
-const PROGRAM = `${IMPORTS}
-const main = async () => console.log(await inActor('process', echo, 'one'), await inActor('thread', echo, 'two'))
-if (import.meta.main) run(main)
-`
+const JOBS = fixtureScript(new URL('fixtures/launched/jobs.ts', import.meta.url))
+const PROGRAM = withJobs(new URL('fixtures/launched/program.ts', import.meta.url))
 
 let project: string
 
@@ -44,6 +26,11 @@ beforeAll(async () => {
 }, INSTALL_MS)
 afterAll(async () => await rm(project, { recursive: true, force: true }))
 expectNothingLeft()
+
+/** A fixture that imports `jobs.mjs`. */
+function withJobs(fixture: URL): string {
+  return fixtureScript(fixture).replace('jobs.js', 'jobs.mjs')
+}
 
 async function write(files: Record<string, string>): Promise<void> {
   for (const [file, text] of Object.entries(files)) {
@@ -63,11 +50,7 @@ async function shell(line: string, variables: NodeJS.ProcessEnv = {}): Promise<s
 }
 
 test('node --watch starts actors, and restarts the program when their module changes', async () => {
-  const watched = `${IMPORTS}
-    await run(async () => {
-      console.log('answers', await inActor('process', echo, 1), await inActor('thread', echo, 2))
-      await sleep(60_000)
-    })`
+  const watched = withJobs(new URL('fixtures/launched/watched.ts', import.meta.url))
   await write({ 'watch/jobs.mjs': JOBS, 'watch/main.mjs': watched })
   const watcher = await startProgram(join(project, 'watch/main.mjs'), { nodeArgs: ['--watch'], fromModules: true })
   try {
@@ -83,23 +66,7 @@ test('node --watch starts actors, and restarts the program when their module cha
 
 describe('node:cluster', () => {
   beforeAll(async () => {
-    const program = `${IMPORTS}
-      import cluster from 'node:cluster'
-      import { once } from 'node:events'
-      if (cluster.isWorker) {
-        const options = { mesh: 'web', name: 'web' + cluster.worker.id, modules: [jobs], metrics: ':0' }
-        const mesh = await joinMesh({ ...options, ...JSON.parse(process.env.OPTIONS) }).catch((error) => error)
-        const port = mesh.actor?.addresses.find((address) => address.includes('/tcp/')).split('/p2p/')[0]
-        process.send(mesh.message ?? { port, metrics: mesh.actor.metricsUrl, child: await inActor('process', name) })
-        process.on('message', async () => { await mesh.leave?.(); process.disconnect() })
-      } else {
-        const fork = async (options) => (await once(cluster.fork({ OPTIONS: JSON.stringify(options) }), 'message'))[0]
-        const workers = await Promise.all([fork({}), fork({})])
-        const ask = async (worker) => (await waitForActor(worker)).run(name)
-        const names = await run(() => Promise.all(['web1', 'web2'].map(ask)), { mesh: 'web' })
-        console.log(JSON.stringify({ workers, names, conflict: await fork({ listen: [workers[0].port] }) }))
-        for (const worker of Object.values(cluster.workers)) worker.send('leave')
-      }`
+    const program = withJobs(new URL('fixtures/launched/cluster.ts', import.meta.url))
     await write({ 'cluster.mjs': program })
   })
 
@@ -117,16 +84,7 @@ describe('node:cluster', () => {
 })
 
 describe('pm2', () => {
-  const service = `
-    import { currentActor, expose, openNursery, run, sleep } from 'greenroom'
-    export async function work() {
-      currentActor().onExit(() => console.log('released'))
-      console.log('working')
-      await sleep(60_000)
-    }
-    expose(import.meta, { work })
-    export const main = () => run(() => openNursery((nursery) => nursery.runInActor({ name: 'a', stdio: 'prefix' }, work)))
-    if (import.meta.main) await main()`
+  const service = fixtureScript(new URL('fixtures/launched/service.ts', import.meta.url))
 
   /** Starts an app under a new daemon, waits for a text in its log, stops everything and returns the log. */
   async function logOf(name: string, start: string, awaited: RegExp): Promise<string> {
@@ -203,9 +161,7 @@ describe('vitest', () => {
       'package.json': '{ "type": "module" }',
       'vitest.config.js': `export default ${JSON.stringify({ test: { testTimeout: deadline(30_000), ...settings } })}`,
       'jobs.ts': `import { factor } from './factor.js'\n${JOBS.replace('=> value', '=> value * factor')}`,
-      'jobs.test.ts': `${IMPORTS.replace('jobs.mjs', 'jobs.js')}
-        import { expect, test } from 'vitest'
-        test.each(['process', 'thread'])('%s', async (method) => expect(await run(() => inActor(method, echo, 2))).toBe(6))`,
+      'jobs.test.ts': fixtureScript(new URL('fixtures/launched/vitest-cases.ts', import.meta.url)),
       ...files,
     }
     await write(Object.fromEntries(Object.entries(all).map(([file, text]) => [join(folder, file), text])))
@@ -237,29 +193,7 @@ describe('jest', () => {
   })
 
   test('runs actors, a named mesh and a test mesh with that option', async () => {
-    const tests = `${IMPORTS}
-      import { setTimeout as delay } from 'node:timers/promises'
-      import { currentSignal, moveOnAfter } from 'greenroom'
-      import { openTestMesh } from 'greenroom/testing'
-      const value = { list: [1], map: new Map([[1, new Date(0)]]), bytes: new Uint8Array(3) }
-      test.each(['process', 'thread'])('%s', (method) => run(async () => {
-        expect(await inActor(method, echo, value)).toEqual(value)
-        expect((await inActor(method, fail).catch((error) => error)).cause).toBeInstanceOf(RangeError)
-      }, { mesh: 'jest' }))
-      test('cancel', () => run(async () => {
-        const { cancelled } = await moveOnAfter(1, () => delay(60_000, null, { signal: currentSignal() }))
-        expect(cancelled).toBe(true)
-      }))
-      test('test mesh', async () => {
-        const mesh = await openTestMesh()
-        try {
-          const { portal } = await mesh.startActor('a', { modules: [jobs] })
-          // Node's own functions return objects from outside of jest's sandbox.
-          expect(await portal.run(echo, structuredClone(value))).toEqual(value)
-        } finally {
-          await mesh[Symbol.asyncDispose]()
-        }
-      })`
+    const tests = withJobs(new URL('fixtures/launched/jest-cases.ts', import.meta.url))
     await write({ 'esm.test.mjs': tests })
     const env = { NODE_OPTIONS: '--experimental-vm-modules' }
     const result: unknown = JSON.parse(await shell('jest --no-watchman --json --testTimeout 30000 esm.test.mjs', env))
@@ -278,8 +212,7 @@ describe('esbuild', () => {
   })
 
   test('a sub-path stays external with greenroom, and shares its runtime', async () => {
-    const program = `${IMPORTS}import { describeTree } from 'greenroom/observe'
-      console.log((await run(() => describeTree(), { name: 'bundled' })).name)`
+    const program = fixtureScript(new URL('fixtures/launched/observes.ts', import.meta.url))
     await write({ 'observes.mjs': program })
     await shell(
       'esbuild observes.mjs --bundle --platform=node --format=esm --external:greenroom --outfile=out/observes.mjs',
@@ -302,9 +235,7 @@ describe('the working directory', () => {
       '.env': 'REGION=north',
       'setup.cjs': "globalThis.preloaded = 'preloaded'",
       'data/keep': '',
-      'moves.mjs': `${IMPORTS}
-        process.chdir('data')
-        console.log(await run(() => (process.argv[2] ? inActor('thread', setting) : inActor('process', nested))))`,
+      'moves.mjs': withJobs(new URL('fixtures/launched/moves.ts', import.meta.url)),
       'moves-early.mjs':
         "process.chdir('data')\nawait import('greenroom')\nprocess.chdir('..')\nawait import('./moves.mjs')",
     })
@@ -329,15 +260,7 @@ describe('the working directory', () => {
   })
 
   test('may be removed: processes start, threads name the cure, and SIGTERM still works', async () => {
-    const program = `${IMPORTS}
-      import { rmSync } from 'node:fs'
-      rmSync(process.cwd(), { recursive: true })
-      await run(async () => {
-        console.log('runs in', (await inActor('process', nested)).trim())
-        console.log(await inActor('thread', name).catch(String))
-        process.kill(process.pid, 'SIGTERM')
-        await sleep(60_000).catch(() => new Promise((resolve) => setTimeout(resolve, 300)))
-      })`
+    const program = withJobs(new URL('fixtures/launched/removes.ts', import.meta.url))
     await write({ 'removes.mjs': program, 'release/keep': '' })
     const cwd = join(project, 'release')
     const root = await startProgram(join(project, 'removes.mjs'), { cwd, env: { PWD: cwd }, fromModules: true })

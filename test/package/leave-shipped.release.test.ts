@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { fixtureSource, fixtureScript } from '../support/fixture-source.ts'
 import { execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { isAlive } from '../support/process-watcher.ts'
 import { COMMAND } from './support/on-node.ts'
@@ -36,9 +37,7 @@ test.each(['writable', 'read-only'])(
     const recipe = randomUUID()
     await writeFiles(project, {
       'shop/package.json': '{"name":"shop","type":"module"}',
-      'shop/shop.ts': `import { expose } from 'greenroom'
-        export const price = (): number => '${recipe}'.length
-        export const shop = expose(import.meta, { price }, 'shop')`,
+      'shop/shop.ts': fixtureSource(new URL('fixtures/secret-shop.ts', import.meta.url)).replace('$RECIPE', recipe),
     })
     const folders = { XDG_RUNTIME_DIR: home, XDG_STATE_HOME: home, XDG_CONFIG_HOME: home, XDG_CACHE_HOME: home }
     const env = { ...folders, GREENROOM_MESH: 'shop', NODE_COMPILE_CACHE: undefined }
@@ -68,17 +67,7 @@ test(
     const pidFile = join(home, 'pid')
     await writeFiles(project, {
       'site/package.json': '{"name":"site","type":"module"}',
-      'site/server.js': `import { writeFileSync } from 'node:fs'
-        import { createServer } from 'node:http'
-        import { joinMesh } from 'greenroom'
-        await joinMesh()
-        process.on('SIGTERM', () => {})
-        createServer((_, response) => {
-          response.write('begun')
-          setTimeout(() => response.end(' and ended'), 8_000)
-        }).listen(process.env.PORT, '127.0.0.1')
-        setInterval(() => {}, 1_000)
-        writeFileSync(${JSON.stringify(pidFile)}, String(process.pid))`,
+      'site/server.js': fixtureScript(new URL('fixtures/slow-site.ts', import.meta.url)).replace('$PID_FILE', pidFile),
     })
     const env = { XDG_RUNTIME_DIR: home, XDG_STATE_HOME: home, XDG_CONFIG_HOME: home, GREENROOM_MESH: 'site' }
     const greenroom = async (...args: string[]): Promise<string> =>

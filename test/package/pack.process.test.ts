@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
 import type { Header } from '../../startup/bundle/installed-packages.ts'
 import { links, resolves } from '../docs/page-links.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { checkout as root, execute, INSTALL_MS, installTools, newProject, packedTarball } from '../support/installed.ts'
 import { COMMAND, describeOnNode, sceneLimit } from './support/on-node.ts'
 import { expectTelemetry, sdkPackages } from './support/opentelemetry.ts'
@@ -13,21 +14,7 @@ import { NURSERY_OUTPUT, nurseryProgram } from './support/nursery-program.ts'
 
 const tools = join(root, 'node_modules', '.bin')
 
-/** Says what a child runs, and whether the library that its modules import is the one that it runs on. */
-const where = `import { currentActor, expose, openNursery, run } from 'greenroom'
-
-export const look = () => [process.argv[1], currentActor().name === 'here']
-expose(import.meta, { look }, 'where')
-
-if (import.meta.main) {
-  await run(() =>
-    openNursery(async (nursery) => {
-      const portal = await nursery.runInActor('here', look)
-      for (const line of await portal.result()) console.log(line)
-    }),
-  )
-}
-`
+const where = fixtureScript(new URL('fixtures/where.ts', import.meta.url))
 
 /** The same names as a user with TypeScript sees them. */
 const typedUse = `import { expose, openNursery, run, waitForActor } from 'greenroom'

@@ -1,43 +1,14 @@
 import { expect, test } from 'vitest'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import type { Program } from '../support/program.ts'
 import { COMMAND, installedHosts } from './support/installed-hosts.ts'
 
 const FILES = {
-  'shop.js': `import { currentActor, expose, sleep, topic } from 'greenroom'
-export const square = (n) => n * n
-export async function sell(order) {
-  await sleep(10)
-  await topic('sold').publish(order)
-  return currentActor().name
-}
-export const shop = expose(import.meta, { square, sell })`,
-  'replica.js': `import { openNursery, run, sleep } from 'greenroom'
-import { shop } from './shop.js'
-const name = process.argv[2]
-const replica = { modules: [shop], groups: ['shop'], drainMs: 60_000 }
-if (name === 'child') await run(() => openNursery((nursery) => nursery.startActor(name, replica)), { mesh: 'routes' })
-else await run(() => sleep(600_000), { mesh: 'routes', name, ...replica })`,
-  'client.js': `import { openPool, run, service, topic } from 'greenroom'
-import { sell, shop, square } from './shop.js'
-await run(async () => {
-  console.log(String(await openPool({ modules: [shop], size: 1, on: 'far' }, (pool) => Array.fromAsync(pool.map(square, [1, 2, 3])))))
-  const [sold, orders, seen] = [await topic('sold').subscribe(), await topic('orders').subscribe(), new Set()]
-  console.log('subscribed')
-  let [sent, isOver] = [0, false]
-  orders.next().then(() => (isOver = true))
-  await Promise.all(Array.from({ length: 8 }, async () => {
-    while (!isOver) {
-      const name = await service('shop', { waitMs: 60_000 }).run(sell, sent++)
-      if (!seen.has(name)) console.log('served by ' + name)
-      seen.add(name)
-    }
-  }))
-  const once = new Set()
-  for (let i = 0; i < sent; i++) once.add((await sold.next()).value)
-  console.log('each order once: ' + (once.size === sent))
-}, { mesh: 'routes', name: 'client' })`,
+  'shop.js': fixtureScript(new URL('fixtures/patterns/shop.ts', import.meta.url)),
+  'replica.js': fixtureScript(new URL('fixtures/patterns/replica.ts', import.meta.url)),
+  'client.js': fixtureScript(new URL('fixtures/patterns/client.ts', import.meta.url)),
 }
 
 test(

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
+import { fixtureSource } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
 import { whyNoPostgres } from '../support/postgres.ts'
@@ -14,22 +15,7 @@ import { DEPLOY, Laptop, newRecipeProject, NO_TRIAL } from './support/recipes.ts
 
 const reason = whyNoNetwork() ?? whyNoPostgres()
 const NODE = '302 https://nodejs.org'
-/** Deployed as a file or in a folder, it writes to its working directory, answers no request and ignores SIGTERM. */
-const STUBBORN = `import { writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
-import { expose, onDrain } from 'greenroom'
-
-writeFileSync('written-at-start', '')
-process.on('SIGTERM', () => {})
-setInterval(() => {}, 1_000)
-const askItself = () => fetch('http://127.0.0.1:' + process.env.PORT).catch(() => {})
-createServer(() => console.log('in flight')).listen(process.env.PORT, askItself)
-
-function serve() {
-  onDrain(() => new Promise(() => {}))
-}
-expose(import.meta, { serve })
-`
+const STUBBORN = fixtureSource(new URL('fixtures/stubborn.ts', import.meta.url))
 
 describe.skipIf(reason !== undefined)(
   `the hosts of the recipes${reason === undefined ? '' : `: ${reason}`}`,

@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type Host, whyNoNetwork } from '../hosts/support/network.ts'
 import { eventually } from '../support/eventually.ts'
+import { fixtureSource } from '../support/fixture-source.ts'
 import { deadline } from '../support/headroom.ts'
 import { INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import type { Program } from '../support/program.ts'
@@ -18,25 +19,7 @@ const reason = whyNoNetwork()
 const ON_ALPHA = { host: 'alpha', node: process.versions.node, seesProject: false }
 const TREES = 'studio.kept/code/trees/*'
 
-/** Cancels its first upload when it reads a line. Its second has short timeouts. */
-const IMPATIENT = `import { once } from 'node:events'
-import { cancelScope, openNursery, openPool, run } from 'greenroom'
-import { images, logo } from './images.ts'
-
-const ms = Number(process.argv[2])
-const resize = () => Promise.all([
-  openPool({ modules: [images], on: 'alpha', size: 1, waitMs: ms }, (pool) => pool.run(logo, 64, '')),
-  openNursery((nursery) => nursery.runInActor({ name: 'once', on: 'alpha' }, logo, 64, '').then((once) => once.result()), { bootTimeoutMs: ms }),
-])
-await run(async () => {
-  const { cancelled } = await cancelScope((scope) => {
-    once(process.stdin, 'data').then(() => scope.cancel())
-    return resize()
-  })
-  console.log('cancelled: ' + cancelled)
-  console.log('resized to ' + (await resize()).map(({ size }) => size))
-})
-`
+const IMPATIENT = fixtureSource(new URL('fixtures/workspace/impatient.ts', import.meta.url))
 
 let asked = 0
 

@@ -1,26 +1,14 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { deadline } from '../support/headroom.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary } from '../support/installed.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 
 useRuntimeDir()
 
-const PROGRAM = `import { exec } from 'node:child_process'
-import { promisify } from 'node:util'
-import { batch, currentActor, expose, openNursery, run, topic } from 'greenroom'
-const news = topic('news')
-export const say = (text) => news.publish(text)
-expose(import.meta, { say })
-if (import.meta.main) await run(async () => {
-  const batches = batch(await news.subscribe(), { size: 3 })
-  for (const startMethod of ['process', 'thread'])
-    await openNursery((nursery) => nursery.runInActor({ name: 'speaker', startMethod }, say, startMethod))
-  await promisify(exec)('echo pipe | node_modules/.bin/greenroom publish --mesh news news')
-  console.log((await batches.next()).value.join())
-  console.log(await (await fetch(currentActor().metricsUrl)).text())
-}, { mesh: 'news', metrics: ':0' })`
+const PROGRAM = fixtureScript(new URL('fixtures/news.ts', import.meta.url))
 
 test(
   'the installed package carries a topic on Node 22, and counts it in metrics',

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { readProjectFile } from '../docs/sources.ts'
 import { whyNoNetwork } from '../hosts/support/network.ts'
+import { fixtureSource } from '../support/fixture-source.ts'
 import { INSTALL_MS } from '../support/installed.ts'
 import { ServiceHost, unit } from './support/host-files.ts'
 import { Laptop, newRecipeProject } from './support/recipes.ts'
@@ -20,24 +21,17 @@ const FILES = {
   'site/reads.js': "import { readFileSync } from 'node:fs'\nreadFileSync('data/prices.json')",
   'site/elsewhere.js': `${SERVER}server.listen(3001)`,
   'site/crashes.js': `${LISTENING}setTimeout(() => process.exit(1), 4_000)`,
-  'no-pg.ts': `import { run } from 'greenroom'
-import { reports } from './nightly.ts'
-await run(() => {}, { modules: [reports], store: 'postgres://shop@127.0.0.1/shop' })`,
-  'no-actor.ts': "import { reports } from './nightly.ts'\nawait reports.get('1').read()",
-  'no-replica.ts': `import { run } from 'greenroom'
-import { reports } from './nightly.ts'
-await run(() => reports.get('1').with({ timeoutMs: 500 }).read())`,
-  'held-key.ts': `import { entity, run, sleep } from 'greenroom'
-const hang = async (): Promise<void> => await sleep(60_000)
-const lots = entity(import.meta, 'lot', { hang }, { initial: () => 0 })
-await run(() => lots.get('7').with({ timeoutMs: 500 }).run(hang), { modules: [lots], store: 'memory:' })`,
-  'no-worker.ts': `import { openPool, run } from 'greenroom'
-import { classifier } from './model.ts'
-await run(() => openPool({ modules: [classifier], on: { where: { tags: ['gpu'] } }, waitMs: 500 }, () => {}))`,
-  'no-guard.ts': `import { expose, openNursery, run } from 'greenroom'
-function work(): void {}
-expose(import.meta, { work })
-await run(() => openNursery((nursery) => nursery.runInActor('worker', work)))`,
+  'no-pg.ts': besideRecipes(new URL('fixtures/mistakes/no-pg.ts', import.meta.url)),
+  'no-actor.ts': besideRecipes(new URL('fixtures/mistakes/no-actor.ts', import.meta.url)),
+  'no-replica.ts': besideRecipes(new URL('fixtures/mistakes/no-replica.ts', import.meta.url)),
+  'held-key.ts': besideRecipes(new URL('fixtures/mistakes/held-key.ts', import.meta.url)),
+  'no-worker.ts': besideRecipes(new URL('fixtures/mistakes/no-worker.ts', import.meta.url)),
+  'no-guard.ts': besideRecipes(new URL('fixtures/mistakes/no-guard.ts', import.meta.url)),
+}
+
+/** A fixture for the project's folder, which has the files of all recipes. */
+function besideRecipes(fixture: URL): string {
+  return fixtureSource(fixture).replaceAll(/'[./]+examples\/recipes\/[\w-]+/g, "'.")
 }
 
 function quotedMessages(): string[] {

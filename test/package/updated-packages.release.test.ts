@@ -16,20 +16,10 @@ import {
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { eventually as eventuallyWithin } from '../support/eventually.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { execute, INSTALL_MS, newProject, nodeBinary, shellEnvironment } from '../support/installed.ts'
 
-/** Prints how the updated code was loaded in the program, a process and a thread. */
-const PROGRAM = `import { expose, openNursery, run } from 'greenroom'
-export const how = () => (globalThis.updatedAt.includes('/packages-') ? 'linked' : 'node')
-expose(import.meta, { how })
-const inActor = (startMethod) =>
-  openNursery(async (nursery) => (await nursery.runInActor({ name: startMethod, startMethod }, how)).result())
-if (import.meta.main)
-  await run(async () => {
-    if (process.env.HOLD) await process.stdin.toArray()
-    console.log(how(), await inActor('process'), await inActor('thread'))
-  })
-`
+const PROGRAM = fixtureScript(new URL('fixtures/how-loaded.ts', import.meta.url))
 const LINKER = 'node_modules/greenroom/dist/boot/link.mjs'
 const [LINKED, BY_NODE] = ['linked linked linked\n', 'node node node\n']
 

@@ -1,8 +1,10 @@
 import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import type { UpReport } from '../../cli/commands/up.ts'
 import { eventually } from '../support/eventually.ts'
+import { fixtureScript, fixtureSource } from '../support/fixture-source.ts'
 import { deadline } from '../support/headroom.ts'
 import { checkout, execute, INSTALL_MS, newProject } from '../support/installed.ts'
 import { startProgram } from '../support/program.ts'
@@ -20,8 +22,7 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
   beforeAll(async () => {
     project = await newProject()
     for (const file of ['examples/scene.ts', 'examples/failing.ts', 'test/package/fixtures/windows.ts']) {
-      const source = readFileSync(join(checkout, file), 'utf8')
-      writeFileSync(join(project, basename(file)), source.replace(/'[./]+index\.ts'/, "'greenroom'"))
+      writeFileSync(join(project, basename(file)), fixtureSource(pathToFileURL(join(checkout, file))))
     }
     wine = new Wine(project)
     await wine.install()
@@ -110,18 +111,9 @@ describe.runIf(hasWine)('the installed package on node.exe (needs Wine on x64)',
   })
 
   test('does not stop another program that has the pid of a former peer', async () => {
-    const bystander = `
-      import { execFileSync } from 'node:child_process'
-      import { writeFileSync } from 'node:fs'
-      import { tmpdir } from 'node:os'
-      import { residentRootOf } from 'greenroom'
-      await residentRootOf('stale')
-      const lock = (process.env.XDG_RUNTIME_DIR || tmpdir()) + '/greenroom-user/stale/host-peer.json'
-      writeFileSync(lock, JSON.stringify({ pid: process.pid, startedAt: '1' }))
-      execFileSync(process.execPath, ['${CLI}', 'leave', '--mesh', 'stale'])
-      console.log('still running')`
+    const bystander = fixtureScript(new URL('fixtures/bystander.ts', import.meta.url))
     writeFileSync(join(project, 'bystander.js'), bystander)
-    expect(await wine.run('bystander.js')).toBe('still running')
+    expect(await wine.run('bystander.js', CLI)).toBe('still running')
   })
 
   test('joins a Linux peer by invitation, calls it and is called by it', async () => {

@@ -4,28 +4,12 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
+import { fixtureScript } from '../support/fixture-source.ts'
 import { execute, INSTALL_MS, installTools, npm, packedTarball } from '../support/installed.ts'
 import { useRuntimeDir } from '../support/runtime-dir.ts'
 
-const SHOP = `import { doubled } from '@studio/sums'
-import { entity, expose } from 'greenroom'
-export const price = (cents) => doubled(cents)
-export const shop = expose(import.meta, { price }, 'shop')
-export const add = (self, cents) => (self.state.total += cents)
-export const till = entity(import.meta, 'till', { add }, { initial: () => ({ total: 0 }) })
-`
-const MAIN = `import { openNursery, recordHistory, run } from 'greenroom'
-import { add, price, shop, till } from './shop.js'
-await run(async () => {
-  await openNursery(async (nursery) => {
-    for (const how of [{}, { startMethod: 'thread' }, { on: 'rex' }])
-      console.log(await (await nursery.startActor('shop', { modules: [shop], ...how })).run(price, 21))
-    nursery.cancel()
-  })
-  console.log(await till.get('main').run(add, 5))
-  await recordHistory('sold')
-}, { mesh: 'studio', history: true, modules: [till] })
-`
+const SHOP = fixtureScript(new URL('fixtures/yarn/shop.ts', import.meta.url))
+const MAIN = fixtureScript(new URL('fixtures/yarn/main.ts', import.meta.url))
 
 describe.each(['pnp', 'node-modules'])('a Yarn monorepo with the linker %s', (nodeLinker) => {
   const runtime = useRuntimeDir()

@@ -1,4 +1,4 @@
-import { createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createWriteStream, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable, Writable } from 'node:stream'
@@ -112,21 +112,7 @@ test('what a program leaves running ends with it', async () => {
 test.each(['process', 'thread'])(
   'the program and its descendants end when their actor (%s) is killed',
   async (start) => {
-    const file = join(newFolder(), 'main.mjs')
-    writeFileSync(
-      file,
-      `import { expose, openNursery, run, runProcess } from '${new URL('../../../index.ts', import.meta.url).href}'
-    export async function work() {
-      const stdout = (text) => { console.log('pids', text.trim()); setTimeout(() => ${start === 'thread' ? 'process.exit(1)' : "process.kill(process.pid, 'SIGKILL')"}, 100) }
-      await runProcess('sh', ['-c', ${JSON.stringify(FAMILY)}], { stdout })
-    }
-    expose(import.meta, { work }, 'worker')
-    if (import.meta.main) await run(async () => {
-      await openNursery((nursery) => nursery.runInActor('worker', work)).catch(() => console.log('it has died'))
-      await new Promise((resolve) => process.stdin.resume().on('end', resolve))
-    }, { startMethod: '${start}' })`,
-    )
-    const program = await startProgram(file)
+    const program = await startProgram(new URL('fixtures/dying-actor.ts', import.meta.url), { args: [start, FAMILY] })
     const pids = pidsIn((await program.waitForLine(/pids/)).replace(/.*pids /, ''))
     await program.waitForLine('it has died')
     await eventually('they have ended', () => !pids.some(isAlive), 10_000)

@@ -4,9 +4,10 @@ import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fixtureScript } from '../../support/fixture-source.ts'
 import { execute, newProject, shellEnvironment } from '../../support/installed.ts'
 import { type Postgres, startPostgres } from '../../support/postgres.ts'
-import { ROOT_PROGRAM, type RootCommands, SHOP_SOURCE } from './many-roots-project.ts'
+import type { RootCommands } from './root-commands.ts'
 import { type Host, makeNetwork, type Network } from './network.ts'
 
 /** The options of `greenroom up --allow-code`. */
@@ -96,8 +97,8 @@ export class ManyRoots implements AsyncDisposable {
     const project = await newProject({ manifest: { name: 'shop', type: 'module' }, packages: ['pg@8.23.1'] })
     const home = mkdtempSync(join(tmpdir(), 'greenroom-roots-'))
     for (const folder of [project, home]) stack.defer(() => rmSync(folder, { recursive: true, force: true }))
-    writeFileSync(join(project, 'root.js'), ROOT_PROGRAM)
-    writeFileSync(join(project, 'shop.js'), SHOP_SOURCE)
+    writeFileSync(join(project, 'root.js'), fixtureScript(new URL('../fixtures/many-roots/root.ts', import.meta.url)))
+    writeFileSync(join(project, 'shop.js'), fixtureScript(new URL('../fixtures/many-roots/shop.ts', import.meta.url)))
     writeFileSync(join(home, 'secret'), 'ab'.repeat(32), { mode: 0o600 })
     const network = stack.use(makeNetwork(hosts))
     const database = stack.use(await startPostgres({ address: ROUTER, namespace: network.router, fsync: false }))

@@ -28,7 +28,7 @@ export interface Host {
   traffic(): Traffic
 }
 
-export interface Traffic {
+interface Traffic {
   readonly sentBytes: number
   readonly receivedBytes: number
   readonly sentPackets: number

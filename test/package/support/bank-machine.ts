@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { DeploymentRow } from '../../../deploy/status/deployment-rows.ts'
 import { type Command, type Ran, startInProcess } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
+import { fixtureScript, withComputedImport } from '../../support/fixture-source.ts'
 import { type Program, startProgram } from '../../support/program.ts'
 import type { Build } from './builds.ts'
 
@@ -15,47 +16,8 @@ const POLL_MS = 500
 /** Other subcommands of this build run in the test's process, which spares a start. */
 const NEEDS_PROCESS = new Set(['run', 'up'])
 
-/** Accounts with every kind of stored row, and a function that tells which code runs on which release. */
-const bank = (edition: string): string => `
-const { currentActor, entity, expose, readVitals } = greenroom
-
-export async function about() {
-  return { edition: '${edition}', release: (await readVitals()).versions.greenroom }
-}
-export function deposit(self, cents) {
-  self.state.cents += cents
-  return self.state.cents
-}
-export function annotate(self) {
-  self.state.notes = new Map([[new Date(1e12), [2n ** 70n, -0, new Uint8Array([0, 255]), 'é😀']]])
-}
-export function read(self) {
-  return process.getBuiltinModule('node:util').inspect(self.state, { depth: null, breakLength: Infinity, compact: true })
-}
-export function servedBy() {
-  return currentActor().name
-}
-export function depositLater(self, ms, cents) {
-  self.setTimer('later', ms, bonus, cents)
-}
-/** Fails, and so stays in the store, while the member has FAULTY set. */
-export function bonus(self, cents) {
-  if (process.env.FAULTY) throw new Error('no bonus yet')
-  deposit(self, cents)
-}
-export function sendBonus(self, to, cents) {
-  self.send(accounts.get(to), bonus, cents)
-}
-/** The inner call commits even if this one then fails. */
-export async function forward(self, to, cents) {
-  const result = await accounts.get(to).run(deposit, cents)
-  if (process.env.FAULTY) throw new Error('failed after the inner call')
-  return result
-}
-const functions = { deposit, annotate, read, servedBy, depositLater, bonus, sendBonus, forward }
-export const accounts = entity(import.meta, 'account', functions, { initial: () => ({ cents: 0 }) })
-export const bank = expose(import.meta, { about }, 'bank')
-`
+const bank = (edition: string): string =>
+  fixtureScript(new URL('../fixtures/bank/bank.ts', import.meta.url)).replace('$EDITION', edition)
 
 /** A machine of the mesh `studio` with one build installed, and a project that has `bank.js`. Run one command at a time. */
 export class BankMachine {
@@ -96,11 +58,8 @@ export class BankMachine {
 
   writeBank(edition: string): void {
     // Sources differ by host, and a computed import is not shipped.
-    const header =
-      this.#build.library === 'greenroom'
-        ? "import * as greenroom from 'greenroom'"
-        : 'const greenroom = await import(process.env.BANK_LIBRARY)'
-    this.write('bank.js', header + bank(edition))
+    const isInstalled = this.#build.library === 'greenroom'
+    this.write('bank.js', isInstalled ? bank(edition) : withComputedImport(bank(edition), 'process.env.BANK_LIBRARY'))
   }
 
   /** Starts a file of the project, or the command. */

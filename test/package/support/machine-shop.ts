@@ -2,36 +2,13 @@
 import { cpSync, linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
+import { fixtureScript } from '../../support/fixture-source.ts'
 import { execute, newProject } from '../../support/installed.ts'
 import type { Datacentre } from './systemd-machines.ts'
 
-const SERVER = `import { createServer } from 'node:http'
-import { hostname } from 'node:os'
-import { joinMesh } from 'greenroom'
-import edition from './edition.js'
-import { add, logs } from './logs.js'
-
-async function answer({ method, url }) {
-  const [, key, id] = url.split('/')
-  if (key === 'healthz') return await logs.get(key).with({ timeoutMs: 3_000 }).read().then(() => 'ok')
-  if (key === 'token') return process.env.TOKEN
-  if (method === 'GET') return JSON.stringify((await logs.get(key).read()).ids)
-  await logs.get(key).run(add, Number(id))
-  return hostname() + ' ' + edition
-}
-
-await joinMesh({ modules: [logs] })
-console.log('an ordinary line')
-console.error('a line on stderr')
-createServer((request, response) => {
-  request.resume()
-  answer(request).then((text) => response.end(text), (error) => response.writeHead(503).end(String(error)))
-}).listen(process.env.PORT)
-`
-const LOGS = `import { entity } from 'greenroom'
-export function add(self, id) { self.state.ids.push(id) }
-export const logs = entity(import.meta, 'log', { add }, { initial: () => ({ ids: [] }) })
-`
+const SERVER = fixtureScript(new URL('../fixtures/machine-shop/server.ts', import.meta.url))
+const EDITION = fixtureScript(new URL('../fixtures/machine-shop/edition.ts', import.meta.url))
+const LOGS = fixtureScript(new URL('../fixtures/machine-shop/logs.ts', import.meta.url))
 
 /** Returns the project's folder. The machines find Node, and two builds named `first` and `second`, in /media/shared. */
 export async function prepareShop({ shared }: Datacentre): Promise<string> {
@@ -55,5 +32,5 @@ export async function prepareShop({ shared }: Datacentre): Promise<string> {
 }
 
 export function writeEdition(project: string, edition: string): void {
-  writeFileSync(join(project, 'edition.js'), `export default '${edition}'\n`)
+  writeFileSync(join(project, 'edition.js'), EDITION.replace('$EDITION', edition))
 }

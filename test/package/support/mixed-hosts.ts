@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { REPLACE_AFTER_MS, WAIT_SCALE_VARIABLE } from '../../../deploy/waits.ts'
+import { fixtureScript } from '../../support/fixture-source.ts'
 import { BankMachine, poll } from './bank-machine.ts'
 import type { Build } from './builds.ts'
 
@@ -15,15 +16,10 @@ export const TAKEOVER_MS: number = WAIT_SCALE * REPLACE_AFTER_MS + QUIET_MS
 
 export const EVERYWHERE: readonly string[] = ['--on', 'name=*']
 
-/** Notes each start in the host's working directory. It crashes on one host, well after it is ready. */
-const till = (edition: string, crashesOn: string): string => `
-import { appendFileSync } from 'node:fs'
-import { expose } from 'greenroom'
-appendFileSync('starts.txt', '${edition} ')
-if (process.env.HOST_NAME === '${crashesOn}') setTimeout(() => { throw new Error('the till is jammed') }, 3000)
-export const edition = () => '${edition}'
-expose(import.meta, { edition }, 'till')
-`
+const till = (edition: string, crashesOn: string): string =>
+  fixtureScript(new URL('../fixtures/till.ts', import.meta.url))
+    .replaceAll('$EDITION', edition)
+    .replace('$CRASHES_ON', crashesOn)
 
 interface Host {
   readonly machine: BankMachine

@@ -1,6 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { fixtureScript } from '../../support/fixture-source.ts'
 import { deadline } from '../../support/headroom.ts'
 import { checkout as root, execute, INSTALL_MS, nodeBinary } from '../../support/installed.ts'
 import { NURSERY_OUTPUT, nurseryProgram } from './nursery-program.ts'
@@ -10,52 +11,9 @@ export const COMMAND = 'node_modules/greenroom/dist/cli/index.js'
 /** The longest that the scene may take, in milliseconds. */
 export const sceneLimit = { timeout: deadline(45_000) }
 
-/** A test of a user's own, without a test runner. */
-const ownTest = `import { currentActor, expose } from 'greenroom'
-import { fakeClock, openTestMesh, watchLeftovers } from 'greenroom/testing'
+const ownTest = fixtureScript(new URL('../fixtures/own-test.ts', import.meta.url))
 
-export const hi = () => \`Hi my name is \${currentActor().name}\`
-const film = expose(import.meta, { hi }, 'film')
-
-const expectNothingLeft = watchLeftovers()
-{
-  const mesh = await openTestMesh()
-  const clock = fakeClock()
-  await clock.advance(1_000)
-  const frank = await mesh.startActor('frank', { modules: [film] })
-  console.log(await frank.portal.run(hi), clock.now())
-  clock[Symbol.dispose]()
-  await mesh[Symbol.asyncDispose]()
-}
-await expectNothingLeft()
-`
-
-/** Prints the names of the sub-paths that are not those of the main entry, in a root and in its child. */
-const subPaths = `import { createRequire } from 'node:module'
-import { describeTree } from 'greenroom/observe'
-import * as main from 'greenroom'
-
-export async function compare() {
-  const differing = []
-  for (const path of ['greenroom/observe', 'greenroom/admin', 'greenroom/store'])
-    for (const loaded of [await import(path), createRequire(import.meta.url)(path)])
-      differing.push(...Object.keys(loaded).filter((name) => loaded[name] !== main[name]))
-  return \`\${(await describeTree()).name}: \${differing.join(' ')}\`
-}
-main.expose(import.meta, { compare }, 'paths')
-
-if (import.meta.main) {
-  await main.run(() =>
-    main.openNursery(async (nursery) => {
-      console.log(await compare())
-      console.log(await (await nursery.runInActor('child', compare)).result())
-      const { storeContract } = await import('greenroom/store')
-      const [law] = await storeContract(() => () => ({ id: 'not valid', [Symbol.asyncDispose]() {} }))
-      await law.check().catch((error) => console.log(error.code))
-    }),
-  )
-}
-`
+const subPaths = fixtureScript(new URL('../fixtures/sub-paths.ts', import.meta.url))
 
 /** Defines the tests that hold on every supported Node. @param project returns a folder with the package installed */
 export function describeOnNode(version: string, project: () => string): void {

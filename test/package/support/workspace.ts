@@ -2,38 +2,12 @@
 import { mkdir, mkdtemp, realpath, rename, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { fixtureSource } from '../../support/fixture-source.ts'
 import { execute, installTools, newProject, npm, packedTarball } from '../../support/installed.ts'
 
-const IMAGES = `import { existsSync, readFileSync } from 'node:fs'
-import { scaled } from '@studio/sizes'
-import { expose } from 'greenroom'
-import sharp from 'sharp'
-import { z } from 'zod'
+const IMAGES = fixtureSource(new URL('../fixtures/workspace/images.ts', import.meta.url))
 
-export async function logo(width: unknown, project: string) {
-  const picture = sharp(readFileSync(new URL('data/logo.svg', import.meta.url)))
-  const { info } = await picture.resize(scaled(z.number().parse(width))).png().toBuffer({ resolveWithObject: true })
-  const where = { host: process.env.TEST_HOST, node: process.versions.node, seesProject: existsSync(project) }
-  return { size: info.width + 'x' + info.height, ...where }
-}
-export const images = expose(import.meta, { logo })
-`
-
-/** Keeps a pool on the host that it is given, and prints the outcome for each width that it reads. */
-const MAIN = `import { createInterface } from 'node:readline'
-import { inspect } from 'node:util'
-import { openPool, run } from 'greenroom'
-import { images, logo } from './images.ts'
-
-const [on, waitMs = '30000'] = process.argv.slice(2)
-await run(() => openPool({ modules: [images], on: on.split(','), size: 2, waitMs: Number(waitMs) }, async (pool) => {
-  for await (const line of createInterface({ input: process.stdin })) {
-    const [id, width] = JSON.parse(line)
-    const failed = (error) => ({ error: inspect(error) })
-    console.log(JSON.stringify({ id, ...(await pool.run(logo, width, import.meta.filename).catch(failed)) }))
-  }
-}))
-`
+const MAIN = fixtureSource(new URL('../fixtures/workspace/main.ts', import.meta.url))
 
 /** The sibling's source. It throws at line 2, column 24. */
 export const sizes = (factor: number): string => `export function scaled(width: number): number {

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect, onTestFinished } from 'vitest'
 import { TRIAL_LEASE_MS } from '../../../../deploy/waits.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { fixtureScript } from '../../../support/fixture-source.ts'
 import type { Program } from '../../../support/program.ts'
 import { STEP_MS } from '../code-hosts.ts'
 import { Faults } from './faults.ts'
@@ -26,19 +27,7 @@ const STEADY_MS = 12_000
 const DOUBT_MS = FLEET_WAIT_SCALE * TRIAL_LEASE_MS + 5_000
 const POLL_MS = 1_000
 
-/** Prints each answer. Calls may fail, because hosts are killed and services undeployed. */
-const CLIENT = `import { run, service, sleep } from 'greenroom'
-
-async function keepCalling(name) {
-  const members = service(name).with({ timeoutMs: 3000 })
-  for (;;) {
-    console.log(name, await members.call(name + '#describe').catch((error) => 'failed: ' + error.code))
-    await sleep(40)
-  }
-}
-
-await run(() => Promise.all(['everywhere', 'pair'].map(keepCalling)))
-`
+const CLIENT = fixtureScript(new URL('../../fixtures/traced/client.ts', import.meta.url))
 
 /** One more host accepts code but lacks the tag, so it must never run anything. */
 async function startFleet({ hosts, rounds }: FaultRun): Promise<Fleet> {

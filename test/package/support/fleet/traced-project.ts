@@ -1,12 +1,11 @@
 // A project whose processes record themselves, so that a test need not trust what greenroom says of them.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fixtureScript } from '../../../support/fixture-source.ts'
 import { writeFiles } from '../workspace.ts'
 import type { Fleet } from './fleet.ts'
 
 export const TRIAL_MS = 3_000
-/** After a release is ready, and well before its trial ends. */
-const CRASH_MS = 2_200
 
 export type Form = 'file' | 'folder'
 export type Flaw = 'throws at the start' | 'crashes after seconds' | 'crashes on the second host'
@@ -21,13 +20,7 @@ export interface Start {
   readonly at: number
 }
 
-const SERVER = `import { createServer } from 'node:http'
-import { joinMesh } from 'greenroom'
-import { about, describe } from './service.js'
-
-await joinMesh({ modules: [about] })
-createServer((request, response) => response.end(describe())).listen(process.env.PORT)
-`
+const SERVER = fixtureScript(new URL('../../fixtures/traced/server.ts', import.meta.url))
 
 export class TracedProject {
   readonly name: string
@@ -75,27 +68,9 @@ export class TracedProject {
   }
 
   #source(edition: number): string {
-    return `import { appendFileSync, readFileSync } from 'node:fs'
-import { expose } from 'greenroom'
-
-const edition = ${edition}
-const host = process.env.TEST_HOST
-const shared = (file) => ${JSON.stringify(this.#shared)} + '/' + file
-const start = { edition, variable: Number(process.env.EDITION), host, pid: process.pid, at: Date.now() }
-appendFileSync(shared('starts'), JSON.stringify(start) + '\\n')
-
-const starts = readFileSync(shared('starts'), 'utf8').split('\\n').slice(0, -1).map((line) => JSON.parse(line))
-const [, secondHost] = new Set(starts.filter((one) => one.edition === edition).map((one) => one.host))
-const flaw = readFileSync(shared('flaw-' + edition), 'utf8')
-function crash() {
-  throw new Error('edition ' + edition + ' ' + flaw)
-}
-if (flaw === 'throws at the start') crash()
-if (flaw === 'crashes after seconds') setTimeout(crash, ${CRASH_MS})
-if (flaw === 'crashes on the second host' && host === secondHost) setTimeout(crash, ${CRASH_MS})
-
-export const describe = () => 'edition ' + edition + ' on ' + host
-export const about = expose(import.meta, { describe }, '${this.name}')
-`
+    return fixtureScript(new URL('../../fixtures/traced/service.ts', import.meta.url))
+      .replace('$EDITION', String(edition))
+      .replace('$SHARED', this.#shared)
+      .replace('$NAME', this.name)
   }
 }

@@ -1,0 +1,26 @@
+/** What a root has seen of its work. */
+interface Work {
+  readonly calls: number
+  /** The messages of the calls that have failed. */
+  readonly failures: readonly string[]
+  readonly received: number
+  readonly missed: number
+}
+
+/** What a root can be told to do. */
+export interface RootCommands {
+  /** Waits until its registry has exactly these roots. */
+  untilRoots(names: readonly string[]): void
+  /** The names of the roots that have ever left its registry. */
+  removed(): string[]
+  subscribe(topic: string): void
+  publish(topic: string): void
+  /** Waits until it has received this many messages in all, or was told of their loss. */
+  untilReceived(count: number): void
+  /** Calls the service and an entity now, and then once in each period. */
+  startCalls(periodMs: number): void
+  stopCalls(): void
+  work(): Work
+  /** The CPU time of its process so far, in milliseconds. */
+  cpuMs(): number
+}
