@@ -17,6 +17,9 @@ const NEEDS_OWN_PROCESS = [
 /** A process never returns to real mesh time, so such files share only with each other. */
 const SKIPS_MESH_TIME = /\bfakeClock\(\{ mesh: true/
 
+/** As in `declare('order', …)`, whose function may pass the word on as the name of a kind. */
+const FIRST_ARGUMENT = /(?<![.\w])\w+\(\s*'([\w-]+)'/g
+
 const RELATIVE_IMPORT = /(?:^import (?!type )[^']*|^export [^'=(]* from |\bimport\()'(\.[^']+\.ts)'/gm
 
 interface TestModule {
@@ -25,6 +28,8 @@ interface TestModule {
   readonly computesKind: boolean
   /** Such as `namespace shop`. */
   readonly names: readonly string[]
+  /** The names that it may pass to a module that computes a kind. */
+  readonly passedNames: readonly string[]
   /** The paths of the fixtures, support files and examples that it imports. */
   readonly imports: readonly string[]
 }
@@ -32,7 +37,7 @@ interface TestModule {
 interface Group {
   readonly files: string[]
   readonly skipsMeshTime: boolean
-  /** Computed names cannot be checked here. So these few files share only with each other, and must use distinct names. */
+  /** Computed names can only be guessed, so these few files share only with each other. */
   readonly computesKind: boolean
   /** The module that registers each name. */
   readonly owners: Map<string, TestModule>
@@ -63,10 +68,7 @@ function groupFor(modules: readonly TestModule[], groups: Group[]): Group {
   const skipsMeshTime = modules.some((module) => module.skipsMeshTime)
   const computesKind = modules.some((module) => module.computesKind)
   const fitting = groups.find(
-    (group) =>
-      group.skipsMeshTime === skipsMeshTime &&
-      group.computesKind === computesKind &&
-      !modules.some((module) => clashes(module, group)),
+    (group) => group.skipsMeshTime === skipsMeshTime && group.computesKind === computesKind && !clashes(modules, group),
   )
   if (fitting !== undefined) return fitting
   const group: Group = { files: [], skipsMeshTime, computesKind, owners: new Map() }
@@ -74,13 +76,21 @@ function groupFor(modules: readonly TestModule[], groups: Group[]): Group {
   return group
 }
 
-function clashes(module: TestModule, { owners }: Group): boolean {
-  return module.names.some((name) => owners.has(name) && owners.get(name) !== module)
+function clashes(modules: readonly TestModule[], { owners }: Group): boolean {
+  return ownersIn(modules).some(([name, module]) => owners.has(name) && owners.get(name) !== module)
+}
+
+/** Each name that a file's modules may register, with its module. */
+function ownersIn(modules: readonly TestModule[]): (readonly [string, TestModule])[] {
+  const passed = modules.flatMap((module) => module.passedNames)
+  return modules.flatMap((module) =>
+    module.names.concat(module.computesKind ? passed : []).map((name) => [name, module] as const),
+  )
 }
 
 function addFile(group: Group, file: string, modules: readonly TestModule[]): void {
   group.files.push(file)
-  for (const module of modules) for (const name of module.names) group.owners.set(name, module)
+  for (const [name, module] of ownersIn(modules)) group.owners.set(name, module)
 }
 
 /** The file, and all that it imports apart from the library. */
@@ -105,6 +115,7 @@ function readModule(path: string, folder: string): TestModule {
     skipsMeshTime: SKIPS_MESH_TIME.test(text),
     computesKind,
     names,
+    passedNames: [...text.matchAll(FIRST_ARGUMENT)].map(([, word]) => `namespace ${word}`),
     imports,
   }
 }

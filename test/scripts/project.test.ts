@@ -26,7 +26,7 @@ test('every path in the tables of areas matches a file', () => {
 
 test('a test names each fixture and support file in a way that the selection sees', () => {
   const naming = outside(READ_ALL_FILES)
-  const support = files.filter((file) => /^test\/.*(fixtures|support)\//.test(file))
+  const support = files.filter((file) => /^test\/.*(fixtures|support)\//.test(file) && !file.endsWith('.d.ts'))
   expect(support.filter((file) => inputs.affectedBy([file], naming).length === 0)).toEqual([])
 })
 

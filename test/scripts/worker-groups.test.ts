@@ -71,3 +71,14 @@ test('files that compute the name of a kind share only with each other', () => {
   })
   expect(shared).toEqual([['test/a.test.ts', 'test/c.test.ts'], ['test/b.test.ts']])
 })
+
+test('a name that is passed to a module that computes a kind clashes like any other', () => {
+  const declaring = `import './support.ts'\n${call('declare', "'job'")}`
+  const { shared } = groupsOf({
+    'support.ts': call('workflow', 'import.meta, name, order'),
+    'a.test.ts': declaring,
+    'b.test.ts': `import './support.ts'\n${call('entity', "import.meta, 'job', { add }")}`,
+    'c.test.ts': declaring,
+  })
+  expect(shared).toEqual([['test/a.test.ts', 'test/c.test.ts'], ['test/b.test.ts']])
+})
