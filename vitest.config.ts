@@ -56,7 +56,12 @@ function projectsOf(tier: Tier, files: string[]): TestProjectInlineConfiguration
     { name: `${tier}-isolated`, include: isolated, isolate: true, ...together },
     ...shared
       .toReversed()
-      .map((include, index) => ({ name: `${tier}-shared-${index + 1}`, include, isolate: false, ...together })),
+      .map((include, index) => ({
+        name: `${tier}-shared-${String(index + 1).padStart(2, '0')}`,
+        include,
+        isolate: false,
+        ...together,
+      })),
     { name: `${tier}-alone`, include: alone, isolate: true, ...afterwards },
   ]
   return projects.filter(({ include }) => include.length > 0).map((test) => ({ extends: true, test }))
