@@ -220,8 +220,7 @@ test('output is read from the laptop, also live and after a crash, and the last 
   await using alpha = await up('alpha')
   const flag = JSON.stringify(join(studio.folder, 'broken'))
   const top = `if ((await import('node:fs')).existsSync(${flag})) { console.error('no stock'); throw new Error('closed') }`
-  const log = `(await import(String('${new URL('../../index.ts', import.meta.url).href}'))).currentActor().log`
-  const serve = `console.log('open'); console.error('x'.repeat(1e4)); ${log}.warn('low\\non change')`
+  const serve = `console.log('open'); console.error('x'.repeat(1e4)); currentActor().log.warn('low\\non change')`
   await deploy(0, studio.project.write('one', { top, serve }), '--on', 'alpha', '--main', 'serve')
   const { stdout } = await command(0, 'logs', 'shop')
   expect(stdout).toMatch(/INFO +shop \(\w{8}\) stdout: open/)
