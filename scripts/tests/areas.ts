@@ -126,7 +126,7 @@ export function isSource(path: string): boolean {
 
 /** The first area that lists this source. A `feature.ts` is in none, because every actor runs it at its start. */
 export function areaOfSource(path: string): Area | undefined {
-  if (path.endsWith('/feature.ts')) return undefined
+  if (path.endsWith('feature.ts')) return undefined
   return Object.values(AREAS).find(({ sources = [] }) => sources.some((source) => path.startsWith(source)))
 }
 
