@@ -54,14 +54,12 @@ function projectsOf(tier: Tier, files: string[]): TestProjectInlineConfiguration
   const projects = [
     { name: `${tier}-early`, include: long, isolate: true, ...together },
     { name: `${tier}-isolated`, include: isolated, isolate: true, ...together },
-    ...shared
-      .toReversed()
-      .map((include, index) => ({
-        name: `${tier}-shared-${String(index + 1).padStart(2, '0')}`,
-        include,
-        isolate: false,
-        ...together,
-      })),
+    ...shared.toReversed().map((include, index) => ({
+      name: `${tier}-shared-${String(index + 1).padStart(2, '0')}`,
+      include,
+      isolate: false,
+      ...together,
+    })),
     { name: `${tier}-alone`, include: alone, isolate: true, ...afterwards },
   ]
   return projects.filter(({ include }) => include.length > 0).map((test) => ({ extends: true, test }))
