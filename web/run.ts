@@ -1,4 +1,5 @@
 import { awaitResult } from '../durable/client/await-result.ts'
+import { throughOutages } from '../durable/kind/outages.ts'
 import { type Emitted, EmittedFilter, FOLLOW, type RunState, untilEnded } from '../durable/kind/run-state.ts'
 import { Condition } from '../node/async/condition.ts'
 import { ActorDied, InvalidArgument } from '../node/errors/errors.ts'
@@ -10,7 +11,7 @@ import { CallScope } from '../rpc/caller/call-scope.ts'
 import { EntityAttempts } from './entity-attempts.ts'
 import { PageEntity } from './entity.ts'
 import type { MeshParts } from './mesh-parts.ts'
-import type { WebEntityOptions, WebPortal, WebRun, WebStore } from './types.ts'
+import type { WebEntity, WebEntityOptions, WebPortal, WebRun, WebStore } from './types.ts'
 
 type Options = Pick<WebEntityOptions, 'signal'>
 
@@ -47,7 +48,7 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
   }
 
   async result(): Promise<Result> {
-    return await awaitResult(this, (signal) => this.#row.with({ signal }).watch())
+    return await awaitResult(this, (signal) => this.#watch(this.#row.with({ signal })))
   }
 
   async read(): Promise<RunState<Result>> {
@@ -55,7 +56,7 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
   }
 
   async *watch(): AsyncGenerator<RunState<Result>, void> {
-    yield* untilEnded(this.#row.watch())
+    yield* untilEnded(this.#watch(this.#row))
   }
 
   store(): WebStore<RunState<Result>> {
@@ -98,6 +99,17 @@ export class PageRun<Args extends unknown[], Result> implements WebRun<Args, Res
   with(options: Options): WebRun<Args, Result> {
     const layered = layerOptions(this.#options, readOptions('run.with', options, { signal: option.signal }))
     return new PageRun(this.#parts, this.workflow, this.key, layered)
+  }
+
+  async *#watch(row: WebEntity<RunState<Result>>): AsyncGenerator<RunState<Result>, void> {
+    const scope = new CallScope(this.#parts.session.scope, new CancelScope(), this.#options, 'watching a run')
+    try {
+      yield* throughOutages(scope, () => row.watch())
+    } catch (error) {
+      throw scope.explain(error)
+    } finally {
+      scope.close()
+    }
   }
 
   async #call(name: string, args: readonly unknown[]): Promise<boolean> {

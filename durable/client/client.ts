@@ -17,6 +17,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import { isQuery } from '../kind/address.ts'
 import type { EntityCallOptions } from '../kind/entity-types.ts'
 import {
+  type CallingStep,
   type CallOrder,
   ENTITY_CALL_MS,
   type Envelope,
@@ -47,6 +48,16 @@ interface Target {
   readonly kind: string
   readonly key: string
   readonly path: string
+}
+
+interface CallRequest {
+  readonly name: string
+  readonly args: readonly unknown[]
+  /** The function or step that makes the call. */
+  readonly parent: Turn | undefined
+  /** Its idempotency id. */
+  readonly id: string | undefined
+  readonly step: CallingStep | undefined
 }
 
 interface Watched {
@@ -82,12 +93,26 @@ export class EntityClient {
     this.directory = new ReplicaDirectory(runtime)
   }
 
-  async run({ kind, key, path }: Target, name: string, args: readonly unknown[], options: Options): Promise<unknown> {
+  run(target: Target, name: string, args: readonly unknown[], options: Options): Promise<unknown> {
+    const parent = Turn.current()
+    const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(target.path, name, args))
+    const requests = parent?.of.step
+    const step = id === undefined ? undefined : requests?.noteCall(target.path, name, id)
+    const call = (): Promise<unknown> => this.#call(target, { name, args, parent, id, step }, options)
+    return requests === undefined ? call() : requests.outlast(call, id !== undefined && mayWait(options))
+  }
+
+  read(kind: string, key: string, options: Options): Promise<unknown> {
+    const requests = Turn.current()?.of.step
+    const read = (): Promise<unknown> => this.#readAnyRelease(kind, key, options)
+    return requests === undefined ? read() : requests.outlast(read, mayWait(options))
+  }
+
+  async #call({ kind, key, path }: Target, request: CallRequest, options: Options): Promise<unknown> {
+    const { name, args, parent } = request
     const { signals, timeoutMs = ENTITY_CALL_MS } = options
     const functionId = `${kind}#${name}`
-    const parent = Turn.current()
     const chain = parent?.chainTo(path) ?? []
-    const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(path, name, args))
     const callId = newId()
     const replicas = this.directory.replicasOf(kind)
     // The error of a nested call may reach a guest or a user, who must not learn which keys a function calls.
@@ -107,8 +132,7 @@ export class EntityClient {
       for (;;) {
         const replica = attempts.nextNow() ?? (await attempts.next())
         if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
-        const idExpires = options.id === undefined ? (parent?.of.lastRun ?? 0) : expires - timeoutMs + IDEMPOTENT_MS
-        const withId = id === undefined ? null : ([id, Math.max(expires, Math.ceil(idExpires))] as const)
+        const withId = idOfEnvelope(request, options, expires)
         const fields = [key, callId, round, expires, isRepeat, withId, chain] as const
         const envelope: Envelope = order === undefined ? fields : [...fields, order]
         order &&= [order[0], order[1], order[2], false]
@@ -130,6 +154,7 @@ export class EntityClient {
         }
         if (isAnswer(reply)) {
           if (reply[1] === true && options.id === undefined) parent?.skipped.push(functionId)
+          if (reply[1] === false && options.id === undefined) parent?.of.step?.warnOfOtherCall(functionId)
           return reply[0]
         }
         if (reply?.code === 'SPENT') {
@@ -154,7 +179,7 @@ export class EntityClient {
     }
   }
 
-  async read(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
+  async #readAnyRelease(kind: string, key: string, { signals, timeoutMs = ENTITY_CALL_MS }: Options): Promise<unknown> {
     const scope = new CallScope(currentScope(), NEVER, { signals, timeoutMs }, `reading an entity '${kind}'`)
     scope.key = key
     try {
@@ -319,4 +344,19 @@ export class EntityClient {
     const open = (portal: Member['portal']): AsyncIterable<unknown> => portal.stream(functionId, [argument()])
     return streamFromReplicas(this.directory.replicasOf(kind), { functionId, key, open }, scope)
   }
+}
+
+/** Whether a step's request may wait for the end of an outage. One with a limit of its own may not. */
+function mayWait({ timeoutMs, signals }: Options): boolean {
+  return timeoutMs === undefined && signals.length === 0
+}
+
+/** @param expires when the receipt of the call's round does */
+function idOfEnvelope({ id, parent, step }: CallRequest, options: Options, expires: number): Envelope[5] {
+  if (id === undefined) return null
+  const sentAt = expires - (options.timeoutMs ?? ENTITY_CALL_MS)
+  const wanted = options.id === undefined ? parent!.of.lastRun : sentAt + IDEMPOTENT_MS
+  // The parent may have begun before the clock was set back.
+  const idExpires = Math.max(expires, Math.ceil(Math.min(wanted, sentAt + 2 * IDEMPOTENT_MS)))
+  return step === undefined ? [id, idExpires] : [id, idExpires, step]
 }

@@ -5,6 +5,7 @@ import type { Member } from '../../patterns/service/member.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { decode } from '../../rpc/codec/codec.ts'
+import { throughOutages } from '../kind/outages.ts'
 import { type Emitted, EmittedFilter, FOLLOW } from '../kind/run-state.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
 import type { EncodedEmitted } from '../workflow/emissions.ts'
@@ -30,7 +31,9 @@ export async function* followRun(
   const filter = new EmittedFilter()
   drain?.participants.add(participant)
   try {
-    for await (const item of streamFromReplicas(replicas, { functionId, key, open }, scope)) {
+    for await (const item of throughOutages(scope, () =>
+      streamFromReplicas(replicas, { functionId, key, open }, scope),
+    )) {
       if (item === null) return yield null
       const emitted = item as EncodedEmitted
       if (filter.isNew(emitted)) yield { ...emitted, value: decode(emitted.value) }

@@ -1,5 +1,6 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Drain } from '../../nursery/runtime/drain.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
@@ -8,6 +9,7 @@ import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import type { EntityRequest } from '../kind/entity-options.ts'
 import type { Self } from '../kind/entity-types.ts'
 import { Kind, KIND } from '../kind/kind.ts'
+import { throughOutages } from '../kind/outages.ts'
 import type { TypedWorkflow } from '../kind/page-types.ts'
 import type { EntityFilter, EntityQuery } from '../kind/query-types.ts'
 import { isQueueKey } from '../kind/run-names.ts'
@@ -148,15 +150,15 @@ class RunHandle implements WorkflowRun {
   }
 
   async result(): Promise<unknown> {
-    return await awaitResult(this, (signal) => this.#row.with({ signal }).watch())
+    return await awaitResult(this, (signal) => throughOutages(currentScope(), () => this.#row.with({ signal }).watch()))
   }
 
   async read(): Promise<RunState> {
     return await this.#row.read()
   }
 
-  watch(): AsyncGenerator<RunState, void> {
-    return untilEnded(this.#row.watch())
+  async *watch(): AsyncGenerator<RunState, void> {
+    yield* untilEnded(throughOutages(currentScope(), () => this.#row.watch()))
   }
 
   async *follow(): AsyncGenerator<Emitted, void> {

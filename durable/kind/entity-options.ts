@@ -118,7 +118,7 @@ export type EntityMigration<Name extends PropertyKey = string> =
  * A healthy mesh runs each attempt once, also during a deploy. These events use an attempt:
  *
  * - The replica crashes.
- * - The replica is blocked, frozen or cut off. Silence proves no death, so the attempt stays with it until `timeoutMs`
+ * - The replica is blocked, frozen or cut off from its store. Silence proves no death, so the attempt stays with it until `timeoutMs`
  *   and 10 s more have passed, or for 5 minutes of silence. It can still commit later, unless `otherwise` or another
  *   attempt has begun.
  * - The function ignores its timeout. It is abandoned 1 s later, and may go on running beside the next attempt, but

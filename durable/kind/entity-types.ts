@@ -241,7 +241,7 @@ export interface EntityKind<State, Listed = any, Fields = AnyFields> extends Exp
    *
    * - backups, exports, standbys' logs, and your own logs and history, which records the prefix or key of each
    *   `erase()`;
-   * - copies in other entities, in the results of their calls, and in sends to them;
+   * - copies in other entities and runs, in the results of their calls, and in sends to them;
    * - the key and the id of each recent call, until its receipt expires: about 24 hours for a call with an id;
    * - old versions in the database's files, until it reuses the space or you run `vacuum full` (PostgreSQL) or `vacuum`
    *   (SQLite);

@@ -40,6 +40,9 @@ export type CallOrder = readonly [
   isNew: boolean,
 ]
 
+/** The step that makes a call. `place` counts its attempt's calls of the same function and key, from 1. */
+export type CallingStep = readonly [workflow: string, key: string, runId: string, stepId: string, place: number]
+
 /** The first argument of a call that its caller has routed. */
 export type Envelope = readonly [
   key: string,
@@ -51,8 +54,8 @@ export type Envelope = readonly [
   expires: number,
   /** Whether an earlier attempt of the round may have committed, or still may. */
   isRepeat: boolean,
-  /** An idempotency id, and when its receipt may be purged. */
-  id: readonly [id: string, expires: number] | null,
+  /** An idempotency id, and when its receipt may be purged. Releases before 0.6.0 ignore `step`. */
+  id: readonly [id: string, expires: number, step?: CallingStep] | null,
   /** The paths that the calls above this one hold. */
   chain: readonly string[],
   /** Only for a page's call, which has an `id` too. */
@@ -95,8 +98,11 @@ export interface Refusal {
   readonly purged?: number
 }
 
-/** A result, or an item of a stream. `isEarlier` marks the result of a nested call that an earlier run has made. */
-type Answer<T> = readonly [value: T, isEarlier?: true]
+/**
+ * A result, or an item of a stream. `isEarlier` is true for a nested call that an earlier run has made. It is false for a
+ * step's call in whose place an earlier attempt has made another.
+ */
+type Answer<T> = readonly [value: T, isEarlier?: boolean]
 
 export type Reply<T = unknown> = Answer<T> | Refusal
 
@@ -134,7 +140,8 @@ export function checkEnvelope(sent: readonly unknown[]): asserts sent is Envelop
     Number.isSafeInteger(round) &&
     Number.isSafeInteger(expires) &&
     typeof isRepeat === 'boolean' &&
-    (id === null || (Array.isArray(id) && Number.isSafeInteger(id[1]))) &&
+    (id === null ||
+      (Array.isArray(id) && Number.isSafeInteger(id[1]) && (id[2] === undefined || isCallingStep(id[2])))) &&
     Array.isArray(chain) &&
     chain.length <= MAX_NESTED_CALLS &&
     chain.every((path) => typeof path === 'string') &&
@@ -146,6 +153,12 @@ export function isCallOrder(sent: unknown): sent is CallOrder {
   const [token, after, closes, isNew] = Array.isArray(sent) ? (sent as unknown[]) : []
   const isClosing = Array.isArray(closes) && closes.length <= MAX_CLOSED_CALLS && Array.from(closes).every(isToken)
   return isToken(token) && (after === null || isToken(after)) && isClosing && typeof isNew === 'boolean'
+}
+
+function isCallingStep(sent: unknown): boolean {
+  const [workflow, , runId, stepId, place] = Array.isArray(sent) ? (sent as unknown[]) : []
+  const isWorkflow = typeof workflow === 'string' && /^[\w.-]{1,64}$/.test(workflow)
+  return isWorkflow && isToken(runId) && isToken(stepId) && Number.isSafeInteger(place)
 }
 
 function isToken(sent: unknown): boolean {

@@ -8,7 +8,7 @@ export const FOLLOW = '$follow'
  * - `queued`: it waits for its workflow's `limits`.
  * - `running`: a replica runs its function, or is about to.
  * - `waiting`: it waits for a time, a signal, its children or a step's next attempt.
- * - `stuck`: no replica has code that fits it, or it keeps crashing its replica.
+ * - `stuck`: no replica has code that fits it, or it keeps crashing its replica or catching its cancel.
  * - `done`: its function has returned.
  * - `failed`: its function has thrown, or its arguments were refused.
  * - `cancelled`: a cancel or a kill has ended it.

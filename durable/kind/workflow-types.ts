@@ -23,6 +23,10 @@ export interface Flow {
    * unfinished one can, so give its `id` to the outside world as an idempotency key. Its `currentSignal()` also aborts when it has
    * succeeded, so that nothing outlives it.
    *
+   * Its calls to entities commit once if each attempt passes the same arguments or the same `id`. That holds for as long as
+   * the step can run again. It holds for 24 hours for an entity in another store, and for the nested calls of a call that has
+   * failed. During an outage of the store its calls wait, unless they have `timeoutMs`, `signal` or `fresh`.
+   *
    * @throws the error of its last attempt, with its class if `registerError` knows that
    * @throws LimitExceeded if the result has over 1,000,000 bytes
    * @example
@@ -40,7 +44,7 @@ export interface Flow {
   /**
    * Waits like `sleep` for the next signal of this name, and returns its value. Signals that came earlier are kept in order.
    *
-   * @throws DeadlineExceeded after `timeoutMs`, which has no limit by default
+   * @throws DeadlineExceeded after `timeoutMs`, which has no limit by default. A signal that comes later is kept for the next `receive`.
    */
   receive<Value = unknown>(name: string, options?: { readonly timeoutMs?: number | undefined }): Promise<Value>
   /**
@@ -69,7 +73,7 @@ export interface Flow {
 export interface FlowStep {
   /** The same in each attempt of this step, and different for every other step and run. Up to 64 letters, digits, `-` and `_`. */
   readonly id: string
-  /** From 1. It also counts attempts that a crash or a stop may have interrupted. */
+  /** From 1. It also counts attempts that a crash, a stop or an outage may have interrupted. */
   readonly attempt: number
   /** Shows a value, such as a token, to those who `follow` the run. Nothing is stored. */
   readonly emit: (value: unknown) => void
@@ -77,7 +81,7 @@ export interface FlowStep {
 
 /** How a step is retried. */
 export interface StepRetry {
-  /** The number of attempts, the first included. An error and a timeout each use one, but a crash does not. Default: 3. */
+  /** The number of attempts, the first included. An error and a timeout each use one, but a crash and an outage of the store do not. Default: 3. */
   readonly attempts?: number | undefined
   /** Milliseconds for each attempt, up to 24 hours. Default: 1 hour. */
   readonly timeoutMs?: number | undefined
@@ -190,26 +194,26 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any> {
   /**
    * Stores a signal for `flow.receive`, also before the start. Returns false if the run has ended.
    *
-   * @throws RemoteActorError whose cause is `LimitExceeded`, if 10,000 signals are unread
+   * @throws RemoteActorError whose cause is `LimitExceeded`, if 10,000 signals are unread and the run does not wait for this one
    */
   signal(name: string, value?: unknown): Promise<boolean>
   /**
    * Cancels the run and its children, and does not wait for their clean-up. Returns false if the run is not open.
    *
-   * A host that is frozen or cut off loses its runs after 30 seconds, and can delay a cancel on the other hosts by a
+   * A host that is frozen or cut off from the store loses its runs after 30 seconds, and can delay a cancel on the other hosts by a
    * few. One that is cut off aborts its own steps before then. A step on a frozen host can still act after its block
    * has ended, but it cannot commit.
    */
   cancel(): Promise<boolean>
   /**
-   * Waits for the run's end, and returns its result. A cancel point.
+   * Waits for the run's end, also through an outage of the store, and returns its result. A cancel point.
    *
    * @throws the run's error, or `Cancelled`
    * @throws GreenroomError `NO_SUCH_RUN` if the key is not started within 30 s, or is erased
    */
   result(): Promise<Result>
   read(): Promise<RunState<Result>>
-  /** Yields the state, and again when it changes, until the run has ended. A slow reader skips to the newest. */
+  /** Yields the state, and again when it changes, until the run has ended. A slow reader skips to the newest. After an outage of the store, the last state may come again. */
   watch(): AsyncGenerator<RunState<Result>, void>
   /**
    * Yields what the run's steps `emit`, from the start of the current attempt, until the run has ended.

@@ -22,8 +22,9 @@ const AHEAD_MARGIN_MS = 60_000
 export class Purger {
   readonly #store: Store
   readonly #owner: string
-  /** The store's `purged`, as last read or set here. */
+  /** The store's `purged`, as last read, and as it was after the last purge. */
   #purged = 0
+  #purgedAtLastStep: number | undefined
 
   /** @param owner this replica's peer id */
   constructor(store: Store, owner: string) {
@@ -50,6 +51,7 @@ export class Purger {
 
   /** Runs until the scope is cancelled. */
   start(scope: CancelScope): void {
+    this.#purgedAtLastStep = this.#purged
     const task = storeTask(scope, 'purging old receipts', PURGE_EVERY_MS, async () => {
       await this.#purgeOnce(scope)
       return PURGE_EVERY_MS
@@ -58,15 +60,19 @@ export class Purger {
   }
 
   async #purgeOnce(scope: CancelScope): Promise<void> {
-    const before = this.#purged
     await this.read()
-    if (!this.#isAhead()) return await this.#purgeUpTo(Math.floor(wallTime()) - PURGE_AFTER_MS, scope)
-    if (this.#purged !== before) return
+    if (!this.#isAhead()) await this.#purgeUpTo(Math.floor(wallTime()) - PURGE_AFTER_MS, scope)
+    else if (this.#purged === this.#purgedAtLastStep) await this.#stepAhead(scope)
+    // The clock may be set back at any moment. New receipts must then count from this purge.
+    await this.read()
+    this.#purgedAtLastStep = this.#purged
+  }
+
+  async #stepAhead(scope: CancelScope): Promise<void> {
     const next = this.#purged + PURGE_STEP_MS
     // `purged` rises only to a receipt that exists.
     await tryMark(this.#store, this.#owner, next)
     await this.#purgeUpTo(next, scope)
-    this.#purged = next
   }
 
   async #purgeUpTo(time: number, scope: CancelScope): Promise<void> {

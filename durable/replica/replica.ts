@@ -3,7 +3,7 @@ import { MAX_GROUPS } from '../../discovery/records/metadata.ts'
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../node/errors/errors.ts'
+import { describeError, GreenroomError, InvalidArgument, LimitExceeded, showActor } from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
@@ -58,6 +58,8 @@ import { ReplicaStore } from './replica-store.ts'
 const MAX_EXPIRY_MS = 3 * IDEMPOTENT_MS
 /** A stopping replica's wait for its last commit, and for the records of its last attempts. */
 const LAST_COMMIT_MS = ABANDON_AT_STOP_MS + 300
+/** Its wait for the deletion of its heartbeat. */
+const LAST_HEARTBEAT_MS = 200
 /** The refusals that a repeat would meet too. */
 const FAILURES: ReadonlySet<Refusal['code']> = new Set(['STORE_FAILED', 'CLOSED', 'NOT_ALLOWED'])
 
@@ -112,7 +114,7 @@ export class Replica {
     const { store } = replicaStore
     this.#runtime = runtime
     this.#directory = directory
-    this.#liveness = new Liveness(runtime, directory)
+    this.#liveness = new Liveness(runtime, directory, store)
     this.#replicaStore = replicaStore
     this.#store = store
     this.#schedulers = schedulers
@@ -124,9 +126,9 @@ export class Replica {
     )
     this.#calls = new Calls({
       store,
-      committed: (write) => {
+      committed: (write, sentAt) => {
         // A hold changes only the revision.
-        if (write.rev !== write.base && !isMarked(write.rev)) this.#noteCommit(write)
+        if (write.rev !== write.base && !isMarked(write.rev)) this.#noteCommit(write, sentAt)
         this.#timers.followCommit(write)
       },
       checkTarget: (kind) => this.#requireSameStore(kind),
@@ -156,6 +158,7 @@ export class Replica {
     runtime.atEnd(async () => {
       const last = [this.#calls.commits.idle(), this.#timers.idle(), this.#untilRunsIdle()]
       await waitAtMost(LAST_COMMIT_MS, Promise.all(last))
+      await waitAtMost(LAST_HEARTBEAT_MS, this.#endHeartbeat())
       await store[Symbol.asyncDispose]()
     })
   }
@@ -190,7 +193,7 @@ export class Replica {
         await this.#untilRunsIdle()
       },
     })
-    this.#liveness.start()
+    this.#liveness.mesh.start()
     this.#timers.start()
     this.#runs?.start()
     for (const upkeep of this.#upkeeps.values()) upkeep.noteJoined()
@@ -204,8 +207,8 @@ export class Replica {
     const { key, user, lastRun, isRepeat, receipt } = call
     noteServedKey(key)
     const { purger } = this.#replicaStore
-    if (lastRun > purger.now() + MAX_EXPIRY_MS)
-      throw new InvalidArgument(`the caller's clock is days ahead of that of ${this.#runtime.self.name}: correct one`)
+    const unreadable = lastRun > purger.now() + MAX_EXPIRY_MS ? await this.#checkLateExpiry(lastRun) : undefined
+    if (unreadable !== undefined) return unreadable
     const { counts, mismatch } = this.#served.get(kind.name)!
     counts.called(key)
     try {
@@ -405,17 +408,25 @@ export class Replica {
       notices: this.#notices,
       upkeeps: new Map(workflows.map(({ name }) => [name, this.#upkeeps.get(name)!])),
       now: () => this.#replicaStore.clock.now(),
-      hasStore: () => this.#replicaStore.problem === undefined,
     })
     await this.#runs.checkOnTrial()
+  }
+
+  async #endHeartbeat(): Promise<void> {
+    try {
+      await this.#liveness.heartbeat.close()
+    } catch (error) {
+      // Other replicas find it silent, and delete it.
+      areaLog('store').debug(`this replica's heartbeat stays in the store: ${describeError(error)}`)
+    }
   }
 
   async #untilRunsIdle(): Promise<void> {
     await this.#runs?.drivers.untilIdle()
   }
 
-  #noteCommit(write: StoreWrite): void {
-    const isMinor = this.#runs?.noteCommit(write) === 'running'
+  #noteCommit(write: StoreWrite, sentAt: number): void {
+    const isMinor = this.#runs?.noteCommit(write, sentAt) === 'running'
     if (isMinor) this.#watches.noteCommitSoon(write.path)
     else this.#watches.noteCommit(write.path)
   }
@@ -461,6 +472,22 @@ export class Replica {
     if (!clock.isInDoubt) return undefined
     clock.wake()
     return { code: 'UNAVAILABLE', message: `the clock of the store ${this.#store.location} has not been read yet` }
+  }
+
+  /**
+   * Checks an expiry that is days ahead. It is right if a wrong clock has purged that far since this replica last looked.
+   * Returns a refusal if the store cannot be read.
+   *
+   * @throws InvalidArgument
+   */
+  async #checkLateExpiry(expires: number): Promise<Refusal | undefined> {
+    const { purger } = this.#replicaStore
+    const refusal = await untilCancelled(
+      currentScope(),
+      purger.read().then(() => undefined, storeRefusal),
+    )
+    if (refusal !== undefined || expires <= purger.now() + MAX_EXPIRY_MS) return refusal
+    throw new InvalidArgument(`the caller's clock is days ahead of that of ${this.#runtime.self.name}: correct one`)
   }
 
   #requireSameStore(kind: string): void {

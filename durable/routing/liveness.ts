@@ -1,10 +1,24 @@
-import type { ActorRecord } from '../../discovery/records/record.ts'
+// Judges whether other replicas are still at work on their timers and runs. See docs/internals/liveness.md.
 import { wallTime } from '../../node/scopes/clock.ts'
+import { isRunning, pidScope } from '../../node/system/platform.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { kinds } from '../kind/kind.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { STORE_PAGE } from '../store/format.ts'
+import { MAX_CLOCK_OFFSET_MS } from '../store/store-clock.ts'
+import type { Store, StoredRow } from '../store/store.ts'
 import type { TimerClaim } from '../store/timer-status.ts'
+import {
+  type Beat,
+  Heartbeat,
+  HEARTBEAT_MS,
+  HEARTBEAT_PREFIX,
+  heartbeatPath,
+  heartbeatWrite,
+  LATE_MS,
+} from './heartbeat.ts'
+import { MeshLiveness } from './mesh-liveness.ts'
 import type { ReplicaDirectory } from './replica-directory.ts'
-import type { ReplicaId } from './replica-id.ts'
+import { ownReplicaId, type ReplicaId } from './replica-id.ts'
 
 /** A living replica has this long after an attempt's timeout to record its failure. @limit Internal */
 const CLAIM_GRACE_MS = 10_000
@@ -15,130 +29,150 @@ const MAX_SILENT_ATTEMPT_MS = 300_000
 const MAX_SILENT_HOLD_MS = 15_000
 /** A silent replica keeps its runs for this long. Its running steps then begin again elsewhere. @limit Internal */
 export const DRIVER_SILENCE_MS = 30_000
-/**
- * A replica aborts its steps after it has known for this long that it is cut off. With the time that it takes to notice, that
- * is less than DRIVER_SILENCE_MS.
- * @limit Internal
- */
+/** A replica aborts its steps when its heartbeat has been late for this long, which is before it loses them. @limit Internal */
 export const CUT_OFF_MS = 15_000
-/** A new replica can claim work before gossip has brought its record. Others wait this long for it. @limit Internal */
-const NEW_REPLICA_MS = 10_000
-/** A replica that nobody has asked about for this long may have answered in between. */
-const FORGET_SILENCE_MS = 10_000
+/** A gap between two reads counts as at most this much silence. It may have been an outage, in which nobody could write. */
+const MAX_COUNTED_GAP_MS = 3_000
+/** An old heartbeat counts as this much silence when it is first read. That leaves its writer time to return from an outage. */
+const OLD_BEAT_SILENCE_MS = 20_000
 
-/** A replica whose root was declared dead, which proves only that it was silent. `at` is by `performance.now()`. */
-interface Loss {
-  readonly record: ActorRecord
-  readonly at: number
+/** Another replica's heartbeat, as it was last read. */
+interface Seen {
+  readonly rev: number
+  readonly beat: Beat
+  /** For how long this replica has seen it unchanged. It is `Infinity` if its process has exited. */
+  readonly silentMs: number
 }
 
-/** Judges whether other replicas may still be at work on their timers and runs. */
+/** A replica is judged by its heartbeat in the store. One that has none, as of release 0.5.0, is judged by the mesh. */
 export class Liveness {
+  readonly heartbeat: Heartbeat
+  readonly mesh: MeshLiveness
   readonly #runtime: ActorRuntime
-  readonly #directory: ReplicaDirectory
-  /** By peer id. */
-  readonly #losses = new Map<string, Loss>()
-  /** By peer id, in the time of `performance.now()`. */
-  readonly #silences = new Map<string, { readonly since: number; readonly askedAt: number }>()
+  readonly #store: Store
+  /** By path. */
+  #seen = new Map<string, Seen>()
+  /** By `performance.now()`. */
+  #readAt = -Infinity
+  #lastRead: Promise<unknown> | undefined
+  #nextRead: Promise<void> | undefined
 
-  constructor(runtime: ActorRuntime, directory: ReplicaDirectory) {
+  constructor(runtime: ActorRuntime, directory: ReplicaDirectory, store: Store) {
+    this.heartbeat = new Heartbeat(runtime, store)
+    this.mesh = new MeshLiveness(runtime, directory, MAX_SILENT_ATTEMPT_MS)
     this.#runtime = runtime
-    this.#directory = directory
+    this.#store = store
   }
 
-  start(): void {
-    const unlisten = this.#runtime.discovery.onEvent((event) => {
-      if (event.type === 'down' && event.record.modules.some((name) => kinds.has(name))) this.#noteEnd(event.record)
-    })
-    this.#runtime.atEnd(unlisten)
+  /** The other replicas that had a heartbeat at the last read. */
+  get others(): ReplicaId[] {
+    return Array.from(this.#seen.values(), ({ beat }) => beat.replica)
   }
 
-  /** Whether a timer must be left to the replica that has claimed it. */
-  keepsAttempt(kind: string, claim: TimerClaim): boolean {
-    return this.#silenceOfClaim(kind, claim) < MAX_SILENT_ATTEMPT_MS
+  /** Whether any of them was at work then, and is not in this mesh now: a second program, or the other side of a split. */
+  get hasOutsiders(): boolean {
+    const { registry } = this.#runtime.discovery.state
+    const isOutside = ({ replica, root }: Beat): boolean =>
+      registry.get(replica.peerId) === undefined && !this.mesh.hasEnded(replica, root)
+    return this.#seen.values().some(({ beat, silentMs }) => silentMs < LATE_MS && isOutside(beat))
   }
 
-  /** Whether the other calls and timers of a key must wait for the attempt that holds it. */
-  keepsKey(kind: string, claim: TimerClaim): boolean {
-    return this.#silenceOfClaim(kind, claim) < MAX_SILENT_HOLD_MS
+  /** Whether a timer must be left to the replica that has claimed it. @throws StoreFailed */
+  async keepsAttempt(kind: string, claim: TimerClaim): Promise<boolean> {
+    return !hasTimedOut(claim) && (await this.#wasHeardWithin(MAX_SILENT_ATTEMPT_MS, kind, claim))
   }
 
-  /** The replicas of a kind that were lost in the last `ms`, and may still be running. */
-  lostWithin(kind: string, ms: number): ActorRecord[] {
-    const since = performance.now() - Math.min(ms, MAX_SILENT_ATTEMPT_MS)
-    const recent = [...this.#losses.values()].filter((loss) => loss.at > since && this.#mayLive(loss.record))
-    return recent.map(({ record }) => record).filter(({ modules }) => modules.includes(kind))
+  /** Whether the other calls and timers of a key must wait for the attempt that holds it. @throws StoreFailed */
+  async keepsKey(kind: string, claim: TimerClaim): Promise<boolean> {
+    return !hasTimedOut(claim) && (await this.#wasHeardWithin(MAX_SILENT_HOLD_MS, kind, claim))
+  }
+
+  /** Whether a run must be left to its driver. @throws StoreFailed */
+  async keepsRun(workflow: string, driver: ReplicaId): Promise<boolean> {
+    return await this.#wasHeardWithin(DRIVER_SILENCE_MS, workflow, driver)
   }
 
   /**
-   * Probes another replica, and returns the milliseconds for which it has been silent or without its store. Returns
-   * `Infinity` if it has surely ended, and for this actor, whose callers ask only about work that it no longer has.
+   * The milliseconds for which another replica has been silent, or `Infinity` if it has ended. This is only a suspicion,
+   * because it goes by the last read.
    */
-  silenceOf(kind: string, { peerId, inc }: ReplicaId): number {
-    const { self, discovery } = this.#runtime
-    if (peerId === self.id) return Infinity
-    if (discovery.state.registry.get(peerId)?.inc === inc)
-      return this.#isFit(kind, peerId) ? this.#noteAnswer(peerId) : this.#noteSilence(peerId, performance.now())
-    const loss = this.#losses.get(peerId)
-    if (loss?.record.inc === inc) return this.#mayLive(loss.record) ? this.#noteSilence(peerId, loss.at) : Infinity
-    if (!this.#mayBeNew(peerId, inc)) return Infinity
-    const unknownMs = this.#noteSilence(peerId, performance.now())
-    return unknownMs < NEW_REPLICA_MS ? unknownMs : Infinity
+  silenceOf(kind: string, replica: ReplicaId): number {
+    const seen = this.#seen.get(heartbeatPath(replica))
+    if (seen === undefined) return this.mesh.silenceOf(kind, replica)
+    if (this.mesh.hasEnded(replica, seen.beat.root)) return Infinity
+    if (seen.silentMs < LATE_MS) return 0
+    // Its keys must move too, so that their runs have a replica that checks them.
+    this.mesh.probe(kind, replica)
+    return seen.silentMs
   }
 
-  /** Like {@link silenceOf}, but also `Infinity` once the attempt has timed out. */
-  #silenceOfClaim(kind: string, claim: TimerClaim): number {
-    return wallTime() > claim.until + CLAIM_GRACE_MS ? Infinity : this.silenceOf(kind, claim)
+  /** Reads all heartbeats. Callers share a read, but only one that begins after their call. @throws StoreFailed */
+  read(): Promise<void> {
+    // The callers of the last read have got its error.
+    this.#nextRead ??= Promise.allSettled([this.#lastRead]).then(async () => {
+      this.#lastRead = this.#nextRead
+      this.#nextRead = undefined
+      await this.#readNow()
+    })
+    return this.#nextRead
   }
 
-  /** Whether a replica that is neither visible nor lost may only be too new to be visible. */
-  #mayBeNew(peerId: string, inc: number): boolean {
-    const { registry } = this.#runtime.discovery.state
-    if ((registry.tombstone(peerId)?.inc ?? -1) >= inc) return false
-    const record = registry.stored(peerId)?.record
-    // Its record has arrived, and is hidden because its parent has ended or its root is taken for dead.
-    if (record !== undefined && record.inc >= inc) return record.inc === inc && this.#mayLive(record)
-    // One that is older than this tree is left from before a restart, which must not wait for it.
-    const root = registry.get(this.#runtime.root)
-    return root !== undefined && inc >= root.inc
+  /** A replica loses work only by a read that is newer than the caller's knowledge of that work. */
+  async #wasHeardWithin(ms: number, kind: string, replica: ReplicaId): Promise<boolean> {
+    const isOutdated = performance.now() - this.#readAt > HEARTBEAT_MS
+    if (isOutdated || this.silenceOf(kind, replica) >= ms) await this.read()
+    return this.silenceOf(kind, replica) < ms
   }
 
-  #isFit(kind: string, peerId: string): boolean {
-    const replicas = this.#directory.replicasOf(kind)
-    const replica = replicas.router.members.select().find(({ record }) => record.peerId === peerId)
-    // A draining replica has left its groups, and finishes its attempts.
-    if (replica === undefined) return true
-    replicas.probe(replica)
-    return replicas.candidates('').includes(replica)
+  async #readNow(): Promise<void> {
+    // Silence counts only while this replica can write. On a full disk, reads work and no heartbeat does.
+    if (this.#seen.values().some((seen) => this.#isInDoubt(seen))) await this.heartbeat.ensure()
+    const gapMs = Math.min(MAX_COUNTED_GAP_MS, performance.now() - this.#readAt)
+    const rows = await this.#listOthers()
+    this.#readAt = performance.now()
+    this.#seen = new Map(rows.map((row) => [row.path, see(row, this.#seen.get(row.path), gapMs)]))
+    await this.#deleteAbandoned()
   }
 
-  #noteAnswer(peerId: string): number {
-    this.#silences.delete(peerId)
-    return 0
+  #isInDoubt({ beat, silentMs }: Seen): boolean {
+    return silentMs >= LATE_MS && silentMs < DRIVER_SILENCE_MS && !this.mesh.hasEnded(beat.replica, beat.root)
   }
 
-  /** Returns how long the silence has lasted. */
-  #noteSilence(peerId: string, knownSince: number): number {
-    const now = performance.now()
-    for (const [id, { askedAt }] of this.#silences) if (now - askedAt > FORGET_SILENCE_MS) this.#silences.delete(id)
-    const since = Math.min(knownSince, this.#silences.get(peerId)?.since ?? now)
-    this.#silences.set(peerId, { since, askedAt: now })
-    return now - since
+  async #listOthers(): Promise<StoredRow[]> {
+    const ownPath = heartbeatPath(ownReplicaId(this.#runtime))
+    const rows: StoredRow[] = []
+    for (;;) {
+      const page = await this.#store.list(HEARTBEAT_PREFIX, rows.at(-1)?.path)
+      if (page.length === 0) return rows.filter(({ path }) => path !== ownPath)
+      rows.push(...page)
+    }
   }
 
-  /** Records whether a replica that has gone down is lost. One that has left, or whose parent has seen it exit, is not lost. */
-  #noteEnd(record: ActorRecord): void {
-    const now = performance.now()
-    for (const [id, { at }] of this.#losses) if (now - at > MAX_SILENT_ATTEMPT_MS) this.#losses.delete(id)
-    const isLost = this.#runtime.discovery.state.registry.tombstone(record.root)?.state === 'dead'
-    if (isLost) this.#losses.set(record.peerId, { record, at: now })
-    else this.#losses.delete(record.peerId)
+  /** Deletes the heartbeats that killed replicas have left, once they protect no work. */
+  async #deleteAbandoned(): Promise<void> {
+    const abandoned = this.#seen
+      .entries()
+      .filter(
+        ([, { beat, silentMs }]) => Math.min(silentMs, Math.abs(Date.now() - beat.at)) > 2 * MAX_SILENT_ATTEMPT_MS,
+      )
+    const deletions = Array.from(abandoned.take(STORE_PAGE), ([path, { rev }]) => heartbeatWrite(path, rev))
+    if (deletions.length > 0) await this.#store.commit(deletions)
   }
+}
 
-  /** Whether a replica's root is only taken for dead. A root that has returned, left, or been seen to exit has settled the question. */
-  #mayLive({ root }: ActorRecord): boolean {
-    const { registry, exitedRoots } = this.#runtime.discovery.state
-    const tombstone = registry.tombstone(root)
-    return tombstone?.state === 'dead' && exitedRoots.get(root) !== tombstone.inc
-  }
+/** Compares a heartbeat with the read before, which was `gapMs` ago. */
+function see({ rev, state }: StoredRow, before: Seen | undefined, gapMs: number): Seen {
+  const beat = decode(state) as Beat
+  if (hasExited(beat.process)) return { rev, beat, silentMs: Infinity }
+  if (before !== undefined) return { rev, beat, silentMs: rev === before.rev ? before.silentMs + gapMs : 0 }
+  const isOld = Date.now() - beat.at > 2 * MAX_CLOCK_OFFSET_MS + OLD_BEAT_SILENCE_MS
+  return { rev, beat, silentMs: isOld ? OLD_BEAT_SILENCE_MS : 0 }
+}
+
+function hasExited({ scope, pid, startedAt }: Beat['process']): boolean {
+  return scope === pidScope() && !isRunning(pid, startedAt)
+}
+
+function hasTimedOut({ until }: TimerClaim): boolean {
+  return wallTime() > until + CLAIM_GRACE_MS
 }

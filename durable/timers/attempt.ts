@@ -8,7 +8,7 @@
 //   unread, ready, claimed  refused    the store fails, or the key is in use elsewhere, before the function runs
 //   ready                   failed     the key has no row and its initial state cannot be made, or a migration throws
 //   ready                   replaced   it has used up its attempts, and now has the function `otherwise`
-//   unread, ready, claimed  skipped    the turn is over before the function has begun
+//   unread, ready, claimed  skipped    the turn is over, or the claim is too old to trust, before the function has begun
 //   running                 failed     it times out, its timer or row has changed elsewhere, or the actor crashes
 //   running                 stopped    the actor stops as planned
 //   committing              failed     the function has thrown, or the store refuses the changes of an attempt with a hold
@@ -20,6 +20,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isCrash } from '../../nursery/runtime/crash.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { IDEMPOTENT_MS, type Refusal } from '../kind/protocol.ts'
+import type { Heartbeat } from '../routing/heartbeat.ts'
 import { ownReplicaId } from '../routing/replica-id.ts'
 import { fromBytes, toBytes } from '../store/format.ts'
 import type { RetryLog } from '../store/retry-log.ts'
@@ -44,11 +45,11 @@ import { currentArguments } from './stored-arguments.ts'
 import type { Swaps } from './swaps.ts'
 import { kindOf, retryOf, type Work } from './work.ts'
 
-/** `claim` is the timer with this replica's claim. `body` is the packed call. */
+/** `claim` is the timer with this replica's claim. `body` is the packed call. `sentAt` is by `performance.now()`. */
 type State =
   | { readonly type: 'unread' }
   | { readonly type: 'ready'; readonly body: string }
-  | { readonly type: 'claimed'; readonly claim: TimerEntry; readonly body: string }
+  | { readonly type: 'claimed'; readonly claim: TimerEntry; readonly body: string; readonly sentAt: number }
   | { readonly type: 'running'; readonly claim: TimerEntry; readonly scope: CancelScope }
   | { readonly type: 'committing'; readonly claim: TimerEntry; readonly outcome: Outcome; readonly hasHold: boolean }
   | Ending
@@ -72,6 +73,7 @@ export interface AttemptContext {
   readonly swaps: Swaps
   readonly retryLog: RetryLog
   readonly clock: StoreClock
+  readonly heartbeat: Heartbeat
   /** The time from which new receipts count. */
   readonly receiptTime: () => number
 }
@@ -114,8 +116,10 @@ export class Attempt {
     const claim = this.#newClaim()
     const expectedBody = work.isUnverified === true ? toBytes(work.body!) : undefined
     try {
+      await this.#context.heartbeat.ensure()
+      const sentAt = performance.now()
       const isClaimed = await this.#context.swaps.swap(work.timer, claim, expectedBody)
-      this.#state = isClaimed ? { type: 'claimed', claim, body } : { type: 'gone' }
+      this.#state = isClaimed ? { type: 'claimed', claim, body, sentAt } : { type: 'gone' }
     } catch (error) {
       this.#context.retryLog.note('claiming a timer', error)
       this.#state = { type: 'refused', refusal: storeRefusal(error), claim }
@@ -125,8 +129,10 @@ export class Attempt {
   /** Runs the function, and queues its commit. @param hasHold whether the store says that this turn holds the key */
   async run(activation: Activation, hasHold: boolean): Promise<void> {
     if (this.#state.type !== 'claimed') return
-    const { claim, body } = this.#state
-    const { runtime, calls } = this.#context
+    const { claim, body, sentAt } = this.#state
+    const { runtime, calls, heartbeat } = this.#context
+    // Another replica may have taken the timer over while the store's answer was on its way.
+    if (!heartbeat.covers(sentAt)) return
     const limits = { signals: [], timeoutMs: retryOf(this.work).timeoutMs }
     const scope = new CallScope(runtime.scope, new CancelScope(), limits, 'running a timer or send')
     this.#state = { type: 'running', claim, scope }

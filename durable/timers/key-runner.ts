@@ -82,7 +82,7 @@ export class KeyRunner {
     if (route.type !== 'here' || !queues.admitFirst(this.#queue)) return queues.remove(work)
 
     const status = readTimer(work.timer)
-    if (status.type === 'running' && liveness.keepsAttempt(work.kind, status.claim))
+    if (status.type === 'running' && (await liveness.keepsAttempt(work.kind, status.claim)))
       return await this.#waitForClaimant(work, status.claim)
     const lack = findLackedCode(work)
     if (lack !== undefined) return await recorder.handOver(work, lack)

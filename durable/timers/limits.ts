@@ -72,7 +72,7 @@ export class Limits {
     const lacksStore = (record: ActorRecord): boolean =>
       record.peerId !== self.id && record.meta.groups?.includes(groupOfKind(name)) === true && !hasStore(record)
     const known = [...discovery.state.registry.actors()].filter(({ modules }) => modules.includes(name))
-    const all = [...known.filter((record) => !lacksStore(record)), ...this.#liveness.lostWithin(name, timeoutMs)]
+    const all = [...known.filter((record) => !lacksStore(record)), ...this.#liveness.mesh.lostWithin(name, timeoutMs)]
     return all.toSorted(compareAge).map(({ peerId }) => peerId)
   }
 }

@@ -34,6 +34,10 @@ export class TimerTurns {
     this.#context = context
   }
 
+  get isAtWork(): boolean {
+    return this.#turns.size > 0
+  }
+
   isSynchronous(work: Work): boolean {
     return this.#context.calls.synchronous.has(functionOf(work))
   }

@@ -87,7 +87,7 @@ export class Timers {
       liveness,
       loads,
       retryLog,
-      turns: new TimerTurns({ runtime, calls, swaps, retryLog, clock, receiptTime }),
+      turns: new TimerTurns({ runtime, calls, swaps, retryLog, clock, receiptTime, heartbeat: liveness.heartbeat }),
       recorder: new AttemptRecorder({ runtime, queues, owners, swaps, loads, retryLog, clock, countsOf, offer }),
       permitsOf: (work) => this.#permitsOf(work),
       loadLimits: async () => await this.loadLimits(),
@@ -99,6 +99,7 @@ export class Timers {
     const { scope, self } = this.#runtime
     localReplicas.set(self.id, async (peer, news) => await scope.run(async () => await this.receive(peer, news)))
     scope.onCancel(() => localReplicas.delete(self.id))
+    this.#liveness.heartbeat.keepWhile(() => this.#context.turns.isAtWork)
     this.#scanner.start()
     this.#watchAttempts()
   }

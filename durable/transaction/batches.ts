@@ -94,7 +94,8 @@ class Pending {
 }
 
 interface CommitListener {
-  committed(write: StoreWrite): void
+  /** @param sentAt when the request began, by `performance.now()` */
+  committed(write: StoreWrite, sentAt: number): void
   /** Ends the use of an activation that its commit held. */
   release(activation: Activation): void
 }
@@ -117,6 +118,7 @@ export class Commits {
     activation: Activation,
     changes: Changes | undefined,
     receipts: readonly StoredReceipt[],
+    records?: readonly StoredTimer[],
   ): Promise<Refusal | undefined> {
     // Until the store has answered, the row must not reach the cache.
     if (activation.pending === undefined) activation.users += 1
@@ -128,6 +130,7 @@ export class Commits {
       pending.add(changes)
     }
     pending.receipts.push(...receipts)
+    if (records !== undefined) pending.sends.push(...records)
     this.#dirty.add(activation)
     if (!this.#isRunning) void this.#run()
     activation.settled = pending.outcome.promise
@@ -143,6 +146,7 @@ export class Commits {
     // Each wait lets in the calls that have arrived meanwhile.
     for (await nextTurn(); this.#dirty.size > 0; await nextTurn()) {
       const batch = this.#take()
+      const sentAt = performance.now()
       let accepted = new Set<string>()
       let refusal = STALE
       try {
@@ -153,7 +157,7 @@ export class Commits {
       for (const { activation, pending, write } of batch) {
         if (accepted.has(write.path)) {
           activation.row!.rev = write.rev
-          this.#listener.committed(write)
+          this.#listener.committed(write, sentAt)
           this.#settle(activation, pending, undefined)
           continue
         }

@@ -4,6 +4,7 @@ import type { Kind } from '../kind/kind.ts'
 import { type CallOrder, type Envelope, MAX_ENTITY_ID_BYTES } from '../kind/protocol.ts'
 import { pathOf, storedText } from '../store/format.ts'
 import type { StoredReceipt, TimerEntry } from '../store/store.ts'
+import { StepRecords } from './step-records.ts'
 import type { TurnCall } from './turn.ts'
 
 /** A receipt whose call has no result yet. */
@@ -28,6 +29,8 @@ export interface Call extends TurnCall {
   readonly receipt?: Receipt
   /** The receipt of its idempotency id, if it has one. */
   readonly idReceipt?: Receipt | undefined
+  /** Set if a workflow's step has called. */
+  readonly records?: StepRecords | undefined
   /** Whether an earlier attempt of its round may have committed, or still may. */
   readonly isRepeat?: boolean
   /** Set if a page keeps its calls in order. */
@@ -56,7 +59,8 @@ export function callOf(
     : undefined
   const callId = withId?.[0] ?? roundId
   const order = envelope[7] && orderOf(envelope[7], user)
-  return { kind, key, path, name, args, user, callId, lastRun, chain, receipt, idReceipt, isRepeat, order }
+  const records = withId?.[2] && new StepRecords(withId[2], { path, name, callId })
+  return { kind, key, path, name, args, user, callId, lastRun, chain, receipt, idReceipt, records, isRepeat, order }
 }
 
 /** Returns a promise only if a schema does, because a wait lets later calls overtake. @throws InvalidArgument */

@@ -30,18 +30,18 @@ export interface Outcome {
 }
 
 /** What the store has for a call. Only a repeat with an idempotency id needs a separate load for its round's receipt. */
-type Found = readonly [ofRound: StoreResult | undefined, loaded: StoreResult]
+type Found = readonly [ofRound: StoreResult | undefined, loaded: StoreResult, ofStep: Uint8Array | undefined]
 
 export interface CallsOptions {
   readonly store: Store
-  readonly committed: (write: StoreWrite) => void
+  readonly committed: (write: StoreWrite, sentAt: number) => void
   /** Throws if sends cannot reach a kind. */
   readonly checkTarget: (kind: string) => void
   /** Whole milliseconds since 1970. */
   readonly now: () => number
   readonly fieldsOf: TransactionContext['fieldsOf']
   /** Whether a key must wait for another replica's attempt that holds it. */
-  readonly keepsKey: (path: string, claim: TimerClaim) => boolean
+  readonly keepsKey: (path: string, claim: TimerClaim) => Promise<boolean>
   /** Throws once a nested call is found to wait in a cycle. It ends with its scope. */
   readonly findCycle: (call: Call) => Promise<never>
 }
@@ -119,7 +119,7 @@ export class Calls {
   async isHeldElsewhere(path: string, revision: number): Promise<boolean> {
     const holder = await findHolder((request) => this.loads.load(request), path, revision)
     const status = holder && readTimer(holder)
-    return status?.type === 'running' && this.#options.keepsKey(path, status.claim)
+    return status?.type === 'running' && (await this.#options.keepsKey(path, status.claim))
   }
 
   /** A call that holds other keys may be waiting for itself. */
@@ -197,9 +197,12 @@ export class Calls {
   ): Outcome {
     // The store has refused an earlier call's changes while the function ran on them.
     if (activation.row !== row) return { reply: STALE }
-    const settled = this.commits.add(activation, changes, receiptsToWrite(call, result))
+    // Without changes, only an async function can have had an effect.
+    const records = result && (changes !== undefined || wasAsync) ? call.records?.toWrite(result) : undefined
+    const settled = this.commits.add(activation, changes, receiptsToWrite(call, result), records)
     if (call.order !== undefined && result !== undefined) noteToken(row, call.order)
-    return { reply, failure, settled, wasAsync }
+    const isOther = records !== undefined && call.records!.isPlaceTaken
+    return { reply: isOther ? asOtherCall(reply!) : reply, failure, settled, wasAsync }
   }
 
   /** Brings the activation's row up to date. Returns the call's reply if it must not run. */
@@ -214,9 +217,9 @@ export class Calls {
       scope.throwIfCancelled()
       return storeRefusal(error)
     }
-    const [ofRound, loaded] = found
+    const [ofRound, loaded, ofStep] = found
     activation.row = loaded.rev === knownRev ? known! : rowOf(loaded)
-    return replyFromReceipts(call, loaded, ofRound)
+    return replyFromReceipts(call, ofStep ? { ...loaded, receipt: loaded.receipt ?? ofStep } : loaded, ofRound)
   }
 
   /** Waits for another replica's attempt, which would have to run again if this call changed its row. */
@@ -230,13 +233,14 @@ export class Calls {
   }
 
   /** Asks the store for a call's row, and for the receipts that decide whether it runs. */
-  #read({ path, receipt, idReceipt, isRepeat }: Call, knownRev: number | undefined): Promise<Found> {
+  #read({ path, receipt, idReceipt, isRepeat, records }: Call, knownRev: number | undefined): Promise<Found> {
     const roundId = isRepeat === true ? receipt!.id : undefined
     const needsTwoReceipts = idReceipt !== undefined && roundId !== undefined
     const ofRound = needsTwoReceipts ? this.loads.load({ path, id: roundId, knownRev }) : undefined
-    // The row comes from the later load, so that it is not older than a receipt that was not found.
+    const ofStep = records?.load((request) => this.loads.load(request))
+    // The row comes from the last load, so that it is not older than a receipt that was not found.
     const loaded = this.loads.load({ path, id: idReceipt?.id ?? roundId, knownRev })
-    return Promise.all([ofRound, loaded])
+    return Promise.all([ofRound, loaded, ofStep])
   }
 
   #activate(path: string): Activation {
@@ -277,6 +281,10 @@ export function refuseNewerRow(activation: Activation, kind: Kind): Refusal | un
   // The row may be deleted or restored meanwhile, so the next call loads it again. A running commit still needs it.
   if (refusal !== undefined && activation.settled === undefined) activation.row = undefined
   return refusal
+}
+
+function asOtherCall(reply: Reply): Reply {
+  return isAnswer(reply) ? [reply[0], false] : reply
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

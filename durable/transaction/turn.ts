@@ -4,7 +4,7 @@ import { GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { now } from '../../node/scopes/clock.ts'
 import { isPortal } from '../../rpc/access/loans.ts'
-import { MAX_NESTED_CALLS } from '../kind/protocol.ts'
+import { type CallingStep, MAX_NESTED_CALLS } from '../kind/protocol.ts'
 import { pack } from '../store/format.ts'
 
 const prefix = randomBytes(12).toString('base64url')
@@ -25,6 +25,18 @@ export interface TurnCall {
   readonly lastRun: number
   /** The paths that the calls above it hold. */
   readonly chain: readonly string[]
+  /** Set if the function is a workflow's step. */
+  readonly step?: StepRequests
+}
+
+/** What a step adds to its requests to entities. */
+export interface StepRequests {
+  /** Counts a call that has an idempotency id, and returns what its replica must know of the step. */
+  noteCall(path: string, name: string, id: string): CallingStep
+  /** Reports a call in whose place an earlier attempt has made another. */
+  warnOfOtherCall(functionId: string): void
+  /** Makes a request, and repeats it while the store is down if `mayRepeat`. Either way the outage uses no attempt. */
+  outlast<T>(request: () => Promise<T>, mayRepeat: boolean): Promise<T>
 }
 
 /** One run of an entity's function, and the scope that it runs in. */

@@ -15,7 +15,6 @@ export interface CutOffOptions {
   readonly liveness: Liveness
   readonly drivers: Drivers
   readonly workflows: readonly string[]
-  readonly hasStore: () => boolean
 }
 
 /** Runs until the actor is cancelled. */
@@ -40,10 +39,11 @@ export function abortStepsWhenCutOff(options: CutOffOptions): void {
 }
 
 /** If every replica answers and none has the store, no run can be taken over. Long steps then outlast the outage. */
-function isCutOff({ runtime, directory, liveness, hasStore }: CutOffOptions, workflow: string): boolean {
-  if (hasStore()) return false
+function isCutOff({ runtime, directory, liveness }: CutOffOptions, workflow: string): boolean {
+  if (!liveness.heartbeat.isLate) return false
   const replicas = directory.replicasOf(workflow)
   const all = replicas.router.members.select()
   for (const replica of all) if (replica.record.peerId !== runtime.self.id) replicas.probe(replica)
-  return replicas.candidates('').length < all.length || liveness.lostWithin(workflow, Infinity).length > 0
+  if (replicas.candidates('').length < all.length) return true
+  return liveness.mesh.lostWithin(workflow, Infinity).length > 0 || liveness.hasOutsiders
 }

@@ -8,20 +8,24 @@ import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import type { Kind } from '../kind/kind.ts'
 import { joinId } from '../kind/run-names.ts'
+import type { Heartbeat } from '../routing/heartbeat.ts'
 import type { ReplicaId } from '../routing/replica-id.ts'
 import { cancelOf } from './cancels.ts'
 import type { Emissions } from './emissions.ts'
 import { type Effects, type Ending, Execution, never } from './flow.ts'
 import { Journal } from './journal.ts'
-import type { LocalCalls, RunRef } from './local-calls.ts'
+import { describeRun, type LocalCalls, type RunRef } from './local-calls.ts'
 import type { Fence, Finish, Operation, StartOperation, StepOperation } from './operation-types.ts'
 import { mayBegin } from './operations.ts'
 import { isDrivenBy, nurseryOf, type Run } from './run.ts'
 import { StepAttempt, type StepCode } from './step.ts'
+import { isSuspect, type Suspects } from './suspects.ts'
 
 /** Starts of children that share a commit, and the size of their arguments. */
 const MAX_DEFERRED_STARTS = 256
 const MAX_DEFERRED_BYTES = 4 * 1024 * 1024
+/** Records of calls that one commit deletes. */
+const MAX_SPENT_RECORDS = 5_000
 const MAX_PROBLEM_LENGTH = 2_000
 /** Shared, because a stack for each would be much of a short run's cost. */
 const DRIVER_ENDED = new Cancelled('its workflow', 'the run has ended, or goes on elsewhere')
@@ -33,6 +37,8 @@ export interface DriverContext {
   readonly calls: LocalCalls
   readonly replica: () => ReplicaId
   readonly now: () => number
+  readonly heartbeat: Heartbeat
+  readonly suspects: Suspects
   readonly isDraining: () => boolean
   /** Limits the drivers of a workflow that are at work. */
   readonly permitsOf: (kind: Kind) => Semaphore
@@ -57,11 +63,18 @@ export class Driver implements Effects {
   readonly #changed = new Condition()
   /** As this replica has last committed it. */
   #run: Run
+  /** When that commit was sent, by `performance.now()`. */
+  #confirmedAt = -Infinity
   #fence: Fence
   /** Starts that the code has gone past. They commit before any other effect, so a crash loses nothing. */
   #deferred: StartOperation[] = []
   #effect: Promise<unknown> | undefined
   #hasPermit = false
+  /** The records of a finished step's calls, which the next commits delete. */
+  #spentRecords: string[] = []
+  /** Set for a suspect. It lets the next one run. */
+  #endTurn: (() => void) | undefined
+  #hasWarned = false
 
   constructor(context: DriverContext, ref: RunRef, run: Run, emissions: Emissions) {
     this.ref = ref
@@ -91,6 +104,7 @@ export class Driver implements Effects {
     })
     await ended
     await this.#effect
+    this.#endTurn?.()
     this.#releasePermit()
     this.#scope.close()
   }
@@ -100,8 +114,9 @@ export class Driver implements Effects {
   }
 
   /** Takes a row that this replica has just committed. */
-  noteCommit(run: Run): void {
+  noteCommit(run: Run, sentAt: number): void {
     this.#run = run
+    this.#confirmedAt = sentAt
     this.#changed.notify()
     this.interrupt(run)
   }
@@ -146,7 +161,8 @@ export class Driver implements Effects {
       })
       .catch((error: unknown) => {
         this.hasFailed = !this.#scope.cancelled
-        if (this.hasFailed) areaLog('store').warn(`${this.#name} is left to its next check: ${describeError(error)}`)
+        if (this.hasFailed)
+          areaLog('store').warn(`${describeRun(this.ref)} is left to its next check: ${describeError(error)}`)
         this.end()
       })
     this.#effect = effect
@@ -156,7 +172,31 @@ export class Driver implements Effects {
 
   async #load(): Promise<void> {
     await this.#untilAssigned()
+    if (isSuspect(this.#run)) await this.#takeTurn()
     await this.#catchUp()
+  }
+
+  /** Waits until no other suspect runs here, and stores that this one does. A cancelled run need not wait. */
+  async #takeTurn(): Promise<void> {
+    const line = new CancelScope(this.#scope)
+    void this.#changed.until(() => this.#run.cancel !== undefined).then(() => line.cancel())
+    try {
+      this.#endTurn = await this.#context.suspects.takeTurn(this.#run, line)
+    } catch {
+      // Only a cancel ends the wait: the driver's or the run's.
+      this.#scope.throwIfCancelled()
+    } finally {
+      line.close()
+    }
+    await this.#confirm()
+  }
+
+  /** Asks the store whether the run is still this replica's, and stops if it is not. */
+  async #confirm(): Promise<void> {
+    const { calls, heartbeat } = this.#context
+    await calls.retrying(this.#scope, async () => await untilCancelled(this.#scope, heartbeat.ensure()))
+    const isOwn = await calls.call(this.ref, '$confirm', this.#fence)
+    if (!isOwn) this.#stop()
   }
 
   /** Repeats an operation, with the run's waits in between, until the journal has its end. */
@@ -166,7 +206,12 @@ export class Driver implements Effects {
     for (;;) {
       await this.#untilAssigned()
       const mayAttempt = operation.type === 'step' && this.#isDue(operation)
+      if (mayAttempt && !this.#context.heartbeat.covers(this.#confirmedAt)) {
+        await this.#confirm()
+        continue
+      }
       await this.#commit(mayAttempt ? await this.#attempt(operation, step!) : operation)
+      while (this.#spentRecords.length > 0) await this.#commitDeferred()
       await this.#catchUp()
       const entry = this.#journal.take(operation.id)
       if (entry !== undefined) return entry
@@ -181,10 +226,14 @@ export class Driver implements Effects {
 
   async #attempt(operation: StepOperation, code: StepCode): Promise<StepOperation> {
     const { kind, key } = this.ref
-    const context = { workflow: kind.name, key, run: this.#run, scope: this.#scope, now: this.#context.now }
+    const { now, heartbeat } = this.#context
+    const context = { workflow: kind.name, key, run: this.#run, scope: this.#scope, now, heartbeat }
     this.attempt = new StepAttempt(operation, code, { ...context, emissions: this.emissions })
     try {
-      return { ...operation, result: await this.attempt.run() }
+      const result = await this.attempt.run()
+      // An operator can still retry a step that has failed.
+      if ('entry' in result && !result.hasFailed) this.#spentRecords = this.attempt.calls.records
+      return { ...operation, result }
     } finally {
       this.attempt = undefined
     }
@@ -217,11 +266,19 @@ export class Driver implements Effects {
     const { calls, scope, isDraining } = this.#context
     const operations = [...this.#deferred, ...last]
     const isLeaving = this.isMisplaced || isDraining() || scope.cancelled
-    const hasPassed = await calls.call(this.ref, '$advance', this.#fence, operations, isLeaving)
+    const spent = this.#spentRecords.splice(0, MAX_SPENT_RECORDS)
+    const hasPassed = await calls.call(this.ref, '$advance', this.#fence, operations, isLeaving, spent)
     if (!hasPassed) this.#stop()
     this.#deferred = []
     this.isMisplaced = false
     this.#fence = { id: this.#fence.id, progress: this.#fence.progress + 1 }
+    this.#endTurn?.()
+    if (this.#run.status === 'stuck') this.#warnOfStuck(this.#run.problem)
+  }
+
+  #warnOfStuck(problem: string): void {
+    if (!this.#hasWarned) areaLog('store').warn(`${describeRun(this.ref)} is stuck, because ${problem}`)
+    this.#hasWarned = true
   }
 
   async #catchUp(): Promise<void> {
@@ -233,7 +290,7 @@ export class Driver implements Effects {
    * a replay if it goes on here soon.
    */
   async #untilAssigned(): Promise<void> {
-    const { onIdle, permitsOf } = this.#context
+    const { onIdle, permitsOf, heartbeat } = this.#context
     while (!this.isAssigned || !this.#hasPermit) {
       if (!this.isAssigned) {
         this.#releasePermit()
@@ -244,6 +301,7 @@ export class Driver implements Effects {
         )
         onIdle(this, false)
       }
+      heartbeat.start()
       await permitsOf(this.ref.kind).acquire(this.#scope)
       this.#hasPermit = true
     }
@@ -260,7 +318,7 @@ export class Driver implements Effects {
   async #giveUp(problem: string): Promise<never> {
     const text = withoutHiddenValues(problem).slice(0, MAX_PROBLEM_LENGTH).toWellFormed()
     const isStuck = await this.#context.calls.call(this.ref, '$misfit', this.#fence, text)
-    if (isStuck) areaLog('store').warn(`${this.#name} is stuck, because ${text}`)
+    if (isStuck) this.#warnOfStuck(text)
     return this.#stop()
   }
 
@@ -269,15 +327,13 @@ export class Driver implements Effects {
     const hasFailed = this.#run.status === 'failed'
     this.#context.onEnd(this.ref.kind, hasFailed ? 'failed' : status)
     if (!hasFailed || this.#run.parent !== undefined) return
-    areaLog('store').warn(`${this.#name} has failed: ${describeError((decode(outcome) as { error: unknown }).error)}`)
+    areaLog('store').warn(
+      `${describeRun(this.ref)} has failed: ${describeError((decode(outcome) as { error: unknown }).error)}`,
+    )
   }
 
   #stop(): never {
     this.end()
     throw this.#scope.reason!
-  }
-
-  get #name(): string {
-    return `the run ${JSON.stringify(this.ref.key)} of ${this.ref.kind.name}`
   }
 }

@@ -10,6 +10,7 @@ import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isCrash } from '../../nursery/runtime/crash.ts'
 import { type Kind } from '../kind/kind.ts'
 import { hasEnded } from '../kind/run-state.ts'
+import type { Heartbeat } from '../routing/heartbeat.ts'
 import type { ReplicaId } from '../routing/replica-id.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import { Driver, type DriverContext } from './driver.ts'
@@ -17,6 +18,7 @@ import { Emissions } from './emissions.ts'
 import type { LocalCalls, RunRef } from './local-calls.ts'
 import type { Finish } from './operation-types.ts'
 import { isDrivenBy, type Run } from './run.ts'
+import { Suspects } from './suspects.ts'
 
 /** Runs of one workflow that are at work in one replica. Others wait in its memory: give a long queue `limits`. @limit Internal */
 const MAX_ACTIVE_RUNS = 10_000
@@ -35,6 +37,7 @@ export interface DriversOptions {
   readonly calls: LocalCalls
   readonly replica: () => ReplicaId
   readonly now: () => number
+  readonly heartbeat: Heartbeat
   /** Whether a key's calls usually come to this replica. If not, it probes the one that they go to. */
   readonly isOwn: (ref: RunRef) => boolean
 }
@@ -59,16 +62,19 @@ export class Drivers {
   #leaving = 0
 
   constructor(options: DriversOptions) {
-    const { runtime, calls, replica, now } = options
+    const { runtime, calls, replica, now, heartbeat } = options
     const { scope, drain } = runtime
     this.#options = options
     this.#log = new RetryLog(scope)
     this.#polls = storeTask(scope, 'checking the running steps', STEP_POLL_MS, async () => await this.#poll())
+    heartbeat.keepWhile(() => this.#drivers.size > this.#idle.size)
     this.#context = {
       scope,
       calls,
       replica,
       now,
+      heartbeat,
+      suspects: new Suspects(),
       isDraining: () => drain.hasBegun,
       permitsOf: (kind) => this.#permitsOf(kind),
       onIdle: (driver, isIdle) => this.#noteIdle(driver, isIdle),
@@ -102,13 +108,14 @@ export class Drivers {
     return inSteps.length
   }
 
-  noteCommit(ref: RunRef, run: Run): void {
+  /** @param sentAt when the commit began, by `performance.now()` */
+  noteCommit(ref: RunRef, run: Run, sentAt: number): void {
     const driver = this.#drivers.get(ref.path)
     if (driver === undefined) {
-      if (this.#isAssigned(run) && !this.#options.runtime.scope.cancelled) this.#start(ref, run)
+      if (this.#isAssigned(run) && !this.#options.runtime.scope.cancelled) this.#start(ref, run, sentAt)
       return
     }
-    driver.noteCommit(run)
+    driver.noteCommit(run, sentAt)
     // A new copy of the workflow's module replaces the old one's function.
     if (this.#idle.has(driver) && (driver.ref.kind !== ref.kind || run.id !== driver.fence.id || hasEnded(run)))
       driver.end()
@@ -137,9 +144,10 @@ export class Drivers {
     return [emissions, release]
   }
 
-  #start(ref: RunRef, run: Run): void {
+  #start(ref: RunRef, run: Run, sentAt: number): void {
     const [emissions, release] = this.useEmissions(ref.path)
     const driver = new Driver(this.#context, ref, run, emissions)
+    driver.noteCommit(run, sentAt)
     this.#drivers.set(ref.path, driver)
     if (!this.#isPolling) this.#polls.runAfter(STEP_POLL_MS)
     this.#isPolling = true

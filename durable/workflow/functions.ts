@@ -3,10 +3,12 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { Self } from '../kind/entity-types.ts'
 import type { Kind } from '../kind/kind.ts'
 import { isQueueKey } from '../kind/run-names.ts'
+import { passDeadlines } from './deadlines.ts'
 import type { MessageName, QueueMessages, RunMessages } from './messages.ts'
 import { advance, showLongStep } from './operations.ts'
 import { QueueRow } from './queue-row.ts'
 import { RunRow } from './run-row.ts'
+import { isOpen } from './run.ts'
 import type { RunHost, WorkflowRow } from './workflow-row.ts'
 import * as queue from './queue.ts'
 import * as recovery from './recovery.ts'
@@ -30,6 +32,8 @@ const OF_RUNS: Handlers<RunRow, RunMessages> = {
   $advance: advance,
   $longStep: showLongStep,
   $check: recovery.check,
+  $confirm: recovery.confirm,
+  $takeOver: recovery.takeOver,
   $leave: recovery.leave,
   $misfit: recovery.misfit,
   $timer: recovery.onTimer,
@@ -52,7 +56,9 @@ export interface Message {
 /** Runs a message's handler on the row of a run or a queue, and then settles that row. */
 export function applyMessage(kind: Kind, host: RunHost, self: Self<unknown>, message: Message): unknown {
   if (isQueueKey(self.key)) return handle(new QueueRow(kind, host, self), OF_QUEUES, message, queue.settle)
-  return handle(new RunRow(kind, host, self), OF_RUNS, message, (row) => row.settle())
+  const row = new RunRow(kind, host, self)
+  if (isOpen(row.run)) passDeadlines(row.run, row.now)
+  return handle(row, OF_RUNS, message, () => row.settle())
 }
 
 function handle<Row extends WorkflowRow>(

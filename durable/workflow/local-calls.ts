@@ -23,6 +23,11 @@ export function refOf(kind: Kind, key: string): RunRef {
   return { kind, key, path: pathOf(kind.name, key) }
 }
 
+/** Names a run in the log. */
+export function describeRun({ kind, key }: RunRef): string {
+  return `the run ${JSON.stringify(key)} of ${kind.name}`
+}
+
 /** Decodes a stored row. One that is missing, or belongs to an entity, counts as a run that has not started. */
 export function decodeRun(state: Uint8Array | undefined): Run {
   const decoded = state && decode(state)

@@ -2,7 +2,7 @@
 // Sends and timers store the names and arguments, so those are a format. Callers reach only the names without a `$`.
 import type { Cancel, Parent, RunRequests, StopMode } from '../kind/run-requests.ts'
 import type { EndedStatus } from '../kind/run-state.ts'
-import type { Fence, Finish, Operation } from './operation-types.ts'
+import type { Assignment, Fence, Finish, Operation } from './operation-types.ts'
 import type { LongStep, OpenNursery, QueuedRun } from './run.ts'
 
 export interface RunMessages extends RunRequests {
@@ -12,12 +12,25 @@ export interface RunMessages extends RunRequests {
   cancel: () => boolean
   /** From the run itself: stops the children of a nursery, after the first `skipped`. */
   $tell: (runId: string, nursery: OpenNursery, how: StopMode, reason: Cancel, skipped: number) => Promise<void>
-  /** From a child: reports its end, and the workflows of its descendants. */
-  $childEnded: (parent: Parent, status: EndedStatus, outcome: Uint8Array, workflows: readonly string[]) => void
+  /** From a child: reports its end, and the workflows of its descendants. Release 0.5.0 sends no `endedAt`. */
+  $childEnded: (
+    parent: Parent,
+    status: EndedStatus,
+    outcome: Uint8Array,
+    workflows: readonly string[],
+    endedAt?: number,
+  ) => void
   /** From an operator: tries the run again, from the start if `args` are given. Returns why it cannot, if so. */
   $retry: (args: readonly unknown[] | undefined) => string | undefined
-  /** From the driver: commits operations. Returns false if it is fenced out. */
-  $advance: (fence: Fence, operations: readonly (Operation | Finish)[], isLeaving: boolean) => boolean
+  /** From the driver: commits operations, and deletes records of calls. Returns false if it is fenced out. */
+  $advance: (
+    fence: Fence,
+    operations: readonly (Operation | Finish)[],
+    isLeaving: boolean,
+    spentRecords: readonly string[],
+  ) => boolean
+  /** From the driver: says that it is at work. Returns false if it is fenced out. */
+  $confirm: (fence: Fence) => boolean
   /** From the driver: names the step that is taking a while. */
   $longStep: (fence: Fence, step: LongStep) => void
   /** From the driver: gives the run up, because its replica stops as planned. */
@@ -26,6 +39,8 @@ export interface RunMessages extends RunRequests {
   $misfit: (fence: Fence, problem: string) => boolean
   /** From any replica: makes sure that the run has a driver if it can go on. */
   $check: () => void
+  /** From any replica: replaces a driver that is lost. Returns why the run is stuck instead, if it is. */
+  $takeOver: (assignment: Assignment) => string | void
   /** From its queue: grants a slot. */
   $slot: (queueKey: string, id: string) => void
   $timer: () => void
@@ -56,6 +71,8 @@ export const MESSAGE_NAMES = [
   '$advance',
   '$longStep',
   '$check',
+  '$confirm',
+  '$takeOver',
   '$leave',
   '$misfit',
   '$timer',

@@ -1,5 +1,6 @@
 // What a driver asks its run's row to do. operations.ts does it.
 import type { EndedStatus } from '../kind/run-state.ts'
+import type { ReplicaId } from '../routing/replica-id.ts'
 import type { Run, Wait } from './run.ts'
 
 interface Named {
@@ -47,3 +48,6 @@ export interface Finish {
 
 /** What a driver has last seen. If the row differs, another driver has been at work. */
 export type Fence = Pick<Run, 'id' | 'progress'>
+
+/** What a replica has seen of another's run. If the row differs, that driver may have shown life since. */
+export type Assignment = Pick<Run, 'id' | 'progress' | 'wakes'> & { readonly driver: ReplicaId }

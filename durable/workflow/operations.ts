@@ -1,13 +1,16 @@
 // What a driver commits. Each operation either ends, which the journal records, or makes the run wait.
+import { backoffMs } from '../../node/async/backoff.ts'
 import { Cancelled, DeadlineExceeded, LimitExceeded } from '../../node/errors/errors.ts'
 import { hashText } from '../../patterns/service/balancer.ts'
 import { baseNameOf, childNameOf, treePrefix } from '../kind/run-names.ts'
 import type { Parent } from '../kind/run-requests.ts'
 import { isSameReplica } from '../routing/replica-id.ts'
+import { TIMER_PREFIX } from '../store/format.ts'
 import { cancelOf, isCancelled } from './cancels.ts'
+import { isReady, overdueAround } from './deadlines.ts'
 import type { OperationEntry } from './journal.ts'
 import type { Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from './operation-types.ts'
-import { isReady, type RunRow } from './run-row.ts'
+import type { RunRow } from './run-row.ts'
 import { type LongStep, nurseryOf, type OpenNursery, type Run, RUN_SCOPE, type RunningRun, type Wait } from './run.ts'
 
 /**
@@ -20,6 +23,13 @@ const MAX_JOURNAL_BYTES = 256 * 1024 * 1024
 const CLEAN_UP_ROOM = 1.1
 /** An operation is refused up to here. A run that goes on catching that becomes stuck. */
 const REFUSAL_ROOM = 1.2
+/**
+ * A run that has caught this many cancels pauses after every few more, for up to the last number.
+ * @limit Internal, with CANCELS_BETWEEN_PAUSES MAX_CANCEL_PAUSE_MS
+ */
+const MAX_CAUGHT_CANCELS = 100
+const CANCELS_BETWEEN_PAUSES = 20
+const MAX_CANCEL_PAUSE_MS = 8_000
 
 /** Returns the run if this replica still drives it, and has missed no commit. */
 export function drivenRun({ run, host }: RunRow, { id, progress }: Fence): RunningRun | undefined {
@@ -37,6 +47,7 @@ export function advance(
   fence: Fence,
   operations: readonly (Operation | Finish)[],
   isLeaving: boolean,
+  spentRecords: readonly string[],
 ): boolean {
   const run = drivenRun(row, fence)
   if (run === undefined) return false
@@ -44,6 +55,7 @@ export function advance(
   run.crashes = 0
   run.stops = 0
   run.longStep = undefined
+  for (const name of spentRecords) row.self.clearTimer(name.slice(TIMER_PREFIX.length))
   for (const operation of operations) apply(row, operation)
   if (row.run.status !== 'running') run.misfits = []
   else if (isLeaving) row.drive(true)
@@ -55,9 +67,10 @@ export function showLongStep(row: RunRow, fence: Fence, step: LongStep): void {
   if (run !== undefined) run.longStep = step
 }
 
-/** Whether an operation is not cancelled, and has room in the journal. */
+/** Whether an operation is not cancelled, and has time and room in the journal. */
 export function mayBegin(run: Run, { scopes }: Operation): boolean {
-  return !isCancelled(run, scopes) && fullJournal(run, roomIn(scopes)) === undefined
+  if (isCancelled(run, scopes) || overdueAround(run, scopes).length > 0) return false
+  return fullJournal(run, roomIn(scopes)) === undefined
 }
 
 /** The error of an operation that may not begin. */
@@ -92,6 +105,7 @@ function apply(row: RunRow, operation: Operation | Finish): void {
   if (operation.type === 'join') return join(row, operation)
   if (operation.type === 'step' && operation.result !== undefined) return endAttempt(row, operation, operation.result)
   if (operation.type === 'start' && operation.isDeferred === true) return startChild(row, operation)
+  if (row.run.wait?.id !== operation.id) timeOutAround(row.run, operation)
   const refusal = refusalOf(row.run, operation, row.kind.name)
   if (refusal !== undefined) return refuse(row, operation, refusal)
   switch (operation.type) {
@@ -114,6 +128,22 @@ function refuse(row: RunRow, operation: Operation, error: Error): void {
   const overflow = fullJournal(row.run, REFUSAL_ROOM)
   if (overflow !== undefined) throw overflow
   record(row, operation, { error })
+  // A block may have asked for thousands of starts before the cancel.
+  if (error instanceof Cancelled && operation.type !== 'start') slowCaughtCancels(row, operation)
+}
+
+function timeOutAround(run: Run, { scopes }: Operation): void {
+  for (const nursery of overdueAround(run, scopes)) nursery.cause ??= 'timeout'
+}
+
+/** Pauses a run whose loop catches its cancel. It would write without end, and keep its slot. */
+function slowCaughtCancels(row: RunRow, { id }: Operation): void {
+  const { run } = row
+  run.cancelsThrown = (run.cancelsThrown ?? 0) + 1
+  const pauses = (run.cancelsThrown - MAX_CAUGHT_CANCELS) / CANCELS_BETWEEN_PAUSES
+  if (pauses < 0 || !Number.isInteger(pauses)) return
+  const problem = `it has caught its cancel ${run.cancelsThrown} times, last at '${baseNameOf(id)}', and is slowed: let its loop throw Cancelled on, or use 'greenroom runs kill'`
+  row.markStuck(problem, backoffMs(pauses, 1_000, MAX_CANCEL_PAUSE_MS))
 }
 
 function endAttempt(row: RunRow, operation: StepOperation, result: StepResult): void {
@@ -143,7 +173,7 @@ function receive(row: RunRow, operation: Extract<Operation, { type: 'receive' }>
   if (beginWait(row, operation, row.now + Math.ceil(timeoutMs)) === 'waiting') return
   const name = baseNameOf(id)
   const count = unread.get(name)
-  if (count === undefined)
+  if (count === undefined || row.run.wait!.hasTimedOut === true)
     return record(row, operation, { error: new DeadlineExceeded(timeoutMs, `waiting for the signal '${name}'`) })
   if (count === 1) unread.delete(name)
   else unread.set(name, count - 1)
@@ -156,6 +186,7 @@ function openNursery(row: RunRow, operation: Extract<Operation, { type: 'nursery
   const deadline = now + Math.ceil(timeoutMs)
   const nursery: OpenNursery = { id, scopes: [...scopes, id], firstPage: run.pages, atOnce, deadline, isRace, open: 0 }
   run.nurseries.push(nursery)
+  delete run.cancelsThrown
   record(row, operation)
 }
 

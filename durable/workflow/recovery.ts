@@ -1,15 +1,13 @@
 // Finds another driver for a run whose own is gone, silent, stopping, or has code that does not fit.
-import { backoffMs, jitter } from '../../node/async/backoff.ts'
 import { DRIVER_SILENCE_MS } from '../routing/liveness.ts'
-import { isSameReplica } from '../routing/replica-id.ts'
-import type { Fence } from './operation-types.ts'
+import type { ReplicaId } from '../routing/replica-id.ts'
+import type { Assignment, Fence } from './operation-types.ts'
 import { drivenRun } from './operations.ts'
 import { retryStuck } from './requests.ts'
 import { DOUBT_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
-import { driverOf, isOpen, type RunningRun } from './run.ts'
+import { driverOf, isDrivenBy, isOpen, type Run, type RunningRun } from './run.ts'
+import { isSuspect, STUCK_AFTER_CRASHES } from './suspects.ts'
 
-/** A run is stuck after it has lost this many replicas without progress. It is tried again with a growing delay. @limit Internal */
-const STUCK_AFTER_CRASHES = 5
 /** The replicas that a run remembers not to fit. */
 const MAX_MISFITS = 256
 
@@ -49,23 +47,41 @@ export function misfit(row: RunRow, fence: Fence, problem: string): boolean {
   return run.status === 'stuck'
 }
 
-function checkDriver(row: RunRow, run: RunningRun): void {
-  const { host, kind } = row
-  if (run.driver === undefined) return row.drive()
-  const silentMs = isSameReplica(run.driver, host.replica) ? 0 : host.silenceOf(kind, run.driver)
-  if (silentMs >= DRIVER_SILENCE_MS) return takeOver(row)
-  // The commit reminds the driver's replica, which may have missed the first one.
+/** Changes the row, so that a takeover which was decided before is refused. A suspect's turn begins with this. */
+export function confirm(row: RunRow, fence: Fence): boolean {
+  const run = drivenRun(row, fence)
+  if (run === undefined) return false
   run.wakes += 1
-  if (silentMs === 0) row.checkLater()
-  else run.checkAt = row.now + DOUBT_CHECK_MS
+  if (isSuspect(run)) run.isBeingTried = true
+  return true
 }
 
-function takeOver(row: RunRow): void {
+/** Gives a run another driver, unless it seems to cause the loss of its replicas. It is then stuck, and this returns why. */
+export function takeOver(row: RunRow, seen: Assignment): string | void {
   const { run } = row
+  const isUnchanged = run.id === seen.id && run.progress === seen.progress && run.wakes === seen.wakes
+  if (!isUnchanged || !isDrivenBy(run, seen.driver)) return
+  // A suspect that was still waiting for its turn cannot have caused it.
+  if (isSuspect(run) && run.isBeingTried !== true) return row.drive()
   run.crashes += 1
   if (run.crashes < STUCK_AFTER_CRASHES) return row.drive()
   run.misfits = []
-  const problem = `its replica has ended or fallen silent ${run.crashes} times in a row, which its next step may cause: correct that step, or cancel the run`
-  const delayMs = Math.ceil(jitter(backoffMs(run.crashes - STUCK_AFTER_CRASHES, 1_000, STUCK_RETRY_MS / 2)))
-  row.markStuck(problem, delayMs)
+  const problem = `its replica has ended or fallen silent ${run.crashes} times in a row, which its next step may cause: correct that step and use 'greenroom runs retry', or cancel the run`
+  row.markStuck(problem, STUCK_RETRY_MS)
+  return problem
+}
+
+export function assignmentOf({ id, progress, wakes }: Run, driver: ReplicaId): Assignment {
+  return { id, progress, wakes, driver }
+}
+
+function checkDriver(row: RunRow, run: RunningRun): void {
+  const { host, kind, self } = row
+  if (run.driver === undefined) return row.drive()
+  const silentMs = host.silenceOf(kind, run.driver)
+  if (silentMs >= DRIVER_SILENCE_MS) host.takeOverIfLost(kind, self.key, assignmentOf(run, run.driver))
+  // The commit reminds the driver's replica, which may have missed the first one.
+  else run.wakes += 1
+  if (silentMs === 0) row.checkLater()
+  else run.checkAt = row.now + DOUBT_CHECK_MS
 }

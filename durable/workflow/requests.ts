@@ -6,21 +6,22 @@ import { Cancelled, GreenroomError, InvalidArgument, LimitExceeded } from '../..
 import { showGiven } from '../../node/input/read-options.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from '../kind/run-names.ts'
+import { baseNameOf, checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from '../kind/run-names.ts'
 import type { Cancel, Origin, Parent, StopMode } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
 import { newId } from '../transaction/turn.ts'
 import { isCancelled } from './cancels.ts'
+import { noteEndInTime } from './deadlines.ts'
 import { logForUsers } from './for-users.ts'
 import { type ChildEntry, encodeValue, readEntries } from './journal.ts'
 import { checkJournalRoom } from './operations.ts'
 import type { RunRow } from './run-row.ts'
-import { isOpen, nurseryOf, type OpenNursery, type Outcome } from './run.ts'
+import { isOpen, nurseryOf, type OpenNursery, type Outcome, type Run } from './run.ts'
 
-/** The signals of one run that it has not received, and their different names. @limit Workflows, with MAX_SIGNAL_NAMES */
+/** The signals of one run that it has not received, and their different names in UTF-8. The one that it waits for is always taken. @limit Workflows, with MAX_SIGNAL_NAME_BYTES */
 const MAX_UNREAD_SIGNALS = 10_000
-const MAX_SIGNAL_NAMES = 100
+const MAX_SIGNAL_NAME_BYTES = 500_000
 /** A signal, or an entity's cancel, for a key that nobody has started is kept for `keepMs`, but at least this long. @limit Internal */
 const EARLY_KEEP_MS = 24 * 60 * 60 * 1_000
 /** Children that one commit cancels. */
@@ -56,8 +57,7 @@ export function signal(row: RunRow, name: unknown, value: unknown): boolean {
   const { run } = row
   const checked = checkSignalName(name)
   if (hasEnded(run)) return false
-  checkSignalRoom(run.unread, checked)
-  checkJournalRoom(run)
+  if (!isAwaited(run, checked)) checkSignalRoom(run, checked)
   row.append({ type: 'signal', name: checked, value, at: row.now }, `the signal '${checked}'`)
   run.unread.set(checked, (run.unread.get(checked) ?? 0) + 1)
   if (run.status === 'new') keepForStart(row)
@@ -117,6 +117,7 @@ export function childEnded(
   status: EndedStatus,
   encoded: Uint8Array,
   workflows: readonly string[],
+  endedAt: number = row.now,
 ): void {
   const { run } = row
   const nursery = nurseryOf(run, nurseryId)
@@ -128,8 +129,9 @@ export function childEnded(
   row.append(entry)
   run.workflows = [...new Set([...run.workflows, ...workflows])]
   nursery.open -= 1
-  if ('error' in entry) nursery.cause ??= 'failure'
-  else if (nursery.isRace && status === 'done') nursery.cause ??= 'winner'
+  const cause = 'error' in entry ? 'failure' : nursery.isRace && status === 'done' ? 'winner' : undefined
+  if (endedAt < nursery.deadline && !isExpected) noteEndInTime(nursery, cause !== undefined)
+  if (cause !== undefined) nursery.cause ??= cause
   if (nursery.cause !== undefined) row.doubtDriver()
 }
 
@@ -236,12 +238,22 @@ function checkSignalName(name: unknown): string {
   }
 }
 
-function checkSignalRoom(unread: ReadonlyMap<string, number>, name: string): void {
+function isAwaited({ wait, unread }: Run, name: string): boolean {
+  return wait?.type === 'receive' && baseNameOf(wait.id) === name && !unread.has(name)
+}
+
+function checkSignalRoom(run: Run, name: string): void {
+  const { unread } = run
   const cure = 'let the run receive some, and check their names'
   if (unread.values().reduce((sum, count) => sum + count, 0) >= MAX_UNREAD_SIGNALS)
     throw new LimitExceeded('MAX_UNREAD_SIGNALS', `this run has ${MAX_UNREAD_SIGNALS} unread signals: ${cure}`)
-  if (unread.size >= MAX_SIGNAL_NAMES && !unread.has(name))
-    throw new LimitExceeded('MAX_SIGNAL_NAMES', `this run has unread signals of ${MAX_SIGNAL_NAMES} names: ${cure}`)
+  const bytes = unread.has(name) ? 0 : Buffer.byteLength([...unread.keys(), name].join(''))
+  if (bytes > MAX_SIGNAL_NAME_BYTES)
+    throw new LimitExceeded(
+      'MAX_SIGNAL_NAME_BYTES',
+      `the names of this run's unread signals have ${bytes} bytes: ${cure}`,
+    )
+  checkJournalRoom(run)
 }
 
 /** The failure of a child that was cancelled from outside. As `Cancelled`, it would pass for the parent's own cancel. */

@@ -1,18 +1,17 @@
 // Nothing here runs a workflow's function, so the laws of a nursery hold whatever code is deployed.
 import { Cancelled } from '../../node/errors/errors.ts'
-import { baseNameOf } from '../kind/run-names.ts'
 import type { Cancel } from '../kind/run-requests.ts'
-import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
+import type { EndedStatus } from '../kind/run-state.ts'
 import { isSameReplica } from '../routing/replica-id.ts'
 import { Transaction } from '../transaction/transaction.ts'
 import { newId } from '../transaction/turn.ts'
-import { cancelOf, isCancelled } from './cancels.ts'
+import { cancelOf } from './cancels.ts'
+import { deadlineOf, isReady, passDeadlines } from './deadlines.ts'
 import { append, encodeValue, type Entry } from './journal.ts'
 import {
   asRun,
   driverOf,
   isOpen,
-  nurseryOf,
   type OpenNursery,
   type Phase,
   type QueuedRun,
@@ -24,7 +23,7 @@ import { checkTransition, moveTo } from './transitions.ts'
 import { WorkflowRow } from './workflow-row.ts'
 
 /**
- * How often a run's driver is checked: after its age, within these bounds. The end of a replica is noticed without that.
+ * How often a run's driver is checked: after its age, within these bounds. A replica that has a heartbeat is found lost without that.
  * @limit Internal, with MAX_DRIVER_CHECK_MS
  */
 const DRIVER_CHECK_MS = 10_000
@@ -64,6 +63,7 @@ export class RunRow extends WorkflowRow {
     moveTo(run, { status: 'running', driver })
     run.begunAt ??= now
     run.wokenAt = now
+    delete run.isBeingTried
     this.checkLater()
   }
 
@@ -92,7 +92,7 @@ export class RunRow extends WorkflowRow {
     run.wait = undefined
     run.unread.clear()
     if (parent !== undefined)
-      this.send(parent.workflow, parent.key, '$childEnded', parent, status, outcome, run.workflows)
+      this.send(parent.workflow, parent.key, '$childEnded', parent, status, outcome, run.workflows, now)
   }
 
   endCancelled({ by, why }: Cancel, keepMs?: number): void {
@@ -110,9 +110,11 @@ export class RunRow extends WorkflowRow {
     const { run, now } = this
     // A send to a deleted run has made a row, which nothing else would remove.
     if (run.status === 'new' && run.entries === 0 && run.cancel === undefined) return this.delete()
-    if (!hasEnded(run)) for (const nursery of run.nurseries) this.#settleNursery(nursery)
+    const nurseries = isOpen(run) ? run.nurseries : []
+    if (nurseries.length > 0) passDeadlines(run, now)
+    for (const nursery of nurseries) this.#passCancelOn(nursery)
     if (run.status === 'waiting' && isReady(run, run.wait, now)) this.wake()
-    const deadlines = isOpen(run) ? run.nurseries.filter(({ cause }) => !cause).map(({ deadline }) => deadline) : []
+    const deadlines = nurseries.map(deadlineOf)
     this.setTimer(Math.min(run.checkAt, run.status === 'waiting' ? run.wait.until : Infinity, ...deadlines))
   }
 
@@ -135,20 +137,10 @@ export class RunRow extends WorkflowRow {
     run.checkAt = checkAt
   }
 
-  #settleNursery(nursery: OpenNursery): void {
-    if (this.now >= nursery.deadline) nursery.cause ??= 'timeout'
+  #passCancelOn(nursery: OpenNursery): void {
     const cancel = cancelOf(this.run, nursery.scopes, this.kind.name)
     if (cancel === undefined || nursery.isTold === true) return
     nursery.isTold = true
     if (nursery.open > 0) this.send(this.kind.name, this.self.key, '$tell', this.run.id, nursery, 'cancel', cancel, 0)
   }
-}
-
-/** Whether an operation that waits can go on. */
-export function isReady(run: Run, wait: Wait, now: number): boolean {
-  const nursery = nurseryOf(run, wait.nursery)
-  if (wait.type === 'join') return nursery!.open === 0
-  if (now >= wait.until || isCancelled(run, wait.scopes)) return true
-  if (wait.type === 'start') return nursery!.open < nursery!.atOnce
-  return wait.type === 'receive' && run.unread.has(baseNameOf(wait.id))
 }

@@ -22,7 +22,11 @@ export interface OpenNursery {
   /** Its children that have not reported their end. */
   open: number
   /** Why it has cancelled itself. */
-  cause?: 'failure' | 'timeout' | 'winner' | 'body'
+  cause?: 'failure' | 'timeout' | 'winner' | 'body' | undefined
+  /** Set if its deadline has passed while it only waited for its run to go on. It then times out only if its block does more. */
+  isOverdue?: true
+  /** If it has timed out at the end of its block: the children that are not known to have ended in time. */
+  unreported?: number
   /** Whether a cancel is on its way to the children. */
   isTold?: true
 }
@@ -35,6 +39,8 @@ export interface Wait {
   until: number
   scopes: readonly string[]
   readonly nursery?: string
+  /** For a receive: set if no signal has come in time. A later one is left to the next receive. */
+  hasTimedOut?: true
   /** For a step: its failures, the number of its last attempt, and the last error. */
   readonly failed?: {
     readonly count: number
@@ -109,6 +115,8 @@ interface JournalSummary {
 /** Where the function is. */
 interface Position {
   cancel?: Cancel | undefined
+  /** The operations that have thrown a cancel since the last nursery was opened. */
+  cancelsThrown?: number
   nurseries: OpenNursery[]
   /** It stays after the run has woken, until a driver ends the operation. */
   wait?: Wait | undefined
@@ -130,6 +138,8 @@ interface Supervision {
   /** Since the last commit of a driver: the drivers that were lost, and those that have stopped as planned. */
   crashes: number
   stops: number
+  /** Set once a suspect of those losses has had its turn at its present driver. */
+  isBeingTried?: true
   /** The replicas whose code does not fit it. */
   misfits: ReplicaId[]
 }

@@ -1,5 +1,4 @@
 // A replica's part in running workflows. Only an actor that serves one loads this.
-import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { readEnv } from '../../node/input/environment.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../patterns/service/balancer.ts'
@@ -9,14 +8,14 @@ import type { Watches } from '../feed/watches.ts'
 import type { FieldUpkeep } from '../fields/upkeep.ts'
 import type { Self } from '../kind/entity-types.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
-import { ENTITY_POLL_MS, type Reply } from '../kind/protocol.ts'
+import type { Reply } from '../kind/protocol.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import type { RunStatus } from '../kind/run-state.ts'
 import type { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { isSameReplica, ownReplicaId, type ReplicaId } from '../routing/replica-id.ts'
 import { splitPath } from '../store/format.ts'
-import { RetryLog, storeTask } from '../store/retry-log.ts'
+import { RetryLog } from '../store/retry-log.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
 import type { Owners } from '../timers/owners.ts'
 import type { Calls } from '../transaction/calls.ts'
@@ -26,14 +25,13 @@ import { Follower } from './follower.ts'
 import { applyMessage, type Message } from './functions.ts'
 import type { LoadTimer } from './journal.ts'
 import { decodeRun, LocalCalls, refOf, type RunRef } from './local-calls.ts'
+import type { Assignment } from './operation-types.ts'
 import { RunFinder } from './run-finder.ts'
 import { RunStats } from './run-stats.ts'
-import { driverOf, type QueuedRun, type Run } from './run.ts'
+import { driverOf, type QueuedRun } from './run.ts'
+import { Sweeper } from './sweeper.ts'
 import { TRIAL_VARIABLE } from './trial-variable.ts'
 import type { RunHost } from './workflow-row.ts'
-
-/** Runs that one search for lost drivers repairs at a time. */
-const CHECKS_AT_ONCE = 256
 
 export interface RunsOptions {
   readonly runtime: ActorRuntime
@@ -47,7 +45,6 @@ export interface RunsOptions {
   /** By workflow. */
   readonly upkeeps: ReadonlyMap<string, FieldUpkeep>
   readonly now: () => number
-  readonly hasStore: () => boolean
 }
 
 export class Runs implements RunHost {
@@ -58,21 +55,22 @@ export class Runs implements RunHost {
   readonly loadTimer: LoadTimer
   readonly #options: RunsOptions
   readonly #log: RetryLog
-  readonly #sweeps: BackgroundTask
-  /** The workflows whose replicas have changed since they were last searched. */
-  readonly #unswept = new Set<string>()
+  readonly #sweeper: Sweeper
 
   constructor(options: RunsOptions) {
-    const { runtime, store, upkeeps, owners, now } = options
+    const { runtime, store, upkeeps, owners, liveness, now } = options
+    const { heartbeat } = liveness
     const isOwn = (ref: RunRef): boolean => this.#isOwn(ref)
     this.#options = options
     this.#log = new RetryLog(runtime.scope)
     this.calls = new LocalCalls(runtime.scope, options.calls, store)
     this.loadTimer = this.calls.loadTimer
     this.finder = new RunFinder(store, upkeeps)
-    this.drivers = new Drivers({ runtime, calls: this.calls, replica: () => this.replica, now, isOwn })
+    this.drivers = new Drivers({ runtime, calls: this.calls, replica: () => this.replica, now, isOwn, heartbeat })
     this.stats = new RunStats(this.finder, this.drivers, (ref) => owners.isOwn(ref))
-    this.#sweeps = storeTask(runtime.scope, 'looking for runs without a replica', ENTITY_POLL_MS, () => this.#sweep())
+    const { calls, finder, drivers } = this
+    const workflows = [...upkeeps.keys()]
+    this.#sweeper = new Sweeper({ runtime, liveness, owners, host: this, calls, finder, drivers, workflows })
   }
 
   get replica(): ReplicaId {
@@ -88,14 +86,10 @@ export class Runs implements RunHost {
 
   /** Runs until the actor is cancelled. */
   start(): void {
-    const { runtime, directory, liveness, upkeeps, hasStore } = this.#options
+    const { runtime, directory, liveness, upkeeps } = this.#options
     const workflows = [...upkeeps.keys()]
-    const unlisten = runtime.discovery.onEvent((event) => {
-      if ('record' in event) this.#sweepSoon(event.record?.modules ?? [])
-    })
-    runtime.atEnd(unlisten)
-    this.#sweepSoon(workflows)
-    abortStepsWhenCutOff({ runtime, directory, liveness, drivers: this.drivers, workflows, hasStore })
+    this.#sweeper.start()
+    abortStepsWhenCutOff({ runtime, directory, liveness, drivers: this.drivers, workflows })
   }
 
   /** Handles a message within the transaction of its row. */
@@ -104,11 +98,11 @@ export class Runs implements RunHost {
   }
 
   /** Starts or informs the driver of a row that this replica has changed. Returns the run's status, if it is one. */
-  noteCommit({ path, state }: StoreWrite): RunStatus | undefined {
+  noteCommit({ path, state }: StoreWrite, sentAt: number): RunStatus | undefined {
     const ref = this.#refOf(path)
     if (ref === undefined) return undefined
     const run = decodeRun(state)
-    this.drivers.noteCommit(ref, run)
+    this.drivers.noteCommit(ref, run, sentAt)
     const driver = driverOf(run)
     if (driver !== undefined && driver.peerId !== this.#options.runtime.self.id)
       this.#options.notices.tellReplica(path, driver.peerId)
@@ -136,56 +130,25 @@ export class Runs implements RunHost {
     if (isAble && !prefersOwner) return own
     const able = this.#candidates(kind).filter(({ record }) => fits(record) && (isAble || record.peerId !== own.peerId))
     const chosen = choose(able, key)?.record
+    // A silent replica may fit. Its return must be noticed, however short the silence is.
+    if (chosen === undefined && misfits.length > 0) this.#sweeper.followReplicas(kind.name)
     return chosen === undefined ? (isAble ? own : undefined) : { peerId: chosen.peerId, inc: chosen.inc }
   }
 
   silenceOf(kind: Kind, replica: ReplicaId): number {
-    return this.#options.liveness.silenceOf(kind.name, replica)
+    return isSameReplica(replica, this.replica) ? 0 : this.#options.liveness.silenceOf(kind.name, replica)
+  }
+
+  takeOverIfLost(kind: Kind, key: string, assignment: Assignment): void {
+    // The run's timer makes up for a failure.
+    this.#sweeper
+      .takeOverIfLost(refOf(kind, key), assignment)
+      .catch((error: unknown) => this.#log.note('taking over a run', error))
   }
 
   async *queued(kind: Kind, queue: string): AsyncGenerator<QueuedRun> {
     for await (const { key, run } of this.finder.find(kind, { where: { group: queue }, orderBy: { ticket: 'asc' } }))
       if (run.status === 'queued') yield [key, run.slot, run.ticket, run.begunAt === undefined]
-  }
-
-  #sweepSoon(modules: readonly string[]): void {
-    for (const name of modules) if (this.#options.upkeeps.has(name)) this.#unswept.add(name)
-    if (this.#unswept.size > 0) this.#sweeps.wake()
-  }
-
-  async #sweep(): Promise<void> {
-    for (const name of this.#unswept) {
-      this.#unswept.delete(name)
-      try {
-        if (this.#options.owners.isActive(name) && this.finder.canFind) await this.#sweepWorkflow(kinds.get(name)!)
-      } catch (error) {
-        this.#unswept.add(name)
-        throw error
-      }
-    }
-  }
-
-  /** Checks the runs of this replica's keys that may have lost their driver, or that a new replica may fit. */
-  async #sweepWorkflow(kind: Kind): Promise<void> {
-    let checks: RunRef[] = []
-    const checkAll = async (): Promise<void> => {
-      await Promise.all(checks.map(async (ref) => await this.calls.callOnce(ref, '$check')))
-      checks = []
-    }
-    for (const status of ['running', 'stuck']) {
-      for await (const { key, run } of this.finder.find(kind, { where: { status }, orderBy: { startedAt: 'asc' } })) {
-        const ref = refOf(kind, key)
-        if (this.#options.owners.isOwn(ref) && this.#needsCheck(ref, run)) checks.push(ref)
-        if (checks.length === CHECKS_AT_ONCE) await checkAll()
-      }
-    }
-    await checkAll()
-  }
-
-  #needsCheck({ kind, path }: RunRef, run: Run): boolean {
-    const driver = driverOf(run)
-    if (driver === undefined) return true
-    return isSameReplica(driver, this.replica) ? !this.drivers.isActive(path) : this.silenceOf(kind, driver) > 0
   }
 
   #isOwn({ kind, key }: RunRef): boolean {

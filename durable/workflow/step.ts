@@ -12,8 +12,10 @@ import { currentTracing } from '../../node/scopes/tracing.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { hasUnforeseen } from '../../rpc/codec/hide-errors.ts'
 import { RETRY_TYPES } from '../kind/option-types.ts'
+import { OUTAGE_PAUSE_MS } from '../kind/outages.ts'
 import { IDEMPOTENT_MS } from '../kind/protocol.ts'
 import type { FlowStep, StepRetry } from '../kind/workflow-types.ts'
+import type { Heartbeat } from '../routing/heartbeat.ts'
 import { retryDelayMs } from '../timers/retry-delay.ts'
 import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { Turn } from '../transaction/turn.ts'
@@ -21,6 +23,7 @@ import type { Emissions } from './emissions.ts'
 import { encodeValue, type OperationEntry } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
 import type { LongStep, Outcome, Run } from './run.ts'
+import { StepCalls } from './step-calls.ts'
 
 /** The default `attempts` and `timeoutMs` of a step. @limit Option, with STEP_TIMEOUT_MS */
 const STEP_ATTEMPTS = 3
@@ -46,6 +49,7 @@ export interface StepContext {
   readonly scope: CancelScope
   readonly now: () => number
   readonly emissions: Emissions
+  readonly heartbeat: Heartbeat
 }
 
 /** @throws InvalidArgument */
@@ -61,6 +65,7 @@ export function readStep(name: string, fn: unknown, retry: unknown): StepCode {
 
 export class StepAttempt {
   readonly operation: StepOperation
+  readonly calls: StepCalls
   /** How many polls have found it running. */
   polls = 0
   readonly #code: StepCode
@@ -77,7 +82,7 @@ export class StepAttempt {
   #cancel: Cancelled | undefined
 
   constructor(operation: StepOperation, code: StepCode, context: StepContext) {
-    const { run, scope, workflow, now } = context
+    const { run, scope, workflow, key, now, heartbeat } = context
     const wait = run.wait?.id === operation.id ? run.wait : undefined
     this.operation = operation
     this.#code = code
@@ -88,11 +93,12 @@ export class StepAttempt {
     this.#since = wait?.since ?? now()
     const limits = { signals: [], timeoutMs: code.timeoutMs ?? STEP_TIMEOUT_MS }
     this.#limit = new CallScope(scope, new CancelScope(), limits, `running the step '${code.name}'`)
+    this.calls = new StepCalls([workflow, key, run.id, this.#id], heartbeat, (text) => this.#warn(text))
     // It holds no key, so its path is none that a call could name.
     const path = `${workflow}/\x01step`
     this.#turn = new Turn(
       this.#limit,
-      { path, name: code.name, callId: this.#id, lastRun: now() + IDEMPOTENT_MS, chain: [] },
+      { path, name: code.name, callId: this.#id, lastRun: now() + IDEMPOTENT_MS, chain: [], step: this.calls },
       undefined,
     )
   }
@@ -122,7 +128,9 @@ export class StepAttempt {
     if ('value' in outcome) return this.#end(outcome)
     scope.throwIfCancelled()
     // Libraries report an abort with errors of their own.
-    return this.#cancel === undefined ? this.#afterFailure(outcome.error) : this.#end({ error: this.#cancel })
+    if (this.#cancel !== undefined) return this.#end({ error: this.#cancel })
+    const isOutage = await this.calls.excuses(outcome.error)
+    return isOutage ? this.#retry(outcome.error, this.#failures, OUTAGE_PAUSE_MS) : this.#afterFailure(outcome.error)
   }
 
   async #call(): Promise<Outcome> {
@@ -162,11 +170,16 @@ export class StepAttempt {
   #afterFailure(error: unknown): StepResult {
     const count = this.#failures + 1
     const delayMs = count < (this.#code.attempts ?? STEP_ATTEMPTS) && this.#delayAfter(error, count)
-    if (delayMs === false) return this.#end({ error })
+    return delayMs === false ? this.#end({ error }) : this.#retry(error, count, delayMs)
+  }
+
+  /** @param count the failures that count against `attempts` */
+  #retry(error: unknown, count: number, delayMs: number): StepResult {
+    const event = count === this.#failures ? 'has met an outage of the store' : `has failed in attempt ${this.#number}`
     const text = withoutHiddenValues(describeError(error) + describeCauses(error))
       .slice(0, MAX_ERROR_LENGTH)
       .toWellFormed()
-    this.#warn(`has failed in attempt ${this.#number}, and is tried again in ${delayMs} ms: ${text}`)
+    this.#warn(`${event}, and is tried again in ${delayMs} ms: ${text}`)
     const failed = { count, attempt: this.#number, error: text, isUnforeseen: hasUnforeseen(error) }
     return { failed, since: this.#since, delayMs }
   }

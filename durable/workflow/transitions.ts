@@ -22,7 +22,7 @@ const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>
   running: {
     running: 'it gets another driver',
     waiting: 'an operation cannot end yet',
-    stuck: 'no replica fits it, or it has lost too many drivers in a row',
+    stuck: 'no replica fits it, it has lost too many drivers in a row, or it keeps catching its cancel',
     done: 'its function returns',
     failed: 'its function throws',
     cancelled: 'its function throws its cancel, or it is killed',

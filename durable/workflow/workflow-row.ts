@@ -5,6 +5,7 @@ import type { ReplicaId } from '../routing/replica-id.ts'
 import { Transaction } from '../transaction/transaction.ts'
 import type { LoadTimer } from './journal.ts'
 import type { ArgumentsOf, MessageName } from './messages.ts'
+import type { Assignment } from './operation-types.ts'
 import { asRun, type QueuedRun } from './run.ts'
 
 /** What a transaction needs of the replica that runs it. */
@@ -13,8 +14,10 @@ export interface RunHost {
   readonly loadTimer: LoadTimer
   /** The replica that should drive a run, if any can. It prefers this one, unless that is stopping or `prefersOwner` is set. */
   chooseDriver(kind: Kind, key: string, misfits: readonly ReplicaId[], prefersOwner: boolean): ReplicaId | undefined
-  /** Milliseconds for which another replica has been silent. It is `Infinity` if that has surely ended. */
+  /** Milliseconds for which a replica seems to have been silent, or `Infinity` if it seems to have ended. */
   silenceOf(kind: Kind, replica: ReplicaId): number
+  /** Asks the store whether a run's driver is lost, and if so takes the run over in a later transaction. */
+  takeOverIfLost(kind: Kind, key: string, assignment: Assignment): void
   /** Yields the runs of a queue in order. */
   queued(kind: Kind, queue: string): AsyncIterable<QueuedRun>
 }

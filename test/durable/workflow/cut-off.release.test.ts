@@ -3,12 +3,12 @@ import { afterEach, expect, test } from 'vitest'
 import { currentActor, currentSignal } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
-import { links, refuse, SWITCHED } from '../fixtures/switched-store.ts'
+import { fillDisk, links, refuse, SWITCHED, untilMended } from '../fixtures/switched-store.ts'
 import { declare, gate, serve } from './support.ts'
 
 const options = { timeout: deadline(90_000) }
-/** Longer than a replica that is cut off keeps its steps. */
-const OUTAGE_MS = 25_000
+/** Longer than a replica that is cut off keeps its runs, and than a stream waits for the store. */
+const OUTAGE_MS = 40_000
 
 afterEach(() => links.clear())
 
@@ -44,16 +44,16 @@ test.each([
   expect(await result()).toBe(other)
 })
 
-async function untilMended(): Promise<void> {
-  while (links.size > 0) await delay(100)
-}
-
-test('a step outlasts an outage that all replicas share', options, async () => {
-  const { events, held, first, result } = await startLongStep('shared')
-  for (const name of 'ab') links.set(name, { before: refuse })
+test.each([
+  ['refuses', refuse],
+  ['is full', fillDisk],
+])('a step and result() outlast a store that %s for all replicas', options, async (how, before) => {
+  const { events, held, first, result } = await startLongStep(`shared ${how}`)
+  for (const name of 'ab') links.set(name, { before })
+  const awaited = result()
   await delay(OUTAGE_MS)
   links.clear()
   expect(events).toEqual([`${first} begins`])
   held.open()
-  expect([await result(), held.arrived]).toEqual([first, 1])
+  expect([await awaited, held.arrived]).toEqual([first, 1])
 })

@@ -87,3 +87,24 @@ test('a full journal refuses operations, and leaves room for the clean-up', opti
     }),
   ).toBe('MAX_JOURNAL_BYTES')
 })
+
+test.each([
+  ['MAX_UNREAD_SIGNALS', range(10_000).map(() => 'noise')],
+  ['MAX_SIGNAL_NAME_BYTES', range(2_500).map((i) => `${i}`.padEnd(200))],
+])(
+  'a run at its limit %s still gets the signal that it waits for',
+  { timeout: deadline(240_000) },
+  async (limit, names) => {
+    const job = declare('job', (flow) => flow.receive('wanted'))
+    const { act } = await serve([job])
+    const run = job.get('1')
+    await act(async () => {
+      await run.start()
+      for (let at = 0; at < names.length; at += 100)
+        await Promise.all(names.slice(at, at + 100).map((name) => run.signal(name)))
+      await expect(run.signal('other')).rejects.toMatchObject({ cause: { limit } })
+      await run.signal('wanted', 7)
+      expect(await run.result()).toBe(7)
+    })
+  },
+)

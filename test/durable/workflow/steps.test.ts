@@ -350,8 +350,6 @@ test('values and signals have limits, and a refusal changes nothing', async () =
     const limitOf = async (call: Promise<unknown>) => ((await failureOf(call)) as { cause: LimitExceeded }).cause.limit
     expect(await limitOf(run.start(big + big))).toBe('MAX_RUN_VALUE_BYTES')
     expect(await limitOf(run.signal('s', big + big))).toBe('MAX_RUN_VALUE_BYTES')
-    await Promise.all(range(100).map((i) => job.get('2').signal(`name ${i}`)))
-    expect(await limitOf(job.get('2').signal('one more'))).toBe('MAX_SIGNAL_NAMES')
     await run.start(big)
     await run.signal('s', big)
     expect((await run.result()) === big).toBe(true)

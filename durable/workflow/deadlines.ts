@@ -1,0 +1,48 @@
+// Decides by the stored times whether a wait or a nursery has timed out, however late the run goes on.
+import { baseNameOf } from '../kind/run-names.ts'
+import { isCancelled } from './cancels.ts'
+import { nurseryOf, type OpenNursery, type Run, type Wait } from './run.ts'
+
+/** Whether an operation that waits can go on. */
+export function isReady(run: Run, wait: Wait, now: number): boolean {
+  const nursery = nurseryOf(run, wait.nursery)
+  if (wait.type === 'join') return nursery!.open === 0
+  if (now >= wait.until || isCancelled(run, wait.scopes)) return true
+  if (wait.type === 'start') return nursery!.open < nursery!.atOnce
+  return wait.type === 'receive' && run.unread.has(baseNameOf(wait.id))
+}
+
+/** Marks what has timed out. Every message begins with this, so the row is still as it was at each deadline. */
+export function passDeadlines(run: Run, now: number): void {
+  const { wait } = run
+  if (wait?.type === 'receive' && now >= wait.until && !run.unread.has(baseNameOf(wait.id))) wait.hasTimedOut = true
+  for (const nursery of run.nurseries) if (now >= deadlineOf(nursery)) passDeadline(run, nursery)
+}
+
+/** When a nursery's deadline must be looked at, or `Infinity` if that is settled. */
+export function deadlineOf({ cause, isOverdue, deadline }: OpenNursery): number {
+  return cause === undefined && isOverdue !== true ? deadline : Infinity
+}
+
+/** The nurseries around an operation that have no time for it. */
+export function overdueAround(run: Run, scopes: readonly string[]): OpenNursery[] {
+  return run.nurseries.filter(({ id, isOverdue }) => isOverdue === true && scopes.includes(id))
+}
+
+/** Takes a timeout back if the children have ended in time, and only their reports were late. Call it for each of those. */
+export function noteEndInTime(nursery: OpenNursery, isDecisive: boolean): void {
+  if (nursery.cause !== 'timeout' || nursery.unreported === undefined) return
+  nursery.unreported -= 1
+  if (nursery.unreported > 0 && !isDecisive) return
+  nursery.cause = undefined
+  nursery.isOverdue = true
+}
+
+function passDeadline(run: Run, nursery: OpenNursery): void {
+  const { wait } = run
+  const hasOnlyToGoOn =
+    wait !== undefined && wait.type !== 'step' && wait.type !== 'start' && isReady(run, wait, nursery.deadline - 1)
+  if (nursery.open === 0 && hasOnlyToGoOn) nursery.isOverdue = true
+  else nursery.cause = 'timeout'
+  if (wait?.type === 'join' && wait.nursery === nursery.id) nursery.unreported = nursery.open
+}
