@@ -63,7 +63,7 @@ export class SharedWatches {
   #feedOf(replicas: KindReplicas, replica: Member, functionId: string): Feed {
     const feeds = this.#feeds.get(replica) ?? new Map<string, Feed>()
     const open = (): Feed => new Feed(replicas, replica, functionId, () => feeds.delete(functionId))
-    const feed = feeds.get(functionId) ?? this.#runtime.scope.run(open)
+    const feed = feeds.get(functionId) ?? this.#runtime.scope.runInStartContext(open)
     this.#feeds.set(replica, feeds.set(functionId, feed))
     return feed
   }

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Condition } from '../../node/async/condition.ts'
 import { describeError, LimitExceeded, ProtocolError } from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { inContextCopy } from '../../node/scopes/saved-context.ts'
 import { userType } from '../../rpc/access/users.ts'
 import type { CallCounter, CallOutcome } from '../../rpc/stats/stats.ts'
 import type { Kind } from '../kind/kind.ts'
@@ -185,11 +186,11 @@ export class ServedFeed {
     let state = new SharedState(kind, first!.row!, due.size > 1 && !changingKinds.has(kind))
     const replies: [Watcher, Reply<BatchValue>][] = []
     for (const watcher of due) {
-      let reply = this.#replyTo(watcher, state)
+      let reply = inContextCopy(() => this.#replyTo(watcher, state))
       if (state.wasChanged) {
         changingKinds.add(kind)
         state = new SharedState(kind, watcher.row!, false)
-        reply = this.#replyTo(watcher, state)
+        reply = inContextCopy(() => this.#replyTo(watcher, state))
       }
       replies.push([watcher, isAnswer(reply) ? [batch.valueFor(reply[0])] : reply])
       batch.extend()

@@ -1,6 +1,7 @@
 // A replica knows its own commits, and hears of others' by change-notices.ts. This poll finds all the rest: writes from
 // outside the mesh, lost notices, a failover, and a store that is down.
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
+import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { Store } from '../store/store.ts'
 
 /**
@@ -37,7 +38,7 @@ export class WatchPoll {
   }
 
   start(): void {
-    this.#timer ??= setInterval(() => void this.#poll(), ENTITY_POLL_MS).unref()
+    this.#timer ??= outsideScopes(() => setInterval(() => void this.#poll(), ENTITY_POLL_MS).unref())
   }
 
   stop(): void {

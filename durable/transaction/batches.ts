@@ -1,6 +1,7 @@
 // Gathers the loads and commits of many keys, so that each costs a share of one request to the store.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Condition } from '../../node/async/condition.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { Semaphore } from '../../node/async/semaphore.ts'
 import { describeError, LimitExceeded } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
@@ -93,6 +94,11 @@ class Pending {
   }
 }
 
+/** A batch belongs to none of its callers. Its scope is never cancelled, because a stopping actor still commits. */
+function batchScope(): CancelScope {
+  return CancelScope.beside(currentScope())
+}
+
 interface CommitListener {
   /** @param sentAt when the request began, by `performance.now()` */
   committed(write: StoreWrite, sentAt: number): void
@@ -106,6 +112,7 @@ export class Commits {
   readonly #listener: CommitListener
   readonly #dirty = new Set<Activation>()
   readonly #idle = new Condition()
+  readonly #scope = batchScope()
   #isRunning = false
 
   constructor(store: Store, listener: CommitListener) {
@@ -132,7 +139,7 @@ export class Commits {
     pending.receipts.push(...receipts)
     if (records !== undefined) pending.sends.push(...records)
     this.#dirty.add(activation)
-    if (!this.#isRunning) void this.#run()
+    if (!this.#isRunning) void this.#scope.runInStartContext(() => this.#run())
     activation.settled = pending.outcome.promise
     return activation.settled
   }
@@ -202,6 +209,7 @@ export class Commits {
 export class Batcher<Question, Answer> {
   readonly #request: (questions: Question[]) => Promise<Answer[]>
   readonly #waiting: [Question, PromiseWithResolvers<Answer>][] = []
+  readonly #scope = batchScope()
   #isRunning = false
 
   /** @param request answers at least the first question */
@@ -212,7 +220,7 @@ export class Batcher<Question, Answer> {
   ask(question: Question): Promise<Answer> {
     const answer = Promise.withResolvers<Answer>()
     this.#waiting.push([question, answer])
-    if (!this.#isRunning) void this.#run()
+    if (!this.#isRunning) void this.#scope.runInStartContext(() => this.#run())
     return answer.promise
   }
 

@@ -3,6 +3,7 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { now, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { inContextCopy } from '../../node/scopes/saved-context.ts'
 import type { Refusal, Reply } from '../kind/protocol.ts'
 import { pack, toBytes } from '../store/format.ts'
 import type { Activation } from './batches.ts'
@@ -58,8 +59,10 @@ export class FunctionRun {
   /** Calls the function. Returns its value, which may be a promise. */
   start(context: TransactionContext): unknown {
     const { kind, name, args } = this.call
-    this.#self = new Transaction(this.call, this.row, this.#turn, context)
-    return this.#turn.run(kind.functions.get(name)!, this.#self, ...args)
+    const self = new Transaction(this.call, this.row, this.#turn, context)
+    this.#self = self
+    // One loop runs the timers and sends of a key, which many requests may have caused.
+    return inContextCopy(() => this.#turn.run(kind.functions.get(name)!, self, ...args))
   }
 
   /** Waits for an async function. One that ignores a cancel cannot commit, and must not hold its key for ever. */

@@ -5,6 +5,7 @@ import * as option from '../../node/input/option-types.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { failAfterLoopTime } from '../../node/scopes/fail-after-loop-time.ts'
+import { inContextCopy } from '../../node/scopes/saved-context.ts'
 import { decide, type Principal, refusal } from '../../rpc/access/decide.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { MAX_RIGHTS, parseRight, type Right } from '../../rpc/access/rights.ts'
@@ -33,7 +34,8 @@ export async function logIn(authenticate: PageSettings['authenticate'], request:
   try {
     const ask = async (): Promise<unknown> =>
       await untilCancelled(currentScope(), Promise.resolve(authenticate(request)))
-    const returned = await failAfterLoopTime(AUTHENTICATE_MS, ask)
+    // On Node 22, an `enterWith` would stay on the HTTP parser, which later connections reuse.
+    const returned = await inContextCopy(() => failAfterLoopTime(AUTHENTICATE_MS, ask))
     if (returned) login = readLogin(returned)
   } catch (error) {
     const message = "a page was not accepted, because 'authenticate' has failed"

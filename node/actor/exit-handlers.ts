@@ -4,6 +4,7 @@ import { InvalidArgument, LimitExceeded } from '../errors/errors.ts'
 import { areaLog, warnOfSlowness } from './log.ts'
 import { runningTime, startRealTimer } from '../scopes/clock.ts'
 import { HoldableTimer } from '../scopes/holds.ts'
+import { SavedContext } from '../scopes/saved-context.ts'
 
 /** `onExit` handlers per actor. @limit Actors */
 export const MAX_EXIT_HANDLERS = 1_000
@@ -28,8 +29,9 @@ export class ExitHandlers {
         'MAX_EXIT_HANDLERS',
         `${MAX_EXIT_HANDLERS} onExit handlers are already registered: unregister some first`,
       )
-    // The wrapper lets two registrations of one function be removed separately.
-    const handler = (): unknown => release()
+    const context = new SavedContext()
+    // The wrapper also lets two registrations of one function be removed separately.
+    const handler = (): unknown => currentScope().runIn(context, release)
     this.#handlers.push(handler)
     return () => {
       const at = this.#handlers.indexOf(handler)

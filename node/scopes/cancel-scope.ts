@@ -1,12 +1,15 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CancelCallback, CancelListener } from './cancel-listener.ts'
+import { SavedContext } from './saved-context.ts'
 import { Cancelled } from '../errors/errors.ts'
 import { tracing } from './tracing.ts'
 import { afterHolds } from './holds.ts'
 
 const ambient = new AsyncLocalStorage<CancelScope | undefined>()
 let processScope: CancelScope | undefined
+/** The context in which the actor of this process has started. */
+let processContext: SavedContext | undefined
 let actorName = 'this process'
 /** Maps parentless scopes to their actors when several share this process, which happens only in tests. */
 const tenants = new WeakMap<CancelScope, Tenant>()
@@ -18,6 +21,7 @@ const checkpointCounts = new WeakMap<Cancelled, number>()
 /** One of several actors that share a process. */
 export interface Tenant {
   readonly name: string
+  readonly startContext: SavedContext
 }
 
 /** A machine of a test mesh. Code in its scope, and the actors that such code starts, see its variables. */
@@ -199,6 +203,20 @@ export class CancelScope extends CancelListener {
     return ambient.run(this, body, ...args)
   }
 
+  /** Like {@link run}, but the program's own storages and the trace come from `context`, and not from the caller. */
+  runIn<T>(context: SavedContext, body: () => T): T {
+    return context.run(() => {
+      // The context's copy is dropped afterwards, so `ambient.run` would restore the outer scope for nothing.
+      ambient.enterWith(this)
+      return body()
+    })
+  }
+
+  /** Like {@link runIn}, with the context of the actor's start. Use it for work that is not the calling request's. */
+  runInStartContext<T>(body: () => T): T {
+    return this.runIn(startContextOf(this), body)
+  }
+
   /** Detaches the scope from its parent and its listeners. */
   close(): void {
     this.unlink()
@@ -241,13 +259,18 @@ export function currentSignal(): AbortSignal {
   return currentScope().signal
 }
 
-/** Sets the default scope for code that runs in no other. Returns a function that restores the previous one. */
+/**
+ * Sets the default scope for code that runs in no other, and saves the current context as that of the actor's start.
+ * Returns a function that restores the previous ones.
+ */
 export function setProcessScope(scope: CancelScope, name: string): () => void {
-  const before = { processScope, actorName }
+  const before = { processScope, processContext, actorName }
   processScope = scope
+  processContext = new SavedContext()
   actorName = name
   return () => {
     processScope = before.processScope
+    processContext = before.processContext
     actorName = before.actorName
   }
 }
@@ -258,7 +281,7 @@ export function setProcessScope(scope: CancelScope, name: string): () => void {
  */
 export function shareProcess(scope: CancelScope, name: string): void {
   isShared = true
-  tenants.set(scope, { name })
+  tenants.set(scope, { name, startContext: new SavedContext() })
   const machine = machineOf()
   if (machine !== undefined) machines.set(scope, machine)
 }
@@ -280,13 +303,20 @@ export function tenantOf(scope?: CancelScope): Tenant | undefined {
   return isShared ? tenants.get((scope ?? currentScope()).top) : undefined
 }
 
+/** The context in which a scope's actor has started. Without an actor, it is the current context. */
+function startContextOf(scope?: CancelScope): SavedContext {
+  return tenantOf(scope)?.startContext ?? processContext ?? new SavedContext()
+}
+
 /**
- * Runs a function outside any scope and trace. Use it for resources that outlive their first user, such as connections:
- * a socket's events run in the context that opened it. The function stays on its simulated machine.
+ * Runs a function outside any scope, trace and request: the program's own storages have their values of the actor's
+ * start. Use it for resources that outlive their first user, such as connections: a socket's events run in the context
+ * that opened it. The function stays on its simulated machine.
  */
 export function outsideScopes<T>(body: () => T): T {
   const traced = tracing
-  return ambient.run(machineOf()?.scope, traced === undefined ? body : () => traced.outside(body))
+  const scope = machineOf()?.scope
+  return startContextOf().run(() => ambient.run(scope, traced === undefined ? body : () => traced.outside(body)))
 }
 
 /** Settles like the promise, or rejects with the reason as soon as the scope is cancelled. */

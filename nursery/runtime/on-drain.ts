@@ -1,6 +1,8 @@
 import { inspect } from 'node:util'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { checkBody } from '../../node/scopes/timeouts.ts'
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { currentRuntime } from './actor-runtime.ts'
 import type { DrainParticipant } from './drain-participant.ts'
 
@@ -40,6 +42,7 @@ export function onDrain(handler: () => unknown): () => void {
 class DrainHandler implements DrainParticipant {
   userCode: string | undefined
   readonly #handler: () => unknown
+  readonly #context = new SavedContext()
 
   constructor(handler: () => unknown) {
     this.#handler = handler
@@ -48,7 +51,7 @@ class DrainHandler implements DrainParticipant {
   async onBegin(): Promise<void> {
     this.userCode = 'an onDrain handler'
     try {
-      await this.#handler()
+      await currentScope().runIn(this.#context, this.#handler)
     } catch (error) {
       // The actor's log ends with the actor, but its owner can keep what it prints. The drain reports a timeout itself.
       if (!isAnyCancellationError(error)) process.stderr.write(`an onDrain handler failed: ${inspect(error)}\n`)

@@ -1,5 +1,6 @@
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { type Cancelled, describeError } from '../../node/errors/errors.ts'
 import type { ChildRecorder } from '../events/report.ts'
 import type { RestartPolicy } from './restart-policy.ts'
@@ -12,6 +13,8 @@ export class SupervisedTask<T> implements Supervised {
   readonly recorder: ChildRecorder
   readonly #task: () => T | Promise<T>
   readonly #outer: CancelScope
+  /** Each run begins in the context that has started the task, even if a sibling causes the restart. */
+  readonly #context = new SavedContext()
   readonly #result = Promise.withResolvers<T>()
   /** Settles with the outcome of the final run. */
   readonly result = this.#result.promise
@@ -66,7 +69,7 @@ export class SupervisedTask<T> implements Supervised {
 
   async #perform(scope: CancelScope): Promise<ChildExit> {
     try {
-      this.#last = { value: await scope.run(async () => await this.#task()) }
+      this.#last = { value: await scope.runIn(this.#context, async () => await this.#task()) }
       return { kind: 'normal' }
     } catch (error) {
       this.#last = { error }

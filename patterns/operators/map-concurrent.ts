@@ -96,7 +96,7 @@ export class ConcurrentMap<T, R> extends Operator<T, R> {
 
   protected advance(): void {
     this.deliver()
-    if (this.#mayRead()) this.scope.run(this.#fill)
+    if (this.#mayRead()) this.runInScope(this.#fill)
     if (this.#running > 0) return
     if (this.isEnding) this.#idle.resolve()
     else if (this.#input.state === 'done' || this.#input.state === 'failed') this.end()

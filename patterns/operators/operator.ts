@@ -1,4 +1,5 @@
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { Fifo } from '../../node/async/fifo.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { SOURCE_RETURN_MS } from '../../rpc/streams/argument-pumps.ts'
@@ -33,6 +34,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   protected isEnding = false
   readonly #sources: readonly Source<T>[]
   readonly #parent = currentScope()
+  readonly #context = new SavedContext()
   readonly #ended = Promise.withResolvers<void>()
   readonly #consumers = new Fifo<Consumer<R>>()
   #scope: CancelScope | undefined
@@ -87,6 +89,11 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     return this.#scope!
   }
 
+  /** Runs the user's code in the operator's scope and its creator's context, whoever has called `next()`. */
+  protected runInScope<Result>(body: () => Result): Result {
+    return this.scope.runIn(this.#context, body)
+  }
+
   /** Whether a `next()` is pending. */
   protected get isAwaited(): boolean {
     return this.#consumers.size > 0
@@ -110,7 +117,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
     this.#scope = scope
     const attempt = (step: () => unknown): void => {
       try {
-        scope.run(step)
+        this.runInScope(step)
       } catch (error) {
         this.noteError(error)
       }
@@ -161,7 +168,7 @@ export abstract class Operator<T, R> implements AsyncIterableIterator<R, undefin
   async #close({ reader, state }: Input<T>): Promise<void> {
     if (state === 'done') return
     try {
-      const closed = this.scope.run(() => reader.close())
+      const closed = this.runInScope(() => reader.close())
       // A generator closes only after its pending read, which may never end.
       await (state === 'reading' ? waitAtMost(SOURCE_RETURN_MS, closed) : closed)
     } catch (error) {

@@ -1,9 +1,9 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { Cancelled } from '../../node/errors/errors.ts'
 import { CancelListener } from '../../node/scopes/cancel-listener.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { onAbort } from '../../node/scopes/on-abort.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import type { Layered } from '../../rpc/caller/call-options.ts'
 import type { StreamAttempt } from '../../rpc/caller/deferred-stream.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
@@ -23,8 +23,9 @@ export class PoolTask extends CancelListener {
   readonly onStream: StreamAttempt<unknown> | undefined
   /** A task with a streaming result or argument cannot be batched or run again. */
   readonly hasStreams: boolean
-  /** Restores the submitter's trace, since the task is sent later from other code. */
-  readonly inTrace = currentTracing() === undefined ? undefined : AsyncLocalStorage.snapshot()
+  readonly isTraced = currentTracing() !== undefined
+  /** The submitter's context, if a trace or a stream needs it. The task is sent later from other code. */
+  readonly context: SavedContext | undefined
   readonly scope = currentScope()
   readonly outcome = Promise.withResolvers<unknown>()
   holder: TaskHolder | undefined
@@ -53,6 +54,7 @@ export class PoolTask extends CancelListener {
     this.options = options
     this.onStream = onStream
     this.hasStreams = onStream !== undefined || args.some(isStream)
+    this.context = this.isTraced || this.hasStreams ? new SavedContext() : undefined
   }
 
   /**
@@ -60,7 +62,7 @@ export class PoolTask extends CancelListener {
    * goes alone, so that another task's crashes cannot use up its attempts.
    */
   get canQueueInWorker(): boolean {
-    return this.options.retry === 'idempotent' && this.lostRuns === 0 && this.inTrace === undefined
+    return this.options.retry === 'idempotent' && this.lostRuns === 0 && !this.isTraced
   }
 
   /** Follows the current scope and the signals, until {@link stopListening}. */

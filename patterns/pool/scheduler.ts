@@ -2,6 +2,7 @@ import { pollUntil } from '../../node/async/poll-until.ts'
 import { ActorDied, type ActorRef, DeadlineExceeded, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { noteInterrupted } from '../../node/scopes/cancellation-errors.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Drain } from '../../nursery/runtime/drain.ts'
 import { raiseAtCallSite } from '../../rpc/caller/pending-call.ts'
@@ -32,6 +33,8 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
   unfinished = 0
   readonly #settings: PoolSettings
   readonly #scope: CancelScope
+  /** Tasks are encoded, and workers started, in the context of the pool's opener and not of the latest submitter. */
+  readonly #context = new SavedContext()
   readonly #actorDrain: Drain
   readonly #queue = new TaskQueue()
   /** By function, the tasks that the free workers have refused or would refuse. Here they hold up no other function. */
@@ -114,7 +117,7 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
     this.#isWaking = true
     process.nextTick(() => {
       this.#isWaking = false
-      this.#dispatch()
+      this.#context.run(() => this.#dispatch())
     })
   }
 
@@ -197,7 +200,10 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
 
   #drop(task: PoolTask, error: unknown): void {
     task.queue!.remove(task)
-    if (task.hasStreams) leaveArguments(task.args).catch(() => {})
+    if (task.hasStreams)
+      currentScope()
+        .runIn(task.context!, () => leaveArguments(task.args))
+        .catch(() => {})
     this.fail(task, error)
   }
 

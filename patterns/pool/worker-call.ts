@@ -67,7 +67,7 @@ export class WorkerCall implements TaskHolder {
     const send = (): Promise<BatchReply> => this.scope.run(() => this.send())
     let reply: BatchReply | { readonly error: unknown }
     try {
-      reply = await (this.tasks[0]!.inTrace?.(send) ?? send())
+      reply = await (this.tasks[0]!.context?.run(send) ?? send())
     } catch (error) {
       reply = { error }
     }

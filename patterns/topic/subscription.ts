@@ -1,7 +1,7 @@
 import { InvalidArgument, Lagged } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { Subscriber } from '../../rpc/streams/subscriber.ts'
 import { Backlog, MAX_TOPIC_BUFFER_BYTES } from './backlog.ts'
 import { type Batch, decodeBatch, type Messages } from './batch.ts'
@@ -47,7 +47,8 @@ export class TopicSubscription {
   readonly #buffer: number
   #failure: Error | undefined
   readonly #onLag: NonNullable<TopicSubscribeOptions['onLag']>
-  readonly #scope = currentScope()
+  /** `onLag` runs in the subscriber's scope and context, although a publisher may cause it. */
+  readonly #context = new SavedContext()
 
   /**
    * @param relay opens the batches of a subscription that is read for a peer, whose reads return each loss as a number
@@ -110,7 +111,8 @@ export class TopicSubscription {
   }
 
   #report(missed: number): void {
-    if (this.#onLag !== 'raise') return this.#scope.run(this.#onLag, missed)
+    const onLag = this.#onLag
+    if (onLag !== 'raise') return this.#context.run(() => onLag(missed))
     const { name } = this.#topic
     const loss =
       missed === Infinity

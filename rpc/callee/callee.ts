@@ -1,6 +1,7 @@
 import type { ActorStats } from '../../node/actor/actor-stats.ts'
 import { type CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { inContextCopy } from '../../node/scopes/saved-context.ts'
 import {
   type ActorRef,
   type Cancelled,
@@ -372,7 +373,7 @@ async function runValue(
   ended: (outcome: CallOutcome, error?: unknown) => void,
 ): Promise<unknown> {
   try {
-    const value: unknown = await task.run(async () => await call(...args))
+    const value: unknown = await inContextCopy(() => task.run(async () => await call(...args)))
     ended('succeeded')
     return value
   } catch (error) {

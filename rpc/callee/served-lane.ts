@@ -309,7 +309,7 @@ export class ServedLane {
   }
 
   #start(task: Task, args: readonly unknown[]): void {
-    this.#slice.began(task.span === undefined ? this.#run(task, args) : task.span.run(() => this.#run(task, args)))
+    this.#slice.began(this.#run(task, args))
   }
 
   /**
@@ -318,25 +318,22 @@ export class ServedLane {
    */
   #run(task: Task, args: readonly unknown[]): boolean {
     let value: unknown
-    let later: boolean
     try {
       this.#assertStartable(task)
       this.#dispatcher.guard?.admit(task, task.functionId, args, this.#dispatcher.builtins)
       const { call } = this.#dispatcher.admit(task.functionId, 'value', this.#peer)
       task.started = true
-      value = task.run(call, ...args)
-      later = isThenable(value)
-      if (later && !(value instanceof Promise)) value = task.run(async () => await value)
+      value = task.serve(() => adoptThenable(call(...args)))
     } catch (error) {
       this.#replies.fail(task, error)
       return false
     }
-    if (!later) {
+    if (!(value instanceof Promise)) {
       this.#replies.succeed(task, value)
       return false
     }
     this.#tasks.set(task.id, task)
-    void (value as Promise<unknown>).then(
+    void value.then(
       (result) => this.#replies.succeed(task, result),
       (error: unknown) => this.#replies.fail(task, error),
     )
@@ -400,7 +397,7 @@ export class ServedLane {
     }
     if (request.kind !== 'value') return await performStreaming(request, admit, dispatcher.arrivals, this.#peer, task)
     const exposed = admit(request)
-    return await task.run(async () => await exposed.call(...request.args))
+    return await task.serve(async () => await exposed.call(...request.args))
   }
 
   #isOverloaded(): boolean {
@@ -417,6 +414,11 @@ export class ServedLane {
       throw new LimitExceeded('GUEST_CALLS', 'too many calls wait under this invitation or login: await some first')
     throw new LimitExceeded('MAX_TASKS_PER_PEER', `${load} calls of one caller run in ${this.#dispatcher.self.name}`)
   }
+}
+
+/** Turns a thenable into a promise. A lazy one, such as a query, then begins in the current context. */
+function adoptThenable(value: unknown): unknown {
+  return isThenable(value) ? Promise.resolve(value) : value
 }
 
 function isThenable(value: unknown): boolean {

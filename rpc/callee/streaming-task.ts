@@ -1,4 +1,3 @@
-import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { setStreamed } from '../tracing/call-span.ts'
 import type { Channel } from '../streams/channel.ts'
 import { calleeContext } from '../streams/context.ts'
@@ -29,7 +28,7 @@ export async function performStreaming(
     const value =
       request.kind === 'stream'
         ? await produce(exposed, request.args, channel, scope)
-        : await scope.run(async () => await exposed.call(calleeContext(channel), ...request.args))
+        : await scope.serve(async () => await exposed.call(calleeContext(channel), ...request.args))
     channel.end()
     return value
   } catch (error) {
@@ -63,9 +62,9 @@ async function produce(
   exposed: ExposedFunction,
   args: readonly unknown[],
   channel: Channel,
-  scope: CancelScope,
+  scope: Task,
 ): Promise<void> {
-  await scope.run(async () => {
+  await scope.serve(async () => {
     const iterator = (exposed.call(...args) as AsyncIterable<unknown>)[Symbol.asyncIterator]()
     try {
       for (;;) {

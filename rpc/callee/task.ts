@@ -44,6 +44,12 @@ export class Task extends CancelScope {
     return { id: `${this.peer.slice(-8)}-${this.id}`, functionId: this.functionId }
   }
 
+  /** Runs the served code in this scope and its span. Calls arrive in batches, so it inherits no context from the stack. */
+  serve<T>(body: () => T): T {
+    const { span } = this
+    return this.runInStartContext(span === undefined ? body : () => span.run(body))
+  }
+
   /** Cancels the task at the caller's deadline. */
   arm(timeoutMs: number, self: ActorRef): void {
     const ms = Math.min(timeoutMs, 2 ** 31 - 1)

@@ -1,5 +1,6 @@
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { type ActorRef, Cancelled, type RemoteActorError } from '../../node/errors/errors.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { Channel } from './channel.ts'
@@ -136,6 +137,7 @@ class ArgumentPump {
   cleanUpFailure: { readonly error: unknown } | undefined
   readonly #how: CallStart
   readonly #scope: CancelScope
+  readonly #context = new SavedContext()
   readonly #left = Promise.withResolvers<void>()
   #channel: Channel | undefined
   #leaving = false
@@ -215,7 +217,7 @@ class ArgumentPump {
     if (this.#leaving) return
     this.#leaving = true
     try {
-      await this.#scope.run(async () => await this.source.leave(this.#scope.reason))
+      await this.#scope.runIn(this.#context, async () => await this.source.leave(this.#scope.reason))
     } catch (error) {
       this.#noteCleanUp(error)
     } finally {

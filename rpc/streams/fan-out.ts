@@ -1,5 +1,6 @@
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { isCancellationError } from '../../node/scopes/cancellation-errors.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { Cancelled, InvalidArgument, Lagged, LimitExceeded } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
@@ -103,6 +104,8 @@ class BufferedFanOut<T> implements FanOut<T> {
   readonly #waiting = new Set<Subscriber<T>>()
   /** The source has its own scope, so that cancelling one consumer does not affect the others. */
   readonly #scope: CancelScope
+  /** The source runs in the context of the fan-out's creator, whichever consumer asks for an item. */
+  readonly #context = new SavedContext()
   readonly #unlink: () => void
   #iterator: AsyncIterator<T, unknown, undefined> | undefined
   /** How many items were read. */
@@ -186,7 +189,7 @@ class BufferedFanOut<T> implements FanOut<T> {
   /** Reads while a subscriber wants an item and no `wait` subscriber is a full buffer behind. */
   #read(): void {
     if (this.#reading !== undefined || !this.#wanted()) return
-    this.#reading = this.#scope.run(async () => {
+    this.#reading = this.#scope.runIn(this.#context, async () => {
       try {
         do await this.#readOne()
         while (this.#wanted())
@@ -237,7 +240,7 @@ class BufferedFanOut<T> implements FanOut<T> {
   }
 
   async #stop(reason: Cancelled): Promise<void> {
-    this.#stopping ??= this.#cancel(reason)
+    this.#stopping ??= currentScope().runIn(this.#context, () => this.#cancel(reason))
     await this.#stopping
   }
 

@@ -1,5 +1,6 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { setNewest } from '../../node/async/bounded.ts'
+import { SavedContext } from '../../node/scopes/saved-context.ts'
 import type { ProtocolError } from '../../node/errors/errors.ts'
 import { isRelayed } from '../../node/network/connections/multiaddrs.ts'
 import { WindowBudget } from '../flow/window-budget.ts'
@@ -129,13 +130,18 @@ export function libp2pWire(stream: Stream, owner: WireOwner = {}): Wire {
   return wire
 }
 
-/** Creates a connected pair of in-process wires. Each delivery takes a microtask. Their bytes are not counted. */
+/**
+ * Creates a connected pair of in-process wires. Each delivery takes a microtask. As with a socket, it runs in the context
+ * that has opened the wires, and not in the sender's. Their bytes are not counted.
+ */
 export function memoryWires(stats?: Stats): [Wire, Wire] {
+  const context = new SavedContext()
+  const deliver = (event: () => void): void => queueMicrotask(() => context.run(event))
   let open = true
   const make = (other: () => Wire): Wire => ({
     ended: Promise.resolve(),
     send: (bytes) => {
-      if (open) queueMicrotask(() => other().onData?.(bytes))
+      if (open) deliver(() => other().onData?.(bytes))
       return true
     },
     onData: undefined,
@@ -148,7 +154,7 @@ export function memoryWires(stats?: Stats): [Wire, Wire] {
   const shut = (error: Error | undefined): void => {
     if (!open) return
     open = false
-    queueMicrotask(() => {
+    deliver(() => {
       left.onClose?.(error)
       right.onClose?.(error)
     })

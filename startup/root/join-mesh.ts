@@ -27,6 +27,10 @@ export interface JoinedMesh extends AsyncDisposable {
  * actor throw `NO_ACTOR`. An unhandled rejection that a cancel has caused is not ignored here, as it is under `run`, so
  * add a `catch`.
  *
+ * Call it at start-up, and not inside a request. Served functions, entities and workflows see each `AsyncLocalStorage` as
+ * it was at this call, so they would all see that request's values. To join lazily, take `AsyncLocalStorage.snapshot()`
+ * at start-up, and join inside it.
+ *
  * systemd sends SIGTERM to all processes of a service. If your server needs its child actors while it finishes its last
  * requests, set `KillMode=mixed`, so that only the main process gets the signal.
  *
