@@ -1,27 +1,16 @@
 // A full disk, and the backup that docs/operations/stores.md describes.
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { chownSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { chownSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { StoreFailed } from '../../index.ts'
 import { eventually } from '../support/eventually.ts'
 import { type Postgres, postgresProgram, startPostgres, whyNoPostgres } from '../support/postgres.ts'
+import { smallDisk } from '../support/small-disk.ts'
 import { newFile } from './store/support.ts'
 import { add, boxes, countOf, inBox, meshOf, put } from './support.ts'
 
 const isRoot = process.getuid?.() === 0
-
-function smallDisk(size: string): string {
-  const folder = mkdtempSync(join(tmpdir(), 'greenroom-disk-'))
-  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${size},mode=700`, 'tmpfs', folder])
-  onTestFinished(() => {
-    execFileSync('umount', ['--lazy', folder])
-    rmSync(folder, { recursive: true })
-  })
-  return folder
-}
 
 async function postgres(): Promise<Postgres> {
   const server = await startPostgres({ fsync: false })

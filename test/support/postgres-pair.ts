@@ -22,6 +22,14 @@ export class PostgresPair implements AsyncDisposable {
   static async start(options: PostgresOptions = {}, standbyPlace?: Place): Promise<PostgresPair> {
     await using servers = new AsyncDisposableStack()
     const primary = servers.use(await startPostgres(options))
+    const pair = await PostgresPair.from(primary, standbyPlace)
+    servers.move()
+    return pair
+  }
+
+  /** Gives a running server a standby. */
+  static async from(primary: Postgres, standbyPlace?: Place): Promise<PostgresPair> {
+    await using servers = new AsyncDisposableStack()
     const standby = servers.use(await primary.startStandby(standbyPlace))
     const pair = new PostgresPair(primary, standby)
     await pair.#makeSynchronous()

@@ -27,6 +27,8 @@ export interface PostgresOptions {
   readonly address?: string
   /** The network namespace to run in: its name, or a command that enters it, such as `host.command`. */
   readonly namespace?: string | readonly string[]
+  /** Where to create its folder. Default: the temporary folder. */
+  readonly parentFolder?: string | undefined
   /** Default: true. */
   readonly fsync?: boolean
   /** More settings of postgresql.conf. */
@@ -92,7 +94,7 @@ async function startInFolder(options: PostgresOptions, original?: Postgres): Pro
   const { password, address = '127.0.0.1', namespace = [], fsync = true } = options
   const enter = typeof namespace === 'string' ? ['ip', 'netns', 'exec', namespace] : namespace
   const method = password === undefined ? 'trust' : 'scram-sha-256'
-  const folder = mkdtempSync(join(tmpdir(), 'greenroom-postgres-'))
+  const folder = mkdtempSync(join(options.parentFolder ?? tmpdir(), 'greenroom-postgres-'))
   const settings = Object.entries({
     listen_addresses: address,
     unix_socket_directories: folder,

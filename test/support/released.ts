@@ -61,10 +61,21 @@ export async function releasedBuild(release: Release = '0.1.0'): Promise<string>
   })
 }
 
-/** The path of a copy of a fixture that imports a release. The fixture may import only `index.ts` and Node's modules. */
-export async function releasedFixture(fixture: URL, release: Release): Promise<string> {
-  const source = fixtureSource(fixture, pathToFileURL(join(await releasedBuild(release), 'index.ts')).href)
-  const folder = await cachedFolder(source, async (draft) => await writeFile(join(draft, 'fixture.mts'), source))
+/**
+ * The path of a copy of a fixture that imports a release. The fixture may import only `index.ts`, Node's modules and
+ * `siblings`, which are names of files beside it.
+ */
+export async function releasedFixture(
+  fixture: URL,
+  release: Release,
+  siblings: readonly string[] = [],
+): Promise<string> {
+  const library = pathToFileURL(join(await releasedBuild(release), 'index.ts')).href
+  const files = new Map(siblings.map((name) => [name, fixtureSource(new URL(name, fixture), library)]))
+  files.set('fixture.mts', fixtureSource(fixture, library))
+  const folder = await cachedFolder([...files.values()].join(''), async (draft) => {
+    for (const [name, source] of files) await writeFile(join(draft, name), source)
+  })
   return join(folder, 'fixture.mts')
 }
 

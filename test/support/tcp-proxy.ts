@@ -12,6 +12,8 @@ export interface TcpProxy extends AsyncDisposable {
   through(url: string): string
   /** Holds back all bytes and closings, also of new connections, until `resume`. */
   silence(): void
+  /** Falls silent as soon as it has delivered the answer to a request that contains `text`. That answer ends with `end`. */
+  silenceAfter(text: string, end: string): Promise<void>
   /** Resets every connection, and each new one until `resume`. */
   refuse(): void
   /** Ends a silence or a refusal. Bytes that were held back arrive now. */
@@ -26,6 +28,7 @@ export async function startTcpProxy(target: number): Promise<TcpProxy> {
   const sockets = new Set<Socket>()
   let mode: 'forwarding' | 'silent' | 'refusing' = 'forwarding'
   let held: (() => void)[] = []
+  let trigger: { readonly text: string; readonly end: string; readonly resolve: () => void } | undefined
 
   function deliver(effect: () => void): void {
     if (mode === 'silent') held.push(effect)
@@ -39,6 +42,18 @@ export async function startTcpProxy(target: number): Promise<TcpProxy> {
       sockets.delete(from)
       clients.delete(from)
       deliver(() => to.destroySoon())
+    })
+  }
+  function watchForTrigger(client: Socket, upstream: Socket): void {
+    let asked: typeof trigger
+    client.on('data', (bytes) => {
+      if (trigger !== undefined && bytes.includes(trigger.text)) asked = trigger
+    })
+    upstream.on('data', (bytes) => {
+      if (trigger === undefined || asked !== trigger || !bytes.includes(trigger.end)) return
+      mode = 'silent'
+      trigger.resolve()
+      trigger = undefined
     })
   }
   function resetAll(): void {
@@ -57,6 +72,7 @@ export async function startTcpProxy(target: number): Promise<TcpProxy> {
     clients.add(client)
     forward(client, upstream)
     forward(upstream, client)
+    watchForTrigger(client, upstream)
   })
   await once(server.listen(0, LOOPBACK), 'listening')
   const { port } = server.address() as AddressInfo
@@ -69,6 +85,11 @@ export async function startTcpProxy(target: number): Promise<TcpProxy> {
     through: (url) => Object.assign(new URL(url), { port }).href,
     silence() {
       mode = 'silent'
+    },
+    async silenceAfter(text, end) {
+      await new Promise<void>((resolve) => {
+        trigger = { text, end, resolve }
+      })
     },
     refuse() {
       mode = 'refusing'
