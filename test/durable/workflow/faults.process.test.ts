@@ -1,4 +1,4 @@
-import { test } from 'vitest'
+import { expect, test } from 'vitest'
 import { deadline } from '../../support/headroom.ts'
 import { whyNoPostgres } from '../../support/postgres.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -12,12 +12,15 @@ test.each(fixedSeeds(1))(
   'random trees keep the laws on a store that loses commits, with seed %i',
   options,
   async (seed) => {
-    await treesInMesh(seed, 1)
+    expect(await treesInMesh(seed, 1)).toEqual({})
   },
 )
 
 test.skipIf(whyNoPostgres()).each(fixedSeeds(1))(
   'random trees keep the laws under kills, freezes, drains, deploys and crashes of the store, with seed %i',
   options,
-  async (seed) => await treesInProcesses(folder.path, seed, 1, 2_500),
+  async (seed) => {
+    const faults = ['a kill', 'a short freeze', 'a deploy', 'a crash of the store'] as const
+    expect(await treesInProcesses(folder.path, { seed, faults, load: 'heavy' })).toEqual({})
+  },
 )

@@ -1,25 +1,38 @@
-import { test } from 'vitest'
+import { expect, test } from 'vitest'
 import { deadline } from '../../support/headroom.ts'
-import { whyNoPostgres } from '../../support/postgres.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { searchSeeds } from '../../support/seeds.ts'
-import { treesInMesh, treesInProcesses } from './fault-laws.ts'
+import { treesInMesh, treesInProcesses, whyNotPlayable } from './fault-laws.ts'
+import { type Fault, FAULTS } from './tree-faults.ts'
+import type { Law } from './tree-laws.ts'
 
 const folder = useRuntimeDir()
 const options = { timeout: deadline(900_000) }
-/** A frozen replica loses its runs after 30 s. */
-const LONG_FREEZE_MS = 50_000
+const ALL_FAULTS = Object.keys(FAULTS) as Fault[]
 
 test.each(searchSeeds(8))(
   'random trees keep the laws on a store that loses commits, with seed %i',
   options,
   async (seed) => {
-    await treesInMesh(seed, 3)
+    expect(await treesInMesh(seed, 3)).toEqual({})
   },
 )
 
-test.skipIf(whyNoPostgres()).each(searchSeeds(4))(
-  'random trees keep the laws in real processes, with seed %i',
+test.skipIf(whyNotPlayable(ALL_FAULTS)).each(searchSeeds(2))(
+  'random trees keep the laws under all faults of real processes, with seed %i',
   options,
-  async (seed) => await treesInProcesses(folder.path, seed, 2, seed % 2 === 0 ? LONG_FREEZE_MS : 4_000),
+  async (seed) => {
+    expect(await treesInProcesses(folder.path, { seed, faults: ALL_FAULTS, load: 'heavy' })).toEqual({})
+  },
 )
+
+test.skipIf(whyNotPlayable(ALL_FAULTS)).each<[Fault, Law]>([
+  ['a broken link to the store', 'a finished step never begins again'],
+  ['a split', 'no step of a healthy replica begins twice'],
+  ['a start during a silence', 'no step of a healthy replica begins twice'],
+  ['a failover', 'a fault uses no attempt and runs no catch'],
+  ['a full disk', 'a fault uses no attempt and runs no catch'],
+])('the checker finds that 0.5.0, under %s, breaks the law that %s', options, async (fault, law) => {
+  const breaches = await treesInProcesses(folder.path, { seed: 1, faults: [fault], release: '0.5.0' })
+  expect(Object.keys(breaches)).toContain(law)
+})
