@@ -4,6 +4,7 @@ import { rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { findActor } from '../../../index.ts'
+import { eventually } from '../../support/eventually.ts'
 import { PostgresPair } from '../../support/postgres-pair.ts'
 import { within } from '../../support/within.ts'
 import type { Replica, TreeSite } from './tree-site.ts'
@@ -12,8 +13,8 @@ import { PATIENCE_MS } from './trees.ts'
 /** A silent replica keeps its runs for 30 s. These lie on either side of that. */
 const SHORT_SILENCE_MS = 20_000
 const LONG_SILENCE_MS = 50_000
-/** The driver of a new step is checked twice in this time. */
-const DRIVER_CHECKS_MS = 22_000
+/** The driver of a new step is checked once in this time. */
+const DRIVER_CHECK_MS = 11_000
 /** Longer than the timeout of a call. */
 const OUTAGE_MS = 40_000
 /** The last message of PostgreSQL's answer, when no transaction is open. */
@@ -61,8 +62,10 @@ async function freeze(site: TreeSite, victims: readonly Replica[], ms: number): 
 }
 
 async function freezeUntilTakeover(site: TreeSite, victim: Replica): Promise<void> {
+  const held = await site.holdSteps()
   site.mark('unhealthy', [victim])
-  await freeze(site, [victim], LONG_SILENCE_MS)
+  const finishing = delay(SHORT_SILENCE_MS).then(() => held.finish())
+  await Promise.all([freeze(site, [victim], LONG_SILENCE_MS), finishing])
   await recover(site, [victim])
 }
 
@@ -97,11 +100,11 @@ async function split(site: TreeSite, victim: Replica): Promise<void> {
   await delay(LONG_SILENCE_MS)
   // Each side now takes the other for dead. Either may check a run, so it takes many for the far side to check some.
   const late = await site.holdSteps(12, [])
-  await delay(DRIVER_CHECKS_MS)
+  await delay(2 * DRIVER_CHECK_MS)
   assert.equal(await findActor(victim.name), undefined, 'the mesh has not split')
   victim.program.type('heal')
+  await afterReturn(victim)
   await Promise.all([early.finish(), late.finish()])
-  await untilAtWork(site, victim)
 }
 
 async function startDuringSilence(site: TreeSite, victim: Replica): Promise<void> {
@@ -109,8 +112,15 @@ async function startDuringSilence(site: TreeSite, victim: Replica): Promise<void
   const held = await site.holdSteps()
   const joining = delay(SHORT_SILENCE_MS / 2).then(() => site.join(newcomer))
   await Promise.all([freeze(site, site.replicas, SHORT_SILENCE_MS), joining])
+  await afterReturn(victim)
   await held.finish()
   await site.stop(victim, 'SIGTERM')
+}
+
+/** A replica that returns to the mesh refutes its death. Held steps must last through that too. */
+async function afterReturn({ name }: Replica): Promise<void> {
+  await eventually(`${name} is back`, () => findActor(name), PATIENCE_MS)
+  await delay(DRIVER_CHECK_MS)
 }
 
 async function failOver(site: TreeSite): Promise<void> {
