@@ -126,12 +126,16 @@ export type { TypedKind, TypedWorkflow } from './durable/kind/page-types.ts'
 // See docs/guides/workflows.md.
 export { workflow } from './durable/client/workflow.ts'
 export type {
+  ChildOutcome,
   Flow,
   FlowNursery,
   FlowNurseryOptions,
-  RunRequest,
   FlowStep,
+  ReceiveOptions,
   StepRetry,
+} from './durable/kind/flow-types.ts'
+export type {
+  RunRequest,
   Workflow,
   WorkflowChanges,
   WorkflowLimits,

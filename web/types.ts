@@ -1,6 +1,6 @@
 // The public types of greenroom/web. They must compile in a project without Node's types.
 /// <reference lib="esnext.disposable" preserve="true" />
-import type { TypedKind, TypedWorkflow } from '../durable/kind/page-types.ts'
+import type { AnySignals, SignalArguments, TypedKind, TypedWorkflow } from '../durable/kind/page-types.ts'
 import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
 import type { Emitted, RunState } from '../durable/kind/run-state.ts'
 import type { ActorRef } from '../node/errors/errors.ts'
@@ -148,7 +148,7 @@ export interface WebMesh extends Disposable {
   workflow<Of extends TypedWorkflow = never>(
     name: NoInfer<Of>['~workflow']['name'],
     key: string,
-  ): WebRun<Of['~workflow']['args'], Of['~workflow']['result']>
+  ): WebRun<Of['~workflow']['args'], Of['~workflow']['result'], Of['~workflow']['signals']>
   workflow<Args extends unknown[] = unknown[], Result = unknown>(name: string, key: string): WebRun<Args, Result>
   /** Leaves the mesh. Calls and streams reject with `Cancelled`, and subscriptions and watches end. */
   close(this: void): void
@@ -319,13 +319,13 @@ export interface WebEntities<State> {
  * One run of a workflow, as a page sees it. Its methods work like those in Node, go on after a reconnect, and throw like a
  * {@link WebEntity}'s. Each needs its right, such as `call NAME#start` or `call NAME#$follow`.
  */
-export interface WebRun<Args extends unknown[], Result> {
+export interface WebRun<Args extends unknown[], Result, Signals = AnySignals> {
   readonly workflow: string
   readonly key: string
   /** Returns false and changes nothing if the key was started before. */
   start(...args: Args): Promise<boolean>
   /** Returns false if the run has ended. */
-  signal(name: string, value?: unknown): Promise<boolean>
+  signal<Name extends keyof Signals & string>(name: Name, ...value: SignalArguments<Signals[Name]>): Promise<boolean>
   /** Returns false if the run is not open. */
   cancel(): Promise<boolean>
   /** Waits for the run's end with a watch, and returns its result or throws its error. */
@@ -338,7 +338,7 @@ export interface WebRun<Args extends unknown[], Result> {
   /** Yields what the run's steps emit, from the start of the current attempt, until the run has ended. */
   follow(): AsyncGenerator<Emitted, void>
   /** Returns a new handle whose calls and streams a signal can cancel. */
-  with(options: Pick<WebEntityOptions, 'signal'>): WebRun<Args, Result>
+  with(options: Pick<WebEntityOptions, 'signal'>): WebRun<Args, Result, Signals>
 }
 
 /** Options for subscribing in a page. */

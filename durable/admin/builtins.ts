@@ -80,7 +80,7 @@ export const ENTITY_ERASE = defineBuiltin({
 
 /**
  * Returns a run with its operations and descendants, as the rows of a tree. A row is `{ depth, type, name, status, at, ms }`,
- * and may have `until`, `attempt`, `error`, `workflow`, `key`, `isCancelling` and `traceId`.
+ * and may have `until`, `attempt`, `error`, `workflow`, `key`, `isCancelling`, `shown` and `traceId`.
  *
  * @needs `call WORKFLOW#$read`, `see`; with errors also `logs`
  */

@@ -8,18 +8,20 @@ import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import type { EntityRequest } from '../kind/entity-options.ts'
 import type { Self } from '../kind/entity-types.ts'
+import type { Flow } from '../kind/flow-types.ts'
 import { Kind, KIND } from '../kind/kind.ts'
 import { throughOutages } from '../kind/outages.ts'
-import type { TypedWorkflow } from '../kind/page-types.ts'
-import type { EntityFilter, EntityQuery } from '../kind/query-types.ts'
+import type { ReceivedValues, SentValues, SignalSchemas, TypedWorkflow } from '../kind/page-types.ts'
+import type { AnyFields, EntityFilter, EntityQuery, FieldValue } from '../kind/query-types.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import { type Emitted, FOLLOW, type RunState, STARTED_STATUSES, untilEnded } from '../kind/run-state.ts'
 import { define, type Definition } from '../kind/workflow-definition.ts'
-import type { Flow, RunRequest, Workflow, WorkflowOptions, WorkflowRun } from '../kind/workflow-types.ts'
+import type { RunRequest, Workflow, WorkflowOptions, WorkflowRun } from '../kind/workflow-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
 import { runForUser } from '../workflow/for-users.ts'
 import { MESSAGE_NAMES } from '../workflow/messages.ts'
-import { newRun } from '../workflow/run.ts'
+import { fieldsWith, lacksArguments, withArguments } from '../workflow/run-fields.ts'
+import { newRun, type Run, RUN_VERSION } from '../workflow/run.ts'
 import { fieldsOf, RUN_INDEXES, showRun } from '../workflow/show-run.ts'
 import { awaitResult } from './await-result.ts'
 import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
@@ -48,13 +50,21 @@ import { Handle, loadClient } from './handle.ts'
  * ```
  */
 // With `unknown[]`, a `by` that names its parameter's type would be checked before `Args` is inferred.
-// oxlint-disable-next-line typescript/no-explicit-any
-export function workflow<Args extends any[], Result, Name extends string = string>(
+export function workflow<
+  // oxlint-disable-next-line typescript/no-explicit-any
+  Args extends any[],
+  Result,
+  Name extends string = string,
+  Signals extends SignalSchemas = SignalSchemas,
+  Fields extends { readonly [Field in keyof Fields]: FieldValue | undefined } = AnyFields,
+>(
   meta: { readonly url: string },
   name: Name,
-  fn: (flow: Flow, ...args: Args) => Result,
-  options: NoInfer<WorkflowOptions<Args, Awaited<Result>>> = {},
-): Workflow<Args, Awaited<Result>> & TypedWorkflow<Name, Args, Awaited<Result>> {
+  fn: (flow: Flow<NoInfer<ReceivedValues<Signals>>>, ...args: Args) => Result,
+  options: NoInfer<Omit<WorkflowOptions<Args, Awaited<Result>, Signals, Fields>, 'signals' | 'fields'>> &
+    Pick<WorkflowOptions<NoInfer<Args>, unknown, Signals, Fields>, 'signals' | 'fields'> = {},
+): Workflow<Args, Awaited<Result>, SentValues<Signals>, string extends keyof Fields ? object : Fields> &
+  TypedWorkflow<Name, Args, Awaited<Result>, SentValues<Signals>> {
   checkKindName(meta, name, 'workflow')
   if (typeof fn !== 'function')
     throw new InvalidArgument(`workflow takes a function such as async (flow, input) => {}, got ${showGiven(fn)}`)
@@ -67,12 +77,13 @@ export function workflow<Args extends any[], Result, Name extends string = strin
     list: { value: (query: EntityQuery = {}) => list(ofStarted(query)) },
     count: { value: async (filter: EntityFilter = {}) => await count(ofStarted(filter)) },
     erase: { value: erase },
-  }) as Workflow<Args, Awaited<Result>> & TypedWorkflow<Name, Args, Awaited<Result>>
+  }) as never
 }
 
 /** A workflow is a kind of entity, with a row for each run. Only its replicas load the code of its functions. */
 function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind {
-  const { allow, view, args: schemas } = definition
+  const { allow, view, args: schemas, indexes = [], fieldsVersion } = definition
+  const fields = definition.fields === undefined ? fieldsOf : fieldsWith(name, definition.fields)
   const functions = MESSAGE_NAMES.map((functionName) => {
     const fn = (self: Self<unknown>, ...args: unknown[]): unknown =>
       replicaHere().runs.apply(kind, self, { name: functionName, args })
@@ -86,14 +97,21 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
   }
   const options = {
     initial: newRun,
-    fields: fieldsOf,
-    indexes: RUN_INDEXES,
-    publicFields: view === undefined ? Object.keys(fieldsOf(newRun())) : ['status', 'startedAt'],
+    fields,
+    ...(fieldsVersion !== undefined && { fieldsVersion }),
+    indexes: [...RUN_INDEXES, ...indexes],
+    publicFields: view === undefined ? Object.keys(fields(newRun())) : ['status', 'startedAt'],
     ...(allow && { allow: allowsRun }),
     view: viewOfRun,
     args: { start: schemas },
   }
-  const kind: Kind = new Kind(meta, name, new Map(functions), options, { workflow: definition, show: showRun })
+  const runRows: Kind['runRows'] = {
+    newestVersion: RUN_VERSION,
+    versionOf: (state) => (state as Run).version ?? 0,
+    lacksArguments: (state) => definition.fields !== undefined && lacksArguments(state),
+    withArguments: async (state, path, store) => await withArguments(state as Run, path, store),
+  }
+  const kind: Kind = new Kind(meta, name, new Map(functions), options, { workflow: definition, show: showRun, runRows })
   return kind
 }
 

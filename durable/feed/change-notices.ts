@@ -14,6 +14,8 @@ const MAX_WAITING_CHANGES = 10_000
 
 class ChangeOutbox implements Outbox {
   readonly label: string
+  /** Set once its answer has shown a release before 0.6.0. */
+  isOld = false
   readonly #replica: Member
   readonly #sender: NoticeSender
   readonly #paths = new Set<string>()
@@ -38,7 +40,7 @@ class ChangeOutbox implements Outbox {
   async sendNext(): Promise<boolean> {
     const paths = this.#paths.values().take(MAX_CHANGED_PATHS).toArray()
     for (const path of paths) this.#paths.delete(path)
-    await ask(this.#replica.portal, ENTITY_CHANGED, paths)
+    this.isOld = (await ask(this.#replica.portal, ENTITY_CHANGED, paths)) !== true
     return true
   }
 
@@ -77,6 +79,11 @@ export class ChangeNotices {
     const known = this.#directory.replicasOf(splitPath(path).kind).router.members.select()
     const replica = known.find(({ record }) => record.peerId === peerId)
     if (replica !== undefined) this.#send(path, replica)
+  }
+
+  /** Whether a replica has answered a notice as releases before 0.6.0 do. */
+  isOld(replica: Member): boolean {
+    return this.#outboxes.get(replica)?.isOld === true
   }
 
   #send(path: string, replica: Member): void {

@@ -32,11 +32,11 @@ export async function chooseVersion(
     order: [],
     limit: STORE_PAGE,
   })
-  const hasChanged = rows.some((row) => {
-    const own = computeFields(fields, row)
+  const differences = await Array.fromAsync(rows, async (row) => {
+    const own = await computeFields(store, fields, row)
     return own.type === 'refused' || names.some((name) => own.values[name] !== row.values[name])
   })
-  if (!hasChanged) return version
+  if (!differences.includes(true)) return version
   areaLog('store').warn(
     `'fields' of '${kind.name}' has the same text as before, but gives other values, so all fields are computed again. It must depend only on the state, and not on the time. When a helper of it changes, change 'fieldsVersion' too`,
   )

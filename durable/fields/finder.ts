@@ -97,7 +97,7 @@ export class Finder {
     )
     for (let next = await this.#ask(rows.next()); next.done !== true; next = await this.#ask(rows.next())) {
       const row = next.value
-      const computed = computeFields(upkeep.fields, row)
+      const computed = await this.#ask(computeFields(this.#store, upkeep.fields, row))
       if (computed.type === 'refused') throw new QueryRefused(computed.refusal)
       const { values } = computed
       if (isSelected(query, { path: row.path, values })) yield { ...row, values }

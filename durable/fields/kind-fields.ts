@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto'
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { describeError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { Kind } from '../kind/kind.ts'
@@ -32,16 +33,28 @@ export class KindFields {
     this.#checkNames()
     this.ofInitial = this.#textsOf(returned)
     const { fields, fieldsVersion, migrations } = kind
-    // A workflow's `fields` is the library's own, whose text differs in its bundle.
-    const text = kind.workflow === undefined ? String(fields) : 'workflow'
+    // The `fields` of a workflow's kind is the library's own, whose text differs in its bundle.
+    const text = kind.workflow === undefined ? String(fields) : String(kind.workflow.fields ?? 'workflow')
     this.code = hash('sha256', JSON.stringify([text, fieldsVersion, migrations.length, this.names]))
   }
 
   /** @throws what `fields` throws, InvalidArgument or LimitExceeded */
   valuesOf(path: string, state: unknown): FieldValues {
-    const values = this.#textsOf(this.#call(state))
-    this.#checkSizes(path, values)
-    return values
+    try {
+      const values = this.#textsOf(this.#call(state))
+      this.#checkSizes(path, values)
+      return values
+    } catch (error) {
+      if (this.kind.workflow === undefined) throw error
+      // The run must still commit, and its queue must still find it. Without its arguments it has only the built-in fields.
+      warnRarely(
+        this.kind,
+        'store',
+        `the run ${JSON.stringify(path)} has null for its own fields: correct 'fields'`,
+        error,
+      )
+      return this.#textsOf(this.#call({ ...(state as object), args: undefined }))
+    }
   }
 
   /** For a user's view, which may lack what a field is made of. That field is then null. @throws what `fields` throws */

@@ -66,7 +66,7 @@ export class Repair {
     const repaired = []
     let failure: string | undefined
     for await (const row of loadRows(this.#store, paths)) {
-      const computed = computeFields(this.#fields, row)
+      const computed = await computeFields(this.#store, this.#fields, row)
       if (computed.type === 'refused') {
         failure ??= computed.refusal.message
         continue

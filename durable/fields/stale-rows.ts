@@ -4,7 +4,7 @@ import type { Refusal } from '../kind/protocol.ts'
 import { fromBytes, splitPath } from '../store/format.ts'
 import { loadEach } from '../store/load-each.ts'
 import type { StoreFilter } from '../store/store-queries.ts'
-import type { Store, StoredRow } from '../store/store.ts'
+import { type Store, type StoredRow, StoreFailed } from '../store/store.ts'
 import { prefixRange } from '../store/text-order.ts'
 import { refuseNewer, stateOf } from '../transaction/transaction.ts'
 import type { FieldValues, KindFields } from './kind-fields.ts'
@@ -25,14 +25,18 @@ export type ComputedFields =
   | { readonly type: 'computed'; readonly values: FieldValues }
   | { readonly type: 'refused'; readonly refusal: Refusal }
 
-/** Returns the fields of a stored row, or why this code cannot compute them. */
-export function computeFields(fields: KindFields, { path, version, state }: StoredRow): ComputedFields {
+/** Returns the fields of a stored row, or why this code cannot compute them. @throws StoreFailed */
+export async function computeFields(store: Store, fields: KindFields, row: StoredRow): Promise<ComputedFields> {
+  const { path, version } = row
   const { kind } = fields
   const tooNew = refuseNewer(kind, path, version)
   if (tooNew !== undefined) return { type: 'refused', refusal: tooNew }
   try {
-    return { type: 'computed', values: fields.valuesOf(path, stateOf(kind, { version, state: fromBytes(state) })) }
+    const stored = stateOf(kind, { version, state: fromBytes(row.state) })
+    const state = kind.runRows?.lacksArguments(stored) ? await kind.runRows.withArguments(stored, path, store) : stored
+    return { type: 'computed', values: fields.valuesOf(path, state) }
   } catch (error) {
+    if (error instanceof StoreFailed) throw error
     const what = `the fields of ${kind.name} ${JSON.stringify(splitPath(path).key)} cannot be computed`
     const message = `${what} (${describeError(error)}): correct 'fields' or that state`
     return { type: 'refused', refusal: { code: 'FIELDS_FAILED', message } }

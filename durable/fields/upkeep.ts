@@ -89,6 +89,7 @@ export class FieldUpkeep {
 
   /** The fields to commit with a state. @throws what `fields` throws, InvalidArgument or LimitExceeded */
   fieldsOf(path: string, state: unknown): StoredFields | undefined {
+    if (this.fields.kind.runRows?.lacksArguments(state) === true) return undefined
     const values = this.fields.valuesOf(path, state)
     if (this.version === undefined) return undefined
     this.#noteTypes(values)
@@ -132,8 +133,10 @@ export class FieldUpkeep {
   async #chooseVersion(stored: Declaration | undefined): Promise<number> {
     const sample = await this.#store.list(`${this.fields.kind.name}/`)
     // So the view has the right types from the start.
-    for (const computed of sample.map((row) => computeFields(this.fields, row)))
+    for (const row of sample) {
+      const computed = await computeFields(this.#store, this.fields, row)
       if (computed.type === 'computed') this.#noteTypes(computed.values)
+    }
     return await chooseVersion(this.#store, this.fields, stored, sample)
   }
 

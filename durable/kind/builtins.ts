@@ -85,9 +85,10 @@ export const ENTITY_TIMERS = defineBuiltin({
 /** Paths in one `entityChanged`. @limit Internal */
 export const MAX_CHANGED_PATHS = 256
 
-/** Returns nothing. Has this replica drop these entities from its cache, and read those again that are watched there. */
+/** Has this replica drop these entities from its cache, and read those again that are watched there. Returns true, or before 0.6.0 nothing. */
 export const ENTITY_CHANGED = defineBuiltin({
   name: 'entityChanged',
   needs: 'membership',
   args: [['paths', option.list(option.string(), MAX_CHANGED_PATHS)]],
+  result: returns<true | undefined>(),
 })

@@ -2,6 +2,7 @@ import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import type { Schemas } from '../../rpc/functions/check-arguments.ts'
+import type { Store } from '../store/store.ts'
 import type { EntityMigration, EntityOptions, EntityRetryOptions, EntityScheduleOptions } from './entity-options.ts'
 import type { EntityFunction } from './entity-types.ts'
 import { ENTITY_CALL_MS } from './protocol.ts'
@@ -35,6 +36,16 @@ interface Migration {
   readonly args: ReadonlyMap<unknown, (...old: unknown[]) => unknown>
 }
 
+/** How the rows of runs differ from those of entities. */
+interface RunRows {
+  /** A row's version follows from its state, and not from migrations. */
+  readonly newestVersion: number
+  readonly versionOf: (state: unknown) => number
+  /** Whether a row lacks the arguments that its fields need. A commit then leaves its fields to the repair. */
+  readonly lacksArguments: (state: unknown) => boolean
+  readonly withArguments: (state: unknown, path: string, store: Store) => Promise<unknown>
+}
+
 /** The kinds that this process has declared, by name. A new copy of a module replaces the old one. */
 export const kinds: Map<string, Kind> = new Map()
 
@@ -59,6 +70,8 @@ export class Kind {
   readonly workflow: Definition | undefined
   /** Turns a stored state into what callers see, if that differs. */
   readonly show: ((state: unknown) => unknown) | undefined
+  /** Set for a workflow. */
+  readonly runRows: RunRows | undefined
   readonly #schemas: ReadonlyMap<unknown, Schemas | undefined>
   readonly #retries: ReadonlyMap<unknown, EntityRetryOptions<unknown>>
   readonly #limits: ReadonlyMap<unknown, Partial<Limit>>
@@ -69,11 +82,12 @@ export class Kind {
     name: string,
     functions: Kind['functions'],
     options: EntityOptions<unknown>,
-    ofWorkflow?: Pick<Kind, 'workflow' | 'show'>,
+    ofWorkflow?: Pick<Kind, 'workflow' | 'show' | 'runRows'>,
   ) {
     this.name = name
     this.workflow = ofWorkflow?.workflow
     this.show = ofWorkflow?.show
+    this.runRows = ofWorkflow?.runRows
     this.meta = meta
     this.group = groupOfKind(name)
     this.functions = functions

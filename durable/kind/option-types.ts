@@ -1,10 +1,10 @@
 // Checks of options that entities and workflows share.
 import { types } from 'node:util'
-import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import type { OptionType, OptionTypes } from '../../node/input/read-options.ts'
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import { type OptionType, type OptionTypes, showGiven } from '../../node/input/read-options.ts'
+import type { StepRetry } from './flow-types.ts'
 import { IDEMPOTENT_MS, MAX_DELAY_MS } from './protocol.ts'
-import type { StepRetry } from './workflow-types.ts'
 
 export const count = (expected: string): OptionType<number> =>
   option.number(expected, (value) => value >= 1 && value === Math.floor(value))
@@ -26,4 +26,22 @@ export function synchronous(
     if (types.isAsyncFunction(given)) throw new InvalidArgument(`${path} cannot be async: ${cure}`)
     return option.callback(given, path)
   }
+}
+
+/** The indexes of one kind, and the fields of one index. @limit Entities, with MAX_INDEX_FIELDS */
+const MAX_INDEXES = 16
+const MAX_INDEX_FIELDS = 8
+
+/** The options that go with `fields`. */
+export const FIELD_TYPES: OptionTypes<{ indexes?: readonly (readonly string[])[]; fieldsVersion?: number | string }> = {
+  indexes: option.list(index, MAX_INDEXES),
+  fieldsVersion: (version, path) => (typeof version === 'number' ? version : option.string()(version, path)),
+}
+
+function index(given: unknown, path: string): readonly string[] {
+  if (typeof given === 'string')
+    throw new InvalidArgument(`${path} must be a list of fields, as in indexes: [[${showGiven(given)}]]`)
+  const names = option.list(option.string(), MAX_INDEX_FIELDS)(given, path)
+  if (names.length > 0 && new Set(names).size === names.length) return names
+  throw new InvalidArgument(`${path} must name at least one field, and each only once, got ${showGiven(given)}`)
 }

@@ -11,14 +11,10 @@ import type {
   EntityRetryOptions,
   EntityScheduleOptions,
 } from './entity-options.ts'
-import { count, RETRY_TYPES, synchronous } from './option-types.ts'
+import { count, FIELD_TYPES, RETRY_TYPES, synchronous } from './option-types.ts'
 
 type Options = Required<EntityOptions<unknown>>
 type Functions = ReadonlyMap<string, unknown>
-
-/** The indexes of one kind, and the fields of one index. @limit Entities, with MAX_INDEX_FIELDS */
-const MAX_INDEXES = 16
-const MAX_INDEX_FIELDS = 8
 
 /** JavaScript knows these abbreviations, but not as the zones that are usually meant. */
 const MISREAD_ZONES = /^(?:ART|AST|BST|ECT|NST|SST)$/i
@@ -50,8 +46,7 @@ export function readEntityOptions(
     args: byFunction(functions, schemasType),
     migrations: option.list(migrationOf(functions)),
     fields: synchronous('keep what it needs in the state'),
-    indexes: option.list(index, MAX_INDEXES),
-    fieldsVersion: (version, path) => (typeof version === 'number' ? version : option.string()(version, path)),
+    ...FIELD_TYPES,
     publicFields: option.list(option.string()),
     retries: retriesOf(functions),
     limits: byFunction(functions, LIMIT),
@@ -65,14 +60,6 @@ export function readEntityOptions(
   if (ofFields !== undefined && options.fields === undefined)
     throw new InvalidArgument(`'${ofFields}' needs the option 'fields', as in { fields: ({ status }) => ({ status }) }`)
   return options
-}
-
-function index(given: unknown, path: string): readonly string[] {
-  if (typeof given === 'string')
-    throw new InvalidArgument(`${path} must be a list of fields, as in indexes: [[${showGiven(given)}]]`)
-  const names = option.list(option.string(), MAX_INDEX_FIELDS)(given, path)
-  if (names.length > 0 && new Set(names).size === names.length) return names
-  throw new InvalidArgument(`${path} must name at least one field, and each only once, got ${showGiven(given)}`)
 }
 
 function migrationOf(functions: Functions): OptionType<EntityMigration> {

@@ -2,6 +2,7 @@
 //
 //   charge#1                 the first operation named 'charge'
 //   ship#1/p7                the start of the child 'p7' in that nursery
+//   ship#1//2                its second next(); and ship#1//cancel, its cancel()
 //   ship#1/                  the end of that nursery
 //   17/order::ship#1/p7      the child's key, if its parent is the run '17' of 'order'
 import { aboutRequest } from '../../node/errors/error-source.ts'
@@ -30,6 +31,14 @@ export function startId(nursery: string, child: string): string {
 
 export function joinId(nursery: string): string {
   return `${nursery}/`
+}
+
+export function nextId(nursery: string, count: number): string {
+  return `${nursery}//${count}`
+}
+
+export function cancelId(nursery: string): string {
+  return `${nursery}//cancel`
 }
 
 /** The name that the code has given. For a start or a join it is that of the nursery. */

@@ -8,7 +8,7 @@ export const FOLLOW = '$follow'
  * - `queued`: it waits for its workflow's `limits`.
  * - `running`: a replica runs its function, or is about to.
  * - `waiting`: it waits for a time, a signal, its children or a step's next attempt.
- * - `stuck`: no replica has code that fits it, or it keeps crashing its replica or catching its cancel.
+ * - `stuck`: no replica has code that fits it, its code has made a mistake, or it keeps crashing its replica or catching its cancel.
  * - `done`: its function has returned.
  * - `failed`: its function has thrown, or its arguments were refused.
  * - `cancelled`: a cancel or a kill has ended it.
@@ -26,14 +26,22 @@ export interface RunState<Result = unknown> {
   readonly endedAt?: Date
   /** The user whose page has started it or its topmost parent. */
   readonly user?: string
+  /** The last value that it has given to `flow.show`. */
+  // oxlint-disable-next-line typescript/no-explicit-any
+  readonly shown?: any
   /** The name of its last finished step. */
   readonly lastStep?: string
-  /** The name of the step that is running, once that has taken about a second. */
+  /** The name of the step that has been running for longest, once that has taken about a second. */
   readonly runningStep?: string
   /** What it is `waiting` for. For `retry`, `error` says why the step has failed. */
   readonly waitingFor?: {
     readonly type: 'sleep' | 'signal' | 'children' | 'retry'
     readonly name: string
+    /** All names, if it waits for one of several signals. */
+    readonly names?: readonly string[]
+    /** For `children`: how many of the nursery's have ended, and how many it has started. */
+    readonly ended?: number
+    readonly started?: number
     readonly until?: Date
     readonly error?: string
     /** Set if that error is from a package or from Node. A user then does not get its text. */
@@ -85,7 +93,7 @@ export async function* untilEnded<State>(states: AsyncIterable<State>): AsyncGen
 }
 
 /** The attempts that a follower remembers. A replica repeats only recent ones. */
-const KNOWN_ATTEMPTS = 100
+const KNOWN_ATTEMPTS = 10_000
 
 /** After a reconnect, a replica sends its last attempt's values from the start. This finds those that are new. */
 export class EmittedFilter {

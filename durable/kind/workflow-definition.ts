@@ -1,18 +1,21 @@
 // A declared workflow: its function and its checked options.
+import { aboutRequest } from '../../node/errors/error-source.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionType, readOptions } from '../../node/input/read-options.ts'
-import { schemasType } from '../../rpc/functions/check-arguments.ts'
-import { count, synchronous } from './option-types.ts'
+import { type OptionType, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { type Schemas, schemasType, schemaType } from '../../rpc/functions/check-arguments.ts'
+import type { StandardSchema } from '../../rpc/functions/standard-schema.ts'
+import type { Flow } from './flow-types.ts'
+import { count, FIELD_TYPES, synchronous } from './option-types.ts'
 import { MAX_DELAY_MS } from './protocol.ts'
-import type { Flow, WorkflowChanges, WorkflowLimits, WorkflowOptions } from './workflow-types.ts'
+import type { WorkflowChanges, WorkflowLimits, WorkflowOptions } from './workflow-types.ts'
 
 /** The default `keepMs`. @limit Option */
 const KEEP_MS = 7 * 24 * 60 * 60 * 1_000
 /** The largest `limits.atOnce`, and its default. @limit Option */
 export const MAX_SLOTS = 10_000
 
-export interface Definition extends Pick<WorkflowOptions, 'args' | 'limits' | 'allow' | 'view'> {
+export interface Definition extends Omit<WorkflowOptions, 'keepMs' | 'changes'> {
   readonly fn: (flow: Flow, ...args: unknown[]) => unknown
   readonly keepMs: number
   readonly added: ReadonlyMap<string, unknown>
@@ -25,6 +28,17 @@ const LIMITS = option.nested<WorkflowLimits>({
   perMinute: count('a whole number from 1'),
 })
 const CHANGES = option.nested<WorkflowChanges>({ added: option.record, removed: option.list(option.string()) })
+const SIGNALS: OptionType<Record<string, StandardSchema>> = (given, path) => {
+  const named = Object.entries(option.record(given, path)!)
+  return Object.fromEntries(named.map(([name, schema]) => [name, schemaType(schema, `${path}.${name}`)]))
+}
+const UNCHECKED: StandardSchema = { '~standard': { version: 1, validate: (value) => ({ value }) } }
+
+/** A kind, as far as this file needs it. */
+interface Declared {
+  readonly name: string
+  readonly workflow: Definition | undefined
+}
 
 /** Milliseconds up to 100 years, or `Infinity`. */
 export const longDelay: OptionType<number> = (given, path) =>
@@ -35,14 +49,32 @@ export function define(fn: Definition['fn'], given: WorkflowOptions): Definition
   const forUsers = synchronous('decide on the key, the state and the arguments, or in authenticate')
   const options = readOptions<WorkflowOptions>('workflow', given, {
     args: schemasType,
+    signals: SIGNALS,
+    fields: synchronous('compute them from the arguments and the shown value'),
+    ...FIELD_TYPES,
     limits: LIMITS,
     changes: CHANGES,
     keepMs: longDelay,
     allow: forUsers,
     view: forUsers,
   })
-  const { args, limits, allow, view, keepMs = KEEP_MS, changes: { added = {}, removed = [] } = {} } = options
+  const { limits, keepMs = KEEP_MS, changes: { added = {}, removed = [] } = {} } = options
   if (limits !== undefined && (limits.atOnce ?? limits.perMinute) === undefined)
     throw new InvalidArgument("limits needs 'atOnce' or 'perMinute', as in { atOnce: 3 }")
-  return { fn, args, limits, allow, view, keepMs, added: new Map(Object.entries(added)), removed: new Set(removed) }
+  return { ...options, fn, keepMs, added: new Map(Object.entries(added)), removed: new Set(removed) }
+}
+
+/** Says that a workflow lists its signals and lacks this one, if so. */
+export function describeUnknownSignal({ name, workflow }: Declared, signal: unknown): string | undefined {
+  const signals = workflow?.signals
+  if (signals === undefined || (typeof signal === 'string' && Object.hasOwn(signals, signal))) return undefined
+  return `'${name}' has no signal ${showGiven(signal)}: use one of ${Object.keys(signals).join(', ')}, or add it to 'signals'`
+}
+
+/** The schemas of the arguments of `signal`, if the kind is a workflow that lists its signals. @throws InvalidArgument */
+export function signalSchemas(kind: Declared, signal: unknown): Schemas | undefined {
+  const problem = describeUnknownSignal(kind, signal)
+  if (problem !== undefined) throw aboutRequest(new InvalidArgument(problem))
+  const schema = kind.workflow?.signals?.[signal as string]
+  return schema && [UNCHECKED, schema]
 }

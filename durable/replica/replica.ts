@@ -336,12 +336,13 @@ export class Replica {
   }
 
   /** Serves `entityChanged`. */
-  takeChanges(paths: readonly string[]): void {
+  takeChanges(paths: readonly string[]): true {
     for (const path of paths) {
       this.#calls.cache.take(path)
       this.#watches.refresh(path)
       this.#runs?.noteChange(path)
     }
+    return true
   }
 
   waitsOf(path: string): string[] {

@@ -6,10 +6,10 @@ import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
 import { kinds } from '../kind/kind.ts'
-import { readEntries } from '../workflow/journal.ts'
-import { type LocalCalls, refOf, type RunRef } from '../workflow/local-calls.ts'
+import { readArguments } from '../workflow/journal.ts'
+import { type LocalCalls, refOf } from '../workflow/local-calls.ts'
 import { readTree } from '../workflow/read-tree.ts'
-import { isOpen, type Run } from '../workflow/run.ts'
+import { isOpen } from '../workflow/run.ts'
 import type { RunAct, TreeRow } from '../workflow/tree-rows.ts'
 import { recordAct, replicaOf } from './serve-work.ts'
 
@@ -47,14 +47,9 @@ export async function repairRun(runtime: ActorRuntime, peer: string, request: Re
     await calls.callOnce(ref, '$stop', 'kill', { by, why: `the run ${JSON.stringify(key)} of ${workflow} was killed` })
     return null
   }
-  const args = act === 'restart' ? await argumentsOf(calls, ref, run) : undefined
+  const args = act === 'restart' ? await readArguments(calls.loadTimer, ref.path, run) : undefined
   if (act === 'restart' && args === undefined) return 'it has ended before its arguments were stored'
   return (await calls.callOnce(ref, '$retry', args)) ?? null
-}
-
-async function argumentsOf(calls: LocalCalls, { path }: RunRef, run: Run): Promise<readonly unknown[] | undefined> {
-  for await (const entry of readEntries(calls.loadTimer, path, run)) if (entry.type === 'args') return entry.args
-  return undefined
 }
 
 function callsOf(runtime: ActorRuntime, workflow: string): LocalCalls {

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto'
 import { checkArguments } from '../../rpc/functions/check-arguments.ts'
 import type { Kind } from '../kind/kind.ts'
 import { type CallOrder, type Envelope, MAX_ENTITY_ID_BYTES } from '../kind/protocol.ts'
+import { signalSchemas } from '../kind/workflow-definition.ts'
 import { pathOf, storedText } from '../store/format.ts'
 import type { StoredReceipt, TimerEntry } from '../store/store.ts'
 import { StepRecords } from './step-records.ts'
@@ -65,7 +66,8 @@ export function callOf(
 
 /** Returns a promise only if a schema does, because a wait lets later calls overtake. @throws InvalidArgument */
 export function withCheckedArguments(call: Call): Call | Promise<Call> {
-  const schemas = call.kind.schemasOf(call.name)
+  const schemas =
+    call.kind.schemasOf(call.name) ?? (call.name === 'signal' ? signalSchemas(call.kind, call.args[0]) : undefined)
   if (schemas === undefined) return call
   const checked = checkArguments(`${call.kind.name}#${call.name}`, schemas, call.args)
   return checked instanceof Promise ? checked.then((args) => ({ ...call, args })) : { ...call, args: checked }

@@ -95,7 +95,7 @@ export class Transaction implements Self<unknown> {
     this.#hasRow = row.state !== undefined
     // A call that only reads does not store a migration, so that older code can still open the row.
     this.#before =
-      row.state !== undefined && row.version === kind.migrations.length ? row.state : pack(stateOf(kind, row), 'state')
+      row.state !== undefined && row.version >= kind.migrations.length ? row.state : pack(stateOf(kind, row), 'state')
     this.state = unpack(this.#before)
   }
 
@@ -197,7 +197,7 @@ export class Transaction implements Self<unknown> {
     if (fired !== undefined && !timers.has(fired.name)) timers.set(fired.name, undefined)
     // The row's revision fences its timers too, so a timer needs a row.
     const needsRow = self.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
-    const version = self.#kind.migrations.length
+    const version = self.#kind.runRows?.versionOf(self.state) ?? self.#kind.migrations.length
     return {
       state: needsRow ? state : undefined,
       version,
@@ -284,7 +284,7 @@ export function shownStateOf(kind: Kind, row: Omit<Row, 'rev'>): unknown {
 }
 
 export function refuseNewer(kind: Kind, path: string, version: number): Refusal | undefined {
-  if (version <= kind.migrations.length) return undefined
+  if (version <= (kind.runRows?.newestVersion ?? kind.migrations.length)) return undefined
   const versions = `has version ${version}, but this code has migrations up to ${kind.migrations.length}`
   return { code: 'STATE_TOO_NEW', message: `the state of ${JSON.stringify(path)} ${versions}: run the newer code` }
 }

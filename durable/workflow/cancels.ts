@@ -1,7 +1,7 @@
 // Finds the cancel that reaches an operation: that of its run, or of a nursery around it.
 import { baseNameOf } from '../kind/run-names.ts'
 import type { Cancel } from '../kind/run-requests.ts'
-import { nurseryOf, type Run, RUN_SCOPE } from './run.ts'
+import { nurseryOf, type OpenNursery, type Run, RUN_SCOPE } from './run.ts'
 
 const CAUSES = {
   failure: 'a child has failed',
@@ -23,4 +23,11 @@ export function cancelOf(run: Run, scopes: readonly string[], workflow: string):
     if (cause !== undefined) return { by: `the nursery '${baseNameOf(scope)}' of ${workflow}`, why: CAUSES[cause] }
   }
   return undefined
+}
+
+/** The cancel that a nursery's children get, if any. */
+export function cancelOfChildren(run: Run, nursery: OpenNursery, workflow: string): Cancel | undefined {
+  const cancel = cancelOf(run, nursery.scopes, workflow)
+  if (cancel !== undefined || nursery.hasCancelledChildren !== true) return cancel
+  return { by: `the nursery '${baseNameOf(nursery.id)}' of ${workflow}`, why: 'its block has called cancel()' }
 }

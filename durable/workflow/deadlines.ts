@@ -1,7 +1,6 @@
 // Decides by the stored times whether a wait or a nursery has timed out, however late the run goes on.
-import { baseNameOf } from '../kind/run-names.ts'
 import { isCancelled } from './cancels.ts'
-import { nurseryOf, type OpenNursery, type Run, type Wait } from './run.ts'
+import { awaitedNames, countEnded, nurseryOf, type OpenNursery, type Run, type Wait } from './run.ts'
 
 /** Whether an operation that waits can go on. */
 export function isReady(run: Run, wait: Wait, now: number): boolean {
@@ -9,13 +8,18 @@ export function isReady(run: Run, wait: Wait, now: number): boolean {
   if (wait.type === 'join') return nursery!.open === 0
   if (now >= wait.until || isCancelled(run, wait.scopes)) return true
   if (wait.type === 'start') return nursery!.open < nursery!.atOnce
-  return wait.type === 'receive' && run.unread.has(baseNameOf(wait.id))
+  if (wait.type === 'next') return nursery!.open === 0 || countEnded(nursery!) >= wait.ended!
+  return hasSignal(run, wait)
+}
+
+function hasSignal({ unread }: Run, wait: Wait): boolean {
+  return awaitedNames(wait).some((name) => unread.has(name))
 }
 
 /** Marks what has timed out. Every message begins with this, so the row is still as it was at each deadline. */
 export function passDeadlines(run: Run, now: number): void {
   const { wait } = run
-  if (wait?.type === 'receive' && now >= wait.until && !run.unread.has(baseNameOf(wait.id))) wait.hasTimedOut = true
+  if (wait?.type === 'receive' && now >= wait.until && !hasSignal(run, wait)) wait.hasTimedOut = true
   for (const nursery of run.nurseries) if (now >= deadlineOf(nursery)) passDeadline(run, nursery)
 }
 

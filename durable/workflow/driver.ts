@@ -1,5 +1,6 @@
 // Runs the function of one run on this replica, without holding the run's key. So a cancel never waits for a step.
 import { areaLog } from '../../node/actor/log.ts'
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { Condition } from '../../node/async/condition.ts'
 import type { Semaphore } from '../../node/async/semaphore.ts'
 import { Cancelled, describeError } from '../../node/errors/errors.ts'
@@ -8,17 +9,22 @@ import { CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import type { Kind } from '../kind/kind.ts'
 import { joinId } from '../kind/run-names.ts'
+import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import type { Heartbeat } from '../routing/heartbeat.ts'
 import type { ReplicaId } from '../routing/replica-id.ts'
+import { newId } from '../transaction/turn.ts'
 import { cancelOf } from './cancels.ts'
+import { type Effects, type Ending, never } from './effects.ts'
 import type { Emissions } from './emissions.ts'
-import { type Effects, type Ending, Execution, never } from './flow.ts'
+import { Execution } from './flow.ts'
 import { Journal } from './journal.ts'
 import { describeRun, type LocalCalls, type RunRef } from './local-calls.ts'
-import type { Fence, Finish, Operation, StartOperation, StepOperation } from './operation-types.ts'
+import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation } from './operation-types.ts'
 import { mayBegin } from './operations.ts'
-import { isDrivenBy, nurseryOf, type Run } from './run.ts'
-import { StepAttempt, type StepCode } from './step.ts'
+import { isDrivenBy, nurseryOf, type Run, type RunningRun } from './run.ts'
+import type { StepGroup } from './step-group.ts'
+import { type RunnerHost, StepRunner } from './step-runner.ts'
+import type { StepAttempt } from './step.ts'
 import { isSuspect, type Suspects } from './suspects.ts'
 
 /** Starts of children that share a commit, and the size of their arguments. */
@@ -51,8 +57,6 @@ export interface DriverContext {
 export class Driver implements Effects {
   readonly ref: RunRef
   readonly emissions: Emissions
-  /** The attempt that is running. */
-  attempt: StepAttempt | undefined
   /** Set to move the run to its key's usual replica after the current operation. */
   isMisplaced = false
   /** Set if it could not even record why it has ended. A new driver would fail in the same way at once. */
@@ -60,6 +64,7 @@ export class Driver implements Effects {
   readonly #context: DriverContext
   readonly #scope: CancelScope
   readonly #journal: Journal
+  readonly #runnerHost: RunnerHost
   readonly #changed = new Condition()
   /** As this replica has last committed it. */
   #run: Run
@@ -70,8 +75,11 @@ export class Driver implements Effects {
   #deferred: StartOperation[] = []
   #effect: Promise<unknown> | undefined
   #hasPermit = false
-  /** The records of a finished step's calls, which the next commits delete. */
-  #spentRecords: string[] = []
+  #runner: StepRunner | undefined
+  /** The encoded value of `flow.show`, until it is committed. */
+  #shown: Uint8Array | undefined
+  /** Set when the code does not fit the run, or has made a mistake. */
+  #problem: string | undefined
   /** Set for a suspect. It lets the next one run. */
   #endTurn: (() => void) | undefined
   #hasWarned = false
@@ -84,6 +92,12 @@ export class Driver implements Effects {
     this.#journal = new Journal(context.calls.loadTimer, ref.path)
     this.#run = run
     this.#fence = { id: run.id, progress: run.progress }
+    this.#runnerHost = this.#newRunnerHost()
+  }
+
+  /** The attempt that has been running for longest. */
+  get attempt(): StepAttempt | undefined {
+    return this.#runner?.attempts.values().next().value
   }
 
   get fence(): Fence {
@@ -100,7 +114,7 @@ export class Driver implements Effects {
     const ended = new Promise((resolve) => this.#scope.onCancel(resolve))
     void this.#scope.run(async () => {
       await this.#guard(async () => await this.#load())
-      await new Execution(this.ref.kind, this.ref.key, this.#run, this.#journal, this).run()
+      this.#execute()
     })
     await ended
     await this.#effect
@@ -121,35 +135,102 @@ export class Driver implements Effects {
     this.interrupt(run)
   }
 
-  /** Passes a cancel on to the running step. @param run a row that is not older than that step */
+  /** Passes a cancel on to the running steps. @param run a row that is not older than {@link attempt} */
   interrupt(run: Run): void {
-    const { attempt } = this
-    if (attempt === undefined) return
+    if (this.attempt === undefined) return
     if (run.id !== this.#fence.id || !isDrivenBy(run, this.#context.replica())) return this.end()
-    const cancel = cancelOf(run, attempt.operation.scopes, this.ref.kind.name)
-    if (cancel !== undefined) attempt.cancel(new Cancelled(cancel.by, cancel.why))
+    for (const attempt of this.#runner!.attempts) {
+      const cancel = cancelOf(run, attempt.operation.scopes, this.ref.kind.name)
+      if (cancel !== undefined) attempt.cancel(new Cancelled(cancel.by, cancel.why))
+    }
   }
 
-  async perform(operation: Operation, blocks: readonly string[], step?: StepCode): Promise<Ending> {
+  /** Stores the name of a step that takes a while, and what the code has shown meanwhile. @throws StoreFailed */
+  async showLongStep({ summary }: StepAttempt, run: RunningRun): Promise<void> {
+    const shown = this.#shown
+    if (run.longStep !== undefined && shown === undefined) return
+    const isStored = await this.#context.calls.callOnce(this.ref, '$longStep', this.#fence, summary, shown)
+    if (isStored && this.#shown === shown) this.#shown = undefined
+  }
+
+  async perform(operation: Operation, blocks: readonly string[]): Promise<Ending> {
     return await this.#guard(async () => {
       await this.#closeStrays(blocks)
       if (operation.type === 'start' && (await this.#defer(operation))) return {}
-      return await this.#complete(operation, step)
+      return await this.#complete(operation)
+    })
+  }
+
+  async runSteps(group: StepGroup, blocks: readonly string[]): Promise<void> {
+    await this.#guard(async () => {
+      await this.#closeStrays(blocks)
+      // A step's effects must follow the starts that the code has made before it.
+      if (this.#deferred.length > 0) await this.#commitWhenAssigned([])
+      this.#runner = new StepRunner(group, this.#runnerHost)
+      await this.#runner.run()
+      this.#runner = undefined
     })
   }
 
   async finish(finish: Finish): Promise<never> {
     return await this.#guard(async () => {
       await this.#closeStrays([])
-      await this.#untilAssigned()
-      await this.#commit(finish)
-      this.#reportEnd(finish)
-      return this.#stop()
+      await this.#commitWhenAssigned([finish])
+      return this.#stopAtEnd(finish.status)
     })
   }
 
+  async restart(args: Uint8Array): Promise<never> {
+    await this.#guard(async () => {
+      const id = newId()
+      await this.#closeStrays([])
+      await this.#commitWhenAssigned([{ type: 'restart', id, args, read: this.#journal.describeRead() }])
+      if (hasEnded(this.#run)) this.#stopAtEnd(this.#run.status)
+      this.#fence = { ...this.#fence, id }
+      await this.#untilAssigned()
+      await this.#catchUp()
+    })
+    this.#execute()
+    return await never()
+  }
+
   async misfit(problem: string): Promise<never> {
+    this.#problem ??= problem
+    this.#changed.notify()
+    this.#runner?.abort()
+    await this.#effect
     return await this.#guard(async () => await this.#giveUp(problem))
+  }
+
+  show(shown: Uint8Array | undefined): void {
+    this.#shown = shown
+  }
+
+  warn(text: string): void {
+    warnRarely(this.ref.kind, 'store', `${describeRun(this.ref)} ${text}`)
+  }
+
+  #execute(): void {
+    void new Execution(this.ref.kind, this.ref.key, this.#run, this.#journal, this).run()
+  }
+
+  #newRunnerHost(): RunnerHost {
+    const { now, heartbeat, isDraining } = this.#context
+    return {
+      workflow: this.ref.kind.name,
+      key: this.ref.key,
+      scope: this.#scope,
+      emissions: this.emissions,
+      now,
+      heartbeat,
+      isDraining,
+      run: () => this.#run,
+      untilAssigned: () => this.#untilAssigned(),
+      isConfirmed: () => heartbeat.covers(this.#confirmedAt),
+      confirm: () => this.#confirm(),
+      commit: (operations, spentRecords) => this.#commitSteps(operations, [...spentRecords]),
+      takeEntry: (id) => this.#journal.take(id),
+    }
   }
 
   /** Runs an effect. If it fails, the driver ends, and the workflow's code hears nothing. */
@@ -157,7 +238,7 @@ export class Driver implements Effects {
     if (this.#scope.cancelled) return await never()
     const effect = work()
       .catch(async (error: unknown) => {
-        if (!this.#scope.cancelled) await this.#giveUp(`it cannot go on: ${describeError(error)}`)
+        if (!this.#scope.cancelled) await this.#giveUp(this.#problem ?? `it cannot go on: ${describeError(error)}`)
       })
       .catch((error: unknown) => {
         this.hasFailed = !this.#scope.cancelled
@@ -200,59 +281,35 @@ export class Driver implements Effects {
   }
 
   /** Repeats an operation, with the run's waits in between, until the journal has its end. */
-  async #complete(operation: Operation, step?: StepCode): Promise<Ending> {
-    // A step's effects must follow the starts that the code has made before it.
-    if (step !== undefined && this.#deferred.length > 0) await this.#commitDeferred()
+  async #complete(operation: Operation): Promise<Ending> {
     for (;;) {
-      await this.#untilAssigned()
-      const mayAttempt = operation.type === 'step' && this.#isDue(operation)
-      if (mayAttempt && !this.#context.heartbeat.covers(this.#confirmedAt)) {
-        await this.#confirm()
-        continue
-      }
-      await this.#commit(mayAttempt ? await this.#attempt(operation, step!) : operation)
-      while (this.#spentRecords.length > 0) await this.#commitDeferred()
+      await this.#commitWhenAssigned([operation])
       await this.#catchUp()
       const entry = this.#journal.take(operation.id)
       if (entry !== undefined) return entry
     }
   }
 
-  #isDue(operation: StepOperation): boolean {
-    const { wait } = this.#run
-    if (wait?.id === operation.id && wait.type === 'step' && wait.until > this.#context.now()) return false
-    return mayBegin(this.#run, operation)
-  }
-
-  async #attempt(operation: StepOperation, code: StepCode): Promise<StepOperation> {
-    const { kind, key } = this.ref
-    const { now, heartbeat } = this.#context
-    const context = { workflow: kind.name, key, run: this.#run, scope: this.#scope, now, heartbeat }
-    this.attempt = new StepAttempt(operation, code, { ...context, emissions: this.emissions })
-    try {
-      const result = await this.attempt.run()
-      // An operator can still retry a step that has failed.
-      if ('entry' in result && !result.hasFailed) this.#spentRecords = this.attempt.calls.records
-      return { ...operation, result }
-    } finally {
-      this.attempt = undefined
-    }
+  async #commitSteps(operations: readonly StepOperation[], spentRecords: string[]): Promise<void> {
+    await this.#commit(operations, spentRecords.splice(0, MAX_SPENT_RECORDS))
+    while (spentRecords.length > 0 && this.isAssigned) await this.#commit([], spentRecords.splice(0, MAX_SPENT_RECORDS))
+    await this.#catchUp()
   }
 
   /** Keeps a child's start for the next commit. Returns false if the start may have to wait or to throw. */
   async #defer(operation: StartOperation): Promise<boolean> {
     this.#context.checkServed(operation.workflow)
     const bytes = this.#deferred.reduce((sum, start) => sum + start.bytes, 0)
-    if (this.#deferred.length >= MAX_DEFERRED_STARTS || bytes > MAX_DEFERRED_BYTES) await this.#commitDeferred()
+    if (this.#deferred.length >= MAX_DEFERRED_STARTS || bytes > MAX_DEFERRED_BYTES) await this.#commitWhenAssigned([])
     const { open, atOnce } = nurseryOf(this.#run, operation.nursery)!
     if (open + this.#deferred.length >= atOnce || !mayBegin(this.#run, operation)) return false
     this.#deferred.push({ ...operation, isDeferred: true })
     return true
   }
 
-  async #commitDeferred(): Promise<void> {
+  async #commitWhenAssigned(last: Advance['operations']): Promise<void> {
     await this.#untilAssigned()
-    await this.#commit()
+    await this.#commit(last)
   }
 
   /** Cancels and awaits the children of nurseries that the code is not in, as after it has been changed. */
@@ -262,14 +319,16 @@ export class Driver implements Effects {
       await this.#complete({ type: 'join', id: joinId(id), scopes: [], nursery: id, hasFailed: true })
   }
 
-  async #commit(...last: (Operation | Finish)[]): Promise<void> {
+  async #commit(last: Advance['operations'], spentRecords: readonly string[] = []): Promise<void> {
     const { calls, scope, isDraining } = this.#context
     const operations = [...this.#deferred, ...last]
     const isLeaving = this.isMisplaced || isDraining() || scope.cancelled
-    const spent = this.#spentRecords.splice(0, MAX_SPENT_RECORDS)
-    const hasPassed = await calls.call(this.ref, '$advance', this.#fence, operations, isLeaving, spent)
+    const shown = this.#shown
+    const advance = { operations, isBusy: this.#runner?.isBusy === true, isLeaving, spentRecords, shown }
+    const hasPassed = await calls.call(this.ref, '$advance', this.#fence, advance)
     if (!hasPassed) this.#stop()
     this.#deferred = []
+    if (this.#shown === shown) this.#shown = undefined
     this.isMisplaced = false
     this.#fence = { id: this.#fence.id, progress: this.#fence.progress + 1 }
     this.#endTurn?.()
@@ -297,9 +356,10 @@ export class Driver implements Effects {
         onIdle(this, true)
         await untilCancelled(
           this.#scope,
-          this.#changed.until(() => this.isAssigned),
+          this.#changed.until(() => this.isAssigned || this.#problem !== undefined),
         )
         onIdle(this, false)
+        if (this.#problem !== undefined) await this.#giveUp(this.#problem)
       }
       heartbeat.start()
       await permitsOf(this.ref.kind).acquire(this.#scope)
@@ -323,13 +383,14 @@ export class Driver implements Effects {
   }
 
   /** Counts the end, and logs the error of a topmost run, for which nobody may be waiting. A child's goes to its parent. */
-  #reportEnd({ status, outcome }: Finish): void {
-    const hasFailed = this.#run.status === 'failed'
-    this.#context.onEnd(this.ref.kind, hasFailed ? 'failed' : status)
-    if (!hasFailed || this.#run.parent !== undefined) return
-    areaLog('store').warn(
-      `${describeRun(this.ref)} has failed: ${describeError((decode(outcome) as { error: unknown }).error)}`,
-    )
+  #stopAtEnd(status: EndedStatus): never {
+    const run = this.#run
+    this.#context.onEnd(this.ref.kind, run.status === 'failed' ? 'failed' : status)
+    if (run.status === 'failed' && run.parent === undefined) {
+      const { error } = decode(run.outcome) as { error: unknown }
+      areaLog('store').warn(`${describeRun(this.ref)} has failed: ${describeError(error)}`)
+    }
+    return this.#stop()
   }
 
   #stop(): never {

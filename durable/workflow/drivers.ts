@@ -196,15 +196,14 @@ export class Drivers {
   }
 
   async #checkStep(driver: Driver): Promise<void> {
-    const { attempt, ref, fence } = driver
+    const { attempt, ref } = driver
     const { calls } = this.#options
     if (attempt === undefined) return
     const run = await calls.load(ref.path)
     if (driver.attempt !== attempt) return
     driver.interrupt(run)
     attempt.polls += 1
-    if (attempt.polls > 1 && run.status === 'running' && run.longStep === undefined)
-      await calls.callOnce(ref, '$longStep', fence, attempt.summary)
+    if (attempt.polls > 1 && run.status === 'running') await driver.showLongStep(attempt, run)
   }
 
   /**

@@ -19,6 +19,8 @@ export class Emissions {
   #first = 0
   #bytes = 0
   #attemptBegan = 0
+  /** The running attempts that have emitted a value. */
+  #emitting = 0
 
   /** Where a new follower begins. */
   get start(): number {
@@ -29,20 +31,27 @@ export class Emissions {
     return this.#first + this.#values.size
   }
 
-  /** Without a follower, nobody can ask for the values of earlier attempts. */
+  /** Without a follower, nobody can ask for the values of attempts that have all ended. */
   #beginAttempt(): void {
+    this.#emitting += 1
+    if (this.#emitting > 1) return
     this.#attemptBegan = this.end
     while (this.followers === 0 && this.#values.size > 0) this.#dropOldest()
   }
 
   /** @throws InvalidArgument or LimitExceeded if the value cannot be sent */
   add(emitted: Emitted): void {
-    const value = encodeValue(emitted.value, 'an emitted value')
     if (emitted.index === 0) this.#beginAttempt()
+    const value = encodeValue(emitted.value, 'an emitted value')
     this.#values.set(this.end, { ...emitted, value })
     this.#bytes += value.length
     while (this.#values.size > MAX_EMITTED_VALUES || this.#bytes > MAX_EMITTED_BYTES) this.#dropOldest()
     this.changed.notify()
+  }
+
+  /** Call it for each attempt that has emitted. */
+  endAttempt(): void {
+    this.#emitting -= 1
   }
 
   /** The oldest value that is kept from a position on, with the position after it. */

@@ -1,53 +1,27 @@
-// Runs a workflow's function once: it replays the journal, and passes what is new to a driver.
-import { types } from 'node:util'
-import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
-import * as option from '../../node/input/option-types.ts'
-import { type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
+// Runs a workflow's function once, and gives it its `flow`.
+import { describeError } from '../../node/errors/errors.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
-import { wallTime } from '../../node/scopes/clock.ts'
 import { checkBody } from '../../node/scopes/timeouts.ts'
+import type { Flow, FlowNursery, FlowNurseryOptions, ReceiveOptions } from '../kind/flow-types.ts'
 import type { Kind } from '../kind/kind.ts'
-import { count } from '../kind/option-types.ts'
-import { MAX_DELAY_MS } from '../kind/protocol.ts'
 import { checkName, joinId, operationId } from '../kind/run-names.ts'
-import { longDelay } from '../kind/workflow-definition.ts'
-import type { Flow, FlowNursery, FlowNurseryOptions } from '../kind/workflow-types.ts'
-import { Turn } from '../transaction/turn.ts'
+import { describeUnknownSignal } from '../kind/workflow-definition.ts'
+import { Branches, type Surroundings } from './branches.ts'
+import { showCallSite } from './call-site.ts'
+import { type Effects, type Ending, valueOf } from './effects.ts'
+import { encodeShown, readNurseryOptions, readReceiveOptions, readSignalNames, readWhen } from './flow-arguments.ts'
 import { logForUsers } from './for-users.ts'
-import { encodeValue, type Journal, type OperationEntry } from './journal.ts'
+import { encodeValue, type Journal } from './journal.ts'
 import { NurseryBlock } from './nursery-block.ts'
-import type { Finish, Operation, StartOperation } from './operation-types.ts'
+import type { Finish } from './operation-types.ts'
 import { Replay } from './replay.ts'
 import { type Outcome, type Run, RUN_SCOPE } from './run.ts'
-import { readStep, type StepCode } from './step.ts'
+import { Sequencer } from './sequencer.ts'
+import { readStep } from './step.ts'
 
-/**
- * Does what the journal lacks. If the run cannot go on here, as after an outage of the store, the promises never settle. So
- * that triggers no `catch` or `finally` in the workflow.
- */
-export interface Effects {
-  /** @param blocks the nurseries that the code is in. Any other is cancelled and awaited first. */
-  perform(operation: Operation, blocks: readonly string[], step?: StepCode): Promise<Ending>
-  finish(finish: Finish): Promise<never>
-  misfit(problem: string): Promise<never>
-}
+const WHOLE_RUN: Surroundings = { blocks: [], scopes: [RUN_SCOPE] }
 
-/** How an operation has ended. */
-export type Ending = Partial<OperationEntry> & { readonly isAdded?: true }
-
-/** The operation that the code awaits. */
-interface Current {
-  readonly name: string
-  ended?: Promise<unknown>
-  /** Set if another operation has overlapped it. */
-  refusal?: Error
-}
-
-const NURSERY_OPTIONS: OptionTypes<FlowNurseryOptions> = {
-  atOnce: count('a whole number from 1'),
-  timeoutMs: longDelay,
-  first: option.boolean,
-}
+type Block = (nursery: FlowNursery) => unknown
 
 export class Execution {
   readonly #kind: Kind
@@ -56,35 +30,33 @@ export class Execution {
   readonly #journal: Journal
   readonly #replay: Replay
   readonly #effects: Effects
+  readonly #sequencer: Sequencer
+  readonly #branches = new Branches(() => this.#warnOfOtherScope())
   /** By name. */
   readonly #counts = new Map<string, number>()
-  /** The open nurseries, and the scopes since the innermost shield. */
-  #blocks: readonly string[] = []
-  #scopes: readonly string[] = [RUN_SCOPE]
-  #current: Current | undefined
-  /** Settles after the last `nursery.start`. Those may overlap, because their order is that of the calls. */
-  #starts: Promise<unknown> = Promise.resolve()
-  #hasEnded = false
+  /** The encoded arguments of `flow.restart`. */
+  #nextArguments: Uint8Array | undefined
+  #hasWarned = false
 
   constructor(kind: Kind, key: string, run: Run, journal: Journal, effects: Effects) {
     this.#kind = kind
     this.#key = key
     this.#user = run.user
     this.#journal = journal
-    this.#replay = new Replay(kind.workflow!, journal, run.wait)
+    this.#replay = new Replay(kind.workflow!, journal, run)
     this.#effects = effects
+    this.#sequencer = new Sequencer(run, this.#replay, effects)
   }
 
   /** It never settles. The effects learn how it ends. */
   async run(): Promise<never> {
-    let outcome = await outcomeOf(() => this.#kind.workflow!.fn(this.#flow(), ...this.#journal.args))
-    const unawaited = this.#current
-    this.#hasEnded = true
-    await Promise.allSettled([unawaited?.ended, this.#starts])
-    if (unawaited !== undefined && 'value' in outcome)
-      outcome = { error: new InvalidArgument(`${this.#kind.name} returned during '${unawaited.name}': await that`) }
-    const problem = this.#replay.refuseEnd('error' in outcome ? `throws (${describeError(outcome.error)})` : 'returns')
-    return await (problem === undefined ? this.#effects.finish(this.#finishOf(outcome)) : this.#effects.misfit(problem))
+    const call = (): unknown => this.#kind.workflow!.fn(this.#flow(), ...this.#journal.args)
+    const outcome = await outcomeOf(this.#branches.run(WHOLE_RUN, call))
+    await this.#sequencer.close('error' in outcome)
+    const problem = this.#refuseEnd(outcome)
+    if (problem !== undefined) return await this.#effects.misfit(problem)
+    if ('value' in outcome && this.#nextArguments !== undefined) return await this.#effects.restart(this.#nextArguments)
+    return await this.#effects.finish(this.#finishOf(outcome))
   }
 
   /** Its methods need no `this`, so a function may take them apart. */
@@ -94,119 +66,122 @@ export class Execution {
       user: this.#user,
       step: (name: string, fn: unknown, retry: unknown) => handled(this.#step(name, fn, retry)),
       sleep: (name: string, when: unknown) => handled(this.#sleep(name, when)),
-      receive: (name: string, options: object = {}) => handled(this.#receive(name, options)),
-      nursery: (name: string, body: () => unknown, options = {}) => handled(this.#nursery(name, body, options)),
+      receive: (names: unknown, options = {}) => handled(this.#receive(names, options)),
+      nursery: (name: string, body: Block, options = {}) => handled(this.#nursery(name, body, options).then(valueOf)),
+      call: (...args: Parameters<FlowNursery['start']>) => handled(this.#call(...args)),
       shield: (body: () => unknown) => handled(this.#shield(body)),
+      restart: (...args: unknown[]) => this.#restart(args),
+      show: (value: unknown) => this.#effects.show(encodeShown(value)),
+      now: () => this.#sequencer.time,
     }
     return flow as Flow
   }
 
   async #step(name: string, fn: unknown, retry: unknown): Promise<unknown> {
     checkName(name, "a step's name")
-    const step = readStep(name, fn, retry)
-    return valueOf(await this.#operate(name, (id) => ({ type: 'step', id, scopes: this.#scopes }), step))
+    const code = readStep(name, fn, retry)
+    const around = this.#around()
+    return valueOf(
+      await this.#sequencer.step({ type: 'step', id: this.#nextId(name), scopes: around.scopes }, code, around),
+    )
   }
 
   async #sleep(name: string, given: unknown): Promise<void> {
     checkName(name, "a sleep's name")
     const when = readWhen(given)
-    valueOf(await this.#operate(name, (id) => ({ type: 'sleep', id, scopes: this.#scopes, when })))
+    const around = this.#around()
+    valueOf(await this.#sequencer.alone({ type: 'sleep', id: this.#nextId(name), scopes: around.scopes, when }, around))
   }
 
-  async #receive(name: string, options: { timeoutMs?: number }): Promise<unknown> {
-    checkName(name, "a signal's name")
-    const { timeoutMs = Infinity } = readOptions('flow.receive', options, { timeoutMs: longDelay })
-    return valueOf(await this.#operate(name, (id) => ({ type: 'receive', id, scopes: this.#scopes, timeoutMs })))
+  /** A list is stored under its first name, so that a release can add further ones. */
+  async #receive(given: unknown, options: ReceiveOptions): Promise<unknown> {
+    const names = readSignalNames(given)
+    const limits = readReceiveOptions(options)
+    const unknown = names.map((name) => describeUnknownSignal(this.#kind, name)).find(Boolean)
+    if (unknown !== undefined) return await this.#sequencer.misfit(unknown)
+    const around = this.#around()
+    const choice = names.length > 1 && { names, oldest: this.#journal.oldestSignal(names) }
+    const operation = {
+      type: 'receive',
+      id: this.#nextId(names[0]!),
+      scopes: around.scopes,
+      ...limits,
+      ...choice,
+    } as const
+    const ending = await this.#sequencer.alone(operation, around)
+    if (ending.signal !== undefined && !names.includes(ending.signal))
+      return await this.#sequencer.misfit(`'${operation.id}' has received '${ending.signal}': keep that in its list`)
+    const value = valueOf(ending)
+    return Array.isArray(given) && ending.isAdded !== true ? { name: ending.signal ?? names[0], value } : value
   }
 
-  async #nursery(name: string, body: (nursery: FlowNursery) => unknown, given: FlowNurseryOptions): Promise<unknown> {
+  async #nursery(name: string, body: Block, given: FlowNurseryOptions): Promise<Ending> {
     checkName(name, "a nursery's name")
     checkBody('flow.nursery', body)
-    const {
-      atOnce = Infinity,
-      timeoutMs = Infinity,
-      first = false,
-    } = readOptions('flow.nursery', given, NURSERY_OPTIONS)
-    const [blocks, scopes] = [this.#blocks, this.#scopes]
-    const opened = await this.#operate(name, (id) => ({
-      type: 'nursery',
-      id,
-      scopes,
-      atOnce,
-      timeoutMs,
-      isRace: first,
-    }))
-    const value = valueOf(opened)
-    if (opened.isAdded === true) return value
+    const settings = readNurseryOptions(given)
+    const sequencer = this.#sequencer
+    const around = this.#around()
+    const { scopes } = around
+    const id = this.#nextId(name)
+    const opened = await sequencer.alone({ type: 'nursery', id, scopes, ...settings }, around)
+    if ('error' in opened || opened.isAdded === true) return opened
 
-    const id = opened.id!
-    const place = { workflow: this.#kind.name, key: this.#key, id, scopes: [...scopes, id] }
-    const block = new NurseryBlock(place, (start) => this.#start(start))
-    this.#blocks = [...blocks, id]
-    this.#scopes = place.scopes
-    const outcome = await outcomeOf(() => body({ start: (...args) => handled(block.start(...args)) }))
-    // The join must not be refused for an operation that the block has left running.
-    await Promise.allSettled([this.#current?.ended, this.#starts])
+    const inside = { blocks: [...around.blocks, id], scopes: [...scopes, id] }
+    const block = new NurseryBlock({ workflow: this.#kind.name, key: this.#key, id, scopes: inside.scopes }, settings, {
+      sequencer,
+      around: () => this.#around(),
+      ended: () => this.#journal.childrenOf(id),
+    })
+    sequencer.blocks = inside.blocks
+    const outcome = await outcomeOf(this.#branches.run(inside, () => body(handleOf(block))))
+    await sequencer.untilQuiet()
     const hasFailed = block.close(outcome)
-    const joined = await this.#inTurn(name, () =>
-      this.#match({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }),
-    )
-    this.#blocks = blocks
-    this.#scopes = scopes
-    return block.conclude(joined, this.#journal.takeChildren(id), { timeoutMs, first })
+    const joined = await sequencer.alone({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }, inside)
+    sequencer.blocks = around.blocks
+    return { value: block.conclude(joined, this.#journal.takeChildren(id)) }
+  }
+
+  async #call(...[name, workflow, ...args]: Parameters<FlowNursery['start']>): Promise<unknown> {
+    const ending = await this.#nursery(name, (nursery) => nursery.start(name, workflow, ...args), {})
+    return ending.isAdded === true ? ending.value : (valueOf(ending) as Record<string, unknown>)[name]
   }
 
   async #shield(body: () => unknown): Promise<unknown> {
     checkBody('flow.shield', body)
-    const scopes = this.#scopes
-    this.#scopes = []
-    try {
-      return await body()
-    } finally {
-      this.#scopes = scopes
-    }
+    return await this.#branches.run({ blocks: this.#around().blocks, scopes: [] }, body)
   }
 
-  async #start(operation: StartOperation): Promise<Ending> {
-    if (this.#hasEnded) return await never()
-    if (this.#current !== undefined) throw overlap(operation.id, this.#current.name)
-    const starting = this.#starts.then(async () => await this.#match(operation))
-    this.#starts = starting
-    return await starting
+  /** The restart itself follows when the function has returned, so its `finally` blocks run. */
+  #restart(args: readonly unknown[]): Promise<void> {
+    this.#nextArguments = encodeValue(args, 'the arguments of flow.restart')
+    this.#sequencer.isRestarting = true
+    return Promise.resolve()
   }
 
-  async #operate(name: string, describe: (id: string) => Operation, step?: StepCode): Promise<Ending> {
-    return await this.#inTurn(name, async () => {
-      const number = (this.#counts.get(name) ?? 0) + 1
-      this.#counts.set(name, number)
-      return await this.#match(describe(operationId(name, number)), step)
-    })
+  #around(): Surroundings {
+    return this.#branches.current() ?? WHOLE_RUN
   }
 
-  /** Keeps operations apart. Of two that the code begins together, as in `Promise.all`, neither runs. */
-  async #inTurn(name: string, work: () => Promise<Ending>): Promise<Ending> {
-    if (this.#hasEnded) return await never()
-    if (this.#current !== undefined) {
-      this.#current.refusal = overlap(name, this.#current.name)
-      throw this.#current.refusal
-    }
-    const current: Current = { name }
-    const ended = this.#starts
-      .then(async () => await (current.refusal === undefined ? work() : Promise.reject(current.refusal)))
-      .finally(() => {
-        this.#current = undefined
-      })
-    current.ended = ended
-    this.#current = current
-    return await ended
+  #nextId(name: string): string {
+    const number = (this.#counts.get(name) ?? 0) + 1
+    this.#counts.set(name, number)
+    return operationId(name, number)
   }
 
-  async #match(operation: Operation, step?: StepCode): Promise<Ending> {
-    const match = this.#replay.match(operation.type, operation.id)
-    if (match.type === 'recorded') return match.entry
-    if (match.type === 'added') return { value: match.value, isAdded: true }
-    if (match.type === 'misfit') return await this.#effects.misfit(match.problem)
-    return await this.#effects.perform(operation, this.#blocks, step)
+  #warnOfOtherScope(): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const place = showCallSite(new Error('an operation'))
+    this.#effects.warn(
+      `has an operation${place} inside failAfter, moveOnAfter, shield or another cancel scope, which has no effect on it: use the timeoutMs of flow.step, flow.receive or flow.nursery, or flow.shield`,
+    )
+  }
+
+  #refuseEnd(outcome: Outcome): string | undefined {
+    if ('error' in outcome) return this.#replay.refuseEnd(`throws (${describeError(outcome.error)})`)
+    if (this.#nextArguments !== undefined && outcome.value !== undefined)
+      return 'the function has returned a result after flow.restart: write return flow.restart(…), outside of any nursery'
+    return this.#replay.refuseEnd('returns')
   }
 
   #finishOf(outcome: Outcome): Finish {
@@ -222,44 +197,23 @@ export class Execution {
   }
 }
 
-export function never(): Promise<never> {
-  return new Promise(() => {})
-}
-
-async function outcomeOf(work: () => unknown): Promise<Outcome> {
-  try {
-    return { value: await work() }
-  } catch (error) {
-    return { error }
+function handleOf(block: NurseryBlock): FlowNursery {
+  return {
+    start: (...args) => handled(block.start(...args)),
+    next: () => handled(block.next()) as ReturnType<FlowNursery['next']>,
+    cancel: () => block.cancel(),
   }
 }
 
-function valueOf(ending: Ending): unknown {
-  if ('error' in ending) throw ending.error
-  return ending.value
+function outcomeOf(work: Promise<unknown>): Promise<Outcome> {
+  return work.then(
+    (value) => ({ value }),
+    (error: unknown) => ({ error }),
+  )
 }
 
-/** A forgotten `await` fails its run. As an unhandled rejection, it would end each replica in turn. */
+/** The code may await a promise later, or forget to. As an unhandled rejection, it would end each replica in turn. */
 function handled<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => {})
   return promise
-}
-
-function overlap(name: string, other: string): Error {
-  if (Turn.current() !== undefined)
-    return new InvalidArgument(
-      `'${name}' is inside the step '${other}', where flow cannot be used: move it out of that step, or use plain code there`,
-    )
-  return new InvalidArgument(
-    `'${name}' overlaps '${other}', but a run does one operation at a time: await each, and do concurrent work in the children of flow.nursery, or inside one step`,
-  )
-}
-
-/** @throws InvalidArgument */
-function readWhen(when: unknown): number | Date {
-  const ms = types.isDate(when) ? when.getTime() - wallTime() : when
-  if (typeof ms === 'number' && ms <= MAX_DELAY_MS) return when as number | Date
-  throw new InvalidArgument(
-    `flow.sleep takes a name, and a Date or milliseconds up to 100 years, got ${showGiven(when)}`,
-  )
 }

@@ -1,4 +1,4 @@
-// A run's journal: all that has happened to it, in order. Entries are only ever appended.
+// A run's journal: all that has happened to it, in order. Entries are only appended, until a restart drops them.
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { baseNameOf } from '../kind/run-names.ts'
@@ -7,10 +7,11 @@ import { fromBytes, pack, toBytes } from '../store/format.ts'
 import type { StoredTimer } from '../store/store.ts'
 import { unpackCall } from '../store/stored-call.ts'
 import { pageName } from '../store/timer-names.ts'
-import type { OpenNursery, Run } from './run.ts'
+import type { Restart } from './operation-types.ts'
+import type { GroupMark, OpenNursery, Run } from './run.ts'
 
 /** The encoded arguments or result of a run, result of a step, or value of a signal. @limit Workflows */
-const MAX_RUN_VALUE_BYTES = 1_000_000
+export const MAX_RUN_VALUE_BYTES = 1_000_000
 /** What an entry takes beside its value. */
 const ENTRY_MARGIN_BYTES = 4_096
 /** The tail of a journal moves to a page at this size. PostgreSQL would compress a row of twice that. */
@@ -20,7 +21,7 @@ const PAGES_AT_ONCE = 256
 
 /** An operation that has ended. It has failed if it has the field `error`. */
 export interface OperationEntry {
-  readonly type: 'step' | 'sleep' | 'receive' | 'nursery' | 'start' | 'join'
+  readonly type: 'step' | 'sleep' | 'receive' | 'nursery' | 'start' | 'next' | 'cancel' | 'join'
   readonly id: string
   /** When it began, and how long it took. */
   readonly at: number
@@ -31,6 +32,10 @@ export interface OperationEntry {
   /** For a step: the number of its last attempt unless that is 1, and where its error was thrown. */
   readonly attempt?: number
   readonly place?: string | undefined
+  /** For a step that has run together with others. */
+  readonly group?: GroupMark
+  /** For a receive: the signal's name, unless that is the operation's. */
+  readonly signal?: string
   /** For a start: the child's workflow. It is left out if a cancel has come first. */
   readonly workflow?: string
   /** For a join: why the nursery has cancelled itself, and the cancel of a scope around it. */
@@ -51,9 +56,16 @@ export type Entry =
   | OperationEntry
   | ChildEntry
   | { readonly type: 'args'; readonly args: readonly unknown[] }
+  /** Begins a round. Of the signals in the kept pages, the last `unread` of each name are still unread. */
+  | { readonly type: 'restart'; readonly unread: Run['unread'] }
   | { readonly type: 'signal'; readonly name: string; readonly value: unknown; readonly at: number }
   /** An operator has had a failed step run again. */
   | { readonly type: 'retry'; readonly id: string }
+
+interface Page {
+  readonly index: number
+  readonly entries: readonly Uint8Array[]
+}
 
 export type LoadTimer = (timer: Pick<StoredTimer, 'path' | 'name'>) => Promise<StoredTimer | undefined>
 
@@ -71,12 +83,7 @@ export function encodeValue(value: unknown, what: string): Uint8Array {
 }
 
 /** Appends an encoded entry. A small one stays in the tail, where the driver finds it without a load. */
-export function append(run: Run, entry: Uint8Array, setPage: (index: number, entries: Uint8Array[]) => void): void {
-  const closePage = (): void => {
-    setPage(run.pages, run.tail)
-    run.pages += 1
-    run.tail = []
-  }
+export function append(run: Run, entry: Uint8Array, closePage: () => void): void {
   const tailBytes = run.tail.reduce((sum, { length }) => sum + length, 0)
   if (tailBytes > 0 && tailBytes + entry.length > PAGE_BYTES) closePage()
   run.tail.push(entry)
@@ -85,21 +92,36 @@ export function append(run: Run, entry: Uint8Array, setPage: (index: number, ent
   if (entry.length > PAGE_BYTES) closePage()
 }
 
-/** Yields the encoded entries of each page from `first` on, and then those of the tail. @throws PageMissing, StoreFailed */
-async function* readPages(load: LoadTimer, path: string, run: Run, first = 0): AsyncGenerator<Uint8Array[]> {
-  for (let from = first; from < run.pages; from += PAGES_AT_ONCE) {
-    const indexes = Array.from({ length: Math.min(PAGES_AT_ONCE, run.pages - from) }, (_, at) => from + at)
-    const pages = await Promise.all(indexes.map(async (index) => await load({ path, name: pageName(index) })))
-    for (const [at, page] of pages.entries()) {
-      if (page === undefined) throw new PageMissing(`page ${from + at} of its journal is not in the store`)
-      yield unpackCall(fromBytes(page.body)).args as Uint8Array[]
-    }
+/** Yields the encoded entries of each page. The tail counts as the page after the last. @throws PageMissing, StoreFailed */
+async function* readPages(load: LoadTimer, path: string, run: Run, indexes: readonly number[]): AsyncGenerator<Page> {
+  const read = async (index: number): Promise<Page> => {
+    if (index === run.pages) return { index, entries: run.tail }
+    const page = await load({ path, name: pageName(index) })
+    if (page === undefined) throw new PageMissing(`page ${index} of its journal is not in the store`)
+    return { index, entries: unpackCall(fromBytes(page.body)).args as Uint8Array[] }
   }
-  yield run.tail
+  for (let from = 0; from < indexes.length; from += PAGES_AT_ONCE)
+    yield* await Promise.all(indexes.slice(from, from + PAGES_AT_ONCE).map(read))
 }
 
-export async function* readEntries(load: LoadTimer, path: string, run: Run, first = 0): AsyncGenerator<Entry> {
-  for await (const page of readPages(load, path, run, first)) for (const entry of page) yield decode(entry) as Entry
+/** The indexes of the pages from `first` to the tail. By default they are those of the current round. */
+function pagesFrom({ pages, round }: Run, first = round?.firstPage ?? 0): number[] {
+  return Array.from({ length: pages + 1 - first }, (_, at) => first + at)
+}
+
+export async function* readEntries(load: LoadTimer, path: string, run: Run, first?: number): AsyncGenerator<Entry> {
+  for await (const { entries } of readPages(load, path, run, pagesFrom(run, first)))
+    for (const entry of entries) yield decode(entry) as Entry
+}
+
+/** Reads page by page, because the arguments are nearly always in the first. @throws PageMissing, StoreFailed */
+export async function readArguments(load: LoadTimer, path: string, run: Run): Promise<readonly unknown[] | undefined> {
+  for (const index of pagesFrom(run)) {
+    const [page] = await Array.fromAsync(readPages(load, path, run, [index]))
+    const found = page!.entries.map((entry) => decode(entry) as Entry).find((entry) => entry.type === 'args')
+    if (found !== undefined) return found.args
+  }
+  return undefined
 }
 
 /** What a driver has read of a journal, and has not used yet. */
@@ -109,8 +131,9 @@ export class Journal {
   readonly operations = new Map<string, OperationEntry>()
   readonly #load: LoadTimer
   readonly #path: string
-  /** By name, the values that have not been received. */
-  readonly #signals = new Map<string, unknown[]>()
+  /** By name, those that have not been received. `number` gives their order. */
+  readonly #signals = new Map<string, { value: unknown; page: number; number: number }[]>()
+  #signalsRead = 0
   /** By nursery. */
   readonly #children = new Map<string, ChildEntry[]>()
   /** The page that was the tail at the last read, and the position of its first entry. */
@@ -124,16 +147,31 @@ export class Journal {
 
   /** Reads the entries that are new in this committed row. It may be repeated after a failure. @throws PageMissing, StoreFailed */
   async catchUp(run: Run): Promise<void> {
+    const { round } = run
+    if (round !== undefined && this.#page.position < round.firstEntry) await this.#enterRound(run, round)
     const tail = { index: run.pages, position: run.entries - run.tail.length }
-    if (this.#position >= tail.position) this.#readPage(run.tail, tail.position)
+    if (this.#position >= tail.position) this.#readPage({ index: tail.index, entries: run.tail }, tail.position)
     else {
       let { position } = this.#page
-      for await (const page of readPages(this.#load, this.#path, run, this.#page.index)) {
+      for await (const page of readPages(this.#load, this.#path, run, pagesFrom(run, this.#page.index))) {
         this.#readPage(page, position)
-        position += page.length
+        position += page.entries.length
       }
     }
     this.#page = tail
+  }
+
+  /** How far it has read, and where the unread signals are. */
+  describeRead(): Restart['read'] {
+    const pages = new Set<number>()
+    for (const signals of this.#signals.values()) for (const { page } of signals) pages.add(page)
+    return { entries: this.#position, page: this.#page.index, signalPages: [...pages] }
+  }
+
+  /** The name of the oldest unread signal with one of these names. */
+  oldestSignal(names: readonly string[]): string | undefined {
+    const numberOf = (name: string): number => this.#signals.get(name)![0]!.number
+    return names.filter((name) => this.#signals.has(name)).toSorted((a, b) => numberOf(a) - numberOf(b))[0]
   }
 
   take(id: string): OperationEntry | undefined {
@@ -143,33 +181,62 @@ export class Journal {
   }
 
   /** The children of a nursery, in the order of their ends. */
+  childrenOf(nursery: string): ChildEntry[] {
+    return this.#children.get(nursery) ?? []
+  }
+
   takeChildren(nursery: string): ChildEntry[] {
-    const children = this.#children.get(nursery) ?? []
+    const children = this.childrenOf(nursery)
     this.#children.delete(nursery)
     return children
   }
 
-  #readPage(page: readonly Uint8Array[], position: number): void {
-    for (const entry of page.slice(this.#position - position)) {
-      this.#add(decode(entry) as Entry)
+  /** Skips to the start of a round. Unless it has read all that came before, it gets the signals from the kept pages. */
+  async #enterRound(run: Run, { firstPage, firstEntry, signalPages }: NonNullable<Run['round']>): Promise<void> {
+    if (this.#position < firstEntry) {
+      this.#signals.clear()
+      for await (const { index, entries } of readPages(this.#load, this.#path, run, signalPages))
+        for (const entry of entries.map((one) => decode(one) as Entry))
+          if (entry.type === 'signal') this.#add(entry, index)
+    }
+    this.operations.clear()
+    this.#children.clear()
+    this.#position = firstEntry
+    this.#page = { index: firstPage, position: firstEntry }
+  }
+
+  /** Removes the oldest signals of a name, and returns the value of the first. */
+  #takeSignals(name: string, count: number): unknown {
+    const signals = this.#signals.get(name)!
+    const [first] = signals.splice(0, count)
+    if (signals.length === 0) this.#signals.delete(name)
+    return first?.value
+  }
+
+  #readPage({ index, entries }: Page, position: number): void {
+    for (const entry of entries.slice(this.#position - position)) {
+      this.#add(decode(entry) as Entry, index)
       this.#position += 1
     }
   }
 
-  #add(entry: Entry): void {
+  #add(entry: Entry, page: number): void {
     switch (entry.type) {
       case 'args':
         this.args = entry.args
         return
+      case 'restart':
+        for (const [name, { length }] of this.#signals) this.#takeSignals(name, length - (entry.unread.get(name) ?? 0))
+        return
       case 'signal':
-        return pushTo(this.#signals, entry.name, entry.value)
+        return pushTo(this.#signals, entry.name, { value: entry.value, page, number: this.#signalsRead++ })
       case 'child':
         return pushTo(this.#children, entry.nursery, entry)
       case 'retry':
         return void this.operations.delete(entry.id)
       default:
         if (entry.type === 'receive' && !('error' in entry))
-          entry.value = this.#signals.get(baseNameOf(entry.id))!.shift()
+          entry.value = this.#takeSignals(entry.signal ?? baseNameOf(entry.id), 1)
         this.operations.set(entry.id, entry)
     }
   }

@@ -2,7 +2,7 @@
 // Sends and timers store the names and arguments, so those are a format. Callers reach only the names without a `$`.
 import type { Cancel, Parent, RunRequests, StopMode } from '../kind/run-requests.ts'
 import type { EndedStatus } from '../kind/run-state.ts'
-import type { Assignment, Fence, Finish, Operation } from './operation-types.ts'
+import type { Advance, Assignment, Fence } from './operation-types.ts'
 import type { LongStep, OpenNursery, QueuedRun } from './run.ts'
 
 export interface RunMessages extends RunRequests {
@@ -22,17 +22,12 @@ export interface RunMessages extends RunRequests {
   ) => void
   /** From an operator: tries the run again, from the start if `args` are given. Returns why it cannot, if so. */
   $retry: (args: readonly unknown[] | undefined) => string | undefined
-  /** From the driver: commits operations, and deletes records of calls. Returns false if it is fenced out. */
-  $advance: (
-    fence: Fence,
-    operations: readonly (Operation | Finish)[],
-    isLeaving: boolean,
-    spentRecords: readonly string[],
-  ) => boolean
+  /** From the driver: commits operations. Returns false if it is fenced out. */
+  $advance: (fence: Fence, advance: Advance) => boolean
   /** From the driver: says that it is at work. Returns false if it is fenced out. */
   $confirm: (fence: Fence) => boolean
-  /** From the driver: names the step that is taking a while. */
-  $longStep: (fence: Fence, step: LongStep) => void
+  /** From the driver: names the step that is taking a while, and shows a value that would otherwise wait for its end. */
+  $longStep: (fence: Fence, step: LongStep, shown: Uint8Array | undefined) => boolean
   /** From the driver: gives the run up, because its replica stops as planned. */
   $leave: (fence: Fence) => void
   /** From the driver: gives the run up, because its code does not fit. Returns whether the run is now stuck. */

@@ -4,11 +4,15 @@ import { showGiven } from '../../node/input/read-options.ts'
 import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
-import { baseNameOf, checkName, startId, treePrefix } from '../kind/run-names.ts'
+import { baseNameOf, cancelId, checkName, nextId, startId, treePrefix } from '../kind/run-names.ts'
 import { pathOf } from '../store/format.ts'
+import type { Surroundings } from './branches.ts'
+import { type Ending, valueOf } from './effects.ts'
+import type { NurserySettings } from './flow-arguments.ts'
 import { type ChildEntry, encodeValue, type OperationEntry } from './journal.ts'
 import type { StartOperation } from './operation-types.ts'
 import type { Outcome } from './run.ts'
+import type { Sequencer } from './sequencer.ts'
 
 /** The failures of one nursery that its `AggregateError` holds. Its message counts all. @limit Internal */
 const MAX_NURSERY_ERRORS = 100
@@ -21,32 +25,71 @@ interface Place {
   readonly scopes: readonly string[]
 }
 
-type Start = (operation: StartOperation) => Promise<Partial<OperationEntry> & { readonly isAdded?: true }>
+interface BlockHost {
+  readonly sequencer: Sequencer
+  /** What is around the calling code. */
+  readonly around: () => Surroundings
+  /** The children that the journal knows to have ended, in order. */
+  readonly ended: () => readonly ChildEntry[]
+}
 
 export class NurseryBlock {
   readonly #place: Place
-  readonly #start: Start
+  readonly #settings: NurserySettings
+  readonly #host: BlockHost
   /** In the order of the starts. A child has an outcome here only if `changes` has added it. */
   readonly #children = new Map<string, Outcome | undefined>()
   /** The first error of the body or of a start. */
   #failure: { readonly error: unknown } | undefined
   #isClosed = false
+  /** The children that `changes` has added, the calls of `next`, and the children that those have given. */
+  #added = 0
+  #nexts = 0
+  #given = 0
 
-  constructor(place: Place, start: Start) {
+  constructor(place: Place, settings: NurserySettings, host: BlockHost) {
     this.#place = place
-    this.#start = start
+    this.#settings = settings
+    this.#host = host
   }
 
   async start(name: string, workflow: unknown, ...args: unknown[]): Promise<void> {
     try {
-      const ending = await this.#start(this.#describe(name, workflow, args))
+      const ending = await this.#host.sequencer.queued(this.#describe(name, workflow, args), this.#host.around())
       if ('error' in ending) throw ending.error
-      if (ending.isAdded === true) this.#children.set(name, { value: ending.value })
+      if (ending.isAdded !== true) return
+      this.#children.set(name, { value: ending.value })
+      this.#added += 1
     } catch (error) {
       // The code need not await a start, and the nursery must not pass for complete without that child.
       this.#failure ??= { error }
       throw error
     }
+  }
+
+  async next(): Promise<({ name: string } & Outcome) | undefined> {
+    if (this.#isClosed || this.#given + this.#added >= this.#children.size) return undefined
+    const { sequencer, ended } = this.#host
+    const { id: nursery } = this.#place
+    const around = this.#host.around()
+    const id = nextId(nursery, ++this.#nexts)
+    valueOf(await sequencer.alone({ type: 'next', id, scopes: around.scopes, nursery, ended: this.#given + 1 }, around))
+    const entry = ended()[this.#given++]
+    // A cancel has kept the others from starting.
+    if (entry === undefined) return undefined
+    const outcome = this.#outcomeOf(entry)
+    return { name: entry.child, ...(this.#settings.settle ? outcome : { value: valueOf(outcome) }) }
+  }
+
+  cancel(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    const { id: nursery } = this.#place
+    // It cannot fail, and later operations wait for it.
+    void this.#host.sequencer.queued(
+      { type: 'cancel', id: cancelId(nursery), scopes: [], nursery },
+      this.#host.around(),
+    )
   }
 
   /** Takes the body's outcome. Returns whether the children must be cancelled. */
@@ -57,12 +100,9 @@ export class NurseryBlock {
   }
 
   /** Returns the results, or throws, as `openNursery` does. */
-  conclude(
-    { cause, cancel }: Partial<OperationEntry>,
-    ended: readonly ChildEntry[],
-    { timeoutMs, first }: { readonly timeoutMs: number; readonly first: boolean },
-  ): Record<string, unknown> {
-    const failure = this.#joinFailures(cause, ended)
+  conclude({ cause, cancel }: Ending, ended: readonly ChildEntry[]): Record<string, unknown> {
+    const { timeoutMs, settle } = this.#settings
+    const failure = this.#joinFailures(cause, settle ? [] : ended)
     if (cause === 'timeout' && cancel === undefined)
       throw new DeadlineExceeded(
         timeoutMs,
@@ -73,11 +113,29 @@ export class NurseryBlock {
     if (cancel !== undefined) throw new Cancelled(cancel.by, cancel.why)
     // The body has thrown a cancel that was not this nursery's.
     if (cause === 'body' && this.#failure !== undefined) throw this.#failure.error
-    const results = ended.filter((entry) => 'value' in entry)
-    if (first) return Object.fromEntries(results.slice(0, 1).map(({ child, value }) => [child, value]))
-    for (const { child, value } of results) if (this.#children.has(child)) this.#children.set(child, { value })
-    const known = this.#children.entries().filter(([, outcome]) => outcome !== undefined)
-    return Object.fromEntries(known.map(([child, outcome]) => [child, (outcome as { value: unknown }).value]))
+    return Object.fromEntries(settle ? this.#outcomes(ended) : this.#results(ended))
+  }
+
+  /** In the order of the starts. */
+  #outcomes(ended: readonly ChildEntry[]): [string, Outcome][] {
+    const entries = new Map(ended.map((entry) => [entry.child, entry]))
+    return Array.from(this.#children, ([child, added]) => [child, added ?? this.#outcomeOf(entries.get(child))])
+  }
+
+  #results(ended: readonly ChildEntry[]): [string, unknown][] {
+    if (this.#settings.first)
+      return ended
+        .filter((entry) => 'value' in entry)
+        .slice(0, 1)
+        .map(({ child, value }) => [child, value])
+    return this.#outcomes(ended).flatMap(([child, outcome]) => ('value' in outcome ? [[child, outcome.value]] : []))
+  }
+
+  #outcomeOf(entry: Partial<ChildEntry> = {}): Outcome {
+    if ('value' in entry) return { value: entry.value }
+    return {
+      error: 'error' in entry ? entry.error : new Cancelled(`the nursery '${this.#name}'`, 'it needs no more results'),
+    }
   }
 
   get #name(): string {
@@ -89,8 +147,11 @@ export class NurseryBlock {
     checkName(name, "a child's name")
     const kind = (workflow as { [KIND]?: Kind } | undefined)?.[KIND]
     if (kind?.workflow === undefined || 'key' in (workflow as object))
-      throw new InvalidArgument(`nursery.start takes a name and the result of workflow(), got ${showGiven(workflow)}`)
-    if (this.#isClosed) throw new InvalidArgument(`the nursery '${this.#name}' has ended: start '${name}' in its block`)
+      throw new InvalidArgument(`a child takes a name and the result of workflow(), got ${showGiven(workflow)}`)
+    if (this.#isClosed)
+      throw new InvalidArgument(
+        `the nursery '${this.#name}' has ended: start '${name}' in its block, before any cancel()`,
+      )
     if (this.#children.has(name))
       throw new InvalidArgument(`the nursery '${this.#name}' has two children named '${name}': give each its own name`)
     const id = startId(nursery, name)

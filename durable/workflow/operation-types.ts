@@ -1,7 +1,8 @@
 // What a driver asks its run's row to do. operations.ts does it.
 import type { EndedStatus } from '../kind/run-state.ts'
 import type { ReplicaId } from '../routing/replica-id.ts'
-import type { Run, Wait } from './run.ts'
+import type { NurserySettings } from './flow-arguments.ts'
+import type { GroupMark, Run, Wait } from './run.ts'
 
 interface Named {
   readonly id: string
@@ -12,9 +13,18 @@ interface Named {
 /** How an attempt of a step has ended: with the step's encoded entry, or with a delay until the next attempt. */
 export type StepResult =
   | { readonly entry: Uint8Array; readonly hasFailed: boolean }
-  | { readonly failed: NonNullable<Wait['failed']>; readonly since: number; readonly delayMs: number }
+  | {
+      readonly failed: NonNullable<Wait['failed']>
+      readonly since: number
+      readonly delayMs: number
+      readonly group?: GroupMark
+    }
 
-export type StepOperation = Named & { readonly type: 'step'; readonly result?: StepResult | undefined }
+export type StepOperation = Named & {
+  readonly type: 'step'
+  readonly result?: StepResult | undefined
+  readonly isInGroup?: boolean
+}
 
 export type StartOperation = Named & {
   readonly type: 'start'
@@ -30,13 +40,17 @@ export type Operation =
   | StepOperation
   | StartOperation
   | (Named & { readonly type: 'sleep'; readonly when: number | Date })
-  | (Named & { readonly type: 'receive'; readonly timeoutMs: number })
   | (Named & {
-      readonly type: 'nursery'
-      readonly atOnce: number
+      readonly type: 'receive'
       readonly timeoutMs: number
-      readonly isRace: boolean
+      readonly until: number
+      /** Set if there are several. `oldest` is that of the oldest unread signal that the driver knows. */
+      readonly names?: readonly string[]
+      readonly oldest?: string | undefined
     })
+  | (Named & NurserySettings & { readonly type: 'nursery' })
+  | (Named & { readonly type: 'next'; readonly nursery: string; readonly ended: number })
+  | (Named & { readonly type: 'cancel'; readonly nursery: string })
   | (Named & { readonly type: 'join'; readonly nursery: string; readonly hasFailed: boolean })
 
 /** The function has returned or thrown. `outcome` is encoded. */
@@ -44,6 +58,31 @@ export interface Finish {
   readonly type: 'finish'
   readonly status: EndedStatus
   readonly outcome: Uint8Array
+}
+
+/** The function has returned `flow.restart`. */
+export interface Restart {
+  readonly type: 'restart'
+  /** The run's next id. */
+  readonly id: string
+  /** Encoded. */
+  readonly args: Uint8Array
+  /** How far the driver has read the journal, and the pages in which it has found unread signals. */
+  readonly read: { readonly entries: number; readonly page: number; readonly signalPages: readonly number[] }
+}
+
+/** One commit of a driver. */
+export interface Advance {
+  /** Only the last may wait. */
+  readonly operations: readonly (Operation | Finish | Restart)[]
+  /** Whether steps are still running. */
+  readonly isBusy: boolean
+  /** Whether the run should move to its key's usual replica, unless it is busy. */
+  readonly isLeaving: boolean
+  /** The records of calls to delete. */
+  readonly spentRecords: readonly string[]
+  /** The encoded value of `flow.show`, if it is new. */
+  readonly shown: Uint8Array | undefined
 }
 
 /** What a driver has last seen. If the row differs, another driver has been at work. */

@@ -1,17 +1,28 @@
 // What a driver commits. Each operation either ends, which the journal records, or makes the run wait.
-import { backoffMs } from '../../node/async/backoff.ts'
 import { Cancelled, DeadlineExceeded, LimitExceeded } from '../../node/errors/errors.ts'
 import { hashText } from '../../patterns/service/balancer.ts'
 import { baseNameOf, childNameOf, treePrefix } from '../kind/run-names.ts'
 import type { Parent } from '../kind/run-requests.ts'
 import { isSameReplica } from '../routing/replica-id.ts'
-import { TIMER_PREFIX } from '../store/format.ts'
 import { cancelOf, isCancelled } from './cancels.ts'
+import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from './deadlines.ts'
 import type { OperationEntry } from './journal.ts'
-import type { Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from './operation-types.ts'
+import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from './operation-types.ts'
+import { restartRun } from './restart.ts'
 import type { RunRow } from './run-row.ts'
-import { type LongStep, nurseryOf, type OpenNursery, type Run, RUN_SCOPE, type RunningRun, type Wait } from './run.ts'
+import {
+  awaitedNames,
+  countEnded,
+  type LongStep,
+  nurseryOf,
+  type OpenNursery,
+  type Run,
+  RUN_SCOPE,
+  type RunningRun,
+  type Wait,
+  waitsOf,
+} from './run.ts'
 
 /**
  * The entries of one run's journal, and their encoded size. An operation or signal takes one, and a child two. Clean-up in a
@@ -23,13 +34,8 @@ const MAX_JOURNAL_BYTES = 256 * 1024 * 1024
 const CLEAN_UP_ROOM = 1.1
 /** An operation is refused up to here. A run that goes on catching that becomes stuck. */
 const REFUSAL_ROOM = 1.2
-/**
- * A run that has caught this many cancels pauses after every few more, for up to the last number.
- * @limit Internal, with CANCELS_BETWEEN_PAUSES MAX_CANCEL_PAUSE_MS
- */
-const MAX_CAUGHT_CANCELS = 100
-const CANCELS_BETWEEN_PAUSES = 20
-const MAX_CANCEL_PAUSE_MS = 8_000
+/** The retries of a group whose errors the row keeps. */
+const KEPT_RETRY_ERRORS = 20
 
 /** Returns the run if this replica still drives it, and has missed no commit. */
 export function drivenRun({ run, host }: RunRow, { id, progress }: Fence): RunningRun | undefined {
@@ -37,34 +43,30 @@ export function drivenRun({ run, host }: RunRow, { id, progress }: Fence): Runni
   return run.id === id && run.progress === progress ? run : undefined
 }
 
-/**
- * Applies operations, of which only the last may wait. Returns false if the driver is fenced out.
- *
- * @param isLeaving whether the run should then move to its key's usual replica
- */
-export function advance(
-  row: RunRow,
-  fence: Fence,
-  operations: readonly (Operation | Finish)[],
-  isLeaving: boolean,
-  spentRecords: readonly string[],
-): boolean {
+/** Applies a driver's operations. Returns false if it is fenced out. */
+export function advance(row: RunRow, fence: Fence, given: Advance): boolean {
+  const { operations, isBusy, isLeaving, spentRecords, shown } = given
   const run = drivenRun(row, fence)
   if (run === undefined) return false
   run.progress += 1
   run.crashes = 0
   run.stops = 0
-  run.longStep = undefined
-  for (const name of spentRecords) row.self.clearTimer(name.slice(TIMER_PREFIX.length))
+  if (!isBusy || operations.some((one) => 'id' in one && one.id === run.longStep?.id)) run.longStep = undefined
+  for (const name of spentRecords) row.deletePage(name)
   for (const operation of operations) apply(row, operation)
+  if (shown !== undefined) row.show(shown)
+  if (!isBusy) slowCaughtCancels(row, operations.at(-1))
   if (row.run.status !== 'running') run.misfits = []
-  else if (isLeaving) row.drive(true)
+  else if (isLeaving && !isBusy) row.drive(true)
   return true
 }
 
-export function showLongStep(row: RunRow, fence: Fence, step: LongStep): void {
+export function showLongStep(row: RunRow, fence: Fence, step: LongStep, shown: Uint8Array | undefined): boolean {
   const run = drivenRun(row, fence)
-  if (run !== undefined) run.longStep = step
+  if (run === undefined) return false
+  run.longStep = step
+  if (shown !== undefined) row.show(shown)
+  return true
 }
 
 /** Whether an operation is not cancelled, and has time and room in the journal. */
@@ -91,8 +93,10 @@ export function checkJournalRoom(run: Run): void {
   if (error !== undefined) throw error
 }
 
-function fullJournal({ entries, bytes }: Run, room: number): Error | undefined {
-  const cure = 'do the work in children, or let a last step start a run with a new key'
+function fullJournal(run: Run, room: number): Error | undefined {
+  const { bytes, round } = run
+  const entries = run.entries - (round?.firstEntry ?? 0)
+  const cure = 'do the work in children, or begin again with flow.restart'
   if (entries >= room * MAX_JOURNAL_ENTRIES)
     return new LimitExceeded('MAX_JOURNAL_ENTRIES', `this run has ${entries} operations, signals and children: ${cure}`)
   if (bytes >= room * MAX_JOURNAL_BYTES)
@@ -100,25 +104,28 @@ function fullJournal({ entries, bytes }: Run, room: number): Error | undefined {
   return undefined
 }
 
-function apply(row: RunRow, operation: Operation | Finish): void {
+function apply(row: RunRow, operation: Advance['operations'][number]): void {
+  if (operation.type === 'restart') return restartRun(row, operation)
+  if (operation.type === 'cancel') return cancelChildren(row, operation)
   if (operation.type === 'finish') return finish(row, operation)
   if (operation.type === 'join') return join(row, operation)
   if (operation.type === 'step' && operation.result !== undefined) return endAttempt(row, operation, operation.result)
   if (operation.type === 'start' && operation.isDeferred === true) return startChild(row, operation)
-  if (row.run.wait?.id !== operation.id) timeOutAround(row.run, operation)
+  if (row.run.wait?.id !== operation.id && operation.type !== 'next') timeOutAround(row.run, operation)
   const refusal = refusalOf(row.run, operation, row.kind.name)
   if (refusal !== undefined) return refuse(row, operation, refusal)
   switch (operation.type) {
     case 'step':
       // A step without a result has come before its next attempt is due.
-      beginWait(row, operation, row.now)
-      return
+      return awaitRetry(row, operation)
     case 'sleep':
       return sleep(row, operation)
     case 'receive':
       return receive(row, operation)
     case 'nursery':
       return openNursery(row, operation)
+    case 'next':
+      return awaitChild(row, operation)
     case 'start':
       if (beginWait(row, operation, Infinity) === 'ready') startChild(row, operation)
   }
@@ -128,22 +135,10 @@ function refuse(row: RunRow, operation: Operation, error: Error): void {
   const overflow = fullJournal(row.run, REFUSAL_ROOM)
   if (overflow !== undefined) throw overflow
   record(row, operation, { error })
-  // A block may have asked for thousands of starts before the cancel.
-  if (error instanceof Cancelled && operation.type !== 'start') slowCaughtCancels(row, operation)
 }
 
 function timeOutAround(run: Run, { scopes }: Operation): void {
   for (const nursery of overdueAround(run, scopes)) nursery.cause ??= 'timeout'
-}
-
-/** Pauses a run whose loop catches its cancel. It would write without end, and keep its slot. */
-function slowCaughtCancels(row: RunRow, { id }: Operation): void {
-  const { run } = row
-  run.cancelsThrown = (run.cancelsThrown ?? 0) + 1
-  const pauses = (run.cancelsThrown - MAX_CAUGHT_CANCELS) / CANCELS_BETWEEN_PAUSES
-  if (pauses < 0 || !Number.isInteger(pauses)) return
-  const problem = `it has caught its cancel ${run.cancelsThrown} times, last at '${baseNameOf(id)}', and is slowed: let its loop throw Cancelled on, or use 'greenroom runs kill'`
-  row.markStuck(problem, backoffMs(pauses, 1_000, MAX_CANCEL_PAUSE_MS))
 }
 
 function endAttempt(row: RunRow, operation: StepOperation, result: StepResult): void {
@@ -156,9 +151,32 @@ function endAttempt(row: RunRow, operation: StepOperation, result: StepResult): 
     else run.lastStep = baseNameOf(id)
     return
   }
-  const { failed, since, delayMs } = result
-  run.wait = { type: 'step', id, scopes, since, until: row.now + delayMs, failed }
-  beginWait(row, operation, run.wait.until)
+  const { delayMs, ...attempt } = result
+  const retry: Wait = { type: 'step', id, scopes, until: row.now + delayMs, ...attempt }
+  setWaits(run, undefined, [...otherRetries(run, operation), retry])
+  if (operation.isInGroup !== true) awaitRetry(row, operation)
+}
+
+/** Makes the run wait for a step's next attempt. */
+function awaitRetry(row: RunRow, operation: StepOperation): void {
+  const { run } = row
+  const retry = waitsOf(run).find(({ id }) => id === operation.id)
+  setWaits(run, retry, otherRetries(run, operation))
+  beginWait(row, operation, row.now)
+}
+
+/** The retries of the other steps in an operation's group. Any other wait has left the code. */
+function otherRetries(run: Run, operation: Operation): Wait[] {
+  if (operation.type !== 'step' || operation.isInGroup !== true) return []
+  return waitsOf(run).filter(({ type, id }) => type === 'step' && id !== operation.id)
+}
+
+function setWaits(run: Run, wait: Wait | undefined, retries: readonly Wait[]): void {
+  const shorten = (retry: Wait, at: number): Wait =>
+    at < KEPT_RETRY_ERRORS ? retry : { ...retry, failed: { ...retry.failed!, error: "see the replica's log" } }
+  run.wait = wait
+  if (retries.length > 0) run.retries = retries.map(shorten)
+  else delete run.retries
 }
 
 function sleep(row: RunRow, operation: Extract<Operation, { type: 'sleep' }>): void {
@@ -169,23 +187,32 @@ function sleep(row: RunRow, operation: Extract<Operation, { type: 'sleep' }>): v
 
 function receive(row: RunRow, operation: Extract<Operation, { type: 'receive' }>): void {
   const { unread } = row.run
-  const { id, timeoutMs } = operation
-  if (beginWait(row, operation, row.now + Math.ceil(timeoutMs)) === 'waiting') return
-  const name = baseNameOf(id)
-  const count = unread.get(name)
-  if (count === undefined || row.run.wait!.hasTimedOut === true)
-    return record(row, operation, { error: new DeadlineExceeded(timeoutMs, `waiting for the signal '${name}'`) })
+  const { timeoutMs, until, oldest } = operation
+  if (operation.names !== undefined) row.requireVersion()
+  if (beginWait(row, operation, Math.min(until, row.now + Math.ceil(timeoutMs))) === 'waiting') return
+  const wait = row.run.wait!
+  const names = awaitedNames(wait)
+  // The driver knows of no unread signal, so the names are in the order in which their first ones have come.
+  const name = oldest ?? unread.keys().find((one) => names.includes(one))
+  if (name === undefined || wait.hasTimedOut === true) {
+    const ms = until === Infinity ? timeoutMs : Math.max(0, wait.until - wait.since)
+    return record(row, operation, {
+      error: new DeadlineExceeded(ms, `waiting for the signal '${names.join("' or '")}'`),
+    })
+  }
+  const count = unread.get(name)!
   if (count === 1) unread.delete(name)
   else unread.set(name, count - 1)
-  record(row, operation)
+  record(row, operation, name === names[0] ? {} : { signal: name })
 }
 
 function openNursery(row: RunRow, operation: Extract<Operation, { type: 'nursery' }>): void {
   const { run, now } = row
-  const { id, scopes, atOnce, timeoutMs, isRace } = operation
+  const { id, scopes, atOnce, timeoutMs, first: isRace, settle } = operation
   const deadline = now + Math.ceil(timeoutMs)
   const nursery: OpenNursery = { id, scopes: [...scopes, id], firstPage: run.pages, atOnce, deadline, isRace, open: 0 }
-  run.nurseries.push(nursery)
+  run.nurseries.push(settle ? { ...nursery, isSettling: true } : nursery)
+  if (settle) row.requireVersion()
   delete run.cancelsThrown
   record(row, operation)
 }
@@ -197,9 +224,21 @@ function startChild(row: RunRow, operation: StartOperation): void {
   if (isCancelled(run, nursery.scopes)) return record(row, operation)
   const parent: Parent = { workflow: kind.name, key: self.key, id: run.id, nursery: nursery.id, child: childNameOf(id) }
   row.send(workflow, treePrefix(kind.name, self.key) + id, '$begin', args, { user: run.user, trace: run.trace, parent })
+  nursery.started = countEnded(nursery) + nursery.open + 1
   nursery.open += 1
   if (!run.workflows.includes(workflow)) run.workflows.push(workflow)
   record(row, operation, { workflow })
+}
+
+function awaitChild(row: RunRow, operation: Extract<Operation, { type: 'next' }>): void {
+  row.requireVersion()
+  if (beginWait(row, operation, Infinity) === 'ready') record(row, operation)
+}
+
+function cancelChildren(row: RunRow, operation: Extract<Operation, { type: 'cancel' }>): void {
+  row.requireVersion()
+  nurseryOf(row.run, operation.nursery)!.hasCancelledChildren = true
+  record(row, operation)
 }
 
 function join(row: RunRow, operation: Extract<Operation, { type: 'join' }>): void {
@@ -224,20 +263,21 @@ function finish(row: RunRow, { status, outcome }: Finish): void {
  */
 function beginWait(
   row: RunRow,
-  operation: Exclude<Operation, { type: 'nursery' }>,
+  operation: Exclude<Operation, { type: 'nursery' | 'cancel' }>,
   until: number,
 ): 'ready' | 'waiting' {
   const { run, now } = row
   const { type, id, scopes } = operation
-  const fresh: Wait = {
+  const begun = run.wait?.id === id && run.wait.type === type ? run.wait : { since: now, until }
+  run.wait = {
+    ...begun,
     type,
     id,
     scopes,
-    since: now,
-    until,
     ...('nursery' in operation && { nursery: operation.nursery }),
+    ...('ended' in operation && { ended: operation.ended }),
+    ...(operation.type === 'receive' && { names: operation.names }),
   }
-  run.wait = run.wait?.id === id && run.wait.type === type ? { ...run.wait, scopes } : fresh
   if (isReady(run, run.wait, now)) return 'ready'
   row.suspend(run.wait)
   return 'waiting'
@@ -251,8 +291,12 @@ function record(row: RunRow, operation: Operation, fields: Partial<OperationEntr
   noteEnd(run, operation)
 }
 
-function noteEnd(run: Run, { id }: Operation): void {
-  run.wait = undefined
+function noteEnd(run: Run, operation: Operation): void {
+  const { id } = operation
+  setWaits(run, undefined, otherRetries(run, operation))
   run.failedStep = undefined
-  if (id.endsWith('#1')) run.shape = hashText(`${run.shape} ${id}`)
+  if (!id.endsWith('#1')) return
+  // The steps of a group end in any order.
+  const isInGroup = operation.type === 'step' && operation.isInGroup === true
+  run.shape = isInGroup ? (run.shape ^ hashText(id)) >>> 0 : hashText(`${run.shape} ${id}`)
 }

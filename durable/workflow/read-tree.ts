@@ -1,4 +1,5 @@
 // Reads a run's tree from the store. The children of all workflows are in the same store, so one replica can read them all.
+import { inspect } from 'node:util'
 import { Cancelled, describeCauses, describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -14,9 +15,10 @@ import { MAX_TREE_ROWS, type TreeRow } from './tree-rows.ts'
 /** A tree shows the last operations of each run, and this many children of each nursery. @limit Internal, with SHOWN_CHILDREN */
 const SHOWN_OPERATIONS = 200
 const SHOWN_CHILDREN = 20
-const MAX_ERROR_LENGTH = 2_000
+const MAX_TEXT_LENGTH = 2_000
 const NOT_SERVED = 'no actor serves its workflow: add that to the modules of one'
 const NEEDS_LOGS = "reading its error needs the right 'logs'"
+const ONE_LINE = { breakLength: Infinity, compact: true, depth: 4, maxArrayLength: 20, maxStringLength: 200 }
 
 interface Child {
   readonly id: string
@@ -117,6 +119,7 @@ class TreeReader {
       ms: this.#endOf(run) - at,
       error,
       isCancelling: state.isCancelling,
+      shown: 'shown' in state ? shorten(inspect(state.shown, ONE_LINE)) : undefined,
     }
   }
 
@@ -143,9 +146,16 @@ class TreeReader {
       const row = { depth, type: 'step', name: baseNameOf(id), status: 'running', at: since, ms: now - since } as const
       return [{ ...row, attempt: attempt > 1 ? attempt : undefined, error }]
     }
-    if (wait === undefined || wait.type === 'start' || wait.type === 'join') return []
+    if (wait === undefined || wait.type === 'start' || wait.type === 'next' || wait.type === 'join') return []
     const { type, id, since, until, failed } = wait
-    const row = { depth, type, name: baseNameOf(id), status: 'waiting', at: since, ms: now - since } as const
+    const row = {
+      depth,
+      type,
+      name: wait.names?.join(' or ') ?? baseNameOf(id),
+      status: 'waiting',
+      at: since,
+      ms: now - since,
+    } as const
     return [{ ...row, until: until === Infinity ? undefined : until, attempt: failed?.attempt, error }]
   }
 
@@ -165,8 +175,12 @@ class TreeReader {
   }
 
   #text(text: string): string {
-    return this.#options.withErrors ? withoutHiddenValues(text).slice(0, MAX_ERROR_LENGTH).toWellFormed() : NEEDS_LOGS
+    return this.#options.withErrors ? shorten(text) : NEEDS_LOGS
   }
+}
+
+function shorten(text: string): string {
+  return withoutHiddenValues(text).slice(0, MAX_TEXT_LENGTH).toWellFormed()
 }
 
 function addEntry(history: History, entry: Entry): void {
@@ -175,6 +189,9 @@ function addEntry(history: History, entry: Entry): void {
     case 'args':
     case 'signal':
     case 'retry':
+    case 'restart':
+    case 'next':
+    case 'cancel':
       return
     case 'join':
       return void joins.set(entry.id, entry)

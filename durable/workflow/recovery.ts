@@ -23,8 +23,7 @@ export function onTimer(row: RunRow): void {
 /** Makes sure that a run which can go on has a driver. */
 export function check(row: RunRow): void {
   const { run, host, kind, self } = row
-  if (run.status === 'stuck' && run.misfits.length > 0 && host.chooseDriver(kind, self.key, run.misfits, false))
-    row.wake()
+  if (run.status === 'stuck' && run.misfits.length > 0 && host.chooseDriver(kind, self.key, run, false)) row.wake()
   else if (run.status === 'running') checkDriver(row, run)
 }
 
@@ -38,10 +37,12 @@ export function leave(row: RunRow, fence: Fence): void {
 
 /** Passes a run to the next replica. If none is left, the run is stuck, and this returns true. */
 export function misfit(row: RunRow, fence: Fence, problem: string): boolean {
-  if (drivenRun(row, fence) === undefined) return false
   const { run } = row
+  // The code can make a mistake after the run has begun to wait.
+  const isWaiting = run.status === 'waiting' && run.id === fence.id && run.progress === fence.progress
+  if (!isWaiting && drivenRun(row, fence) === undefined) return false
   run.misfits = [...run.misfits, row.host.replica].slice(-MAX_MISFITS)
-  row.drive()
+  if (!isWaiting) row.drive()
   row.doubtDriver()
   if (driverOf(run) === undefined) row.markStuck(problem, STUCK_RETRY_MS)
   return run.status === 'stuck'
@@ -77,7 +78,7 @@ export function assignmentOf({ id, progress, wakes }: Run, driver: ReplicaId): A
 
 function checkDriver(row: RunRow, run: RunningRun): void {
   const { host, kind, self } = row
-  if (run.driver === undefined) return row.drive()
+  if (run.driver === undefined || host.isTooOld(kind, run.driver, run)) return row.drive()
   const silentMs = host.silenceOf(kind, run.driver)
   if (silentMs >= DRIVER_SILENCE_MS) host.takeOverIfLost(kind, self.key, assignmentOf(run, run.driver))
   // The commit reminds the driver's replica, which may have missed the first one.

@@ -1,50 +1,119 @@
 // Matches the operations that the code asks for with those that a run has done.
 import { baseNameOf, nameOf } from '../kind/run-names.ts'
 import type { Definition } from '../kind/workflow-definition.ts'
+import type { Ending } from './effects.ts'
 import type { Journal, OperationEntry } from './journal.ts'
-import type { Wait } from './run.ts'
+import { type GroupMark, type Run, waitsOf } from './run.ts'
 
-export type Match =
-  | { readonly type: 'recorded'; readonly entry: OperationEntry }
-  | { readonly type: 'added'; readonly value: unknown }
-  | { readonly type: 'misfit'; readonly problem: string }
-  | { readonly type: 'new' }
+type Type = OperationEntry['type']
+
+/** A group of steps, as far as the run has stored it. */
+interface StoredGroup {
+  /** Its stored steps that the code has not asked for. */
+  readonly missing: Set<string>
+  /** The number of all its steps, also unfinished ones, and of those that have left the code. */
+  size: number
+  removed: number
+  spanMs: number
+}
 
 /** A run does new work only once the code has used its whole journal. A wait that has begun counts as part of that. */
 export class Replay {
   readonly #journal: Journal
   readonly #definition: Definition
-  readonly #unused: Set<string>
+  readonly #begun: ReadonlySet<string>
+  readonly #unused = new Set<string>()
+  /** Unused steps of groups that the code has taken apart. They may come after new steps. */
+  readonly #postponed = new Set<string>()
+  /** By the ids of their steps. */
+  readonly #groups = new Map<string, StoredGroup>()
+  /** Those of the steps that the code is asking for now. */
+  readonly #gathering = new Set<StoredGroup>()
 
-  constructor(definition: Definition, journal: Journal, wait: Wait | undefined) {
-    const { removed } = definition
-    const ids = [...journal.operations.keys(), ...(wait === undefined ? [] : [wait.id])]
+  constructor(definition: Definition, journal: Journal, run: Run) {
+    const waits = waitsOf(run)
     this.#journal = journal
     this.#definition = definition
-    this.#unused = new Set(ids.filter((id) => !removed.has(baseNameOf(id)) && !removed.has(nameOf(id))))
+    this.#begun = new Set(waits.map(({ id }) => id))
+    for (const { id, group } of [...journal.operations.values(), ...waits]) this.#note(id, group)
   }
 
-  match(type: OperationEntry['type'], id: string): Match {
-    const entry = this.#journal.take(id)
-    const isKnown = this.#unused.delete(id)
-    if (entry?.type === type) return { type: 'recorded', entry }
-    if (entry !== undefined) {
-      const problem = `the code makes a ${type} of '${id}', which was a ${entry.type} in this run: give it another name`
-      return { type: 'misfit', problem }
-    }
-    if (this.#unused.size === 0) return { type: 'new' }
+  /** Whether the code has used the whole journal. */
+  get isOver(): boolean {
+    return this.#unused.size === 0
+  }
+
+  get blocksSteps(): boolean {
+    return this.#unused.size > this.#postponed.size
+  }
+
+  /** How long the calls of the steps that are being gathered first took. */
+  get gatheringMs(): number {
+    return this.#gathering.values().reduce((most, { spanMs }) => Math.max(most, spanMs), 0)
+  }
+
+  hasEnded(id: string): boolean {
+    return this.#journal.operations.has(id)
+  }
+
+  /** Notes that the code asks for an operation, and returns its entry if it has ended. */
+  take(id: string): OperationEntry | undefined {
+    this.#unused.delete(id)
+    const group = this.#groups.get(id)
+    if (group !== undefined && !this.#postponed.delete(id)) this.#gathering.add(group)
+    group?.missing.delete(id)
+    return this.#journal.take(id)
+  }
+
+  /** Whether a group of this size has all that was stored together with its steps. */
+  isGathered(size: number): boolean {
+    for (const group of this.#gathering) if (!isWhole(group, size)) return false
+    return true
+  }
+
+  /** Ends the gathering. Steps that have not come are postponed, unless others have taken their place, as after a renaming. */
+  closeGroup(asked: number): void {
+    if (this.#gathering.size === 0) return
+    for (const { missing, size, removed } of this.#gathering)
+      if (asked < size - removed) for (const id of missing) this.#postponed.add(id)
+    this.#gathering.clear()
+  }
+
+  /** The ending that `changes` gives an operation whose place this run has passed. */
+  added(type: Type, id: string): Ending | undefined {
     const { added } = this.#definition
-    const mayBeNew = !isKnown && type !== 'join'
-    if (mayBeNew && added.has(nameOf(id))) return { type: 'added', value: added.get(nameOf(id)) }
-    const adding = mayBeNew
-      ? `If '${nameOf(id)}' is new, declare changes: { added: { ${quote(id)}: valueForOldRuns } }. `
-      : ''
-    return { type: 'misfit', problem: this.#describe(`asks for '${id}'`, adding) }
+    return this.#mayBeNew(type, id) && added.has(nameOf(id))
+      ? { value: added.get(nameOf(id)), isAdded: true }
+      : undefined
+  }
+
+  /** Says why an operation must not begin yet. */
+  describeMisfit(type: Type, id: string): string {
+    const adding = `If '${nameOf(id)}' is new, declare changes: { added: { ${quote(id)}: valueForOldRuns } }. `
+    return this.#describe(`asks for '${id}'`, this.#mayBeNew(type, id) ? adding : '')
   }
 
   /** Why the function must not end now, if it must not. @param how such as `returns` */
   refuseEnd(how: string): string | undefined {
-    return this.#unused.size === 0 ? undefined : this.#describe(how, '')
+    return this.isOver ? undefined : this.#describe(how, '')
+  }
+
+  #note(id: string, mark: GroupMark | undefined): void {
+    const { removed } = this.#definition
+    const isRemoved = removed.size > 0 && (removed.has(baseNameOf(id)) || removed.has(nameOf(id)))
+    if (!isRemoved) this.#unused.add(id)
+    if (mark === undefined) return
+    const [firstId, size, spanMs] = mark
+    const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs }
+    group.size = Math.max(group.size, size)
+    group.spanMs = Math.max(group.spanMs, spanMs)
+    if (isRemoved) group.removed += 1
+    else group.missing.add(id)
+    this.#groups.set(firstId, group).set(id, group)
+  }
+
+  #mayBeNew(type: Type, id: string): boolean {
+    return !this.#begun.has(id) && type !== 'join' && type !== 'next' && type !== 'cancel'
   }
 
   #describe(what: string, adding: string): string {
@@ -52,6 +121,10 @@ export class Replay {
     const removing = `If '${nameOf(unused)}' has left the code, declare changes: { removed: [${quote(unused)}] }`
     return `the code ${what}, but has not reached '${unused}' of this run. ${adding}${removing}`
   }
+}
+
+function isWhole({ missing, size, removed }: StoredGroup, asked: number): boolean {
+  return missing.size === 0 && asked >= size - removed
 }
 
 function quote(id: string): string {

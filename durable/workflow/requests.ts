@@ -6,18 +6,18 @@ import { Cancelled, GreenroomError, InvalidArgument, LimitExceeded } from '../..
 import { showGiven } from '../../node/input/read-options.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { baseNameOf, checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from '../kind/run-names.ts'
+import { checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from '../kind/run-names.ts'
 import type { Cancel, Origin, Parent, StopMode } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
 import { newId } from '../transaction/turn.ts'
-import { isCancelled } from './cancels.ts'
+import { cancelOfChildren } from './cancels.ts'
 import { noteEndInTime } from './deadlines.ts'
 import { logForUsers } from './for-users.ts'
 import { type ChildEntry, encodeValue, readEntries } from './journal.ts'
 import { checkJournalRoom } from './operations.ts'
 import type { RunRow } from './run-row.ts'
-import { isOpen, nurseryOf, type OpenNursery, type Outcome, type Run } from './run.ts'
+import { awaitedNames, isOpen, nurseryOf, type OpenNursery, type Outcome, type Run, waitsOf } from './run.ts'
 
 /** The signals of one run that it has not received, and their different names in UTF-8. The one that it waits for is always taken. @limit Workflows, with MAX_SIGNAL_NAME_BYTES */
 const MAX_UNREAD_SIGNALS = 10_000
@@ -123,13 +123,18 @@ export function childEnded(
   const nursery = nurseryOf(run, nurseryId)
   if (run.id !== id || !isOpen(run) || nursery === undefined) return
   const outcome = decode(encoded) as Outcome
-  const isExpected = status === 'cancelled' && isCancelled(run, nursery.scopes)
+  const isExpected = status === 'cancelled' && cancelOfChildren(run, nursery, row.kind.name) !== undefined
   const ending = isExpected ? {} : status === 'cancelled' ? cancelledAlone(child, outcome) : outcome
   const entry: ChildEntry = { type: 'child', nursery: nurseryId, child, ...ending }
   row.append(entry)
   run.workflows = [...new Set([...run.workflows, ...workflows])]
   nursery.open -= 1
-  const cause = 'error' in entry ? 'failure' : nursery.isRace && status === 'done' ? 'winner' : undefined
+  const cause =
+    'error' in entry && nursery.isSettling !== true
+      ? 'failure'
+      : nursery.isRace && status === 'done'
+        ? 'winner'
+        : undefined
   if (endedAt < nursery.deadline && !isExpected) noteEndInTime(nursery, cause !== undefined)
   if (cause !== undefined) nursery.cause ??= cause
   if (nursery.cause !== undefined) row.doubtDriver()
@@ -143,13 +148,13 @@ export function childEnded(
 export function retry(row: RunRow, args: readonly unknown[] | undefined): string | undefined {
   const { run } = row
   if (hasEnded(run) && run.parent !== undefined) return 'its parent has been told of its end: retry the topmost run'
-  if (args !== undefined) return hasEnded(run) ? restart(row, args) : 'it has not ended: cancel or kill it first'
+  if (args !== undefined) return hasEnded(run) ? beginAgain(row, args) : 'it has not ended: cancel or kill it first'
   if (run.status === 'failed' && run.failedStep !== undefined) return repeatFailedStep(row, run.failedStep)
   if (hasEnded(run))
     return 'it has not ended with the failure of its last step: use --from-start, which runs all steps again, but does not undo a clean-up that has run'
   if (run.status === 'stuck') return retryStuck(row)
   if (run.status !== 'waiting' || run.wait.type !== 'step') return `it is ${run.status}, and nothing has failed`
-  run.wait.until = row.now
+  for (const wait of waitsOf(run)) wait.until = row.now
   return undefined
 }
 
@@ -158,7 +163,7 @@ export function retryStuck(row: RunRow): undefined {
   row.wake()
 }
 
-function restart(row: RunRow, args: readonly unknown[]): undefined {
+function beginAgain(row: RunRow, args: readonly unknown[]): undefined {
   const { user, trace } = row.run
   row.delete()
   begin(row, args, { user, trace })
@@ -189,7 +194,7 @@ function open(row: RunRow, { user, trace, parent }: Origin): void {
 function storeArguments(row: RunRow, args: readonly unknown[], tenant: string | undefined): void {
   const { run } = row
   if (run.cancel !== undefined) return
-  row.append({ type: 'args', args }, `the arguments of ${row.kind.name}`)
+  row.appendArguments(args)
   run.tenant = tenant
 }
 
@@ -239,7 +244,7 @@ function checkSignalName(name: unknown): string {
 }
 
 function isAwaited({ wait, unread }: Run, name: string): boolean {
-  return wait?.type === 'receive' && baseNameOf(wait.id) === name && !unread.has(name)
+  return awaitedNames(wait).includes(name) && !unread.has(name)
 }
 
 function checkSignalRoom(run: Run, name: string): void {

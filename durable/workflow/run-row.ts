@@ -1,13 +1,14 @@
 // Nothing here runs a workflow's function, so the laws of a nursery hold whatever code is deployed.
 import { Cancelled } from '../../node/errors/errors.ts'
 import type { Cancel } from '../kind/run-requests.ts'
-import type { EndedStatus } from '../kind/run-state.ts'
+import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { isSameReplica } from '../routing/replica-id.ts'
+import { TIMER_PREFIX } from '../store/format.ts'
 import { Transaction } from '../transaction/transaction.ts'
 import { newId } from '../transaction/turn.ts'
-import { cancelOf } from './cancels.ts'
+import { cancelOfChildren } from './cancels.ts'
 import { deadlineOf, isReady, passDeadlines } from './deadlines.ts'
-import { append, encodeValue, type Entry } from './journal.ts'
+import { append, encodeValue, type Entry, MAX_RUN_VALUE_BYTES } from './journal.ts'
 import {
   asRun,
   driverOf,
@@ -16,6 +17,7 @@ import {
   type Phase,
   type QueuedRun,
   type Run,
+  RUN_VERSION,
   slotOf,
   type Wait,
 } from './run.ts'
@@ -32,6 +34,8 @@ const MAX_DRIVER_CHECK_MS = 300_000
 export const DOUBT_CHECK_MS = 3_000
 /** A stuck run is tried again at least this often, also if no replica has changed. @limit Internal */
 export const STUCK_RETRY_MS = 3_600_000
+/** With `fields`, a run's row has its arguments up to this size. Larger ones are read again after each commit. @limit Internal */
+const MAX_ROW_ARGUMENT_BYTES = 32_000
 
 /** One transaction on a run's row. Each method that changes the status also does what must commit with that change. */
 export class RunRow extends WorkflowRow {
@@ -42,7 +46,51 @@ export class RunRow extends WorkflowRow {
   /** Adds an entry to the journal. @throws InvalidArgument or LimitExceeded if its value cannot be stored */
   append(entry: Entry | Uint8Array, what = 'a value'): void {
     const bytes = entry instanceof Uint8Array ? entry : encodeValue(entry, what)
-    append(this.run, bytes, (index, entries) => Transaction.setPage(this.self, index, entries))
+    append(this.run, bytes, () => this.closePage())
+  }
+
+  /** Adds the arguments to the journal, and to the row if its fields need them. @throws as {@link append} does, or what `fields` throws */
+  appendArguments(args: readonly unknown[]): void {
+    const { run, kind, definition } = this
+    this.append({ type: 'args', args }, `the arguments of ${kind.name}`)
+    delete run.args
+    if (definition.fields === undefined) return
+    // Later commits must not fail for it, and only warn.
+    definition.fields({ args: [...args], shown: undefined })
+    const encoded = encodeValue(args, 'the arguments')
+    if (encoded.length <= MAX_ROW_ARGUMENT_BYTES) run.args = encoded
+  }
+
+  /** Moves the journal's tail to a page. */
+  closePage(): void {
+    const { run } = this
+    Transaction.setPage(this.self, run.pages, run.tail)
+    run.pages += 1
+    run.tail = []
+  }
+
+  /** @param name the stored name of a page, or of a call's record */
+  deletePage(name: string): void {
+    this.self.clearTimer(name.slice(TIMER_PREFIX.length))
+  }
+
+  /** Deletes the row's timer too, which {@link settle} sets again. */
+  deleteAllPages(): void {
+    const { run, self } = this
+    self.delete()
+    self.state = run
+    run.timerAt = Infinity
+  }
+
+  /** @param shown encoded */
+  show(shown: Uint8Array): void {
+    this.run.shown = shown
+    this.requireVersion()
+  }
+
+  /** Keeps replicas of release 0.5.0 from this row for good. */
+  requireVersion(): void {
+    this.run.version = RUN_VERSION
   }
 
   /** Makes the run go on, as soon as it has a slot. */
@@ -59,7 +107,7 @@ export class RunRow extends WorkflowRow {
   /** Gives the run to a replica. Without one, it stays `running`, and the next check looks again. */
   drive(prefersOwner = false): void {
     const { run, now } = this
-    const driver = this.host.chooseDriver(this.kind, this.self.key, run.misfits, prefersOwner)
+    const driver = this.host.chooseDriver(this.kind, this.self.key, run, prefersOwner)
     moveTo(run, { status: 'running', driver })
     run.begunAt ??= now
     run.wokenAt = now
@@ -90,6 +138,7 @@ export class RunRow extends WorkflowRow {
     const { parent } = run
     this.#halt({ status, endedAt: now, outcome }, now + keepMs)
     run.wait = undefined
+    delete run.retries
     run.unread.clear()
     if (parent !== undefined)
       this.send(parent.workflow, parent.key, '$childEnded', parent, status, outcome, run.workflows, now)
@@ -110,6 +159,8 @@ export class RunRow extends WorkflowRow {
     const { run, now } = this
     // A send to a deleted run has made a row, which nothing else would remove.
     if (run.status === 'new' && run.entries === 0 && run.cancel === undefined) return this.delete()
+    // The row has no room for both.
+    if (hasEnded(run) && run.outcome.length + (run.shown?.length ?? 0) > MAX_RUN_VALUE_BYTES) delete run.shown
     const nurseries = isOpen(run) ? run.nurseries : []
     if (nurseries.length > 0) passDeadlines(run, now)
     for (const nursery of nurseries) this.#passCancelOn(nursery)
@@ -138,7 +189,7 @@ export class RunRow extends WorkflowRow {
   }
 
   #passCancelOn(nursery: OpenNursery): void {
-    const cancel = cancelOf(this.run, nursery.scopes, this.kind.name)
+    const cancel = cancelOfChildren(this.run, nursery, this.kind.name)
     if (cancel === undefined || nursery.isTold === true) return
     nursery.isTold = true
     if (nursery.open > 0) this.send(this.kind.name, this.self.key, '$tell', this.run.id, nursery, 'cancel', cancel, 0)

@@ -1,12 +1,16 @@
 // The row of a run. Whatever can grow is in its journal, so that a step writes little. See docs/internals/workflows.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
+import { baseNameOf } from '../kind/run-names.ts'
 import type { Cancel, Parent } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 
 /** Stands for the whole run among the scopes of an operation. The other scopes are the ids of nurseries. */
 export const RUN_SCOPE = ''
+
+/** The newest version of a row. */
+export const RUN_VERSION = 1
 
 export type Outcome = { readonly value: unknown } | { readonly error: unknown }
 
@@ -19,6 +23,12 @@ export interface OpenNursery {
   readonly atOnce: number
   readonly deadline: number
   readonly isRace: boolean
+  /** Set if a child's failure cancels nobody. */
+  readonly isSettling?: true
+  /** Set if its block has cancelled the children, and goes on. */
+  hasCancelledChildren?: true
+  /** The number of its children. Release 0.5.0 does not count them. */
+  started?: number
   /** Its children that have not reported their end. */
   open: number
   /** Why it has cancelled itself. */
@@ -31,14 +41,22 @@ export interface OpenNursery {
   isTold?: true
 }
 
+/** Says of a step's group: the id of its first step, its size so far, and the milliseconds from its first call to its last. */
+export type GroupMark = readonly [firstId: string, size: number, spanMs: number]
+
 /** An operation that has begun and is not in the journal yet. */
 export interface Wait {
-  readonly type: 'sleep' | 'receive' | 'step' | 'start' | 'join'
+  readonly type: 'sleep' | 'receive' | 'step' | 'start' | 'next' | 'join'
   readonly id: string
   readonly since: number
   until: number
   scopes: readonly string[]
   readonly nursery?: string
+  /** For a next: how many children must have ended. */
+  readonly ended?: number
+  /** For a receive with several names. */
+  readonly names?: readonly string[] | undefined
+  readonly group?: GroupMark
   /** For a receive: set if no signal has come in time. A later one is left to the next receive. */
   hasTimedOut?: true
   /** For a step: its failures, the number of its last attempt, and the last error. */
@@ -83,8 +101,12 @@ export type Phase =
 interface Identity {
   /** The format. It comes first, so that {@link isRunRow} finds it. */
   readonly greenroomRun: 1
-  /** Random, and empty before the start. It tells a run from an earlier one with the same key. */
+  /** Random, and empty before the start. It tells a run from an earlier one with the same key, and from its earlier rounds. */
   id: string
+  /** Set once it has used what release 0.5.0 would misread. It becomes the row's version, which that release refuses. */
+  version?: typeof RUN_VERSION
+  /** The encoded arguments, if the workflow has `fields` and they are small. */
+  args?: Uint8Array
   /** Microseconds since 1970 at its start. */
   ticket: number
   user?: string | undefined
@@ -101,6 +123,13 @@ interface JournalSummary {
   bytes: number
   pages: number
   tail: Uint8Array[]
+  /** Set after a restart: when and where this round began, and the earlier pages that had unread signals then. */
+  round?: {
+    readonly at: number
+    readonly firstPage: number
+    readonly firstEntry: number
+    readonly signalPages: number[]
+  }
   /** The number of signals of each name that it has not received yet. */
   unread: Map<string, number>
   /** A hash of the names of its operations, without their repeats. */
@@ -115,11 +144,15 @@ interface JournalSummary {
 /** Where the function is. */
 interface Position {
   cancel?: Cancel | undefined
-  /** The operations that have thrown a cancel since the last nursery was opened. */
+  /** The commits that have ended in a cancel since the last nursery was opened. */
   cancelsThrown?: number
   nurseries: OpenNursery[]
   /** It stays after the run has woken, until a driver ends the operation. */
   wait?: Wait | undefined
+  /** The other steps of its group that have failed and will be tried again. */
+  retries?: Wait[]
+  /** The encoded value of `flow.show`. */
+  shown?: Uint8Array
 }
 
 /** Fences out old drivers, and finds the next one. */
@@ -211,4 +244,19 @@ export function slotOf(run: Run): string | undefined {
 
 export function nurseryOf(run: Run, id: string | undefined): OpenNursery | undefined {
   return run.nurseries.find((nursery) => nursery.id === id)
+}
+
+/** The children of a nursery that have reported their end. It is too low if release 0.5.0 has started some. */
+export function countEnded({ started = 0, open }: OpenNursery): number {
+  return Math.max(0, started - open)
+}
+
+/** All operations that have begun and are not in the journal yet. */
+export function waitsOf({ wait, retries = [] }: Run): Wait[] {
+  return wait === undefined ? retries : [wait, ...retries]
+}
+
+/** The names of the signals that end a wait. */
+export function awaitedNames(wait: Wait | undefined): readonly string[] {
+  return wait?.type === 'receive' ? (wait.names ?? [baseNameOf(wait.id)]) : []
 }

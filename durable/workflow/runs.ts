@@ -1,4 +1,6 @@
 // A replica's part in running workflows. Only an actor that serves one loads this.
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
+import { showActor } from '../../node/errors/errors.ts'
 import { readEnv } from '../../node/input/environment.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../patterns/service/balancer.ts'
@@ -28,7 +30,7 @@ import { decodeRun, LocalCalls, refOf, type RunRef } from './local-calls.ts'
 import type { Assignment } from './operation-types.ts'
 import { RunFinder } from './run-finder.ts'
 import { RunStats } from './run-stats.ts'
-import { driverOf, type QueuedRun } from './run.ts'
+import { driverOf, type QueuedRun, type Run } from './run.ts'
 import { Sweeper } from './sweeper.ts'
 import { TRIAL_VARIABLE } from './trial-variable.ts'
 import type { RunHost } from './workflow-row.ts'
@@ -122,10 +124,12 @@ export class Runs implements RunHost {
     return new Follower({ runtime, watches, drivers: this.drivers, ref, user, isForwarded }).follow()
   }
 
-  chooseDriver(kind: Kind, key: string, misfits: readonly ReplicaId[], prefersOwner: boolean): ReplicaId | undefined {
+  chooseDriver(kind: Kind, key: string, run: Run, prefersOwner: boolean): ReplicaId | undefined {
+    const { misfits } = run
     const { scope, drain } = this.#options.runtime
     const own = this.replica
-    const fits = (replica: ReplicaId): boolean => !misfits.some((misfit) => isSameReplica(misfit, replica))
+    const fits = (replica: ReplicaId): boolean =>
+      !misfits.some((misfit) => isSameReplica(misfit, replica)) && !this.isTooOld(kind, replica, run)
     const isAble = !scope.cancelled && !drain.hasBegun && fits(own)
     if (isAble && !prefersOwner) return own
     const able = this.#candidates(kind).filter(({ record }) => fits(record) && (isAble || record.peerId !== own.peerId))
@@ -133,6 +137,14 @@ export class Runs implements RunHost {
     // A silent replica may fit. Its return must be noticed, however short the silence is.
     if (chosen === undefined && misfits.length > 0) this.#sweeper.followReplicas(kind.name)
     return chosen === undefined ? (isAble ? own : undefined) : { peerId: chosen.peerId, inc: chosen.inc }
+  }
+
+  isTooOld(kind: Kind, replica: ReplicaId, { version }: Run): boolean {
+    const member = version && this.#candidates(kind).find(({ record }) => isSameReplica(record, replica))
+    if (member === undefined || !this.#options.notices.isOld(member)) return false
+    const name = showActor({ name: member.record.name, id: replica.peerId })
+    warnRarely(this, 'store', `${name} refuses the runs of ${kind.name} that use features of 0.6.0: upgrade it`)
+    return true
   }
 
   silenceOf(kind: Kind, replica: ReplicaId): number {

@@ -3,7 +3,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import type { FieldValue } from '../kind/query-types.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import { hasEnded, type RunState } from '../kind/run-state.ts'
-import { asRun, isOpen, isRun, newRun, type Outcome, type Run, type Wait } from './run.ts'
+import { asRun, countEnded, isOpen, isRun, newRun, nurseryOf, type Outcome, type Run, type Wait } from './run.ts'
 
 export const RUN_INDEXES = [
   ['status', 'startedAt'],
@@ -23,7 +23,14 @@ function groupOf(run: Run): string | null {
   return run.status === 'waiting' ? `shape ${run.shape} ${baseNameOf(run.wait.id)}` : null
 }
 
-const WAITS = { sleep: 'sleep', receive: 'signal', step: 'retry', start: 'children', join: 'children' } as const
+const WAITS = {
+  sleep: 'sleep',
+  receive: 'signal',
+  step: 'retry',
+  start: 'children',
+  next: 'children',
+  join: 'children',
+} as const
 
 /** What callers see of a row. */
 export function showRun(state: unknown): RunState {
@@ -34,9 +41,10 @@ export function showRun(state: unknown): RunState {
     status,
     startedAt: startedAt(ticket),
     ...(user !== undefined && { user }),
+    ...(run.shown && { shown: decode(run.shown) }),
     ...(lastStep !== undefined && { lastStep }),
     ...(status === 'running' && run.longStep && { runningStep: baseNameOf(run.longStep.id) }),
-    ...(status === 'waiting' && { waitingFor: showWait(run.wait) }),
+    ...(status === 'waiting' && { waitingFor: showWait(run, run.wait) }),
     ...(cancel !== undefined && isOpen(run) && { isCancelling: true }),
     ...(status === 'stuck' && { problem: run.problem }),
     ...(hasEnded(run) && { endedAt: new Date(run.endedAt), ...showOutcome(run.outcome) }),
@@ -48,10 +56,14 @@ function showOutcome(encoded: Uint8Array): Pick<RunState, 'result' | 'error'> {
   return 'error' in outcome ? outcome : { result: outcome.value }
 }
 
-function showWait({ type, id, until, failed }: Wait): NonNullable<RunState['waitingFor']> {
+function showWait(run: Run, wait: Wait): NonNullable<RunState['waitingFor']> {
+  const { type, id, until, failed, names } = wait
+  const nursery = nurseryOf(run, wait.nursery)
   return {
     type: WAITS[type],
     name: baseNameOf(id),
+    ...(names && { names }),
+    ...(nursery?.started !== undefined && { ended: countEnded(nursery), started: countEnded(nursery) + nursery.open }),
     ...(until !== Infinity && { until: new Date(until) }),
     ...(failed && { error: failed.error }),
     ...(failed?.isUnforeseen === true && { isUnforeseen: true }),

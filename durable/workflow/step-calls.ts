@@ -48,7 +48,7 @@ export class StepCalls implements StepRequests {
     this.#warnedOf.add(functionId)
     this.#warn(
       `has called ${functionId} with other arguments than an earlier attempt, so both calls have committed: ` +
-        "get times and random values in an earlier step, or give the call the step's id, as in with({ id })",
+        "use flow.now(), get random values in an earlier step, or give the call the step's id, as in with({ id })",
     )
   }
 

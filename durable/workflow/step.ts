@@ -7,14 +7,15 @@ import { isError } from '../../node/errors/is-error.ts'
 import { placeInProgram } from '../../node/errors/stack-place.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { startRealTimer, startTimer, stopTimer } from '../../node/scopes/clock.ts'
+import { inContextCopy, type SavedContext } from '../../node/scopes/saved-context.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
 import { hasUnforeseen } from '../../rpc/codec/hide-errors.ts'
+import type { FlowStep, StepRetry } from '../kind/flow-types.ts'
 import { RETRY_TYPES } from '../kind/option-types.ts'
 import { OUTAGE_PAUSE_MS } from '../kind/outages.ts'
 import { IDEMPOTENT_MS } from '../kind/protocol.ts'
-import type { FlowStep, StepRetry } from '../kind/workflow-types.ts'
 import type { Heartbeat } from '../routing/heartbeat.ts'
 import { retryDelayMs } from '../timers/retry-delay.ts'
 import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
@@ -22,7 +23,7 @@ import { Turn } from '../transaction/turn.ts'
 import type { Emissions } from './emissions.ts'
 import { encodeValue, type OperationEntry } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
-import type { LongStep, Outcome, Run } from './run.ts'
+import { type GroupMark, type LongStep, type Outcome, type Run, waitsOf } from './run.ts'
 import { StepCalls } from './step-calls.ts'
 
 /** The default `attempts` and `timeoutMs` of a step. @limit Option, with STEP_TIMEOUT_MS */
@@ -38,6 +39,8 @@ const STEP_ENDED = new Cancelled('its workflow', 'the step has ended')
 export interface StepCode extends StepRetry {
   readonly name: string
   readonly fn: (step: FlowStep) => unknown
+  /** The async context of the call, if it differs from that of its group. */
+  readonly context?: SavedContext
 }
 
 /** What an attempt needs of its driver. */
@@ -45,6 +48,7 @@ export interface StepContext {
   readonly workflow: string
   readonly key: string
   readonly run: Run
+  readonly group: { readonly mark: GroupMark | undefined }
   /** Cancelled if the run cannot go on here. */
   readonly scope: CancelScope
   readonly now: () => number
@@ -80,10 +84,12 @@ export class StepAttempt {
   /** Each step has its own, so that equal calls of entities in two steps do not share a receipt. */
   readonly #turn: Turn
   #cancel: Cancelled | undefined
+  #isAborted = false
+  #emitted = 0
 
   constructor(operation: StepOperation, code: StepCode, context: StepContext) {
     const { run, scope, workflow, key, now, heartbeat } = context
-    const wait = run.wait?.id === operation.id ? run.wait : undefined
+    const wait = waitsOf(run).find(({ id }) => id === operation.id)
     this.operation = operation
     this.#code = code
     this.#context = context
@@ -113,8 +119,14 @@ export class StepAttempt {
     this.#turn.cancel(reason)
   }
 
-  /** @throws Cancelled if the driver has ended, unless the step has succeeded all the same */
-  async run(): Promise<StepResult> {
+  /** Ends it without using an attempt, because its run cannot go on. */
+  abort(): void {
+    this.#isAborted = true
+    this.#limit.cancel('its run cannot go on')
+  }
+
+  /** Returns undefined if it was aborted or the driver has ended, unless the step has succeeded all the same. */
+  async run(): Promise<StepResult | undefined> {
     const { workflow, run, scope } = this.#context
     const attributes = { 'greenroom.workflow': workflow, 'greenroom.run.id': run.id, 'greenroom.attempt': this.#number }
     const span = currentTracing()?.start(`step ${this.#code.name}`, {
@@ -126,7 +138,7 @@ export class StepAttempt {
     if ('value' in outcome) span?.end('succeeded')
     else span?.end(this.#cancel === undefined && !scope.cancelled ? 'failed' : 'cancelled', outcome.error)
     if ('value' in outcome) return this.#end(outcome)
-    scope.throwIfCancelled()
+    if (scope.cancelled || this.#isAborted) return undefined
     // Libraries report an abort with errors of their own.
     if (this.#cancel !== undefined) return this.#end({ error: this.#cancel })
     const isOutage = await this.calls.excuses(outcome.error)
@@ -138,18 +150,19 @@ export class StepAttempt {
     const abandoned = Promise.withResolvers<never>()
     let timer: ReturnType<typeof startTimer> | undefined
     this.#limit.onCancel((reason) => {
-      timer = startTimer(turn.top.cancelled ? ABANDON_AT_STOP_MS : ABANDON_STEP_MS, () => {
-        this.#warn('has ignored its cancel, and may still be running: pass currentSignal() to what it waits for')
-        abandoned.reject(reason)
-      })
+      timer = this.#abandonLater(() => abandoned.reject(reason))
     })
     try {
-      return { value: await Promise.race([turn.run(this.#code.fn, this.#step()), abandoned.promise]) }
+      const { fn } = this.#code
+      // A lazy thenable, such as a query, then begins in the step's scope too.
+      const returned = inContextCopy(() => turn.run(() => Promise.resolve(fn(this.#step()))))
+      return { value: await Promise.race([returned, abandoned.promise]) }
     } catch (error) {
       return { error: this.#limit.explain(error) }
     } finally {
       stopTimer(timer)
       turn.hasEnded = true
+      if (this.#emitted > 0) this.#context.emissions.endAttempt()
       // Nothing that the step has left running outlives it.
       turn.cancel(STEP_ENDED)
       turn.close()
@@ -157,12 +170,21 @@ export class StepAttempt {
     }
   }
 
+  #abandonLater(abandon: () => void): ReturnType<typeof startTimer> {
+    // An aborted step may be waiting for an operation, which never settles.
+    if (this.#isAborted) return startRealTimer(ABANDON_AT_STOP_MS, abandon)
+    return startTimer(this.#turn.top.cancelled ? ABANDON_AT_STOP_MS : ABANDON_STEP_MS, () => {
+      this.#warn('has ignored its cancel, and may still be running: pass currentSignal() to what it waits for')
+      abandon()
+    })
+  }
+
   #step(): FlowStep {
     const [id, attempt, turn] = [this.#id, this.#number, this.#turn]
-    let index = 0
     const emit = (value: unknown): void => {
       // A late callback of an abandoned attempt must neither mix with the next attempt, nor end the process.
-      if (!turn.hasEnded) this.#context.emissions.add({ step: this.#code.name, id, attempt, index: index++, value })
+      if (!turn.hasEnded)
+        this.#context.emissions.add({ step: this.#code.name, id, attempt, index: this.#emitted++, value })
     }
     return { id, attempt, emit }
   }
@@ -181,7 +203,7 @@ export class StepAttempt {
       .toWellFormed()
     this.#warn(`${event}, and is tried again in ${delayMs} ms: ${text}`)
     const failed = { count, attempt: this.#number, error: text, isUnforeseen: hasUnforeseen(error) }
-    return { failed, since: this.#since, delayMs }
+    return { failed, since: this.#since, delayMs, ...this.#groupField() }
   }
 
   #delayAfter(error: unknown, failures: number): number | false {
@@ -195,6 +217,7 @@ export class StepAttempt {
     const entry: OperationEntry = {
       type: 'step',
       id: this.operation.id,
+      ...this.#groupField(),
       at: this.#since,
       ms: this.#context.now() - this.#since,
       ...(this.#number > 1 && { attempt: this.#number }),
@@ -210,6 +233,11 @@ export class StepAttempt {
       // Another attempt would repeat the step's effects, and end the same way.
       return this.#end({ error })
     }
+  }
+
+  #groupField(): Pick<OperationEntry, 'group'> | undefined {
+    const group = this.#context.group.mark
+    return group && { group }
   }
 
   #warn(text: string): void {

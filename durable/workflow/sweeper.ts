@@ -133,7 +133,7 @@ export class Sweeper {
   #needsRepair(ref: RunRef, run: Run): boolean {
     const { host, drivers, owners } = this.#options
     if (run.status === 'stuck')
-      return run.misfits.length > 0 && host.chooseDriver(ref.kind, ref.key, run.misfits, false) !== undefined
+      return run.misfits.length > 0 && host.chooseDriver(ref.kind, ref.key, run, false) !== undefined
     const driver = driverOf(run)
     if (isSameReplica(driver, host.replica)) return !drivers.isActive(ref.path)
     return owners.isOwn(ref) && (driver === undefined || host.silenceOf(ref.kind, driver) > 0)

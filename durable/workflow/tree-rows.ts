@@ -26,6 +26,8 @@ export interface TreeRow {
   readonly workflow?: string | undefined
   readonly key?: string | undefined
   readonly isCancelling?: boolean | undefined
+  /** The start of what the run shows, as text. */
+  readonly shown?: string | undefined
   /** Set for the topmost run, if it has a trace. */
   readonly traceId?: string | undefined
 }

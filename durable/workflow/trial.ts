@@ -5,7 +5,8 @@ import { GreenroomError } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Kind } from '../kind/kind.ts'
 import { pathOf } from '../store/format.ts'
-import { Execution, never } from './flow.ts'
+import { type Effects, never } from './effects.ts'
+import { Execution } from './flow.ts'
 import { Journal, type LoadTimer, PageMissing } from './journal.ts'
 import type { FoundRun, RunFinder } from './run-finder.ts'
 import { fieldsOf } from './show-run.ts'
@@ -80,6 +81,16 @@ async function replay({ loadTimer }: RunSource, kind: Kind, { key, run }: FoundR
     verdict.resolve(problem)
     return await never()
   }
-  void new Execution(kind, key, run, journal, { perform: () => stop(), finish: () => stop(), misfit: stop }).run()
+  const fits = async (): Promise<never> => await stop()
+  const effects: Effects = {
+    perform: fits,
+    runSteps: fits,
+    finish: fits,
+    restart: fits,
+    misfit: stop,
+    show() {},
+    warn() {},
+  }
+  void new Execution(kind, key, run, journal, effects).run()
   return await verdict.promise
 }

@@ -6,14 +6,16 @@ import { Transaction } from '../transaction/transaction.ts'
 import type { LoadTimer } from './journal.ts'
 import type { ArgumentsOf, MessageName } from './messages.ts'
 import type { Assignment } from './operation-types.ts'
-import { asRun, type QueuedRun } from './run.ts'
+import { asRun, type QueuedRun, type Run } from './run.ts'
 
 /** What a transaction needs of the replica that runs it. */
 export interface RunHost {
   readonly replica: ReplicaId
   readonly loadTimer: LoadTimer
   /** The replica that should drive a run, if any can. It prefers this one, unless that is stopping or `prefersOwner` is set. */
-  chooseDriver(kind: Kind, key: string, misfits: readonly ReplicaId[], prefersOwner: boolean): ReplicaId | undefined
+  chooseDriver(kind: Kind, key: string, run: Run, prefersOwner: boolean): ReplicaId | undefined
+  /** Whether a replica's release is known to refuse a run's row. */
+  isTooOld(kind: Kind, replica: ReplicaId, run: Run): boolean
   /** Milliseconds for which a replica seems to have been silent, or `Infinity` if it seems to have ended. */
   silenceOf(kind: Kind, replica: ReplicaId): number
   /** Asks the store whether a run's driver is lost, and if so takes the run over in a later transaction. */

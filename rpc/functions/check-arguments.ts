@@ -14,13 +14,13 @@ export type Schemas = readonly StandardSchema[]
 export const schemasType: OptionType<Schemas> = (given, path) => {
   if (!Array.isArray(given))
     throw new InvalidArgument(`${path} must be a list with a schema for each argument, as in [z.string(), z.number()]`)
-  const wrong = given.findIndex(
-    (one: Partial<StandardSchema> | undefined) => typeof one?.['~standard']?.validate !== 'function',
-  )
-  if (wrong === -1) return [...(given as Schemas)]
-  throw new InvalidArgument(
-    `${path}[${wrong}] must be a Standard Schema, such as one of zod or valibot, got ${showGiven(given[wrong])}`,
-  )
+  return Array.from(given, (one, index) => schemaType(one, `${path}[${index}]`))
+}
+
+export const schemaType: OptionType<StandardSchema> = (given, path) => {
+  if (typeof (given as Partial<StandardSchema> | undefined)?.['~standard']?.validate === 'function')
+    return given as StandardSchema
+  throw new InvalidArgument(`${path} must be a Standard Schema, such as one of zod or valibot, got ${showGiven(given)}`)
 }
 
 /**

@@ -87,6 +87,7 @@ function Row({ row, top }: { row: TreeRow; top: TreeRow }): VNode {
           </>
         )}
       </div>
+      {row.shown !== undefined && <p class="muted">shows {row.shown}</p>}
       {error !== undefined && <p class={status === 'cancelled' ? 'muted' : 'bad toned'}>{error}</p>}
     </li>
   )

@@ -32,6 +32,7 @@ const TREE: shape.Shape<TreeRow[]> = shape.list(
     workflow: text,
     key: text,
     isCancelling: shape.lenient(shape.boolean),
+    shown: text,
     traceId: text,
   }),
   MAX_TREE_ROWS,
@@ -45,7 +46,9 @@ const FOUND = shape.object({
     startedAt: DATE,
     endedAt: shape.lenient(DATE),
     runningStep: text,
-    waitingFor: shape.lenient(shape.object({ type: shape.string, name: shape.string, error: text })),
+    waitingFor: shape.lenient(
+      shape.object({ type: shape.string, name: shape.string, error: text, ended: number, started: number }),
+    ),
     isCancelling: shape.lenient(shape.boolean),
     problem: text,
     error: shape.optional(shape.unchecked()),
@@ -173,7 +176,14 @@ function noteOf(state: shape.Infer<typeof FOUND>['state']): string {
   if (status === 'failed' || status === 'cancelled') return describeError(error)
   const waiting =
     waitingFor && `${waitingFor.type} ${waitingFor.name}${waitingFor.error ? `: ${waitingFor.error}` : ''}`
-  const notes = [isCancelling === true && 'cancelling', problem, waiting, runningStep && `step ${runningStep}`]
+  const progress = waitingFor?.started !== undefined && `${waitingFor.ended} of ${waitingFor.started} ended`
+  const notes = [
+    isCancelling === true && 'cancelling',
+    problem,
+    waiting,
+    progress,
+    runningStep && `step ${runningStep}`,
+  ]
   return notes.filter(Boolean).join(', ')
 }
 

@@ -42,6 +42,7 @@ async function tree(meshView: MeshView, request: IncomingMessage): Promise<TreeR
     workflow: row.workflow && visible(row.workflow),
     key: row.key === undefined ? undefined : showKey(row.key),
     error: row.error && visibleLines(row.error),
+    shown: row.shown && visible(row.shown),
     traceId: row.traceId && visible(row.traceId),
   }))
 }

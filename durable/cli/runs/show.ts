@@ -54,13 +54,14 @@ function labelOf({ type, name, workflow = '' }: TreeRow): string {
   return type === 'run' ? `${visible(workflow)} ${showKey(name)}` : `${type} ${visible(name)}`
 }
 
-function noteOf({ depth, key, status, isCancelling, attempt, until, error, traceId }: TreeRow): string {
+function noteOf({ depth, key, status, isCancelling, attempt, until, error, shown, traceId }: TreeRow): string {
   const notes = [
     isCancelling === true && 'cancelling',
     attempt !== undefined && `attempt ${attempt}`,
     until !== undefined && `until ${showTime(until)}`,
     depth > 0 && key !== undefined && status !== 'done' && `key ${showKey(key)}`,
     traceId !== undefined && `trace ${visible(traceId)}`,
+    shown !== undefined && `shows ${visible(shown)}`,
     error !== undefined && visible(error),
   ]
   return notes.filter(Boolean).join(', ')

@@ -297,20 +297,6 @@ test('equal calls of an entity in two steps both count, and an entity starts and
 })
 
 test.each<[string, (flow: Flow, effect: () => void) => unknown, RegExp, number]>([
-  [
-    'two steps at once',
-    (flow, effect) => Promise.all([flow.step('a', effect), flow.step('b', effect)]),
-    /flow\.nursery/,
-    0,
-  ],
-  ['a race of waits', (flow) => Promise.race([flow.receive('a'), flow.sleep('b', DAY)]), /overlaps/, 0],
-  [
-    'a step in a step',
-    (flow, effect) => flow.step('a', () => flow.step('b', effect), { attempts: 1 }),
-    /inside the step 'a'/,
-    0,
-  ],
-  ['a forgotten await', (flow, effect) => void flow.step('a', effect), /await/, 1],
   ['a promise for a function', (flow) => flow.step('a', Promise.resolve() as never), /function/, 0],
   ['a sleep without a name', (flow) => flow.sleep(5 as never, undefined as never), /name/, 0],
   ['an invalid date', (flow) => flow.sleep('a', new Date('x')), /Date/, 0],

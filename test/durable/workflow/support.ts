@@ -1,4 +1,4 @@
-import { onTestFinished } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import {
   currentSignal,
   type ExposedModule,
@@ -14,6 +14,7 @@ import { untilCancelled, currentScope } from '../../../node/scopes/cancel-scope.
 import { openTestMesh, type TestActor } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
+import { deadline } from '../../support/headroom.ts'
 
 export const DAY = 86_400_000
 export const range = (length: number): number[] => Array.from({ length }, (_, i) => i)
@@ -70,4 +71,24 @@ export function gate() {
     untilArrived: async (count = 1) => await eventually(`${count} steps have begun`, () => held.arrived >= count),
   }
   return held
+}
+
+/** Runs a function, and replays it at another replica. Returns what it has given each time. */
+export async function runAndReplay<Result>(fn: (flow: Flow) => Promise<Result>, children: ExposedModule[] = []) {
+  const results: Result[] = []
+  const job = declare('job', async (flow) => {
+    results.push(await fn(flow))
+    await flow.receive('replay')
+  })
+  const { act, replicas, start } = await serve([job, ...children])
+  const run = job.get('1')
+  await act(() => run.start())
+  await expect
+    .poll(() => act(() => run.read()), { timeout: deadline(15_000) })
+    .toMatchObject({ status: 'waiting', waitingFor: { name: 'replay' } })
+  await replicas[0]!.leave()
+  await start('b')
+  await act(() => run.signal('replay'))
+  await act(() => until(run, 'done'))
+  return results
 }

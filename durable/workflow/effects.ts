@@ -1,0 +1,37 @@
+// What an execution asks of its driver, or of a trial.
+import type { OperationEntry } from './journal.ts'
+import type { Finish, Operation } from './operation-types.ts'
+import type { StepGroup } from './step-group.ts'
+
+/**
+ * Does what the journal lacks. If the run cannot go on here, as after an outage of the store, the promises never settle. So
+ * that triggers no `catch` or `finally` in the workflow.
+ */
+export interface Effects {
+  /** @param blocks the nurseries that the code is in. Any other is cancelled and awaited first. */
+  perform(operation: Operation, blocks: readonly string[]): Promise<Ending>
+  /** Gives each member an ending, unless the group is abandoned. */
+  runSteps(group: StepGroup, blocks: readonly string[]): Promise<void>
+  finish(finish: Finish): Promise<never>
+  /** @param args encoded */
+  restart(args: Uint8Array): Promise<never>
+  /** Gives the run up, and aborts its steps. It may be called while another effect is under way. */
+  misfit(problem: string): Promise<never>
+  /** Sets the encoded value that the next commit shows, if any. */
+  show(shown: Uint8Array | undefined): void
+  /** @param text the rest of a sentence that begins with the run */
+  warn(text: string): void
+}
+
+/** How an operation has ended. */
+export type Ending = Partial<OperationEntry> & { readonly isAdded?: true }
+
+export function never(): Promise<never> {
+  return new Promise(() => {})
+}
+
+/** @throws the operation's error */
+export function valueOf(ending: Ending): unknown {
+  if ('error' in ending) throw ending.error
+  return ending.value
+}

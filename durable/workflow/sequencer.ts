@@ -1,0 +1,165 @@
+// Puts the operations of one execution in order, and gives each its stored ending or passes it to the driver.
+// An overlap that cannot work makes the run stuck. No promise settles after that, so no `catch` can hide the mistake.
+import { SavedContext } from '../../node/scopes/saved-context.ts'
+import { nameOf } from '../kind/run-names.ts'
+import { Turn } from '../transaction/turn.ts'
+import type { Surroundings } from './branches.ts'
+import { showCallSite } from './call-site.ts'
+import { type Effects, type Ending, never } from './effects.ts'
+import type { OperationEntry } from './journal.ts'
+import type { Operation, StepOperation } from './operation-types.ts'
+import type { Replay } from './replay.ts'
+import { type Run, RUN_SCOPE } from './run.ts'
+import type { StepCode } from './step.ts'
+import { Steps } from './steps.ts'
+
+const OVERLAP_CURE =
+  'only steps can run together: await each wait in turn, give receive a list of names or a timeoutMs, and start concurrent children in one flow.nursery'
+
+export class Sequencer {
+  /** The open nurseries. */
+  blocks: readonly string[] = []
+  /** When the last operation has ended, in milliseconds since 1970. */
+  time: number
+  /** Set after `flow.restart`. Only clean-up may follow. */
+  isRestarting = false
+  readonly #replay: Replay
+  readonly #effects: Effects
+  readonly #steps: Steps
+  readonly #hasShown: boolean
+  /** The open operation that is neither a step nor queued. */
+  #wait: { readonly id: string; readonly ended: Promise<unknown> } | undefined
+  /** Settles after the last start or cancel of children. Those may overlap, because their order is that of the calls. */
+  #queue: Promise<unknown> = Promise.resolve()
+  /** Has the stack of the open wait, or of the open group's first step, unless that is replayed. */
+  #site: Error | undefined
+  #isHalted = false
+
+  constructor(run: Run, replay: Replay, effects: Effects) {
+    this.time = run.round?.at ?? run.begunAt ?? 0
+    this.#replay = replay
+    this.#effects = effects
+    this.#hasShown = run.shown !== undefined
+    this.#steps = new Steps(replay, {
+      untilFree: () => this.#queue,
+      run: (group) => effects.runSteps(group, this.blocks),
+      misfit: (problem) => this.misfit(problem),
+      onEnding: (ending) => this.#noteTime(ending),
+    })
+  }
+
+  /** Runs a step, together with any others that are open. */
+  step(operation: StepOperation, given: StepCode, around: Surroundings): Promise<Ending> {
+    if (!this.#admits(operation, around)) return never()
+    const ending = this.#take(operation)
+    if (this.#isHalted) return never()
+    const isFirst = this.#steps.group === undefined
+    if (isFirst) this.#site = ending === undefined ? new Error('a step') : undefined
+    // The group runs in the async context of its first step.
+    const code = isFirst || ending !== undefined ? given : { ...given, context: new SavedContext() }
+    return new Promise((answer) => this.#steps.add({ operation, code, answer, ending }))
+  }
+
+  /** Runs an operation that nothing may overlap. */
+  async alone(operation: Operation, around: Surroundings): Promise<Ending> {
+    if (!this.#admits(operation, around)) return await never()
+    const ended = this.#queue.then(async () => await this.#match(operation))
+    this.#wait = { id: operation.id, ended }
+    this.#site = this.#replay.hasEnded(operation.id) ? undefined : new Error('a wait')
+    const ending = await ended
+    this.#wait = undefined
+    this.#noteTime(ending)
+    return this.#isHalted ? await never() : ending
+  }
+
+  /** Runs a start or cancel of children after those before it. */
+  async queued(operation: Operation, around: Surroundings): Promise<Ending> {
+    if (!this.#admits(operation, around)) return await never()
+    const ended = this.#queue.then(async () => await this.#match(operation))
+    this.#queue = ended
+    const ending = await ended
+    return this.#isHalted ? await never() : ending
+  }
+
+  /** Waits for the operations that a nursery's block has left open. */
+  async untilQuiet(): Promise<void> {
+    await Promise.all([this.#wait?.ended, this.#steps.ended, this.#queue])
+  }
+
+  /** Takes the end of the function. After an error, it waits for the running steps. Any other open operation is a mistake. */
+  async close(hasThrown: boolean): Promise<void> {
+    if (this.#isHalted) return await never()
+    const open = this.#wait?.id ?? (hasThrown ? undefined : this.#openStep()) ?? this.blocks.at(-1)
+    if (open !== undefined)
+      return await this.misfit(
+        `the function has ${hasThrown ? 'thrown' : 'returned'} during ${describe(open, this.#site)}: await each operation, and write await Promise.all(items.map(…)) instead of items.forEach(…)`,
+      )
+    const [unthrown] = this.#steps.heldFailures
+    if (unthrown !== undefined && !hasThrown)
+      this.#effects.warn(`has returned without waiting for the step '${unthrown.code.name}', which has failed`)
+    this.#halt()
+    await this.#steps.ended
+  }
+
+  misfit(problem: string): Promise<never> {
+    this.#halt()
+    return this.#effects.misfit(problem)
+  }
+
+  #halt(): void {
+    this.#isHalted = true
+    this.#steps.abandon()
+  }
+
+  #admits(operation: Operation, around: Surroundings): boolean {
+    if (this.#isHalted) return false
+    const mistake = this.#findMistake(operation, around)
+    if (mistake !== undefined) void this.misfit(`${describe(operation.id, new Error('a mistake'))} ${mistake}`)
+    else if (operation.type !== 'step') this.#steps.throwHeldFailures()
+    return mistake === undefined
+  }
+
+  #findMistake({ type }: Operation, { blocks, scopes }: Surroundings): string | undefined {
+    const outer = this.#steps.group && Turn.current()
+    if (outer !== undefined)
+      return `is inside the step '${outer.of.name}', where flow cannot be used: move it out of that step, or use plain code there`
+    const other = this.#wait?.id ?? (type === 'step' ? undefined : this.#openStep()) ?? this.blocks[blocks.length]
+    if (other !== undefined) return `overlaps '${nameOf(other)}', but ${OVERLAP_CURE}`
+    if (this.isRestarting && scopes[0] === RUN_SCOPE && type !== 'join')
+      return 'comes after flow.restart: write return flow.restart(…), and put clean-up into flow.shield'
+    return undefined
+  }
+
+  #openStep(): string | undefined {
+    return this.#steps.group?.members[0]!.operation.id
+  }
+
+  async #match(operation: Operation): Promise<Ending> {
+    const { type, id } = operation
+    const entry = this.#take(operation)
+    if (this.#isHalted) return await never()
+    if (entry !== undefined) return entry
+    if (this.#replay.isOver) return await this.#effects.perform(operation, this.blocks)
+    return this.#replay.added(type, id) ?? (await this.misfit(this.#replay.describeMisfit(type, id)))
+  }
+
+  #take({ type, id }: Operation): OperationEntry | undefined {
+    const entry = this.#replay.take(id)
+    if (entry === undefined) return undefined
+    if (entry.type !== type)
+      void this.misfit(
+        `the code makes a ${type} of '${id}', which was a ${entry.type} in this run: give it another name`,
+      )
+    // What the code has shown so far was committed then, and a step may have replaced it since.
+    if (this.#hasShown) this.#effects.show(undefined)
+    return entry
+  }
+
+  #noteTime({ at = 0, ms = 0 }: Ending): void {
+    this.time = Math.max(this.time, at + ms)
+  }
+}
+
+function describe(id: string, site: Error | undefined): string {
+  return `'${nameOf(id)}'${showCallSite(site)}`
+}

@@ -1,0 +1,49 @@
+import { Condition } from '../../node/async/condition.ts'
+import type { Ending } from './effects.ts'
+import type { StepOperation } from './operation-types.ts'
+import type { GroupMark } from './run.ts'
+import type { StepCode } from './step.ts'
+
+/** One call of `flow.step`. */
+export interface Member {
+  readonly operation: StepOperation
+  readonly code: StepCode
+  /** Gives the code the step's ending. */
+  readonly answer: (ending: Ending) => void
+  ending: Ending | undefined
+}
+
+/** The steps that the code has called before any of them was answered. A step by itself is a group of one. */
+export class StepGroup {
+  /** In the order of the calls. More can join until all have ended. */
+  readonly members: Member[] = []
+  /** Notified when a step joins or ends, and when the group is abandoned. */
+  readonly changed = new Condition()
+  /** Set if the code will not use the results. No further attempt then begins. */
+  isAbandoned = false
+  /** Both by `performance.now()`. */
+  readonly #firstAt = performance.now()
+  #lastAt = 0
+
+  /** What a replay must know to gather the same steps. A step by itself needs none. */
+  get mark(): GroupMark | undefined {
+    const { members } = this
+    if (members.length === 1) return undefined
+    return [members[0]!.operation.id, members.length, Math.floor(this.#lastAt - this.#firstAt)]
+  }
+
+  get hasEnded(): boolean {
+    return this.members.every(({ ending }) => ending !== undefined)
+  }
+
+  add(member: Member): void {
+    if (this.members.length > 0) this.#lastAt = performance.now()
+    this.members.push(member)
+    this.changed.notify()
+  }
+
+  abandon(): void {
+    this.isAbandoned = true
+    this.changed.notify()
+  }
+}

@@ -1,0 +1,103 @@
+// The code's side of a run's steps. It forms groups, and answers their steps in an order that every replay repeats.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import type { Ending } from './effects.ts'
+import type { Replay } from './replay.ts'
+import { type Member, StepGroup } from './step-group.ts'
+
+/** A replay waits this long for the rest of a stored group, and twice the time that its calls first took. @limit Internal */
+const GATHER_MS = 1_000
+
+interface StepsHost {
+  /** Resolves when the operations before a group have ended. */
+  readonly untilFree: () => Promise<unknown>
+  readonly run: (group: StepGroup) => Promise<void>
+  readonly misfit: (problem: string) => Promise<never>
+  readonly onEnding: (ending: Ending) => void
+}
+
+export class Steps {
+  /** The steps that have not been answered, except for held failures. */
+  group: StepGroup | undefined
+  /** Resolves when the last group is over. */
+  ended: Promise<void> | undefined
+  /** Steps that have failed while other branches of the code go on with further steps. */
+  readonly heldFailures: Member[] = []
+  readonly #replay: Replay
+  readonly #host: StepsHost
+  #gatherMs = GATHER_MS
+
+  constructor(replay: Replay, host: StepsHost) {
+    this.#replay = replay
+    this.#host = host
+  }
+
+  add(member: Member): void {
+    if (this.group === undefined) {
+      this.group = new StepGroup()
+      this.ended = this.#complete(this.group)
+    }
+    this.group.add(member)
+  }
+
+  throwHeldFailures(): void {
+    for (const { answer, ending } of this.heldFailures.splice(0)) answer(ending!)
+  }
+
+  /** Answers nothing any more, and begins no further attempt. */
+  abandon(): void {
+    this.group?.abandon()
+    this.heldFailures.length = 0
+  }
+
+  async #complete(group: StepGroup): Promise<void> {
+    await this.#host.untilFree()
+    // Code that has been changed may ask for a new step just before the stored ones.
+    if (!group.hasEnded && this.#replay.blocksSteps) await nextTurn()
+    if (!this.#replay.isGathered(group.members.length)) await this.#gather(group)
+    this.#replay.closeGroup(group.members.length)
+    if (!this.#replay.blocksSteps) while (!group.hasEnded && !group.isAbandoned) await this.#host.run(group)
+    else if (!group.hasEnded && !group.isAbandoned) await this.#matchChanges(group)
+    if (!group.isAbandoned) this.#answer(group)
+  }
+
+  /** Waits until the code has asked for all steps of a stored group. Otherwise steps of one name could swap their results. */
+  async #gather(group: StepGroup): Promise<void> {
+    const isGathered = (): boolean => group.isAbandoned || this.#replay.isGathered(group.members.length)
+    await waitAtMost(this.#gatherMs + 2 * this.#replay.gatheringMs, group.changed.until(isGathered))
+    // The code no longer calls them together, and may have thousands of such groups.
+    if (!isGathered()) this.#gatherMs = 0
+  }
+
+  /** Gives added steps their values. Other new ones must wait, because an answer may yet lead to the rest of the journal. */
+  async #matchChanges({ members }: StepGroup): Promise<void> {
+    for (const member of members) member.ending ??= this.#replay.added('step', member.operation.id)
+    if (members.every(({ ending }) => ending === undefined))
+      await this.#host.misfit(this.#replay.describeMisfit('step', members[0]!.operation.id))
+  }
+
+  /** Answers the successes now, and the failures once no branch has a further step. So no `catch` runs beside a step. */
+  #answer({ members }: StepGroup): void {
+    this.group = undefined
+    let hasSuccess = false
+    for (const member of members) {
+      const { ending } = member
+      if (ending === undefined) {
+        this.add(member)
+        continue
+      }
+      this.#host.onEnding(ending)
+      if ('error' in ending) this.heldFailures.push(member)
+      else member.answer(ending)
+      hasSuccess ||= !('error' in ending)
+    }
+    if (!hasSuccess) this.throwHeldFailures()
+    else if (this.heldFailures.length > 0) void this.#throwUnlessStepsFollow()
+  }
+
+  async #throwUnlessStepsFollow(): Promise<void> {
+    const { ended } = this
+    await nextTurn()
+    if (this.ended === ended) this.throwHeldFailures()
+  }
+}

@@ -1,0 +1,257 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { setTimeout as delay } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import {
+  Cancelled,
+  currentActor,
+  failAfter,
+  type Flow,
+  moveOnAfter,
+  shield,
+  type WorkflowChanges,
+} from '../../../index.ts'
+import { fakeClock } from '../../../testing/index.ts'
+import { eventually } from '../../support/eventually.ts'
+import { DAY, declare, gate, hang, range, runAndReplay, serve, until } from './support.ts'
+
+const ONCE = { attempts: 1 }
+const fail = () => Promise.reject(new RangeError('no'))
+
+test('at most 100 steps run at once, and none settles until all have ended', async () => {
+  const held = gate()
+  let [running, most, ended] = [0, 0, 0]
+  const work = async (i: number) => {
+    most = Math.max(most, ++running)
+    if (running === 100) held.open()
+    await held.pass()
+    running--
+    ended++
+    return i
+  }
+  const results = await runAndReplay((flow) =>
+    Promise.all(range(1_200).map((i) => flow.step('work', () => work(i)).then((value) => ended === 1_200 && value))),
+  )
+  expect([results, most, ended]).toEqual([[range(1_200), range(1_200)], 100, 1_200])
+})
+
+test('a catch runs only after the other branches have done all their steps', async () => {
+  const events: string[] = []
+  const results = await runAndReplay(async (flow) => {
+    const note = (text: string) => flow.step('note', () => delay(10).then(() => events.push(text)))
+    try {
+      await Promise.all([flow.step('fail', fail, ONCE), note('book').then(() => note('pay'))])
+    } catch (error) {
+      return [error instanceof RangeError, await note('undo')]
+    }
+    return []
+  })
+  expect([events, ...results]).toEqual([
+    ['book', 'pay', 'undo'],
+    [true, 3],
+    [true, 3],
+  ])
+})
+
+test('branches that join late keep their own results and contexts', async () => {
+  const storage = new AsyncLocalStorage<number>()
+  const held = gate()
+  const read = async () => {
+    if (held.arrived === 2) held.open()
+    await held.pass()
+    return storage.getStore()
+  }
+  const branch = async (flow: Flow, i: number) => {
+    await delay(20 * i)
+    return [await flow.step('read', read), await flow.step('read', read)]
+  }
+  const results = await runAndReplay((flow) => Promise.all(range(3).map((i) => storage.run(i, branch, flow, i))))
+  expect(results).toEqual(range(2).map(() => range(3).map((i) => [i, i])))
+})
+
+test.each(['die', 'leave'] as const)('after %s() only the unfinished steps of a group run again', async (end) => {
+  const begun: string[] = []
+  const work = async (name: string) => {
+    begun.push(`${name} on ${currentActor().name}`)
+    return name === 'slow' && currentActor().name === 'a' ? await hang() : name
+  }
+  const job = declare('job', (flow) => Promise.all(['slow', 'quick'].map((name) => flow.step('s', () => work(name)))))
+  const { act, replicas, start } = await serve([job])
+  await act(() => job.get('1').start())
+  await expect.poll(() => act(() => job.get('1').read())).toMatchObject({ lastStep: 's' })
+  await replicas[0]![end]()
+  await start('b')
+  expect(await act(() => job.get('1').result())).toEqual(['slow', 'quick'])
+  expect(begun).toEqual(['slow on a', 'quick on a', 'slow on b'])
+})
+
+test('a drain lets the running steps of a group finish, and leaves the others to the next replica', async () => {
+  const held = gate()
+  const job = declare('job', (flow) =>
+    Promise.all(range(150).map(() => flow.step('s', () => held.pass().then(() => currentActor().name)))),
+  )
+  const { act, replicas, start } = await serve([job], { drainMs: 10_000 })
+  await act(() => job.get('1').start())
+  await held.untilArrived(100)
+  const left = replicas[0]!.leave()
+  await start('b')
+  held.open()
+  await left
+  expect([(await act(() => job.get('1').result())).join(''), held.arrived]).toEqual([
+    'a'.repeat(100) + 'b'.repeat(50),
+    150,
+  ])
+})
+
+test('each step has its own retries, and the run rests while all wait for theirs', async () => {
+  using clock = fakeClock()
+  const held = gate()
+  const days: number[][] = [[], [], []]
+  const flaky = (flow: Flow, every: number) =>
+    flow.step('flaky', () => (days[every]!.push(clock.now() / DAY) < 4 ? fail() : every), {
+      attempts: 5 - every,
+      delayMs: every * DAY,
+    })
+  const job = declare('job', async (flow) => {
+    const slow = flow.step('slow', () => held.pass(), { timeoutMs: DAY })
+    const soon = flow.step('soon', ({ attempt }) => (attempt === 1 ? fail() : held.open()), { delayMs: 0 })
+    return (await Promise.allSettled([flaky(flow, 2), flaky(flow, 1), slow, soon])).map(({ status }) => status)
+  })
+  const { act, replicas, start } = await serve([job])
+  await act(() => job.get('1').start())
+  expect((await act(() => until(job.get('1'), 'waiting'))).waitingFor).toMatchObject({ type: 'retry', name: 'flaky' })
+  await clock.advance(DAY)
+  await replicas[0]!.die()
+  await start('b')
+  await clock.advance(3 * DAY)
+  expect(await act(() => job.get('1').result())).toEqual(['rejected', 'fulfilled', 'fulfilled', 'fulfilled'])
+  expect(days).toEqual([[], [0, 1, 2, 3], [0, 2, 4]])
+})
+
+test('a cancel reaches every step of a group, except in a branch with a shield', async () => {
+  const [held, shielded] = [gate(), gate()]
+  let aborted = 0
+  const job = declare('job', async (flow) => {
+    const safe = flow.shield(() =>
+      flow.step('safe', () => shielded.pass()).then(() => flow.step('after', () => 'safe')),
+    )
+    const others = range(300).map(() => flow.step('s', () => held.pass().finally(() => aborted++)))
+    const [first, ...rest] = await Promise.allSettled([safe, ...others])
+    return [first, rest.every((one) => one.status === 'rejected' && one.reason instanceof Cancelled)]
+  })
+  const { act } = await serve([job])
+  await act(() => job.get('1').start())
+  await held.untilArrived(99)
+  await act(() => job.get('1').cancel())
+  await eventually('the steps are aborted', () => aborted === 99)
+  shielded.open()
+  expect([await act(() => job.get('1').result()), held.arrived]).toEqual([
+    [{ status: 'fulfilled', value: 'safe' }, true],
+    99,
+  ])
+})
+
+test('a follower gets the values of all steps that run together', async () => {
+  const held = gate()
+  const job = declare('job', (flow) =>
+    Promise.all(range(3).map((i) => flow.step('talk', ({ emit }) => Promise.resolve(emit(i)).then(() => held.pass())))),
+  )
+  const { act } = await serve([job])
+  await act(() => job.get('1').start())
+  await held.untilArrived(3)
+  const values: unknown[] = []
+  await act(async () => {
+    for await (const { value } of job.get('1').follow()) if (values.push(value) === 3) held.open()
+  })
+  expect(values).toEqual(range(3))
+})
+
+/** In a plan, `|` parts branches that run together, and each letter is a step. The capital one is running at the deploy. */
+test.each<[string, string, WorkflowChanges, string]>([
+  ['abC', 'a|b|c', {}, 'c'],
+  ['abCd', 'ab|cd', {}, 'cd'],
+  ['A|b|c', 'abc', {}, 'a'],
+  ['abC|def', 'abcdef', {}, 'c'],
+  ['aC|b', 'ac|b|x', { added: { x: 'x' } }, 'xc'],
+  ['acD|b', 'acd|b|x', { added: { x: 'x' } }, 'd'],
+  ['aC|b', 'ac', { removed: ['b'] }, 'c'],
+  ['a|b|C', 'x|b|c', {}, 'stuck'],
+])('a run of %s goes on in %s with %j, and runs %s', async (before, after, changes, expected) => {
+  let ran = ''
+  const branch = async (flow: Flow, letters: string) => {
+    let text = ''
+    for (const letter of letters) {
+      const name = letter.toLowerCase()
+      text += await flow.step(name, () => {
+        ran += name
+        return letter === name ? name : hang()
+      })
+    }
+    return text
+  }
+  const version = (plan: string, options = {}) =>
+    declare('job', (flow) => Promise.all(plan.split('|').map((letters) => branch(flow, letters))), options)
+  const { act, replicas, mesh } = await serve([version(before)])
+  await act(() => version(before).get('1').start())
+  await eventually('the last step runs', () => ran.includes(/[A-Z]/.exec(before)![0].toLowerCase()))
+  await replicas[0]!.leave()
+  ran = ''
+  const job = version(after, { changes })
+  await mesh.startActor('b', { modules: [job] })
+  const { result } = await act(() => until(job.get('1'), expected === 'stuck' ? 'stuck' : 'done'))
+  expect([ran, result]).toEqual(expected === 'stuck' ? ['', undefined] : [expected, after.split('|')])
+})
+
+const child = declare('child', () => 1)
+
+test.each<[string, (flow: Flow) => unknown, RegExp]>([
+  [
+    'a race of waits',
+    (flow) => Promise.race([flow.receive('a'), flow.sleep('b', DAY)]),
+    /'b' .* overlaps 'a'.*timeoutMs/,
+  ],
+  [
+    'a wait beside a step',
+    (flow) => Promise.allSettled([flow.step('a', () => hang()), flow.sleep('b', 1)]),
+    /overlaps 'a'/,
+  ],
+  [
+    'a late step beside a wait',
+    (flow) => Promise.all([flow.receive('a'), delay(50).then(() => flow.step('b', fail))]),
+    /overlaps 'a'/,
+  ],
+  ['two children at once', (flow) => Promise.all([flow.call('a', child), flow.call('b', child)]), /one flow\.nursery/],
+  [
+    'a step beside a nursery',
+    (flow) =>
+      Promise.all([flow.nursery('a', () => flow.step('in', () => hang())), delay(50).then(() => flow.step('b', fail))]),
+    /overlaps 'a'/,
+  ],
+  ['forEach', (flow) => range(2).forEach(async () => await flow.step('a', fail, ONCE)), /returned during 'a'.*forEach/],
+  ['a race with a timer', (flow) => Promise.race([flow.receive('a'), delay(50)]), /returned during 'a'/],
+  ['a step in a step', (flow) => flow.step('a', () => flow.step('b', fail).catch(() => {})), /inside the step 'a'/],
+  ['a restart without return', (flow) => flow.restart().then(() => flow.step('a', fail)), /return flow\.restart/],
+])('%s makes the run stuck, with the place and the cure', async (_, fn, cure) => {
+  const caught: unknown[] = []
+  const job = declare('job', (flow) => Promise.resolve(fn(flow)).catch((error: unknown) => caught.push(error)))
+  const { act } = await serve([job, child])
+  await act(() => job.get('1').start())
+  const { problem } = await act(() => until(job.get('1'), 'stuck'))
+  expect(problem).toMatch(cure)
+  expect(problem).toMatch(/\(groups\.test\.ts\S*:\d+\)/)
+  expect(caught).toEqual([])
+})
+
+test.each([failAfter, moveOnAfter, shield])(
+  '%o around an operation gets a warning, and inside a step none',
+  async (scope) => {
+    const job = declare('job', async (flow) => {
+      await flow.step('inside', () => scope(DAY, () => 1))
+      for (const _ of range(flow.key === 'around' ? 2 : 0)) await scope(DAY, () => flow.step('a', () => 1))
+    })
+    const { act, log } = await serve([job])
+    for (const run of [job.get('inside'), job.get('around')]) await act(() => run.start().then(() => run.result()))
+    expect(log).toEqual([
+      expect.stringMatching(/"around".*groups\.test\.ts\S*:\d+.*no effect.*timeoutMs.*flow\.shield/),
+    ])
+  },
+)
