@@ -9,6 +9,7 @@ import { unpackCall } from '../store/stored-call.ts'
 import { pageName } from '../store/timer-names.ts'
 import type { Restart } from './operation-types.ts'
 import type { GroupMark, OpenNursery, Run } from './run.ts'
+import { type Extra, restoreExtras } from './step-result.ts'
 
 /** The encoded arguments or result of a run, result of a step, or value of a signal. @limit Workflows */
 export const MAX_RUN_VALUE_BYTES = 1_000_000
@@ -36,6 +37,8 @@ export interface OperationEntry {
   readonly group?: GroupMark
   /** For a receive: the signal's name, unless that is the operation's. */
   readonly signal?: string
+  /** For a step: what its value or error has beside plain data. */
+  readonly extras?: readonly Extra[]
   /** For a start: the child's workflow. It is left out if a cancel has come first. */
   readonly workflow?: string
   /** For a join: why the nursery has cancelled itself, and the cancel of a scope around it. */
@@ -237,6 +240,7 @@ export class Journal {
       default:
         if (entry.type === 'receive' && !('error' in entry))
           entry.value = this.#takeSignals(entry.signal ?? baseNameOf(entry.id), 1)
+        if (entry.extras !== undefined) restoreExtras(entry.extras, baseNameOf(entry.id))
         this.operations.set(entry.id, entry)
     }
   }

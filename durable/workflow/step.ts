@@ -25,6 +25,7 @@ import { encodeValue, type OperationEntry } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
 import { type GroupMark, type LongStep, type Outcome, type Run, waitsOf } from './run.ts'
 import { StepCalls } from './step-calls.ts'
+import { encodeOutcome } from './step-result.ts'
 
 /** The default `attempts` and `timeoutMs` of a step. @limit Option, with STEP_TIMEOUT_MS */
 const STEP_ATTEMPTS = 3
@@ -222,13 +223,10 @@ export class StepAttempt {
       ms: this.#context.now() - this.#since,
       ...(this.#number > 1 && { attempt: this.#number }),
       ...(hasFailed && isError(outcome.error) && { place: placeInProgram(outcome.error.stack) }),
-      ...outcome,
     }
+    const what = `the ${hasFailed ? 'error' : 'result'} of the step '${this.#code.name}'`
     try {
-      return {
-        entry: encodeValue(entry, `the ${hasFailed ? 'error' : 'result'} of the step '${this.#code.name}'`),
-        hasFailed,
-      }
+      return { entry: encodeOutcome(outcome, (stored) => encodeValue({ ...entry, ...stored }, what)), hasFailed }
     } catch (error) {
       // Another attempt would repeat the step's effects, and end the same way.
       return this.#end({ error })

@@ -301,16 +301,6 @@ test.each<[string, (flow: Flow, effect: () => void) => unknown, RegExp, number]>
   ['a sleep without a name', (flow) => flow.sleep(5 as never, undefined as never), /name/, 0],
   ['an invalid date', (flow) => flow.sleep('a', new Date('x')), /Date/, 0],
   ['a misspelt option', (flow, effect) => flow.step('a', effect, { atempts: 2 } as never), /attempts/, 0],
-  [
-    'a result that is no data',
-    (flow, effect) =>
-      flow.step('a', () => {
-        effect()
-        return effect
-      }),
-    /step 'a'/,
-    1,
-  ],
   ['a return value that is no data', (_flow, effect) => effect, /result of job/, 0],
 ])('%s fails the run with the cure', async (_, fn, cure, effects) => {
   let count = 0

@@ -1,0 +1,206 @@
+import { Agent } from 'node:http'
+import { Socket } from 'node:net'
+import { Readable } from 'node:stream'
+import { inspect } from 'node:util'
+import { expect, test } from 'vitest'
+import { encodeValue, type OperationEntry } from '../../../durable/workflow/journal.ts'
+import type { Outcome } from '../../../durable/workflow/run.ts'
+import { encodeOutcome, restoreExtras } from '../../../durable/workflow/step-result.ts'
+import { LimitExceeded } from '../../../index.ts'
+import { copyValue, decode } from '../../../rpc/codec/codec.ts'
+import { declare, range, serve, until } from './support.ts'
+
+const LACK = /step 'ask'.*inside the step/
+const BIG = 'x'.repeat(1_100_000)
+
+const encoded = (outcome: Outcome) => Buffer.from(encodeOutcome(outcome, (form) => encodeValue(form, 'it')))
+function stored<T>(value: T): T {
+  const entry = decode(encoded({ value })) as OperationEntry
+  restoreExtras(entry.extras ?? [], 'ask')
+  return entry.value as T
+}
+function fail(): never {
+  throw new Error('no')
+}
+function revoked() {
+  const { proxy, revoke } = Proxy.revocable({}, {})
+  revoke()
+  return proxy
+}
+
+class Answer {
+  turns = ['an invoice']
+  get text() {
+    return this.turns.at(-1)
+  }
+  get output() {
+    return fail()
+  }
+  get later() {
+    return Promise.reject(new Error('no'))
+  }
+  get next() {
+    return new Answer()
+  }
+  shout() {
+    return this.text?.toUpperCase()
+  }
+}
+
+class Box<T> {
+  readonly #content: T
+  constructor(content: T) {
+    this.#content = content
+  }
+  get content() {
+    return this.#content
+  }
+  get label() {
+    return 'a box'
+  }
+  toJSON() {
+    return this.#content
+  }
+  toString() {
+    return String(this.#content)
+  }
+}
+
+test.each<[string, () => unknown]>([
+  ['a function', () => fail],
+  ['symbols', () => [Symbol('a'), { a: Symbol('a') }, Object(Symbol('a'))]],
+  ['a socket', () => new Socket()],
+  ['streams', () => ({ node: Readable.from([]), web: [new ReadableStream()], items: [1].values() })],
+  ['promises', () => ({ one: Promise.reject(new Error('no')), list: [Promise.resolve()] })],
+  ['getters', () => new Answer()],
+  ['conversions that throw', () => ({ toJSON: fail, toString: fail, constructor: fail })],
+  [
+    'proxies',
+    () => ({ one: revoked(), list: [revoked(), new Proxy({ a: 1 }, { get: fail }), new Proxy({}, { ownKeys: fail })] }),
+  ],
+  ['collections', () => [new Map([[fail, new Answer()]]), new Set([fail]), new WeakMap()]],
+  ['shared memory', () => new Uint8Array(new SharedArrayBuffer(8))],
+  ['too many holes', () => ({ list: Object.assign([], { length: 2_000_000 }) })],
+  ['a response', () => new Response('text')],
+])('a result with %s is safe to await, log, spread, stringify and send', async (_, make) => {
+  const value = await Promise.resolve(stored(make()))
+  expect(() => [inspect(value), { ...(value as object) }, JSON.stringify(value), copyValue(value, 'it')]).not.toThrow()
+})
+
+test("a getter's value is there, or reading it names the step and the cure", () => {
+  const answer = stored(new Map([[1, [new Answer()]]])).get(1)![0]!
+  expect([answer.text, answer.next.text]).toEqual(['an invoice', 'an invoice'])
+  expect(() => answer.output).toThrow(LACK)
+  expect(() => answer.later).toThrow(LACK)
+  expect(() => answer.shout()).toThrow(LACK)
+  expect(() => answer.next.next.next.text).toThrow(LACK)
+  expect(stored(Object.assign(new Error('no'), { answer: new Answer() })).answer.text).toBe('an invoice')
+  expect(stored({ answer }).answer.text).toBe('an invoice')
+  expect(Object.assign(answer, { output: 1 })).toEqual({ turns: ['an invoice'], output: 1 })
+})
+
+test('a getter runs once, and its effect does not change the stored data', () => {
+  class Queue {
+    items = [1, 2]
+    get first() {
+      return this.items.shift()
+    }
+  }
+  let reads = 0
+  const { queue, count } = stored({
+    queue: new Queue(),
+    get count() {
+      return ++reads
+    },
+  })
+  expect([queue.items, queue.first, queue.first, count, reads]).toEqual([[1, 2], 1, 1, 1, 1])
+})
+
+test('cycles, private fields, conversions, headers and URLs are kept', () => {
+  const ring = { fail, all: [] as unknown[] }
+  ring.all.push(ring)
+  const copy = stored(ring)
+  expect(copy.all[0]).toBe(copy)
+  const price = stored(new Box('1.50'))
+  expect([price.content, String(price), Number(price)]).toEqual(['1.50', '1.50', 1.5])
+  expect(JSON.stringify(stored([price, new Box({ a: 1 })]))).toBe('["1.50",{"a":1}]')
+  const response = stored(new Response(null, { status: 201, headers: { etag: 'a' } }))
+  expect([response.ok, response.status, response.headers.get('ETag'), ...response.headers]).toEqual([
+    true,
+    201,
+    'a',
+    ['etag', 'a'],
+  ])
+  expect(() => response.json()).toThrow(LACK)
+  const { url, query } = stored({ url: new URL('file:///a'), query: new URLSearchParams('a=1') })
+  expect([url.pathname, query.get('a'), String(query)]).toEqual(['/a', '1', 'a=1'])
+})
+
+test('what a call can send keeps its stored form', () => {
+  const row = { at: new Date(0), bytes: Buffer.of(1), config: { apiKey: 'mine' } }
+  for (const value of [undefined, row, [row, row], /a/.exec('a'), new Set([row]), new Error('a', { cause: row })])
+    expect(encoded({ value })).toEqual(encodeValue({ value }, 'it'))
+  const value = { answer: new Answer(), box: new Box(1), _row: row }
+  expect((decode(encoded({ value })) as OperationEntry).value).toStrictEqual(copyValue(value, 'it'))
+})
+
+test('extras keep their stored format', () => {
+  expect((decode(encoded({ value: { fail, id: Symbol('a'), box: new Box(1) } })) as OperationEntry).extras).toEqual([
+    ['lack', [{ box: {} }], ['id'], 'it is a symbol'],
+    ['method', [{ box: {} }], ['fail']],
+    ['getter', [{}], ['content'], 1],
+    ['getter', [{}], ['label'], 'a box'],
+    ['conversion', [{}], ['toJSON'], 1],
+    ['conversion', [{}], ['toString'], '1'],
+  ])
+})
+
+test('a result and an error keep their data without the credentials of their client', () => {
+  class Client {
+    apiKey = 'hunter2'
+  }
+  const config = { headers: { 'x-key': 'hunter2' }, validate: fail }
+  const response = { status: 402, config, pool: Object.assign(new Agent(), { key: 'hunter2' }) }
+  Object.defineProperty(response, 'password', { value: 'hunter2' })
+  const cause = Object.assign(new Error('declined'), { response, config })
+  const error = Object.assign(new Error('unpaid'), { cause })
+  expect(encoded({ value: [response, error, new Box(new Client())] }).includes('hunter2')).toBe(false)
+  expect(() => stored(response).config).toThrow(LACK)
+  expect(stored(error).cause.response.status).toBe(402)
+  expect(stored(cause).config).toEqual({})
+  expect(() => stored(cause).config.headers).toThrow(LACK)
+})
+
+test('only data over the limit is refused, and not getters or internals', () => {
+  expect(() => stored({ rows: [BIG], fail })).toThrow(LimitExceeded)
+  expect(() => stored({ request: { body: BIG } })).toThrow(LimitExceeded)
+  expect(() => stored(new Box(BIG)).content).toThrow(LACK)
+  expect(stored(new Box({ BIG })).label).toBe('a box')
+  expect(stored(Object.assign(new Answer(), { _cache: [BIG] })).text).toBe('an invoice')
+  expect(stored([BIG.slice(0, 990_000), range(3_000).map((i) => new Box(i))])[1]).toHaveLength(3_000)
+})
+
+test('the first run and a replay see the same result and error, and can pass them on', async () => {
+  const seen: unknown[] = []
+  const echo = declare('echo-answer', (_flow, answer: Answer) => answer)
+  const job = declare('ask-model', async (flow) => {
+    const answer = await flow.step('ask', () => new Answer())
+    const thrown = Object.assign(new Error('no'), { response: { status: 402, fail } })
+    const error = await flow
+      .step('pay', () => Promise.reject(thrown), { attempts: 1 })
+      .catch((caught: typeof thrown) => caught)
+    expect(() => answer.output).toThrow(LACK)
+    seen.push([answer.text, error.response.status])
+    await flow.receive('go')
+    return [answer, await flow.nursery('pass', (nursery) => nursery.start('child', echo, answer))]
+  })
+  const { act, replicas, start } = await serve([job, echo])
+  const run = job.get('1')
+  await act(() => run.start())
+  await act(() => until(run, 'waiting'))
+  await replicas[0]!.die()
+  await start('b')
+  await act(() => run.signal('go'))
+  expect(await act(() => run.result())).toEqual([{ turns: ['an invoice'] }, { child: { turns: ['an invoice'] } }])
+  expect(seen.slice(0, 2)).toEqual(range(2).map(() => ['an invoice', 402]))
+})
