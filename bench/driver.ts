@@ -43,7 +43,7 @@ export type Command =
     }
   | {
       readonly type: 'workflows'
-      readonly what: 'turn' | 'many' | 'children' | 'jobs' | 'long'
+      readonly what: 'turn' | 'many' | 'children' | 'jobs' | 'long' | 'groups' | 'release'
       readonly windowMs: number
     }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }

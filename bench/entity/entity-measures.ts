@@ -39,6 +39,20 @@ export const ENTITY_MEASURES: readonly Measure[] = [
     ...besideDbos('queued jobs of one step', 'jobs/s', 3),
     ['graphile', '  graphile-worker', 'jobs/s'],
   ]),
+  measureWorkflows('groups', [
+    ['slow', '20 steps of 100 ms together, over one', '×', { of: 'value', atMost: 1.5 }],
+    ['steps', 'quick steps in groups of 20', 'steps/s'],
+    ['times', '    over the same as children', '×', atLeast(3)],
+  ]),
+  measureWorkflows('release', [
+    ['turn', 'speed over 0.5.0: steps in turn', '×', atLeast(0.95)],
+    ['replay', '  a replay', '×', atLeast(0.95)],
+    ['many', '  32 runs at once', '×', atLeast(0.95)],
+    ['children', '  children', '×', atLeast(0.95)],
+    ['jobs', '  queued jobs', '×', atLeast(0.95)],
+    ['oneKey', '  calls of one key', '×', atLeast(0.95)],
+    ['manyKeys', '  calls of 1,000 keys', '×', atLeast(0.95)],
+  ]),
   measureWorkflows('long', [
     ['early', 'a step after 100 steps', 'ms'],
     ['late', '  after 10,000', 'ms'],
@@ -102,14 +116,17 @@ function besideDbos(name: string, unit: string, target: number): Line[] {
   ]
 }
 
-function measureWorkflows(what: 'turn' | 'many' | 'children' | 'jobs' | 'long', lines: Line[]): Measure {
+function measureWorkflows(
+  what: 'turn' | 'many' | 'children' | 'jobs' | 'long' | 'groups' | 'release',
+  lines: Line[],
+): Measure {
   const id = `workflows-${what}`
   const pair = what === 'jobs' ? 'jobs' : 'workflows'
   return {
     id,
     pairs: [pair],
     whyNot: whyNoPostgres,
-    ...(what === 'long' && { once: { timeoutMs: UPKEEP_MS } }),
+    ...((what === 'long' || what === 'release') && { once: { timeoutMs: UPKEEP_MS } }),
     command: (windowMs) => ({ type: 'workflows', what, windowMs: 2 * windowMs }),
     rows: rowsOf(id, pair, lines),
   }

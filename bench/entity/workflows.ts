@@ -1,13 +1,16 @@
 // Measures workflows beside DBOS and graphile-worker. All run in this process, on one PostgreSQL that syncs each commit.
 import assert from 'node:assert/strict'
-import { type Flow, run, workflow } from '../../index.ts'
+import { type Flow, run, sleep, workflow } from '../../index.ts'
 import { type Reading, serve } from '../driver.ts'
 import { ratePerSecond } from '../timing/load.ts'
+import { compareBuilds } from './compare-builds.ts'
 import { startDatabase } from './database.ts'
 import { AT_ONCE, type Engine, noteJob, RESULT, startAll, startDbos, startGraphile } from './workflow-rivals.ts'
 
 const IS_BRIEF = process.env['GREENROOM_BENCH_BRIEF'] !== undefined
 const STEPS = 10
+const GROUP = 20
+const WAVES = IS_BRIEF ? 1 : 10
 const CHILDREN = IS_BRIEF ? 20 : 500
 const JOBS = IS_BRIEF ? 64 : 1_000
 const LONG_STEPS = IS_BRIEF ? 300 : 10_000
@@ -80,6 +83,28 @@ async function compareJobs(): Promise<Reading> {
   return { ...reading, graphile: await perSecond(JOBS, () => graphile.jobs(JOBS)) }
 }
 
+const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
+const WAVE_KINDS = {
+  oneSlow: (flow: Flow) => flow.step('step', () => sleep(100)),
+  allSlow: (flow: Flow) => Promise.all(range(GROUP).map(() => flow.step('step', () => sleep(100)))),
+  steps: (flow: Flow) => Promise.all(range(GROUP).map(() => flow.step('step', () => RESULT))),
+  children: (flow: Flow) =>
+    flow.nursery('all', (nursery) => Promise.all(range(GROUP).map((child) => nursery.start(String(child), steps, 1)))),
+}
+const waves = workflow(import.meta, 'waves', async (flow, kind: keyof typeof WAVE_KINDS) => {
+  for (let wave = 0; wave < WAVES; wave++) await WAVE_KINDS[kind](flow)
+})
+
+async function compareGroups(): Promise<Reading> {
+  const kinds = ['oneSlow', 'allSlow', 'steps', 'children'] as const
+  const rates = { oneSlow: 0, allSlow: 0, steps: 0, children: 0 }
+  for (const kind of [...kinds, ...kinds.toReversed()]) {
+    const one = waves.get(String(keys++))
+    rates[kind] += (await perSecond(WAVES, () => one.start(kind).then(() => one.result()))) / 2
+  }
+  return { slow: rates.oneSlow / rates.allSlow, steps: GROUP * rates.steps, times: rates.steps / rates.children }
+}
+
 /** A short run and a long one take their last steps in turns, so that the disk's changing speed is the same for both. */
 const aged = workflow(import.meta, 'aged', async (flow, count: number) => {
   await takeSteps(flow, count)
@@ -115,11 +140,12 @@ try {
         if (command.type !== 'workflows') throw new Error('this pair measures only workflows')
         const { what, windowMs } = command
         if (what === 'turn' || what === 'many') return await compareSteps(what === 'turn' ? 1 : AT_ONCE, windowMs)
-        return await { children: compareChildren, jobs: compareJobs, long: compareAges }[what]()
+        if (what === 'release') return await compareBuilds(postgres)
+        return await { children: compareChildren, jobs: compareJobs, long: compareAges, groups: compareGroups }[what]()
       },
       new Promise(() => {}),
     )
-  await run(main, { modules: [steps, parent, job, aged], store: postgres.url })
+  await run(main, { modules: [steps, parent, job, aged, waves], store: postgres.url })
 } finally {
   await dbos[Symbol.asyncDispose]()
   await postgres[Symbol.asyncDispose]()

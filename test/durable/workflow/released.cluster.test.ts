@@ -10,7 +10,9 @@ import { startProgram } from '../../support/program.ts'
 import { oldestAndNewest, type Release, releasedBuild, releasedFixture, releasesSince } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { expectWorkGoesOn, leaveOpenWork, readWitness } from './depot-laws.ts'
+import { ballot } from './fixtures/ballot.ts'
 import { MESH } from './fixtures/depot.ts'
+import { range, until } from './support.ts'
 
 const FIXTURE = new URL('fixtures/depot.ts', import.meta.url)
 const THIS_BUILD = 'this build'
@@ -94,6 +96,28 @@ describe.each(oldestAndNewest(releasesSince('0.5.0')))(
   },
 )
 
+test(
+  'a replica of 0.5.0 leaves the runs that it would misread to newer ones',
+  { timeout: INSTALL_MS },
+  async (context) => {
+    const store = await newStore('SQLite', context)
+    const fixture = new URL('fixtures/ballot.ts', import.meta.url)
+    const runs = range(12).map((key) => ballot.get(`${key}`))
+    const vote = async () => {
+      await using first = await startReplica('first', THIS_BUILD, store, fixture)
+      for (const one of runs) await one.start().then(() => until(one, 'waiting'))
+      await using _old = await startReplica('old', '0.5.0', store, fixture)
+      for (const one of runs) await one.signal('no')
+      for (const one of runs) expect(await one.read()).toMatchObject({ status: 'running', shown: 'open' })
+      await first.stop('SIGTERM')
+      await expect(runs[0]!.read()).rejects.toMatchObject({ code: 'STATE_TOO_NEW' })
+      await using _second = await startReplica('second', THIS_BUILD, store, fixture)
+      for (const one of runs) expect((await until(one, 'done', 60_000)).result).toBe('no')
+    }
+    await run(vote, { mesh: 'ballots' })
+  },
+)
+
 async function newStore(database: Database, { skip }: TestContext): Promise<string> {
   if (database === 'SQLite') return `sqlite:${join(folder.path, 'depot.db')}`
   skip(postgres === undefined, whyNoPostgres())
@@ -104,8 +128,8 @@ interface Replica extends AsyncDisposable {
   stop(signal: NodeJS.Signals): Promise<void>
 }
 
-async function startReplica(name: string, build: Build, store: string): Promise<Replica> {
-  const file = build === THIS_BUILD ? FIXTURE : await releasedFixture(FIXTURE, build)
+async function startReplica(name: string, build: Build, store: string, fixture = FIXTURE): Promise<Replica> {
+  const file = build === THIS_BUILD ? fixture : await releasedFixture(fixture, build)
   const program = await startProgram(file, { args: [name, store, folder.path], fromModules: build !== THIS_BUILD })
   await program.waitForLine('serving', 30_000)
   await waitForActor(name)

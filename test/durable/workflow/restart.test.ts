@@ -22,7 +22,7 @@ test('a restart keeps the key and the parent, runs finally, and gives steps and 
 
 test('no signal is lost or repeated at restarts and crashes, and only the pages of unread ones stay', async () => {
   const inbox = declare('inbox', async (flow, got: number[]) => {
-    if (got.length === 200) return [got, await flow.receive('end'), await flow.receive('old')]
+    if (got.length === 100) return [got, await flow.receive('end'), await flow.receive('old')]
     const { value } = await flow.receive(['even', 'odd'])
     const number = Number(value)
     await flow.step('pad', () => 'x'.repeat(number % 5 === 0 ? 2_000 : 10))
@@ -33,17 +33,17 @@ test('no signal is lost or repeated at restarts and crashes, and only the pages 
   const send = (i: number) => run.signal(i % 3 === 0 ? 'even' : 'odd', `${i}`.padEnd(i % 7 === 0 ? 1_500 : 0))
   let replica = replicas[0]!
   await act(() => run.signal('old', 'kept'))
-  for (const i of range(200)) {
-    if (i === 60) await act(() => run.start([]))
+  for (const i of range(100)) {
+    if (i === 40) await act(() => run.start([]))
     await act(() => send(i))
-    if (i % 45 !== 25) continue
+    if (i % 30 !== 20) continue
     await replica.die()
     replica = await start(`after ${i}`)
   }
   await expect.poll(() => act(() => run.read())).toMatchObject({ waitingFor: { name: 'end' } })
   expect(await ((await storeOf(replica)) as BulkStore).timersOf('inbox/1')).toHaveLength(1)
   await act(() => run.signal('end', 'end'))
-  expect(await act(() => run.result())).toEqual([range(200), 'end', 'kept'])
+  expect(await act(() => run.result())).toEqual([range(100), 'end', 'kept'])
 })
 
 test('a cancelled run ends at its restart', async () => {

@@ -1,8 +1,11 @@
+import { queryObjects } from 'node:v8'
 import { expect, test } from 'vitest'
-import { readVitals, waitForActor } from '../../../index.ts'
+import type { BulkStore } from '../../../durable/store/format.ts'
+import { type FlowStep, readVitals, waitForActor } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { newFile } from '../store/support.ts'
+import { storeOf } from '../timers/support.ts'
 import { DAY, declare, gate, range, serve, until } from './support.ts'
 
 const options = { timeout: deadline(240_000) }
@@ -108,3 +111,40 @@ test.each([
     })
   },
 )
+
+test('10,000 steps in one Promise.all each fail once, and all end', options, async () => {
+  const flaky = (i: number) => (step: FlowStep) => (step.attempt === 1 ? Promise.reject(new Error('x'.repeat(900))) : i)
+  const job = declare('job', (flow) =>
+    Promise.all(range(10_000).map((i) => flow.step('s', flaky(i), { delayMs: 200 }))),
+  )
+  const { act } = await serve([job], { store: `sqlite:${newFile()}` })
+  await act(() => job.get('1').start())
+  expect(await act(() => job.get('1').result())).toEqual(range(10_000))
+})
+
+test("a run's heap and stored bytes are level over 10,000 restarts", options, async () => {
+  const loop = declare('loop', async (flow, round: number) => {
+    await flow.step('work', () => 'x'.repeat(2_000))
+    if (round === 1_000 || round === 10_000) await flow.receive(`measured ${round}`)
+    return flow.restart(round + 1)
+  })
+  const { act, replicas } = await serve([loop], { store: `sqlite:${newFile()}` })
+  const store = (await storeOf(replicas[0]!)) as BulkStore
+  const run = loop.get('1')
+  const measure = async () => {
+    await act(() => until(run, 'waiting', 200_000))
+    // That collects the garbage.
+    const promises = queryObjects(Promise, { format: 'count' })
+    const { heapUsed } = process.memoryUsage()
+    const [row] = await store.list('loop/')
+    return { promises, heapUsed, rowBytes: row!.state.length, pages: (await store.timersOf('loop/1')).length }
+  }
+  await act(() => Promise.all([run.signal('never read'), run.start(0)]))
+  const early = await measure()
+  await act(() => run.signal('measured 1000'))
+  const late = await measure()
+  expect(late.pages).toBe(early.pages)
+  expect(late.rowBytes - early.rowBytes).toBeLessThan(50)
+  expect(late.promises - early.promises).toBeLessThan(1_000)
+  expect(late.heapUsed - early.heapUsed).toBeLessThan(5_000_000)
+})
