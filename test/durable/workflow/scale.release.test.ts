@@ -128,7 +128,7 @@ test("a run's heap and stored bytes are level over 10,000 restarts", options, as
     if (round === 1_000 || round === 10_000) await flow.receive(`measured ${round}`)
     return flow.restart(round + 1)
   })
-  const { act, replicas } = await serve([loop], { store: `sqlite:${newFile()}` })
+  const { act, replicas } = await serve([loop])
   const store = (await storeOf(replicas[0]!)) as BulkStore
   const run = loop.get('1')
   const measure = async () => {
