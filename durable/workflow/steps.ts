@@ -26,6 +26,8 @@ export class Steps {
   readonly #replay: Replay
   readonly #host: StepsHost
   #gatherMs = GATHER_MS
+  /** Whether the last group had several steps. */
+  #hadBranches = false
 
   constructor(replay: Replay, host: StepsHost) {
     this.#replay = replay
@@ -52,8 +54,8 @@ export class Steps {
 
   async #complete(group: StepGroup): Promise<void> {
     await this.#host.untilFree()
-    // Code that has been changed may ask for a new step just before the stored ones.
-    if (!group.hasEnded && this.#replay.blocksSteps) await nextTurn()
+    // Other branches get as far as they did while the steps ran. Changed code may ask for a new step before the stored ones.
+    if (group.hasEnded ? this.#hadBranches : this.#replay.blocksSteps) await nextTurn()
     if (!this.#replay.isGathered(group.members.length)) await this.#gather(group)
     this.#replay.closeGroup(group.members.length)
     if (!this.#replay.blocksSteps) while (!group.hasEnded && !group.isAbandoned) await this.#host.run(group)
@@ -79,6 +81,7 @@ export class Steps {
   /** Answers the successes now, and the failures once no branch has a further step. So no `catch` runs beside a step. */
   #answer({ members }: StepGroup): void {
     this.group = undefined
+    this.#hadBranches = members.length > 1
     let hasSuccess = false
     for (const member of members) {
       const { ending } = member

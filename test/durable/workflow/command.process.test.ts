@@ -58,6 +58,19 @@ test('the command tells of signals that nobody has received, and of a child that
   ])
 })
 
+test('the command prints what a run shows as text, and how many children have ended', async () => {
+  const child = declare('child', (flow) => flow.receive('go'))
+  const parent = declare('parent', (flow) => {
+    flow.show({ phase: 'ship\u001B[2J' })
+    return flow.call('one', child)
+  })
+  await using _ = await joinMesh({ mesh: 'shop', store: 'memory:', modules: [parent, child], logLevel: 'silent' })
+  await parent.get('1').start()
+  await until(parent.get('1'), 'waiting')
+  expect((await runs('show', 'parent', '1')).stdout).toMatch(/shows \{ phase: 'ship\\+x1B\[2J' \}/)
+  expect((await runs('parent')).stdout).toContain('children one, 0 of 1 ended')
+})
+
 test("neither a list of kinds nor an erase counts a journal's pages as timers", async () => {
   const long = declare('long', async (flow) => {
     for (const _ of range(5)) await flow.step('big', () => 'x'.repeat(2_000))

@@ -68,6 +68,25 @@ test('branches that join late keep their own results and contexts', async () => 
   expect(results).toEqual(range(2).map(() => range(3).map((i) => [i, i])))
 })
 
+test('a replay runs the plain code of branches in the same order', async () => {
+  const results = await runAndReplay(async (flow) => {
+    const order: string[] = []
+    const step = () => flow.step('s', () => {})
+    const lag = async () => {
+      for (const _ of range(50)) await Promise.resolve()
+    }
+    await Promise.all(
+      [step, lag].map((next) =>
+        step()
+          .then(next)
+          .then(() => order.push(next.name)),
+      ),
+    )
+    return order.join()
+  })
+  expect(results).toEqual(['lag,step', 'lag,step'])
+})
+
 test.each(['die', 'leave'] as const)('after %s() only the unfinished steps of a group run again', async (end) => {
   const begun: string[] = []
   const work = async (name: string) => {
