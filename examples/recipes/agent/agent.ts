@@ -1,37 +1,42 @@
-import { workflow } from 'greenroom'
-import { askModel, callTool, type Message, type ToolCall } from './model.ts'
+import { generateText, isStepCount, tool, wrapLanguageModel } from 'ai'
+import { currentSignal, type Flow, workflow } from 'greenroom'
+import { z } from 'zod'
+import { callService, model } from './model.ts'
 
 const DAY = 86_400_000
-const MAX_TURNS = 10
 
-export const tool = workflow(
-  import.meta,
-  'tool',
-  (flow, _tenant: string, call: ToolCall) => flow.step('call', ({ id }) => callTool(call, id)),
-  { limits: { by: (tenant) => tenant, atOnce: 3 } },
-)
+function writeDraft(flow: Flow, prompt: string) {
+  const service = (name: string, description: string) =>
+    tool({
+      description,
+      inputSchema: z.object({ order: z.string() }),
+      execute: ({ order }) => flow.step(name, ({ id }) => callService(name, order, id)),
+    })
+  return generateText({
+    model: wrapLanguageModel({
+      model,
+      middleware: {
+        wrapGenerate: ({ params }) =>
+          flow.step('ask', () => model.doGenerate({ ...params, abortSignal: currentSignal() })),
+      },
+    }),
+    tools: { track: service('track', 'Finds the parcel'), ticket: service('ticket', 'Opens a ticket') },
+    prompt,
+    stopWhen: isStepCount(10),
+    maxRetries: 0, // The step retries.
+  })
+}
 
 export const agent = workflow(
   import.meta,
   'agent',
   async (flow, question: string) => {
-    const tenant = flow.key.split('/')[0]!
-    const messages: Message[] = [{ role: 'user', text: question }]
-    for (let turn = 0; turn < MAX_TURNS; turn++) {
-      const { text, calls } = await flow.step('think', ({ emit }) => askModel(messages, emit))
-      if (calls.length === 0) return text
-      messages.push({ role: 'assistant', text })
-
-      for (const call of calls.filter(({ isRisky }) => isRisky)) {
-        const isApproved = await flow.receive(`${call.name} (${call.id})`, { timeoutMs: DAY })
-        if (isApproved !== true) return 'I have changed nothing.'
-      }
-      const results = await flow.nursery<string>('tools', async (nursery) => {
-        for (const call of calls) await nursery.start(call.id, tool, tenant, call)
-      })
-      for (const result of Object.values(results)) messages.push({ role: 'tool', text: result })
-    }
-    throw new Error(`no answer after ${MAX_TURNS} turns`)
+    const { text } = await writeDraft(flow, question)
+    flow.show({ draft: text })
+    const { name } = await flow.receive(['approve', 'reject'], { timeoutMs: DAY })
+    if (name === 'reject') return 'discarded'
+    await flow.step('send', ({ id }) => callService('send', text, id))
+    return 'sent'
   },
-  { allow: ({ user, key }) => key.startsWith(`${user}/`) },
+  { signals: { approve: z.void(), reject: z.void() }, allow: ({ user, key }) => key.startsWith(`${user}/`) },
 )

@@ -1,39 +1,30 @@
-// Stands for a language model and its tools. `sleep` ends at a cancel, as a request does that has `currentSignal()`.
+// Stands for a language model and your services. `sleep` ends at a cancel, as a request does that has `currentSignal()`.
+import { MockLanguageModelV4 } from 'ai/test'
 import { sleep } from 'greenroom'
 
-export interface Message {
-  role: 'user' | 'assistant' | 'tool'
-  text: string
-}
+const call = (toolName: string) =>
+  ({ type: 'tool-call', toolCallId: toolName, toolName, input: '{"order":"17"}' }) as const
 
-export interface ToolCall {
-  id: string
-  name: string
-  isRisky: boolean
-}
+export const model = new MockLanguageModelV4({
+  async doGenerate({ prompt }) {
+    await sleep(1_000)
+    const hasResults = prompt.at(-1)?.role === 'tool'
+    return {
+      content: hasResults
+        ? [{ type: 'text', text: 'Your parcel is late. We have opened a ticket.' }]
+        : [call('track'), call('ticket')],
+      finishReason: { unified: hasResults ? 'stop' : 'tool-calls', raw: undefined },
+      usage: {
+        inputTokens: { total: 9, noCache: 9, cacheRead: 0, cacheWrite: 0 },
+        outputTokens: { total: 9, text: 9, reasoning: 0 },
+      },
+      warnings: [],
+    }
+  },
+})
 
-const LOOK_UPS = ['orders', 'parcels', 'payments', 'tickets', 'mails'].map((name) => ({
-  id: name,
-  name,
-  isRisky: false,
-}))
-const TURNS: { text: string; calls: ToolCall[] }[] = [
-  { text: 'Let me look that up in five places.', calls: LOOK_UPS },
-  { text: 'The parcel is lost. May I refund the order?', calls: [{ id: 'call-6', name: 'refund', isRisky: true }] },
-  { text: 'I have refunded the order.', calls: [] },
-]
-
-export async function askModel(messages: Message[], onToken: (token: string) => void): Promise<(typeof TURNS)[number]> {
-  const turn = TURNS[messages.filter(({ role }) => role === 'assistant').length]!
-  for (const token of turn.text.split(/(?= )/)) {
-    await sleep(300)
-    onToken(token)
-  }
-  return turn
-}
-
-export async function callTool({ name }: ToolCall, idempotencyKey: string): Promise<string> {
-  console.log(`calling ${name} with the key ${idempotencyKey}`)
-  await sleep(1_000)
+export async function callService(name: string, input: string, idempotencyKey: string): Promise<string> {
+  console.log(name, input, idempotencyKey)
+  await sleep(name === 'track' ? 5_000 : 500)
   return `${name}: ok`
 }

@@ -1,32 +1,67 @@
 // The promises of docs/recipes/agent.md.
-import { expect, test, vi } from 'vitest'
-import { agent, tool } from '../../../examples/recipes/agent/agent.ts'
-import { fakeClock, openTestMesh } from '../../../testing/index.ts'
-import { collect } from '../../features/pages/support.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { agent } from '../../../examples/recipes/agent/agent.ts'
+import { model } from '../../../examples/recipes/agent/model.ts'
+import { type FakeClock, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
 
-const QUESTION = 'Where is my parcel?'
-const REFUND = 'refund (call-6)'
+const DRAFT = 'Your parcel is late. We have opened a ticket.'
+const run = agent.get('ada/1')
 
-test("an agent streams its tokens, shares three tools with its tenant's other agents, and asks first", async () => {
+/** Runs the agent until one of its two tools has ended. */
+async function startMidway(clock: FakeClock, mesh: TestMesh) {
+  const log = vi.spyOn(console, 'log').mockImplementation(() => {})
+  onTestFinished(() => log.mockRestore())
+  model.doGenerateCalls = []
+  const replica = await mesh.startActor('a', { modules: [agent] })
+  await mesh.actAs('ada', () => run.start('Where is my order 17?'))
+  await advanceUntil(clock, 'the tools begin', () => log.mock.calls.length > 0)
+  await clock.advance(2_000)
+  const called = () => log.mock.calls.map(([name]) => String(name))
+  expect(called()).toEqual(['track', 'ticket'])
+  const until = (status: string) =>
+    advanceUntil(clock, `it is ${status}`, async () => (await mesh.act(() => run.read())).status === status)
+  return { replica, calls: log.mock.calls, called, until }
+}
+
+test('a crash of the agent repeats only the unfinished tool, and keeps the draft', async () => {
   using clock = fakeClock()
-  using calls = vi.spyOn(console, 'log').mockImplementation(() => {})
-  await using mesh = await openTestMesh({ modules: [agent, tool] })
-  const [run, second] = [agent.get('ada/1'), agent.get('ada/2')]
-  const tokens = await mesh.actAs('ada', () => collect(run.follow()))
-  await mesh.actAs('ada', () => Promise.all([run, second].map((one) => one.start(QUESTION))))
-  await advanceUntil(clock, 'the tools begin', () => calls.mock.calls.length > 0)
-  await clock.advance(500)
-  expect(calls).toHaveBeenCalledTimes(3)
+  await using mesh = await openTestMesh()
+  const { replica, calls, called, until } = await startMidway(clock, mesh)
+  await replica.die()
+  const second = await mesh.startActor('b', { modules: [agent] })
+  await until('waiting')
+  await second.die()
+  await mesh.startActor('c', { modules: [agent] })
+  expect(await mesh.actAs('ada', () => run.read())).toMatchObject({ shown: { draft: DRAFT } })
+  expect(called()).toEqual(['track', 'ticket', 'track'])
+  expect(calls[2]).toEqual(calls[0])
 
-  await mesh.actAs('ada', () => second.cancel())
-  await advanceUntil(clock, 'it asks', async () => (await mesh.act(() => run.read())).waitingFor?.name === REFUND)
-  expect(await mesh.act(() => second.read())).toMatchObject({ status: 'cancelled' })
-  expect(calls.mock.calls.join()).not.toContain('refund')
-  await mesh.actAs('ada', () => run.signal(REFUND, true))
-  await advanceUntil(clock, 'it ends', tokens.ended)
-  expect(await mesh.act(() => run.result())).toBe('I have refunded the order.')
-  expect(tokens.seen.map(({ index, value }) => `${index === 0 ? '|' : ''}${String(value)}`).join('')).toBe(
-    '|Let me look that up in five places.|The parcel is lost. May I refund the order?|I have refunded the order.',
-  )
+  await mesh.actAs('ada', () => run.signal('approve'))
+  await until('done')
+  expect(calls.slice(3)).toEqual([['send', DRAFT, expect.any(String)]])
+  expect(model.doGenerateCalls).toHaveLength(2)
+  expect(model.doGenerateCalls[1]!.prompt.at(-1)!.content).toMatchObject([
+    { toolName: 'track', output: { value: 'track: ok' } },
+    { toolName: 'ticket', output: { value: 'ticket: ok' } },
+  ])
+})
+
+test('a rejected draft is not sent', async () => {
+  using clock = fakeClock()
+  await using mesh = await openTestMesh()
+  const { called, until } = await startMidway(clock, mesh)
+  await until('waiting')
+  await mesh.actAs('ada', () => run.signal('reject'))
+  await until('done')
+  expect(called()).not.toContain('send')
+})
+
+test("a cancel ends the agent, although the SDK catches a tool's error", async () => {
+  using clock = fakeClock()
+  await using mesh = await openTestMesh()
+  const { until } = await startMidway(clock, mesh)
+  await mesh.actAs('ada', () => run.cancel())
+  expect(await until('cancelled')).toBeLessThan(1_000)
+  expect(model.doGenerateCalls).toHaveLength(1)
 })
