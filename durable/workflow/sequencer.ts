@@ -62,8 +62,10 @@ export class Sequencer {
 
   /** Runs an operation that nothing may overlap. */
   async alone(operation: Operation, around: Surroundings): Promise<Ending> {
+    if (this.#awaitsStragglers()) await this.#steps.untilQuiet()
     if (!this.#admits(operation, around)) return await never()
     const ended = this.#queue.then(async () => await this.#match(operation))
+    this.#steps.mayHaveStragglers = false
     this.#wait = { id: operation.id, ended }
     this.#site = this.#replay.hasEnded(operation.id) ? undefined : new Error('a wait')
     const ending = await ended
@@ -88,6 +90,7 @@ export class Sequencer {
 
   /** Takes the end of the function. After an error, it waits for the running steps. Any other open operation is a mistake. */
   async close(hasThrown: boolean): Promise<void> {
+    if (!hasThrown && this.#awaitsStragglers()) await this.#steps.untilQuiet()
     if (this.#isHalted) return await never()
     const open = this.#wait?.id ?? (hasThrown ? undefined : this.#openStep()) ?? this.blocks.at(-1)
     if (open !== undefined)
@@ -104,6 +107,13 @@ export class Sequencer {
   misfit(problem: string): Promise<never> {
     this.#halt()
     return this.#effects.misfit(problem)
+  }
+
+  /** Whether open steps may be left over from a failure, and so are no mistake. */
+  #awaitsStragglers(): boolean {
+    const { mayHaveStragglers, group, heldFailures } = this.#steps
+    // Without an open step, a held failure is one that the code has not waited for.
+    return mayHaveStragglers && (group !== undefined || heldFailures.length === 0) && Turn.current() === undefined
   }
 
   #halt(): void {

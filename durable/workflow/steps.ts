@@ -23,6 +23,8 @@ export class Steps {
   ended: Promise<void> | undefined
   /** Steps that have failed while other branches of the code go on with further steps. */
   readonly heldFailures: Member[] = []
+  /** Set after a step of several has failed. `Promise.all` then rejects, while a limiter goes on with the rest of its queue. */
+  mayHaveStragglers = false
   readonly #replay: Replay
   readonly #host: StepsHost
   #gatherMs = GATHER_MS
@@ -44,6 +46,14 @@ export class Steps {
 
   throwHeldFailures(): void {
     for (const { answer, ending } of this.heldFailures.splice(0)) answer(ending!)
+  }
+
+  /** Waits until no branch has a further step. */
+  async untilQuiet(): Promise<void> {
+    do {
+      await this.ended
+      await nextTurn()
+    } while (this.group?.isAbandoned === false || this.heldFailures.length > 0)
   }
 
   /** Answers nothing any more, and begins no further attempt. */
@@ -94,6 +104,7 @@ export class Steps {
       else member.answer(ending)
       hasSuccess ||= !('error' in ending)
     }
+    this.mayHaveStragglers ||= this.#hadBranches && this.heldFailures.length > 0
     if (!hasSuccess) this.throwHeldFailures()
     else if (this.heldFailures.length > 0) void this.#throwUnlessStepsFollow()
   }

@@ -52,6 +52,20 @@ test('a catch runs only after the other branches have done all their steps', asy
   ])
 })
 
+test('the steps that a limiter still begins after Promise.all has rejected are awaited, and are no mistake', async () => {
+  let ran = 0
+  const results = await runAndReplay(async (flow) => {
+    const lanes: Promise<unknown>[] = [Promise.resolve(), Promise.resolve()]
+    const limited = (i: number) => {
+      const step = lanes[i % 2]!.then(() => flow.step('send', () => (++ran < 3 ? fail() : i), ONCE))
+      lanes[i % 2] = step.catch(() => {})
+      return step
+    }
+    return await Promise.all(range(8).map(limited)).catch(() => 'caught')
+  })
+  expect([results, ran]).toEqual([['caught', 'caught'], 8])
+})
+
 test('branches that join late keep their own results and contexts', async () => {
   const storage = new AsyncLocalStorage<number>()
   const held = gate()
