@@ -78,7 +78,7 @@ export async function treesInProcesses(
   })
   await using _caller = await joinMesh({ mesh: MESH, name: 'caller', profile: 'lan', logLevel: 'silent' })
   const tree = declareTree(0, () => {})
-  const trees = new Trees(tree, seed, LOADS[load].stepMs)
+  const trees = new Trees(tree, seed, LOADS[load].stepMs, release === undefined)
   await using site = new TreeSite(trees, postgres, folder, release)
   await Promise.all(Array.from({ length: REPLICAS }, () => site.start()))
   const applying = applyFaults(trees, seed, faults, (fault, at) => FAULTS[fault](site, site.replicas[at]!))

@@ -114,16 +114,25 @@ const LAWS = {
       if (ancestorsOf(key).some((ancestor) => runs.get(ancestor)!.endedAt! < endedAt!)) yield { key }
   },
 
+  *'no step runs beside or after its clean-up'({ events }) {
+    const cleaning = new Set<string>()
+    for (const [event, suspects] of withSuspects(events)) {
+      if (!('attempt' in event) || suspects.has(event.replica)) continue
+      if (event.isCleanUp) cleaning.add(event.key)
+      else if (cleaning.has(event.key)) yield event
+    }
+  },
+
   *'a tenant stays within its limit'({ events }) {
     let running: (TreeEvent & StepEvent)[] = []
     for (const [event, suspects] of withSuspects(events)) {
       running = running.filter(({ replica }) => !suspects.has(replica))
       if (event.type === 'end')
-        running = running.filter((one) => one.key !== event.key || one.replica !== event.replica)
+        running = running.filter((one) => stepOf(one) !== stepOf(event) || one.replica !== event.replica)
       if (event.type !== 'begin' || suspects.has(event.replica)) continue
       running.push(event)
       const ofTenant = running.filter(({ tenant }) => tenant === event.tenant)
-      if (ofTenant.length > AT_ONCE) yield ofTenant
+      if (new Set(ofTenant.map(({ key, replica }) => `${key} ${replica}`)).size > AT_ONCE) yield ofTenant
     }
   },
 
