@@ -23,6 +23,10 @@ export interface Flow<Signals = AnySignals> {
    * unfinished one can, so give its `id` to the outside world as an idempotency key. Its `currentSignal()` also aborts when it has
    * succeeded, so that nothing outlives it.
    *
+   * The copy has the result's data and the values of its getters, up to three getters deep. It lacks methods, promises,
+   * streams, fields that are not enumerable, and a client's internals. Using one throws `InvalidArgument`, which names the
+   * step. A Decimal and its like keep their text within the workflow, so pass `String(amount)` on.
+   *
    * Steps that overlap run together, up to 100 at a time, and none settles until all have ended. A failure cancels no other
    * step, and is thrown only when the other branches have no further step. `Promise.race` thus waits for all, and gives the
    * first in its list that has succeeded.
@@ -32,7 +36,7 @@ export interface Flow<Signals = AnySignals> {
    * failed. During an outage of the store its calls wait, unless they have `timeoutMs`, `signal` or `fresh`.
    *
    * @throws the error of its last attempt, with its class if `registerError` knows that
-   * @throws LimitExceeded if the result has over 1,000,000 bytes
+   * @throws LimitExceeded if the result's data has over 1,000,000 bytes
    * @example
    * ```ts
    * const receipt = await flow.step('charge', ({ id }) => charge(cart, id), { attempts: 5 })
@@ -131,7 +135,7 @@ export interface Flow<Signals = AnySignals> {
   /**
    * Return this to call the function again, with these arguments and an empty journal. The run keeps its key, parent, tenant
    * and unread signals, and `result()` goes on waiting. Steps get new ids, and `shown` is cleared unless it was just set. A
-   * cancelled run ends instead. Only operations in `flow.shield` may still follow, as in a `finally`.
+   * cancel carries over, and ends the run at its second restart. Only operations in `flow.shield` may still follow, as in a `finally`.
    *
    * @throws LimitExceeded if the arguments have over 1,000,000 bytes
    * @example

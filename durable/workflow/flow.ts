@@ -17,6 +17,7 @@ import type { Finish } from './operation-types.ts'
 import { Replay } from './replay.ts'
 import { type Outcome, type Run, RUN_SCOPE } from './run.ts'
 import { Sequencer } from './sequencer.ts'
+import { withGetterValues } from './step-result.ts'
 import { readStep } from './step.ts'
 
 const WHOLE_RUN: Surroundings = { blocks: [], scopes: [RUN_SCOPE] }
@@ -71,7 +72,7 @@ export class Execution {
       call: (...args: Parameters<FlowNursery['start']>) => handled(this.#call(...args)),
       shield: (body: () => unknown) => handled(this.#shield(body)),
       restart: (...args: unknown[]) => this.#restart(args),
-      show: (value: unknown) => this.#effects.show(encodeShown(value)),
+      show: (value: unknown) => this.#effects.show(encodeShown(withGetterValues(value))),
       now: () => this.#sequencer.time,
     }
     return flow as Flow
@@ -153,7 +154,7 @@ export class Execution {
 
   /** The restart itself follows when the function has returned, so its `finally` blocks run. */
   #restart(args: readonly unknown[]): Promise<void> {
-    this.#nextArguments = encodeValue(args, 'the arguments of flow.restart')
+    this.#nextArguments = encodeValue(withGetterValues(args), 'the arguments of flow.restart')
     this.#sequencer.isRestarting = true
     return Promise.resolve()
   }
@@ -189,7 +190,7 @@ export class Execution {
     if ('error' in outcome) logForUsers(this.#kind, this.#key, outcome.error)
     try {
       const what = `the ${status === 'done' ? 'result' : 'error'} of ${this.#kind.name}`
-      return { type: 'finish', status, outcome: encodeValue(outcome, what) }
+      return { type: 'finish', status, outcome: encodeValue(withGetterValues(outcome), what) }
     } catch (error) {
       logForUsers(this.#kind, this.#key, error)
       return { type: 'finish', status: 'failed', outcome: encodeValue({ error }, 'an error') }

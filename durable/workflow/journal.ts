@@ -8,8 +8,9 @@ import type { StoredTimer } from '../store/store.ts'
 import { unpackCall } from '../store/stored-call.ts'
 import { pageName } from '../store/timer-names.ts'
 import type { Restart } from './operation-types.ts'
+import type { Extra } from './result-copier.ts'
 import type { GroupMark, OpenNursery, Run } from './run.ts'
-import { type Extra, restoreExtras } from './step-result.ts'
+import { restoreExtras } from './step-result.ts'
 
 /** The encoded arguments or result of a run, result of a step, or value of a signal. @limit Workflows */
 export const MAX_RUN_VALUE_BYTES = 1_000_000

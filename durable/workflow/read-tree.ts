@@ -207,7 +207,7 @@ function addEntry(history: History, entry: Entry): void {
     }
     default:
       if (entry.type === 'nursery') children.set(entry.id, new Map())
-      operations.push({ ...entry, value: undefined })
+      operations.push({ ...entry, value: undefined, extras: [] })
       if (operations.length <= SHOWN_OPERATIONS) return
       // A nursery that is still open stays, because its children may be what the run waits for.
       operations.splice(

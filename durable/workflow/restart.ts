@@ -8,12 +8,19 @@ import type { Run } from './run.ts'
 
 export function restartRun(row: RunRow, restart: Restart): void {
   const { run, now } = row
-  if (run.cancel !== undefined) return row.endCancelled(run.cancel)
+  // A cancel that has come after the last operation is thrown in the next round, so that the code can clean up.
+  if (run.round?.isLast === true) return row.endCancelled(run.cancel!)
   const kept = pagesToKeep(run, restart)
   deletePages(row, kept)
   if (kept.includes(run.pages)) row.closePage()
   run.tail = []
-  run.round = { at: now, firstPage: run.pages, firstEntry: run.entries, signalPages: kept }
+  run.round = {
+    at: now,
+    firstPage: run.pages,
+    firstEntry: run.entries,
+    signalPages: kept,
+    isLast: run.cancel !== undefined,
+  }
   // The ids of its steps and the messages of its children are then those of another run.
   run.id = restart.id
   run.bytes = 0

@@ -129,6 +129,8 @@ interface JournalSummary {
     readonly firstPage: number
     readonly firstEntry: number
     readonly signalPages: number[]
+    /** Whether it has begun after a cancel. */
+    readonly isLast: boolean
   }
   /** The number of signals of each name that it has not received yet. */
   unread: Map<string, number>

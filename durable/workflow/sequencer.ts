@@ -44,6 +44,7 @@ export class Sequencer {
       untilFree: () => this.#queue,
       run: (group) => effects.runSteps(group, this.blocks),
       misfit: (problem) => this.misfit(problem),
+      warn: (text) => effects.warn(text),
       onEnding: (ending) => this.#noteTime(ending),
     })
   }

@@ -21,6 +21,8 @@ export class StepGroup {
   readonly changed = new Condition()
   /** Set if the code will not use the results. No further attempt then begins. */
   isAbandoned = false
+  /** Set a turn of the event loop after it has begun to run. A step that joins then has waited for a timer or for I/O. */
+  isUnderWay = false
   /** Both by `performance.now()`. */
   readonly #firstAt = performance.now()
   #lastAt = 0

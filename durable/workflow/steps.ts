@@ -13,6 +13,7 @@ interface StepsHost {
   readonly untilFree: () => Promise<unknown>
   readonly run: (group: StepGroup) => Promise<void>
   readonly misfit: (problem: string) => Promise<never>
+  readonly warn: (text: string) => void
   readonly onEnding: (ending: Ending) => void
 }
 
@@ -41,6 +42,7 @@ export class Steps {
       this.group = new StepGroup()
       this.ended = this.#complete(this.group)
     }
+    if (this.group.isUnderWay) this.#warnOfNamesake(this.group, member)
     this.group.add(member)
   }
 
@@ -68,9 +70,23 @@ export class Steps {
     if (group.hasEnded ? this.#hadBranches : this.#replay.blocksSteps) await nextTurn()
     if (!this.#replay.isGathered(group.members.length)) await this.#gather(group)
     this.#replay.closeGroup(group.members.length)
-    if (!this.#replay.blocksSteps) while (!group.hasEnded && !group.isAbandoned) await this.#host.run(group)
+    if (!this.#replay.blocksSteps) while (!group.hasEnded && !group.isAbandoned) await this.#run(group)
     else if (!group.hasEnded && !group.isAbandoned) await this.#matchChanges(group)
     if (!group.isAbandoned) this.#answer(group)
+  }
+
+  async #run(group: StepGroup): Promise<void> {
+    setImmediate(() => {
+      group.isUnderWay = true
+    })
+    await this.#host.run(group)
+  }
+
+  #warnOfNamesake({ members }: StepGroup, { code: { name } }: Member): void {
+    if (!members.some(({ code }) => code.name === name)) return
+    this.#host.warn(
+      `calls several steps '${name}' in an order that depends on timing, so a replay could swap their results: give each its own name, or move the wait before it into the step`,
+    )
   }
 
   /** Waits until the code has asked for all steps of a stored group. Otherwise steps of one name could swap their results. */

@@ -25,7 +25,7 @@ const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>
     stuck: 'no replica fits it, it has lost too many drivers in a row, or it keeps catching its cancel',
     done: 'its function returns',
     failed: 'its function throws',
-    cancelled: 'its function throws its cancel or restarts after one, or it is killed',
+    cancelled: 'its function throws its cancel or keeps restarting after one, or it is killed',
   },
   waiting: {
     queued: 'its wait is over or cancelled, and it has limits',

@@ -288,3 +288,14 @@ test.each([failAfter, moveOnAfter, shield])(
     ])
   },
 )
+
+test('steps of one name whose order depends on timing get a warning', async () => {
+  const held = gate()
+  const job = declare('job', (flow) =>
+    Promise.all([flow.step('s', () => held.pass()), held.untilArrived().then(() => flow.step('s', () => held.open()))]),
+  )
+  const { act, log } = await serve([job])
+  await act(() => job.get('1').start())
+  await act(() => job.get('1').result())
+  expect(log).toEqual([expect.stringMatching(/steps 's'.*swap.*its own name/)])
+})

@@ -46,7 +46,7 @@ test('no signal is lost or repeated at restarts and crashes, and only the pages 
   expect(await act(() => run.result())).toEqual([range(100), 'end', 'kept'])
 })
 
-test('a cancelled run ends at its restart', async () => {
+test('a run that catches its cancel and restarts is ended', async () => {
   const held = gate()
   const loop = declare('loop', async (flow) => {
     await flow.step('work', () => held.pass()).catch(() => {})

@@ -204,3 +204,11 @@ test('the first run and a replay see the same result and error, and can pass the
   expect(await act(() => run.result())).toEqual([{ turns: ['an invoice'] }, { child: { turns: ['an invoice'] } }])
   expect(seen.slice(0, 2)).toEqual(range(2).map(() => ['an invoice', 402]))
 })
+
+test("a getter's value travels on to a child, to a parent and to the caller", async () => {
+  const echo = declare('echo', async (flow, given: Answer) => [given, await flow.step('ask', () => new Answer())])
+  const job = declare('job', async (flow) => await flow.call('echo', echo, await flow.step('ask', () => new Answer())))
+  const { act } = await serve([job, echo])
+  await act(() => job.get('1').start())
+  expect((await act(() => job.get('1').result())).map(({ text }) => text)).toEqual(['an invoice', 'an invoice'])
+})

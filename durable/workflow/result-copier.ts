@@ -1,0 +1,247 @@
+// Takes any value apart into the data that a call could send, and extras for the rest. step-result.ts stores both.
+import { EventEmitter } from 'node:events'
+import { types } from 'node:util'
+import { isError, isObject } from '../../node/errors/is-error.ts'
+import { setOwn } from '../../rpc/codec/set-own.ts'
+import { MAX_TREE_DEPTH, transferable } from '../../rpc/codec/transferable.ts'
+import { describeUnsupported } from '../../rpc/codec/unsupported-values.ts'
+
+/** Getters can make new objects for ever, so only this many in a row are followed. */
+const GETTER_LEVELS = 3
+/** More objects or getters than this hardly fit into an entry, so a walk ends there. */
+const MAX_PARTS = 200_000
+/** Where libraries keep their clients and settings, and with them credentials. */
+const INTERNAL = /^_|^(config|options|req|request|client|agent|connection)$/
+const CREDENTIAL = /^_?(api_?key|auth_?token|authorization|authenticator)$/i
+export const CONVERSIONS: ReadonlySet<string> = new Set(['toJSON', 'toString', 'valueOf'])
+/** The codec restores these classes, and these fields of an error. */
+const BUILT_IN = /^(Object|Array|Map|Set|Error|DOMException)$/
+const ERROR_FIELDS = /^(name|message|stack|code|errors?|suppressed)$/
+/** These are rebuilt from their entries, so their methods work. */
+const LISTS = ['Headers', 'URLSearchParams'] as const
+
+/** A stored format. `value` is what a getter or a conversion gave, why something is lacking, or a list's entries. */
+export type Extra = [
+  kind: 'getter' | 'conversion' | 'method' | 'lack' | (typeof LISTS)[number],
+  owners: object[],
+  keys: string[],
+  value?: unknown,
+]
+
+export class Copier {
+  readonly #keepsInternals: boolean
+  readonly #copies = new Map<unknown, object>()
+  /** By the number of getters that lead to their owner. */
+  readonly #extras: Extra[][] = [[]]
+  #unfilled: [source: object, copy: object][] = []
+  #reads = 0
+
+  constructor(keepsInternals: boolean) {
+    this.#keepsInternals = keepsInternals
+  }
+
+  /** Returns the copy of a value, which `finish` fills. */
+  copy(value: unknown): unknown {
+    if (typeof value === 'function' || typeof value === 'symbol') return undefined
+    if (!isObject(value) || isLeaf(value)) return value
+    if (this.#copies.has(value)) return this.#copies.get(value)
+    const why = this.#whyLeftOut('', value)
+    if (why !== undefined) return this.standIn(value, why)
+    const copy = isError(value) ? value : emptyLike(value)
+    this.#copies.set(value, copy)
+    this.#unfilled.push([value, copy])
+    return copy
+  }
+
+  /** Returns an empty object that lacks each public member of `source`. */
+  standIn(source: object, why: string): object {
+    const copy = {}
+    const names = attempt(() => [...membersOf(source).keys()]) ?? []
+    const keys = types.isPromise(source) ? ['then'] : names.filter((key) => key[0] !== '_' && !CONVERSIONS.has(key))
+    this.#extras.at(-1)!.push(['lack', [copy], keys, why])
+    return copy
+  }
+
+  /** Copies all data of a level before it runs the getters, which may change that data. */
+  finish(): Extra[][] {
+    while (this.#unfilled.length > 0) {
+      const level = this.#unfilled
+      const extras = this.#extras.at(-1)!
+      for (const [source, copy] of level) if (source !== copy) attempt(() => this.#fill(source, copy, extras))
+      this.#unfilled = []
+      this.#extras.push([])
+      for (const [source, copy] of level) attempt(() => this.#addMembers(source, copy, extras))
+    }
+    return this.#extras
+  }
+
+  #fill(source: object, copy: object, extras: Extra[]): void {
+    if (types.isMap(source))
+      Map.prototype.forEach.call(source, (item, key) => (copy as typeof source).set(this.copy(key), this.copy(item)))
+    if (types.isSet(source)) Set.prototype.forEach.call(source, (item) => (copy as typeof source).add(this.copy(item)))
+    for (const key of Object.keys(source)) {
+      const { value, failure } = this.#read(
+        source,
+        key,
+        lookupGetter.call(source, key) !== undefined || types.isProxy(source),
+      )
+      const isItem = Array.isArray(source) && /^\d+$/.test(key)
+      const why = isItem ? undefined : (failure ?? this.#whyLeftOut(key, value))
+      if (why === undefined) setOwn(copy, key, this.copy(value))
+      else if (typeof value !== 'function' && !isImplicit(key) && !CONVERSIONS.has(key))
+        extras.push(['lack', [copy], [key], why])
+    }
+  }
+
+  /** Notes what the codec would drop: getters, methods, hidden fields, and an error's fields that are no data. */
+  #addMembers(source: object, copy: object, extras: Extra[]): void {
+    const methods: string[] = []
+    const list = LISTS.find((name) => Object.prototype.toString.call(source) === `[object ${name}]`)
+    for (const [key, { value, enumerable, ...accessors }] of membersOf(source)) {
+      const isField = enumerable === true && Object.hasOwn(source, key)
+      const isGetter = 'get' in accessors
+      if (source === copy) {
+        const isLost = isGetter ? !isField : (isField || key === 'cause') && losesInError(key, value)
+        if (isLost && !ERROR_FIELDS.test(key) && !CONVERSIONS.has(key)) extras.push(this.#getter(source, copy, key))
+      } else if (CONVERSIONS.has(key) && !Object.hasOwn(copy, key)) extras.push(...this.#conversion(source, copy, key))
+      else if (key[0] === '_' && !isGetter) continue
+      else if (typeof value === 'function') methods.push(key)
+      else if (isField || Object.hasOwn(copy, key)) continue
+      else if (isGetter || !Object.hasOwn(source, key)) extras.push(this.#getter(source, copy, key))
+      else extras.push(['lack', [copy], [key], 'it is not enumerable'])
+    }
+    if (list !== undefined) extras.push([list, [copy], methods, [...(source as Headers)]])
+    else if (methods.length > 0) extras.push(['method', [copy], methods])
+  }
+
+  #getter(source: object, copy: object, key: string): Extra {
+    const { value, failure } = this.#read(source, key, true)
+    const why = failure ?? this.#whyLeftOut(key, value, true)
+    if (why === undefined) return ['getter', [copy], [key], this.copy(value)]
+    // Handlers test for such fields, as in `if (error.request)`.
+    if (isError(source) && isObject(value)) return ['getter', [copy], [key], this.standIn(value, why)]
+    return ['lack', [copy], [key], why]
+  }
+
+  /** Keeps the text of a Decimal and its like, and the JSON of an object that has only private fields. */
+  #conversion(source: object, copy: object, key: string): Extra[] {
+    if (this.#isSpent()) return []
+    const value = attempt(() => (source as Record<string, () => unknown>)[key]!())
+    if (value === undefined || this.#whyLeftOut(key, value, true) !== undefined) return []
+    if (isObject(value) && (key !== 'toJSON' || Object.keys(copy).length > 0)) return []
+    return [['conversion', [copy], [key], this.copy(value)]]
+  }
+
+  #read(source: object, key: string, runsCode: boolean): { value?: unknown; failure?: string } {
+    if (runsCode && this.#isSpent()) return { failure: 'the result has too many getters' }
+    return attempt(() => ({ value: Reflect.get(source, key) as unknown })) ?? { failure: 'its getter has thrown' }
+  }
+
+  #isSpent(): boolean {
+    this.#reads += 1
+    return this.#reads > MAX_PARTS || this.#extras.length > GETTER_LEVELS + 1
+  }
+
+  /** Internals stay only in a field that a call could send whole, as earlier releases have stored those. */
+  #whyLeftOut(key: string, value: unknown, isExtra = false): string | undefined {
+    if (typeof value === 'function' || typeof value === 'symbol') return `it is a ${typeof value}`
+    if (isExtra && CREDENTIAL.test(key)) return 'it may be a secret'
+    if (!isObject(value) || isLeaf(value) || this.#copies.has(value)) return undefined
+    if (types.isPromise(value)) {
+      // Nobody can await it any more, and its rejection would end the process.
+      attempt(() => void Promise.prototype.then.call(value, undefined, () => {}))
+      return 'it is a promise'
+    }
+    if (attempt(() => isInternal(key, value)) === false) return undefined
+    if (!isExtra && this.#keepsInternals && isWhole(value)) return undefined
+    return 'it belongs to a stream, a client or other internals'
+  }
+}
+
+function isInternal(key: string, value: object): boolean {
+  const keys = Object.keys(value)
+  if (
+    INTERNAL.test(key) ||
+    ArrayBuffer.isView(value) ||
+    value instanceof EventEmitter ||
+    value instanceof ReadableStream
+  )
+    return true
+  return key !== '' && Object.getPrototypeOf(value) !== Object.prototype && keys.some((name) => CREDENTIAL.test(name))
+}
+
+/** Whether the codec would drop this field of an error, or getters inside it. */
+function losesInError(key: string, value: unknown): boolean {
+  if (!isWhole(value)) return true
+  return !isError(value) && !isPlainData(value) && !isInternal(key, value as object)
+}
+
+/** Whether the codec takes a value, and drops no field of an error or its causes. */
+function isWhole(value: unknown, levels: number = GETTER_LEVELS): boolean {
+  const parts = (): unknown[] => (isError(value) && levels > 0 ? [value.cause, ...Object.values(value)] : [])
+  return (
+    attempt(() => transferable([value], '') !== undefined && parts().every((part) => isWhole(part, levels - 1))) ===
+    true
+  )
+}
+
+/** Unlike `getOwnPropertyDescriptor`, this allocates nothing. */
+const lookupGetter = Reflect.get(Object.prototype, '__lookupGetter__') as (this: object, key: string) => unknown
+
+/** Whether a value has no class, getter or hidden field. It runs no getter, and leaves functions for the codec to refuse. */
+export function isPlainData(value: unknown, levels: number = MAX_TREE_DEPTH, budget = { parts: MAX_PARTS }): boolean {
+  if (typeof value !== 'object' || value === null) return true
+  budget.parts -= 1
+  if (levels === 0 || budget.parts < 0 || types.isProxy(value)) return false
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (prototype === Object.prototype || prototype === null) {
+    let count = 0
+    for (const key in value) {
+      if (lookupGetter.call(value, key) !== undefined || !isPlainData(value[key as never], levels - 1, budget))
+        return false
+      count += 1
+    }
+    return count === Object.getOwnPropertyNames(value).length
+  }
+  if (prototype === Date.prototype) return true
+  if (prototype === Array.prototype) return (value as unknown[]).every((item) => isPlainData(item, levels - 1, budget))
+  const isCollection = prototype === Map.prototype || prototype === Set.prototype
+  return isCollection ? isPlainData([...(value as Set<unknown>)], levels, budget) : isLeaf(value)
+}
+
+function isLeaf(value: object): boolean {
+  if (types.isDate(value) || types.isRegExp(value)) return true
+  if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return describeUnsupported(value) === undefined
+  return types.isBoxedPrimitive(value) ? !types.isSymbolObject(value) : !types.isProxy(value) && value instanceof URL
+}
+
+function emptyLike(value: object): object {
+  if (Array.isArray(value)) return Object.assign([], { length: value.length })
+  if (types.isMap(value)) return new Map()
+  return types.isSet(value) ? new Set() : {}
+}
+
+/** The properties of an object and of its classes. */
+function membersOf(object: object): Map<string, PropertyDescriptor> {
+  const members = new Map<string, PropertyDescriptor>()
+  for (let at: object | null = object; at !== null; at = Reflect.getPrototypeOf(at)) {
+    if (at !== object && Object.hasOwn(at, 'constructor') && BUILT_IN.test(at.constructor.name)) break
+    for (const key of Object.getOwnPropertyNames(at))
+      if (!members.has(key) && !isImplicit(key)) members.set(key, Object.getOwnPropertyDescriptor(at, key)!)
+  }
+  return members
+}
+
+/** An `await` or a log reads these, so they must not throw. */
+function isImplicit(key: string): boolean {
+  return key === 'then' || key === 'constructor'
+}
+
+/** The step has had its effect, so a part that throws loses only itself. */
+function attempt<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch {
+    return undefined
+  }
+}
