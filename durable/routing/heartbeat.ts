@@ -117,10 +117,10 @@ export class Heartbeat {
     return performance.now() - this.#sentAt < CONFIRMED_MS
   }
 
-  async #tick(): Promise<number | undefined> {
+  async #tick(): Promise<number | void> {
     if (this.#workers.some((hasWork) => hasWork())) this.#neededAt = performance.now()
     this.#isOn = performance.now() - this.#neededAt < HEARTBEAT_IDLE_MS
-    if (!this.#isOn) return void (await this.#remove())
+    if (!this.#isOn) return await this.#remove()
     try {
       await this.#beat()
       return HEARTBEAT_MS

@@ -1,5 +1,5 @@
 // What an execution asks of its driver, or of a trial.
-import type { OperationEntry } from './journal.ts'
+import type { Ending } from './journal.ts'
 import type { Finish, Operation } from './operation-types.ts'
 import type { StepGroup } from './step-group.ts'
 
@@ -22,9 +22,6 @@ export interface Effects {
   /** @param text the rest of a sentence that begins with the run */
   warn(text: string): void
 }
-
-/** How an operation has ended. */
-export type Ending = Partial<OperationEntry> & { readonly isAdded?: true }
 
 export function never(): Promise<never> {
   return new Promise(() => {})

@@ -47,6 +47,9 @@ export interface OperationEntry {
   readonly cancel?: Cancel | undefined
 }
 
+/** How an operation has ended, for the code. */
+export type Ending = Partial<OperationEntry> & { readonly isAdded?: true }
+
 /** A child has ended. With neither `value` nor `error`, it has followed the nursery's cancel. */
 export interface ChildEntry {
   readonly type: 'child'

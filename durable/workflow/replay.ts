@@ -1,8 +1,7 @@
 // Matches the operations that the code asks for with those that a run has done.
 import { baseNameOf, nameOf } from '../kind/run-names.ts'
 import type { Definition } from '../kind/workflow-definition.ts'
-import type { Ending } from './effects.ts'
-import type { Journal, OperationEntry } from './journal.ts'
+import type { Ending, Journal, OperationEntry } from './journal.ts'
 import { type GroupMark, type Run, waitsOf } from './run.ts'
 
 type Type = OperationEntry['type']

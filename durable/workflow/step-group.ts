@@ -1,5 +1,5 @@
 import { Condition } from '../../node/async/condition.ts'
-import type { Ending } from './effects.ts'
+import type { Ending } from './journal.ts'
 import type { StepOperation } from './operation-types.ts'
 import type { GroupMark } from './run.ts'
 import type { StepCode } from './step.ts'

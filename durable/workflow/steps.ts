@@ -1,7 +1,7 @@
 // The code's side of a run's steps. It forms groups, and answers their steps in an order that every replay repeats.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import type { Ending } from './effects.ts'
+import type { Ending } from './journal.ts'
 import type { Replay } from './replay.ts'
 import { type Member, StepGroup } from './step-group.ts'
 

@@ -35,7 +35,7 @@ async function withFrozenCanary(prepare: () => Promise<unknown>, body: (thaw: ()
 
 /** A process that is frozen with SQLite's lock stops all others. */
 function freezeBetweenWrites(pid: number): void {
-  using database = new DatabaseSync(join(folder.path, 'shop.db'), { timeout: 10_000 })
+  using database = new DatabaseSync(join(folder.path, 'shop.db'), { timeout: deadline(10_000) })
   database.exec('begin exclusive')
   process.kill(pid, 'SIGSTOP')
 }

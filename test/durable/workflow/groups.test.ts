@@ -90,10 +90,10 @@ test('a replay runs the plain code of branches in the same order', async () => {
       for (const _ of range(50)) await Promise.resolve()
     }
     await Promise.all(
-      [step, lag].map((next) =>
+      [step, lag].map((second) =>
         step()
-          .then(next)
-          .then(() => order.push(next.name)),
+          .then(second)
+          .then(() => order.push(second.name)),
       ),
     )
     return order.join()
@@ -259,6 +259,7 @@ test.each<[string, (flow: Flow) => unknown, RegExp]>([
       Promise.all([flow.nursery('a', () => flow.step('in', () => hang())), delay(50).then(() => flow.step('b', fail))]),
     /overlaps 'a'/,
   ],
+  // oxlint-disable-next-line typescript/no-misused-promises
   ['forEach', (flow) => range(2).forEach(async () => await flow.step('a', fail, ONCE)), /returned during 'a'.*forEach/],
   ['a race with a timer', (flow) => Promise.race([flow.receive('a'), delay(50)]), /returned during 'a'/],
   ['a step in a step', (flow) => flow.step('a', () => flow.step('b', fail).catch(() => {})), /inside the step 'a'/],

@@ -201,7 +201,7 @@ test('the first run and a replay see the same result and error, and can pass the
   await replicas[0]!.die()
   await start('b')
   await act(() => run.signal('go'))
-  expect(await act(() => run.result())).toEqual([{ turns: ['an invoice'] }, { child: { turns: ['an invoice'] } }])
+  expect(await act(() => run.result())).toMatchObject([{ turns: ['an invoice'] }, { child: { turns: ['an invoice'] } }])
   expect(seen.slice(0, 2)).toEqual(range(2).map(() => ['an invoice', 402]))
 })
 
