@@ -55,11 +55,6 @@ export interface Flow<Signals = AnySignals> {
    * @throws DeadlineExceeded after `timeoutMs` or at `until`. A signal that comes later is kept for the next `receive`.
    */
   receive<Value = unknown>(name: unknown extends Signals ? string : never, options?: ReceiveOptions): Promise<Value>
-  /** With the option `signals`, the value has its schema's type. */
-  receive<Name extends keyof Signals & string>(
-    name: Name,
-    options?: ReceiveOptions,
-  ): Promise<SignalValue<Signals, Name>>
   /**
    * With a list, it returns the oldest signal that has one of these names.
    *
@@ -72,6 +67,11 @@ export interface Flow<Signals = AnySignals> {
     names: readonly Name[],
     options?: ReceiveOptions,
   ): Promise<{ [One in Name]: { name: One; value: SignalValue<Signals, One> } }[Name]>
+  /** With the option `signals`, the value has its schema's type. */
+  receive<Name extends keyof Signals & string>(
+    name: Name,
+    options?: ReceiveOptions,
+  ): Promise<SignalValue<Signals, Name>>
   /**
    * Runs one child, and returns its result. It is a nursery with that child, so it cannot overlap another operation.
    *
@@ -86,15 +86,10 @@ export interface Flow<Signals = AnySignals> {
     workflow: Workflow<Args, Result>,
     ...args: NoInfer<Args>
   ): Promise<Result>
-  /** With `settle`, a child's failure cancels nobody, and each child has `{ value }` or `{ error }`. */
-  nursery<Result = unknown>(
-    name: string,
-    body: (nursery: FlowNursery<Result, ChildOutcome<Result>>) => unknown,
-    options: FlowNurseryOptions & { readonly settle: true },
-  ): Promise<Record<string, ChildOutcome<Result>>>
   /**
    * Runs a block that starts children, and waits for all of them. Returns their results by name. The first failure of the
-   * block or a child cancels the rest. A child whose result is no `Result` does not compile.
+   * block or a child cancels the rest. A child whose result is no `Result` does not compile. With `settle`, a child's
+   * failure cancels nobody, and each child has `{ value }` or `{ error }`.
    *
    * @throws the error itself after one failure, or an `AggregateError` after several
    * @throws DeadlineExceeded after `timeoutMs`
@@ -107,10 +102,16 @@ export interface Flow<Signals = AnySignals> {
    */
   nursery<Result = unknown>(
     name: string,
+    body: (nursery: FlowNursery<Result, ChildOutcome<Result>>) => unknown,
+    options: FlowNurseryOptions & { readonly settle: true },
+  ): Promise<Record<string, ChildOutcome<Result>>>
+  /** Without `settle`, it returns the results themselves, and the first failure cancels the rest. */
+  nursery<Result = unknown>(
+    name: string,
     body: (nursery: FlowNursery<Result>) => unknown,
     options?: FlowNurseryOptions,
   ): Promise<Record<string, Result>>
-  /** Runs clean-up, whose operations ignore the cancels of the run and of the nurseries around it. */
+  /** Runs clean-up, whose operations ignore the cancels of the run and of the nurseries around it. After steps that have overlapped or failed, it first waits for the steps of other branches. */
   shield<Result>(body: () => Result): Promise<Awaited<Result>>
   /**
    * Sets the run's `shown`, which callers read, watch and query. It commits with the next operation, or within about a second
@@ -213,7 +214,7 @@ export interface FlowNurseryOptions {
   readonly atOnce?: number | undefined
   /** Milliseconds after which the block and its children are cancelled, up to 100 years. Default: no limit. */
   readonly timeoutMs?: number | undefined
-  /** Makes it a race. The first child that succeeds cancels the others, and only its result is returned. Default: false. */
+  /** Makes it a race. The first child that succeeds cancels the others, and only its result is returned, except under `settle`. Default: false. */
   readonly first?: boolean | undefined
   /** Lets the others go on after a child's failure. A timeout and an error of the block still throw. Default: false. */
   readonly settle?: boolean | undefined

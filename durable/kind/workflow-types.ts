@@ -16,7 +16,7 @@ export interface WorkflowOptions<
 > {
   /**
    * A schema for each argument after `flow`, as in `[z.string()]`. A call of `start` with other arguments throws, and starts
-   * nothing. The starts of children and those by `self.start` are not checked. Default: no check.
+   * nothing. Restarts, the starts of children and those by `self.start` are not checked. Default: no check.
    */
   readonly args?: SchemasOf<Args> | undefined
   /**

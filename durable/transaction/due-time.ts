@@ -19,9 +19,12 @@ export function dueTime(when: unknown, now: number, kind: Kind, setter: string):
     throw new InvalidArgument(
       `a timer takes a delay in milliseconds or a valid Date, up to 100 years from now, got ${showGiven(when)}`,
     )
-  if (typeof when === 'number' && when > TIMESTAMP_MS && Math.abs(when - now) < TIMESTAMP_MS)
-    warnOfTimestamp(when, kind, setter)
+  if (looksLikeTimestamp(when, now)) warnOfTimestamp(ms, kind, setter)
   return now + Math.max(0, Math.ceil(ms))
+}
+
+export function looksLikeTimestamp(when: unknown, now: number): boolean {
+  return typeof when === 'number' && when > TIMESTAMP_MS && Math.abs(when - now) < TIMESTAMP_MS
 }
 
 /** Released programs may wait for decades on purpose, so this is no error. */

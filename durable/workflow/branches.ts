@@ -30,7 +30,7 @@ export class Branches {
     return this.#open.get(nearest)
   }
 
-  async run(surroundings: Surroundings, body: () => unknown): Promise<unknown> {
+  async run<T>(surroundings: Surroundings, body: () => T): Promise<Awaited<T>> {
     const scope = new BranchScope(currentScope())
     this.#open.set(scope, surroundings)
     try {

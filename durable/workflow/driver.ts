@@ -32,6 +32,8 @@ const MAX_DEFERRED_STARTS = 256
 const MAX_DEFERRED_BYTES = 4 * 1024 * 1024
 /** Records of calls that one commit deletes. */
 const MAX_SPENT_RECORDS = 5_000
+/** A function that waits for this long outside its operations gets a warning. @limit Internal */
+const QUIET_CODE_MS = 10_000
 const MAX_PROBLEM_LENGTH = 2_000
 /** Shared, because a stack for each would be much of a short run's cost. */
 const DRIVER_ENDED = new Cancelled('its workflow', 'the run has ended, or goes on elsewhere')
@@ -83,6 +85,8 @@ export class Driver implements Effects {
   /** Set for a suspect. It lets the next one run. */
   #endTurn: (() => void) | undefined
   #hasWarned = false
+  /** Since when the code has had no effect under way, by `performance.now()`. */
+  #quietSince = Infinity
 
   constructor(context: DriverContext, ref: RunRef, run: Run, emissions: Emissions) {
     this.ref = ref
@@ -143,6 +147,15 @@ export class Driver implements Effects {
       const cancel = cancelOf(run, attempt.operation.scopes, this.ref.kind.name)
       if (cancel !== undefined) attempt.cancel(new Cancelled(cancel.by, cancel.why))
     }
+  }
+
+  /** A dropped function never releases a lock that it holds, so a later one can wait for ever. */
+  warnIfQuiet(): void {
+    if (performance.now() - this.#quietSince < QUIET_CODE_MS) return
+    this.#quietSince = Infinity
+    this.warn(
+      'waits for something that is no operation, where no cancel reaches it: move that into a step. A limiter or lock that several runs share must be inside the step too',
+    )
   }
 
   /** Stores the name of a step that takes a while, and what the code has shown meanwhile. @throws StoreFailed */
@@ -247,7 +260,9 @@ export class Driver implements Effects {
         this.end()
       })
     this.#effect = effect
+    this.#quietSince = Infinity
     const value = await effect
+    this.#quietSince = performance.now()
     return this.#scope.cancelled ? await never() : (value as T)
   }
 

@@ -198,7 +198,7 @@ export class Drivers {
   async #checkStep(driver: Driver): Promise<void> {
     const { attempt, ref } = driver
     const { calls } = this.#options
-    if (attempt === undefined) return
+    if (attempt === undefined) return driver.warnIfQuiet()
     const run = await calls.load(ref.path)
     if (driver.attempt !== attempt) return
     driver.interrupt(run)

@@ -6,6 +6,7 @@ import type { Flow, FlowNursery, FlowNurseryOptions, ReceiveOptions } from '../k
 import type { Kind } from '../kind/kind.ts'
 import { checkName, joinId, operationId } from '../kind/run-names.ts'
 import { describeUnknownSignal } from '../kind/workflow-definition.ts'
+import { looksLikeTimestamp } from '../transaction/due-time.ts'
 import { Branches, type Surroundings } from './branches.ts'
 import { showCallSite } from './call-site.ts'
 import { type Effects, valueOf } from './effects.ts'
@@ -52,8 +53,12 @@ export class Execution {
   /** It never settles. The effects learn how it ends. */
   async run(): Promise<never> {
     const call = (): unknown => this.#kind.workflow!.fn(this.#flow(), ...this.#journal.args)
-    const outcome = await outcomeOf(this.#branches.run(WHOLE_RUN, call))
-    await this.#sequencer.close('error' in outcome)
+    // Branches can outlast the function, so they need its scope until they are closed.
+    const outcome = await this.#branches.run(WHOLE_RUN, async () => {
+      const returned = await outcomeOf(new Promise((resolve) => resolve(call())))
+      await this.#sequencer.close('error' in returned)
+      return returned
+    })
     const problem = this.#refuseEnd(outcome)
     if (problem !== undefined) return await this.#effects.misfit(problem)
     if ('value' in outcome && this.#nextArguments !== undefined) return await this.#effects.restart(this.#nextArguments)
@@ -90,6 +95,10 @@ export class Execution {
   async #sleep(name: string, given: unknown): Promise<void> {
     checkName(name, "a sleep's name")
     const when = readWhen(given)
+    if (looksLikeTimestamp(when, this.#sequencer.time))
+      this.#effects.warn(
+        `sleeps for decades in '${name}', whose milliseconds look like a timestamp: pass new Date(time)`,
+      )
     const around = this.#around()
     valueOf(await this.#sequencer.alone({ type: 'sleep', id: this.#nextId(name), scopes: around.scopes, when }, around))
   }
@@ -149,7 +158,8 @@ export class Execution {
 
   async #shield(body: () => unknown): Promise<unknown> {
     checkBody('flow.shield', body)
-    return await this.#branches.run({ blocks: this.#around().blocks, scopes: [] }, body)
+    const around = this.#around()
+    return await this.#sequencer.shield(() => this.#branches.run({ blocks: around.blocks, scopes: [] }, body), around)
   }
 
   /** The restart itself follows when the function has returned, so its `finally` blocks run. */

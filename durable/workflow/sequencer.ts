@@ -1,5 +1,7 @@
 // Puts the operations of one execution in order, and gives each its stored ending or passes it to the driver.
 // An overlap that cannot work makes the run stuck. No promise settles after that, so no `catch` can hide the mistake.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Condition } from '../../node/async/condition.ts'
 import { SavedContext } from '../../node/scopes/saved-context.ts'
 import { nameOf } from '../kind/run-names.ts'
 import { Turn } from '../transaction/turn.ts'
@@ -33,6 +35,8 @@ export class Sequencer {
   #queue: Promise<unknown> = Promise.resolve()
   /** Has the stack of the open wait, or of the open group's first step, unless that is replayed. */
   #site: Error | undefined
+  #openShields = 0
+  readonly #shieldClosed = new Condition()
   #isHalted = false
 
   constructor(run: Run, replay: Replay, effects: Effects) {
@@ -84,20 +88,35 @@ export class Sequencer {
     return this.#isHalted ? await never() : ending
   }
 
+  /** Runs the body of a shield. */
+  async shield(body: () => Promise<unknown>, { scopes }: Surroundings): Promise<unknown> {
+    const held = scopes.length > 0 && Turn.current() === undefined ? this.#steps.holdShield() : undefined
+    this.#openShields += 1
+    try {
+      if (held !== undefined) await held
+      return await body()
+    } finally {
+      this.#openShields -= 1
+      this.#shieldClosed.notify()
+    }
+  }
+
   /** Waits for the operations that a nursery's block has left open. */
   async untilQuiet(): Promise<void> {
     await Promise.all([this.#wait?.ended, this.#steps.ended, this.#queue])
   }
 
-  /** Takes the end of the function. After an error, it waits for the running steps. Any other open operation is a mistake. */
+  /** Takes the end of the function. After an error, it waits for shields and running steps. Any other open operation is a mistake. */
   async close(hasThrown: boolean): Promise<void> {
-    if (!hasThrown && this.#awaitsStragglers()) await this.#steps.untilQuiet()
+    if (hasThrown) await this.#untilCleanedUp()
+    else if (this.#awaitsStragglers()) await this.#steps.untilQuiet()
     if (this.#isHalted) return await never()
     const open = this.#wait?.id ?? (hasThrown ? undefined : this.#openStep()) ?? this.blocks.at(-1)
     if (open !== undefined)
       return await this.misfit(
-        `the function has ${hasThrown ? 'thrown' : 'returned'} during ${describe(open, this.#site)}: await each operation, and write await Promise.all(items.map(…)) instead of items.forEach(…)`,
+        `the function has ${hasThrown ? 'thrown' : 'returned'} during ${describe(open, this.#site)}: await each operation and branch, also the losers of a race, and write await Promise.all(items.map(…)) instead of items.forEach(…)`,
       )
+    if (this.#openShields > 0) return await this.misfit('the function has returned during a flow.shield: await that')
     const [unthrown] = this.#steps.heldFailures
     if (unthrown !== undefined && !hasThrown)
       this.#effects.warn(`has returned without waiting for the step '${unthrown.code.name}', which has failed`)
@@ -108,6 +127,14 @@ export class Sequencer {
   misfit(problem: string): Promise<never> {
     this.#halt()
     return this.#effects.misfit(problem)
+  }
+
+  /** One branch's error ends the function, while others may still be on their way to their own clean-up. */
+  async #untilCleanedUp(): Promise<void> {
+    do {
+      await this.#shieldClosed.until(() => this.#openShields === 0)
+      if (this.#steps.mayHaveStragglers) await nextTurn()
+    } while (this.#openShields > 0)
   }
 
   /** Whether open steps may be left over from a failure, and so are no mistake. */
@@ -126,7 +153,7 @@ export class Sequencer {
     if (this.#isHalted) return false
     const mistake = this.#findMistake(operation, around)
     if (mistake !== undefined) void this.misfit(`${describe(operation.id, new Error('a mistake'))} ${mistake}`)
-    else if (operation.type !== 'step') this.#steps.throwHeldFailures()
+    else if (operation.type !== 'step') this.#steps.releaseAll()
     return mistake === undefined
   }
 

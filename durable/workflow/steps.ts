@@ -1,6 +1,7 @@
 // The code's side of a run's steps. It forms groups, and answers their steps in an order that every replay repeats.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { Cancelled } from '../../node/errors/errors.ts'
 import type { Ending } from './journal.ts'
 import type { Replay } from './replay.ts'
 import { type Member, StepGroup } from './step-group.ts'
@@ -31,6 +32,10 @@ export class Steps {
   #gatherMs = GATHER_MS
   /** Whether the last group had several steps. */
   #hadBranches = false
+  #holdsShields = false
+  readonly #heldShields: (() => void)[] = []
+  /** Counts the waits for a quiet turn, of which only the last acts. */
+  #releases = 0
 
   constructor(replay: Replay, host: StepsHost) {
     this.#replay = replay
@@ -46,8 +51,23 @@ export class Steps {
     this.group.add(member)
   }
 
-  throwHeldFailures(): void {
-    for (const { answer, ending } of this.heldFailures.splice(0)) answer(ending!)
+  /**
+   * Returns a promise if a shield must wait until the other branches have no further step. `Promise.all` can reject while
+   * they go on, and clean-up must come after their effects. After a cancel they have none.
+   */
+  holdShield(): Promise<void> | undefined {
+    if (!this.#holdsShields) return undefined
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#heldShields.push(resolve)
+    void this.#releaseUnlessStepsFollow()
+    return promise
+  }
+
+  /** Ends all holding, because the code has gone on to an operation that is no step. */
+  releaseAll(): void {
+    this.#holdsShields = false
+    this.#releaseShields()
+    this.#throwHeldFailures()
   }
 
   /** Waits until no branch has a further step. */
@@ -55,13 +75,14 @@ export class Steps {
     do {
       await this.ended
       await nextTurn()
-    } while (this.group?.isAbandoned === false || this.heldFailures.length > 0)
+    } while (this.group?.isAbandoned === false || this.#holdsAny)
   }
 
   /** Answers nothing any more, and begins no further attempt. */
   abandon(): void {
     this.group?.abandon()
     this.heldFailures.length = 0
+    this.#heldShields.length = 0
   }
 
   async #complete(group: StepGroup): Promise<void> {
@@ -121,13 +142,32 @@ export class Steps {
       hasSuccess ||= !('error' in ending)
     }
     this.mayHaveStragglers ||= this.#hadBranches && this.heldFailures.length > 0
-    if (!hasSuccess) this.throwHeldFailures()
-    else if (this.heldFailures.length > 0) void this.#throwUnlessStepsFollow()
+    const isCancelled = this.heldFailures.some(({ ending }) => ending!.error instanceof Cancelled)
+    this.#holdsShields = !isCancelled && (this.#hadBranches || this.heldFailures.length > 0)
+    if (!hasSuccess) this.#throwHeldFailures()
+    if (this.#holdsAny) void this.#releaseUnlessStepsFollow()
   }
 
-  async #throwUnlessStepsFollow(): Promise<void> {
-    const { ended } = this
-    await nextTurn()
-    if (this.ended === ended) this.throwHeldFailures()
+  get #holdsAny(): boolean {
+    return this.heldFailures.length + this.#heldShields.length > 0
+  }
+
+  /** Shields go first, because a failure may lead to a `catch` around them. */
+  async #releaseUnlessStepsFollow(): Promise<void> {
+    const turn = ++this.#releases
+    while (this.#holdsAny) {
+      await nextTurn()
+      if (turn !== this.#releases || this.group !== undefined) return
+      if (this.#heldShields.length > 0) this.#releaseShields()
+      else this.#throwHeldFailures()
+    }
+  }
+
+  #releaseShields(): void {
+    for (const release of this.#heldShields.splice(0)) release()
+  }
+
+  #throwHeldFailures(): void {
+    for (const { answer, ending } of this.heldFailures.splice(0)) answer(ending!)
   }
 }

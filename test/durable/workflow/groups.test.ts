@@ -66,6 +66,68 @@ test('the steps that a limiter still begins after Promise.all has rejected are a
   expect([results, ran]).toEqual([['caught', 'caught'], 8])
 })
 
+type Do = (name: string) => Promise<unknown>
+
+// A step with a capital name fails.
+test.each<[string, (step: Do, flow: Flow) => Promise<unknown>[], string]>([
+  [
+    'a plain throw',
+    (step) => [
+      step('a').then(fail),
+      step('b')
+        .then(() => step('c'))
+        .then(() => step('d')),
+    ],
+    'abcd',
+  ],
+  [
+    'a fallback',
+    (step) => [
+      step('A'),
+      step('B')
+        .catch(() => step('c'))
+        .then(() => step('d')),
+    ],
+    'ABcd',
+  ],
+  [
+    'a shield in a branch',
+    (step, flow) => [step('A'), step('b').then(() => flow.shield(() => step('c').then(() => step('d'))))],
+    'Abcd',
+  ],
+])('clean-up comes after the steps of all branches, with %s', async (_, branches, before) => {
+  let ran = ''
+  await runAndReplay(async (flow) => {
+    const step: Do = (name) =>
+      flow.step(
+        name,
+        () => {
+          ran += name
+          return name < 'a' ? fail() : undefined
+        },
+        ONCE,
+      )
+    await Promise.all(branches(step, flow)).catch(() => flow.shield(() => step('undo')))
+  })
+  expect(ran).toBe(`${before}undo`)
+})
+
+test("a run ends only after a branch's own clean-up, although another branch has thrown the cancel", async () => {
+  const held = gate()
+  const undone: number[] = []
+  const job = declare('job', (flow) => {
+    const work = () => flow.step('work', () => held.pass())
+    const undo = () => Array.fromAsync(range(3), (i) => flow.step('undo', () => undone.push(i)))
+    return Promise.all([work(), work().finally(() => flow.shield(undo))])
+  })
+  const { act } = await serve([job])
+  await act(() => job.get('1').start())
+  await held.untilArrived(2)
+  await act(() => job.get('1').cancel())
+  await act(() => until(job.get('1'), 'cancelled'))
+  expect(undone).toEqual(range(3))
+})
+
 test('branches that join late keep their own results and contexts', async () => {
   const storage = new AsyncLocalStorage<number>()
   const held = gate()
