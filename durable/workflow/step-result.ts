@@ -32,7 +32,7 @@ export function encodeOutcome(outcome: Outcome, encode: (stored: Stored) => Uint
   throw failure
 }
 
-/** Puts the extras back on the decoded objects. None is enumerable, so a log, a spread or a call never meets one. */
+/** Puts the extras back on the decoded objects. No new one is enumerable, so a log, a spread or a call never meets one. */
 export function restoreExtras(extras: readonly Extra[], step: string): void {
   for (const [kind, owners, keys, value] of extras) {
     if (kind === 'getter') for (const owner of owners) noteGetters(owner, keys)
@@ -53,9 +53,13 @@ export function restoreExtras(extras: readonly Extra[], step: string): void {
       function set(this: object, given: unknown): void {
         setOwn(this, key as string, given)
       }
-      // A member of Array or of a registered error works as it is.
-      for (const owner of owners)
-        if (!isLacking(kind) || !(key in owner)) Reflect.defineProperty(owner, key, { get, set, configurable: true })
+      for (const owner of owners) {
+        // A member of Array or of a registered error works as it is.
+        if (isLacking(kind) && key in owner) continue
+        // An error's field stays a field, because a log shows no getter's value.
+        const isField = kind === 'getter' && Object.hasOwn(owner, key)
+        Reflect.defineProperty(owner, key, isField ? { value } : { get, set, configurable: true })
+      }
     }
   }
 }
