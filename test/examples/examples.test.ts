@@ -21,7 +21,7 @@ test('the first scene: two actors find each other by name and say hello', async 
 
 test('every example has a test that runs it', () => {
   const played = globSync('test/examples/**/*.ts', { cwd: root }).flatMap(
-    (file) => readFileSync(join(root, file), 'utf8').match(/(?<=\b(?:play|start)\(')[^']+/g) ?? [],
+    (file) => readFileSync(join(root, file), 'utf8').match(/(?<=\b(?:play|start)\(')[^' ]+(?=')/g) ?? [],
   )
   const files = readdirSync(`${root}examples`).filter((file) => /\.(ts|cjs)$/.test(file))
   expect(new Set(played)).toEqual(new Set(files.map((file) => file.replace('.ts', ''))))

@@ -118,7 +118,14 @@ test("a run ends only after a branch's own clean-up, although another branch has
   const job = declare('job', (flow) => {
     const work = () => flow.step('work', () => held.pass())
     const undo = () => Array.fromAsync(range(3), (i) => flow.step('undo', () => undone.push(i)))
-    return Promise.all([work(), work().finally(() => flow.shield(undo))])
+    const workAndUndo = async () => {
+      try {
+        await work()
+      } finally {
+        await flow.shield(undo)
+      }
+    }
+    return Promise.all([work(), workAndUndo()])
   })
   const { act } = await serve([job])
   await act(() => job.get('1').start())
