@@ -220,6 +220,9 @@ function childKey(parent: Plot, child: string): string {
 async function restingStates(): Promise<States> {
   const states: States = {}
   for (const plot of Object.keys(RESTING)) states[plot] = await orders.get(plot).read()
+  // 0.5.0 does not count children.
+  for (const state of Object.values(states))
+    Object.assign(state.waitingFor ?? {}, { started: undefined, ended: undefined })
   return states
 }
 
