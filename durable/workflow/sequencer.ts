@@ -67,7 +67,7 @@ export class Sequencer {
 
   /** Runs an operation that nothing may overlap. */
   async alone(operation: Operation, around: Surroundings): Promise<Ending> {
-    if (this.#awaitsStragglers()) await this.#steps.untilQuiet()
+    if (this.#steps.mayHaveStragglers && Turn.current() === undefined) await this.#steps.untilQuiet()
     if (!this.#admits(operation, around)) return await never()
     const ended = this.#queue.then(async () => await this.#match(operation))
     this.#steps.mayHaveStragglers = false
@@ -137,11 +137,11 @@ export class Sequencer {
     } while (this.#openShields > 0)
   }
 
-  /** Whether open steps may be left over from a failure, and so are no mistake. */
+  /** Whether steps at the function's end may be left over from a failure, and so are no mistake. */
   #awaitsStragglers(): boolean {
     const { mayHaveStragglers, group, heldFailures } = this.#steps
     // Without an open step, a held failure is one that the code has not waited for.
-    return mayHaveStragglers && (group !== undefined || heldFailures.length === 0) && Turn.current() === undefined
+    return mayHaveStragglers && (group !== undefined || heldFailures.length === 0)
   }
 
   #halt(): void {

@@ -66,6 +66,26 @@ test('the steps that a limiter still begins after Promise.all has rejected are a
   expect([results, ran]).toEqual([['caught', 'caught'], 8])
 })
 
+test("a wait after the catch comes after a limiter's remaining steps, also if all of them fail", async () => {
+  let ran = 0
+  const results = await runAndReplay(async (flow) => {
+    const lanes: Promise<unknown>[] = [Promise.resolve(), Promise.resolve()]
+    const send = () => {
+      ran += 1
+      fail()
+    }
+    const limited = (i: number) => {
+      const step = lanes[i % 2]!.then(() => flow.step('send', send, ONCE))
+      lanes[i % 2] = step.catch(() => {})
+      return step
+    }
+    await Promise.all(range(9).map(limited)).catch(() => flow.step('report', () => {}))
+    await flow.sleep('pause', 1)
+    return ran
+  })
+  expect(results).toEqual([9, 9])
+})
+
 type Do = (name: string) => Promise<unknown>
 
 // A step with a capital name fails.
