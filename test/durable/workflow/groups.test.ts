@@ -72,7 +72,7 @@ test("a wait after the catch comes after a limiter's remaining steps, also if al
     const lanes: Promise<unknown>[] = [Promise.resolve(), Promise.resolve()]
     const send = () => {
       ran += 1
-      fail()
+      return fail()
     }
     const limited = (i: number) => {
       const step = lanes[i % 2]!.then(() => flow.step('send', send, ONCE))
