@@ -43,8 +43,12 @@ export type Command =
     }
   | {
       readonly type: 'workflows'
-      readonly what: 'turn' | 'many' | 'children' | 'jobs' | 'long' | 'groups' | 'release'
+      readonly what: 'turn' | 'many' | 'children' | 'long' | 'groups' | 'release'
       readonly windowMs: number
+    }
+  | {
+      readonly type: 'jobs'
+      readonly what: 'together' | 'backlog' | 'idle' | 'replicas' | 'remote' | 'waiting' | 'tenants'
     }
   | { readonly type: 'sends'; readonly what: 'chain' | 'cpu'; readonly windowMs: number }
   | { readonly type: 'pages'; readonly what: 'edits' | 'idle' | 'change' | 'many' | 'stuck'; readonly windowMs: number }
@@ -116,6 +120,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
     case 'entity':
     case 'queries':
     case 'workflows':
+    case 'jobs':
     case 'sends':
     case 'pages':
       throw new Error('this pair has no entities')

@@ -1,12 +1,14 @@
 import { ENTITY_CACHE_BYTES } from '../../durable/transaction/cache.ts'
 import { whyNoPostgres } from '../../test/support/postgres.ts'
+import type { Command } from '../driver.ts'
 import type { Measure, RowPlan, Target } from '../runner/measure.ts'
 import type { PairName } from '../runner/pair.ts'
 import type { StoreName } from './counters.ts'
+import { whyNoRedis } from './jobs/redis.ts'
 
 type Line = [metric: string, name: string, unit: string, ...Target[]]
 
-/** Ten times the keys may take this much more memory, which allows for the garbage collector. */
+/** Ten times the keys may take this much more memory or CPU time, which allows for the garbage collector. */
 const LEVEL = 1.2
 const UPKEEP_MS = 30 * 60_000
 
@@ -32,13 +34,9 @@ export const ENTITY_MEASURES: readonly Measure[] = [
   ]),
   ...measureQueries('sqlite', 'SQLite'),
   ...measureQueries('postgres', 'PostgreSQL'),
-  measureWorkflows('turn', besideDbos('steps, runs of 10 in turn', 'steps/s', 1.2)),
+  measureWorkflows('turn', besideDbos('steps, runs of 10 in turn', 'steps/s', 1.3)),
   measureWorkflows('many', besideDbos('steps, 32 runs at once', 'steps/s', 3)),
   measureWorkflows('children', besideDbos('children of one step', 'runs/s', 2)),
-  measureWorkflows('jobs', [
-    ...besideDbos('queued jobs of one step', 'jobs/s', 3),
-    ['graphile', '  graphile-worker', 'jobs/s'],
-  ]),
   measureWorkflows('groups', [
     ['slow', '20 steps of 100 ms together, over one', '×', { of: 'value', atMost: 1.5 }],
     ['steps', 'quick steps in groups of 20', 'steps/s'],
@@ -57,6 +55,27 @@ export const ENTITY_MEASURES: readonly Measure[] = [
     ['early', 'a step after 100 steps', 'ms'],
     ['late', '  after 10,000', 'ms'],
     ['times', '    over that', '×', { of: 'value', atMost: 1.5 }],
+  ]),
+  measureJobs('together', whyNoRedis, [
+    ...besideQueues('jobs, enqueued and run together', [atLeast(1.5)], [atLeast(3.5)], [atLeast(0.4)]),
+    ['deleted', 'the same, with the deletion after keepMs', 'jobs/s'],
+    ['deletedOverBest', '    over the best on PostgreSQL', '×'],
+  ]),
+  measureJobs('backlog', whyNoRedis, besideQueues('jobs, draining a backlog', [], [], [])),
+  measureJobs('idle', () => undefined, [
+    ['ours', 'an idle queue, from enqueue to start', 'ms'],
+    ['graphile', '  graphile-worker', 'ms'],
+    ['times', '    workflows over that', '×', atMost(1.5)],
+  ]),
+  measureJobs('replicas', whyNoCpuTime, jobCost('cpu', 'three replicas', 'one replica', 2)),
+  measureJobs('remote', whyNoCpuTime, jobCost('cpu', 'a caller and three', 'a caller and one replica', 2)),
+  measureJobs('waiting', whyNoCpuTime, [
+    ...jobCost('cpu', '100,000 waiting', '10,000', LEVEL),
+    ...jobCost('heap', '100,000 waiting', '10,000', LEVEL),
+  ]),
+  measureJobs('tenants', whyNoCpuTime, [
+    ...jobCost('cpu', '10,000 tenants', '1,000', LEVEL),
+    ...jobCost('heap', '10,000 tenants', '1,000', LEVEL),
   ]),
 ]
 
@@ -84,6 +103,10 @@ function grown(store: string): Line[] {
 
 function atLeast(bound: number): Target {
   return { of: 'value', atLeast: bound }
+}
+
+function atMost(bound: number): Target {
+  return { of: 'value', atMost: bound }
 }
 
 function measure(what: 'many' | 'one' | 'sqlite' | 'postgres', lines: Line[]): Measure {
@@ -116,24 +139,64 @@ function besideDbos(name: string, unit: string, target: number): Line[] {
   ]
 }
 
-function measureWorkflows(
-  what: 'turn' | 'many' | 'children' | 'jobs' | 'long' | 'groups' | 'release',
-  lines: Line[],
-): Measure {
+function measureWorkflows(what: 'turn' | 'many' | 'children' | 'long' | 'groups' | 'release', lines: Line[]): Measure {
   const id = `workflows-${what}`
-  const pair = what === 'jobs' ? 'jobs' : 'workflows'
   return {
     id,
-    pairs: [pair],
+    pairs: ['workflows'],
     whyNot: whyNoPostgres,
     ...((what === 'long' || what === 'release') && { once: { timeoutMs: UPKEEP_MS } }),
     command: (windowMs) => ({ type: 'workflows', what, windowMs: 2 * windowMs }),
-    rows: rowsOf(id, pair, lines),
+    rows: rowsOf(id, 'workflows', lines),
   }
 }
 
+function measureJobs(
+  what: Extract<Command, { type: 'jobs' }>['what'],
+  whyNot: () => string | undefined,
+  lines: Line[],
+): Measure {
+  const id = `workflows-jobs-${what}`
+  return {
+    id,
+    pairs: ['jobs'],
+    whyNot: () => whyNoPostgres() ?? whyNot(),
+    warmsItself: true,
+    ...((what === 'waiting' || what === 'tenants') && { once: { timeoutMs: UPKEEP_MS } }),
+    command: () => ({ type: 'jobs', what }),
+    rows: rowsOf(id, 'jobs', lines),
+  }
+}
+
+function whyNoCpuTime(): string | undefined {
+  return process.platform === 'linux' ? undefined : 'needs Linux'
+}
+
+function besideQueues(name: string, overBest: Target[], overDbos: Target[], overBullmq: Target[]): Line[] {
+  return [
+    ['ours', name, 'jobs/s'],
+    ['boss', '  pg-boss', 'jobs/s'],
+    ['graphile', '  graphile-worker', 'jobs/s'],
+    ['batched', '  graphile-worker, batched', 'jobs/s'],
+    ['bullmqPostgres', '  BullMQ on PostgreSQL', 'jobs/s'],
+    ['dbos', '  DBOS', 'jobs/s'],
+    ['bullmq', '  BullMQ on Redis', 'jobs/s'],
+    ['overBest', '    workflows over the best on PostgreSQL', '×', ...overBest],
+    ['overDbos', '    over DBOS', '×', ...overDbos],
+    ['overBullmq', '    over BullMQ on Redis', '×', ...overBullmq],
+  ]
+}
+
+function jobCost(metric: 'cpu' | 'heap', large: string, small: string, bound: number): Line[] {
+  const [name, unit] = metric === 'cpu' ? ['CPU time of a job', 'µs'] : ['heap', 'MiB']
+  return [
+    [`${metric}Large`, `${name}, ${large}`, unit],
+    [`${metric}Small`, `  ${small}`, unit],
+    [`${metric}Times`, '    over that', '×', atMost(bound)],
+  ]
+}
+
 function measureQueries(store: StoreName, title: string): Measure[] {
-  const atMost = (bound: number): Target => ({ of: 'value', atMost: bound })
   const lines: Record<'find' | 'write' | 'upkeep', Line[]> = {
     find: [
       ['large', `50 results among a million keys on ${title}`, 'µs'],

@@ -1,18 +1,17 @@
-// Measures workflows beside DBOS and graphile-worker. All run in this process, on one PostgreSQL that syncs each commit.
+// Measures workflows beside DBOS. Both run in this process, on one PostgreSQL that syncs each commit.
 import assert from 'node:assert/strict'
 import { type Flow, run, sleep, workflow } from '../../index.ts'
 import { type Reading, serve } from '../driver.ts'
 import { ratePerSecond } from '../timing/load.ts'
 import { compareBuilds } from './compare-builds.ts'
 import { startDatabase } from './database.ts'
-import { AT_ONCE, type Engine, noteJob, RESULT, startAll, startDbos, startGraphile } from './workflow-rivals.ts'
+import { AT_ONCE, type Engine, RESULT, startDbos } from './workflow-rivals.ts'
 
 const IS_BRIEF = process.env['GREENROOM_BENCH_BRIEF'] !== undefined
 const STEPS = 10
 const GROUP = 20
 const WAVES = IS_BRIEF ? 1 : 10
 const CHILDREN = IS_BRIEF ? 20 : 500
-const JOBS = IS_BRIEF ? 64 : 1_000
 const LONG_STEPS = IS_BRIEF ? 300 : 10_000
 /** The steps at each end of the long run that are timed. */
 const TIMED_STEPS = 200
@@ -31,7 +30,6 @@ const parent = workflow(import.meta, 'parent', async (flow, count: number) => {
   })
   return Object.keys(results).length
 })
-const job = workflow(import.meta, 'job', (flow) => flow.step('step', noteJob), { limits: { atOnce: AT_ONCE } })
 
 const greenroom: Engine = {
   async steps(count) {
@@ -44,7 +42,6 @@ const greenroom: Engine = {
     await one.start(count)
     return await one.result()
   },
-  jobs: async (count) => await startAll(count, () => job.get(String(keys++)).start()),
 }
 
 /** The order of the turns cancels a steady change in speed. */
@@ -74,13 +71,6 @@ async function compareChildren(): Promise<Reading> {
   return await compare((engine) =>
     perSecond(CHILDREN, async () => assert.equal(await engine.children(CHILDREN), CHILDREN)),
   )
-}
-
-async function compareJobs(): Promise<Reading> {
-  const reading = await compare((engine) => perSecond(JOBS, () => engine.jobs(JOBS)))
-  await using graphile = await startGraphile(await postgres.newDatabase())
-  await graphile.jobs(JOBS)
-  return { ...reading, graphile: await perSecond(JOBS, () => graphile.jobs(JOBS)) }
 }
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
@@ -132,7 +122,7 @@ async function compareAges(): Promise<Reading> {
 }
 
 const postgres = await startDatabase()
-const dbos = await startDbos(await postgres.newDatabase(), process.env['GREENROOM_BENCH_QUEUE'] !== undefined)
+const dbos = await startDbos(await postgres.newDatabase())
 try {
   const main = async (): Promise<void> =>
     await serve(
@@ -141,11 +131,11 @@ try {
         const { what, windowMs } = command
         if (what === 'turn' || what === 'many') return await compareSteps(what === 'turn' ? 1 : AT_ONCE, windowMs)
         if (what === 'release') return await compareBuilds(postgres)
-        return await { children: compareChildren, jobs: compareJobs, long: compareAges, groups: compareGroups }[what]()
+        return await { children: compareChildren, long: compareAges, groups: compareGroups }[what]()
       },
       new Promise(() => {}),
     )
-  await run(main, { modules: [steps, parent, job, aged, waves], store: postgres.url })
+  await run(main, { modules: [steps, parent, aged, waves], store: postgres.url })
 } finally {
   await dbos[Symbol.asyncDispose]()
   await postgres[Symbol.asyncDispose]()

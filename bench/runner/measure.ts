@@ -30,6 +30,8 @@ export interface Measure {
   whyNot?(): string | undefined
   /** Set if one reading takes minutes. It is then taken once, without a warm-up. */
   readonly once?: { readonly timeoutMs: number }
+  /** Set if each reading has its own warm-up, so that it needs no round for that. */
+  readonly warmsItself?: boolean
   command(windowMs: number): Command
   readonly rows: readonly RowPlan[]
 }

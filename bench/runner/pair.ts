@@ -23,7 +23,7 @@ export const PAIRS = {
   entity: { file: '../entity/entity.ts', env: {} },
   queries: { file: '../entity/queries.ts', env: {} },
   workflows: { file: '../entity/workflows.ts', env: {} },
-  jobs: { file: '../entity/workflows.ts', env: { GREENROOM_BENCH_QUEUE: 'on' } },
+  jobs: { file: '../entity/jobs/jobs.ts', env: {} },
   sends: { file: '../entity/sends.ts', env: {} },
   pages: { file: '../pages/pages.ts', env: {} },
   libp2p: { file: '../floors/libp2p.ts', env: {} },

@@ -16,7 +16,8 @@ export async function runRounds(
   windowMs: number,
 ): Promise<Readings> {
   const readings = new Map<PairName, Reading[]>(pairs.map(({ name }) => [name, []]))
-  const [first, last] = measure.once === undefined ? [0, rounds] : [1, 1]
+  const first = measure.once === undefined && measure.warmsItself !== true ? 0 : 1
+  const last = measure.once === undefined ? rounds : 1
   for (let round = first; round <= last; round++) {
     for (let turn = 0; turn < pairs.length; turn++) {
       const pair = pairs[(round + turn) % pairs.length]!

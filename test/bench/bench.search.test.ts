@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { whyNoPostgres } from '../support/postgres.ts'
 import { expectNothingLeft } from '../support/expect-nothing-left.ts'
 import { type Program, startProgram } from '../support/program.ts'
 import { QUIET } from '../support/quiet.ts'
@@ -34,6 +35,18 @@ test('a profile of both ends names the functions that take the time', async () =
   expect(stdout.filter((line) => /-(caller|callee)\.cpuprofile$/.test(line))).toHaveLength(2)
   expect(stdout.filter((line) => /^ +\d+\.\d %  \S/.test(line)).length).toBeGreaterThan(10)
 })
+
+test.skipIf(whyNoPostgres() !== undefined)(
+  'jobs are timed beside a rival, on servers that end with their turns',
+  async () => {
+    const program = await startProgram(file, {
+      args: ['--rounds=1', '--only=workflows-jobs-idle'],
+      env: { GREENROOM_BENCH_BRIEF: '1' },
+    })
+    expect((await program.waitForExit(LIMIT)).code).toBe(0)
+    expect(program.stdout.at(-1)).toMatch(/workflows over that +× +[\d.]+ .* <= 1\.5 (NOT )?met$/)
+  },
+)
 
 test.each([
   ['--only=nothing', 'there is no measure named nothing'],

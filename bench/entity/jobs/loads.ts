@@ -1,0 +1,90 @@
+// The loads that every queue gets.
+import { setTimeout as pause } from 'node:timers/promises'
+import { median } from '../../timing/statistics.ts'
+import { AT_ONCE } from '../workflow-rivals.ts'
+import { allowJobs, nextJobs } from './work.ts'
+
+export const JOBS: number = scaled(5_000)
+export const WARM_JOBS: number = scaled(3_000)
+const IDLE_JOBS = scaled(100)
+/** The rest before each job of an idle queue. */
+const IDLE_MS = 20
+const POLL_MS = 5
+
+/** A queue whose workers are running. */
+export interface Queue {
+  /** Resolves when the job is stored. */
+  enqueue(): Promise<unknown>
+  /** Whether the store still lacks the end of a job that has run. */
+  isBusy(): Promise<boolean>
+  /** Updates the planner's statistics, as autovacuum does for a backlog that is a minute old. */
+  analyze?(): Promise<unknown>
+}
+
+export const LOADS = { together, backlog, idle }
+export type LoadName = keyof typeof LOADS
+
+export function scaled(count: number): number {
+  return process.env['GREENROOM_BENCH_BRIEF'] === undefined ? count : count / 50
+}
+
+export async function enqueueAll(queue: Queue, count: number): Promise<void> {
+  let started = 0
+  const loop = async (): Promise<void> => {
+    while (started < count) {
+      started += 1
+      await queue.enqueue()
+    }
+  }
+  await Promise.all(Array.from({ length: AT_ONCE }, loop))
+}
+
+/** Enqueues jobs while they run, and waits until their ends are stored. */
+export async function runJobs(queue: Queue, count: number): Promise<void> {
+  await Promise.all([nextJobs(count), enqueueAll(queue, count)])
+  await untilIdle(queue)
+}
+
+export async function buildBacklog(queue: Queue, count: number): Promise<void> {
+  allowJobs(0)
+  await enqueueAll(queue, count)
+}
+
+export async function drainBacklog(queue: Queue, count: number): Promise<void> {
+  const allHaveRun = nextJobs(count)
+  allowJobs(Infinity)
+  await allHaveRun
+  await untilIdle(queue)
+}
+
+export async function untilIdle(queue: Queue): Promise<void> {
+  while (await queue.isBusy()) await pause(POLL_MS)
+}
+
+async function together(queue: Queue): Promise<number> {
+  return await jobsPerSecond(() => runJobs(queue, JOBS))
+}
+
+async function backlog(queue: Queue): Promise<number> {
+  await buildBacklog(queue, JOBS)
+  await queue.analyze?.()
+  return await jobsPerSecond(() => drainBacklog(queue, JOBS))
+}
+
+/** The median of the milliseconds from the call that enqueues a job to its start. */
+async function idle(queue: Queue): Promise<number> {
+  const samples: number[] = []
+  while (samples.length < IDLE_JOBS) {
+    await pause(IDLE_MS)
+    const began = performance.now()
+    const [ranAt] = await Promise.all([nextJobs(1), queue.enqueue()])
+    samples.push(ranAt - began)
+  }
+  return median(samples)
+}
+
+async function jobsPerSecond(runAll: () => Promise<void>): Promise<number> {
+  const began = performance.now()
+  await runAll()
+  return (1_000 * JOBS) / (performance.now() - began)
+}
