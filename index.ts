@@ -141,6 +141,7 @@ export type {
   WorkflowLimits,
   WorkflowOptions,
   WorkflowRun,
+  WorkflowTotals,
 } from './durable/kind/workflow-types.ts'
 export type { Emitted, RunFields, RunState, RunStatus } from './durable/kind/run-state.ts'
 

@@ -10,6 +10,7 @@ import {
   ENTITY_FEED,
   ENTITY_MARK,
   ENTITY_PROBE,
+  ENTITY_QUEUE,
   ENTITY_TIMERS,
   ENTITY_WAITS,
 } from '../kind/builtins.ts'
@@ -39,6 +40,7 @@ export const entities: Feature = {
       (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.takeNews(peer, news) ?? false,
     ),
     serve(ENTITY_CHANGED, (runtime: ActorRuntime, _peer, paths) => replicaState.of(runtime)?.takeChanges(paths)),
+    serve(ENTITY_QUEUE, (runtime: ActorRuntime, peer, news) => replicaState.of(runtime)?.takeHints(peer, news)),
   ],
   start: () => ({ attach: offerToGateways, afterSync: serveKinds }),
   afterSetup: (runtime) => replicaState.of(runtime)?.join(),

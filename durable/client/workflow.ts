@@ -21,7 +21,7 @@ import { replicaHere } from '../replica/replica-state.ts'
 import { runForUser } from '../workflow/for-users.ts'
 import { MESSAGE_NAMES } from '../workflow/messages.ts'
 import { fieldsWith, lacksArguments, withArguments } from '../workflow/run-fields.ts'
-import { newRun, type Run, RUN_VERSION } from '../workflow/run.ts'
+import { newRun, type Run, RUN_VERSION, versionOf } from '../workflow/run.ts'
 import { fieldsOf, RUN_INDEXES, showRun } from '../workflow/show-run.ts'
 import { awaitResult } from './await-result.ts'
 import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
@@ -107,7 +107,7 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
   }
   const runRows: Kind['runRows'] = {
     newestVersion: RUN_VERSION,
-    versionOf: (state) => (state as Run).version ?? 0,
+    versionOf: (state) => versionOf(state as Run),
     lacksArguments: (state) => definition.fields !== undefined && lacksArguments(state),
     withArguments: async (state, path, store) => await withArguments(state as Run, path, store),
   }

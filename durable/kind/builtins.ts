@@ -92,3 +92,10 @@ export const ENTITY_CHANGED = defineBuiltin({
   args: [['paths', option.list(option.string(), MAX_CHANGED_PATHS)]],
   result: returns<true | undefined>(),
 })
+
+/** Returns nothing. Brings `{ workflow, room, hints }` about a workflow's queue from another of its replicas. */
+export const ENTITY_QUEUE = defineBuiltin({
+  name: 'entityQueue',
+  needs: 'membership',
+  args: [['news', unchecked<unknown>()]],
+})

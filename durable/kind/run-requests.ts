@@ -15,6 +15,9 @@ export interface Parent {
   readonly child: string
 }
 
+/** A start's place among those of its caller. Tickets are microseconds since 1970. `after` is that of the previous start. */
+export type StartOrder = readonly [ticket: number, after?: number | undefined]
+
 /** What a run inherits from whoever starts it. */
 export interface Origin {
   readonly user?: string | undefined

@@ -5,7 +5,7 @@ export const FOLLOW = '$follow'
 
 /**
  * - `new`: it has not been started, or was deleted.
- * - `queued`: it waits for its workflow's `limits`.
+ * - `queued`: it waits for its workflow's `limits`, for a replica with room, or for the end of a pause.
  * - `running`: a replica runs its function, or is about to.
  * - `waiting`: it waits for a time, a signal, its children or a step's next attempt.
  * - `stuck`: no replica has code that fits it, its code has made a mistake, or it keeps crashing its replica or catching its cancel.

@@ -1,31 +1,44 @@
 // A declared workflow: its function and its checked options.
+import { hash } from 'node:crypto'
 import { aboutRequest } from '../../node/errors/error-source.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
-import { type OptionType, readOptions, showGiven } from '../../node/input/read-options.ts'
+import { type OptionType, type OptionTypes, readOptions, showGiven } from '../../node/input/read-options.ts'
 import { type Schemas, schemasType, schemaType } from '../../rpc/functions/check-arguments.ts'
 import type { StandardSchema } from '../../rpc/functions/standard-schema.ts'
 import type { Flow } from './flow-types.ts'
 import { count, FIELD_TYPES, synchronous } from './option-types.ts'
 import { MAX_DELAY_MS } from './protocol.ts'
-import type { WorkflowChanges, WorkflowLimits, WorkflowOptions } from './workflow-types.ts'
+import type { WorkflowChanges, WorkflowLimits, WorkflowOptions, WorkflowTotals } from './workflow-types.ts'
 
 /** The default `keepMs`. @limit Option */
 const KEEP_MS = 7 * 24 * 60 * 60 * 1_000
 /** The largest `limits.atOnce`, and its default. @limit Option */
 export const MAX_SLOTS = 10_000
+/** The default `limits.perReplica`. @limit Option */
+const RUNS_PER_REPLICA = 1_000
 
 export interface Definition extends Omit<WorkflowOptions, 'keepMs' | 'changes'> {
   readonly fn: (flow: Flow, ...args: unknown[]) => unknown
   readonly keepMs: number
+  readonly perReplica: number
+  /** A hash of the texts of `limits.by` and `limits.priority`, if it has either. */
+  readonly placementCode: string | undefined
   readonly added: ReadonlyMap<string, unknown>
   readonly removed: ReadonlySet<string>
 }
 
-const LIMITS = option.nested<WorkflowLimits>({
-  by: synchronous("read the tenant from the run's arguments"),
+const TOTALS: OptionTypes<WorkflowTotals> = {
   atOnce: option.integer(1, MAX_SLOTS),
   perMinute: count('a whole number from 1'),
+  perSecond: count('a whole number from 1'),
+}
+const LIMITS = option.nested<WorkflowLimits>({
+  ...TOTALS,
+  by: synchronous("read the tenant from the run's arguments"),
+  total: option.nested(TOTALS),
+  perReplica: option.integer(1, MAX_SLOTS),
+  priority: synchronous("compute it from the run's arguments"),
 })
 const CHANGES = option.nested<WorkflowChanges>({ added: option.record, removed: option.list(option.string()) })
 const SIGNALS: OptionType<Record<string, StandardSchema>> = (given, path) => {
@@ -59,9 +72,24 @@ export function define(fn: Definition['fn'], given: WorkflowOptions): Definition
     view: forUsers,
   })
   const { limits, keepMs = KEEP_MS, changes: { added = {}, removed = [] } = {} } = options
-  if (limits !== undefined && (limits.atOnce ?? limits.perMinute) === undefined)
-    throw new InvalidArgument("limits needs 'atOnce' or 'perMinute', as in { atOnce: 3 }")
-  return { ...options, fn, keepMs, added: new Map(Object.entries(added)), removed: new Set(removed) }
+  if (limits !== undefined) checkLimits(limits)
+  const changes = { added: new Map(Object.entries(added)), removed: new Set(removed) }
+  return { ...options, fn, keepMs, ...changes, ...queueSettingsOf(limits) }
+}
+
+function checkLimits({ total, ...others }: WorkflowLimits): void {
+  if ([...Object.values(others), ...Object.values(total ?? {})].some((value) => typeof value === 'number')) return
+  throw new InvalidArgument(
+    "limits needs 'atOnce', 'perMinute', 'perSecond', 'total' or 'perReplica', as in { atOnce: 3 }",
+  )
+}
+
+function queueSettingsOf(limits: WorkflowLimits = {}): Pick<Definition, 'perReplica' | 'placementCode'> {
+  const { by, priority, atOnce = 0, total, perReplica } = limits
+  return {
+    perReplica: perReplica ?? Math.max(RUNS_PER_REPLICA, atOnce, total?.atOnce ?? 0),
+    placementCode: (by ?? priority) && hash('sha256', `${String(by)} ${String(priority)}`, 'base64url').slice(0, 8),
+  }
 }
 
 /** Says that a workflow lists its signals and lacks this one, if so. */

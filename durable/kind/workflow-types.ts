@@ -36,7 +36,7 @@ export interface WorkflowOptions<
   readonly indexes?: readonly (readonly NoInfer<(keyof Fields | keyof RunFields) & string>[])[] | undefined
   /** Change it when `fields` gives other values although its text is the same. Default: none. */
   readonly fieldsVersion?: number | string | undefined
-  /** How many runs may be running in the whole mesh. The others are `queued`, in order of arrival. Default: no limit. */
+  /** How many runs may be running. The others are `queued`, in order of arrival. Default: 1,000 in each replica. */
   readonly limits?: WorkflowLimits<Args> | undefined
   /** Says how the code differs from that of open runs. Default: no difference. */
   readonly changes?: WorkflowChanges | undefined
@@ -56,14 +56,34 @@ export interface WorkflowOptions<
   readonly view?: ((state: RunState<Result>, user: string) => unknown) | undefined
 }
 
-/** A workflow's `limits`. */
-export interface WorkflowLimits<Args extends unknown[] = any[]> {
+/** The limits of one tenant, or in `total` those of all together. They hold across the mesh. */
+export interface WorkflowTotals {
+  /** The most runs at a time, up to 10,000. A run that waits does not count. Default: 10,000 for a tenant, and no total. */
+  readonly atOnce?: number | undefined
+  /**
+   * The most runs that begin in any minute. They may all begin at once. Default: no limit.
+   *
+   * A run counts when its first step or child begins, also after a sleep or a `flow.restart`. It counts again for each retry
+   * of a step, and when a crash or a stop has interrupted it. So the retries of steps that run together go one at a time.
+   */
+  readonly perMinute?: number | undefined
+  /** The same for any second. Default: no limit. */
+  readonly perSecond?: number | undefined
+}
+
+/**
+ * A workflow's `limits`. Those of a new release apply to the open runs too, once all replicas have it. If the text of `by`
+ * or `priority` has changed, it is called again when a run's turn comes.
+ */
+export interface WorkflowLimits<Args extends unknown[] = any[]> extends WorkflowTotals {
   /** Names the tenant of a run from its arguments. Each tenant has the limits for itself. Default: all share them. */
   readonly by?: ((...args: Args) => string | number) | undefined
-  /** The most runs at a time, up to 10,000. A run that waits does not count. Default: 10,000. */
-  readonly atOnce?: number | undefined
-  /** The most runs that begin in any minute. Default: no limit. */
-  readonly perMinute?: number | undefined
+  /** Limits over all tenants, who then take turns. Default: none. */
+  readonly total?: WorkflowTotals | undefined
+  /** The most running runs in one replica, up to 10,000. Replicas may differ in it. Default: 1,000, or an `atOnce` that is higher. */
+  readonly perReplica?: number | undefined
+  /** Returns a finite number from a run's arguments. A higher one goes first within its tenant. Default: 0. */
+  readonly priority?: ((...args: Args) => number | undefined) | undefined
 }
 
 /**

@@ -126,11 +126,12 @@ export class Replica {
     )
     this.#calls = new Calls({
       store,
-      committed: (write, sentAt) => {
+      committed: (write, sentAt, run) => {
         // A hold changes only the revision.
-        if (write.rev !== write.base && !isMarked(write.rev)) this.#noteCommit(write, sentAt)
+        if (write.rev !== write.base && !isMarked(write.rev)) this.#noteCommit(write, sentAt, run)
         this.#timers.followCommit(write)
       },
+      refused: (write, refusal) => this.#runs?.noteRefusal(write, refusal),
       checkTarget: (kind) => this.#requireSameStore(kind),
       now: () => replicaStore.clock.now(),
       fieldsOf: (kind, path, state) => {
@@ -345,6 +346,11 @@ export class Replica {
     return true
   }
 
+  /** Serves `entityQueue`. @throws StoreFailed, or InvalidArgument if the news are malformed */
+  async takeHints(peer: string, news: unknown): Promise<void> {
+    await this.#runs?.takeHints(peer, news)
+  }
+
   waitsOf(path: string): string[] {
     return [...new Set(this.#calls.active.get(path)?.turn?.waits)]
   }
@@ -410,7 +416,7 @@ export class Replica {
       upkeeps: new Map(workflows.map(({ name }) => [name, this.#upkeeps.get(name)!])),
       now: () => this.#replicaStore.clock.now(),
     })
-    await this.#runs.checkOnTrial()
+    await this.#runs.open()
   }
 
   async #endHeartbeat(): Promise<void> {
@@ -426,8 +432,8 @@ export class Replica {
     await this.#runs?.drivers.untilIdle()
   }
 
-  #noteCommit(write: StoreWrite, sentAt: number): void {
-    const isMinor = this.#runs?.noteCommit(write, sentAt) === 'running'
+  #noteCommit(write: StoreWrite, sentAt: number, run: unknown): void {
+    const isMinor = this.#runs?.noteCommit(write, sentAt, run) === 'running'
     if (isMinor) this.#watches.noteCommitSoon(write.path)
     else this.#watches.noteCommit(write.path)
   }

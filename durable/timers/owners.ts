@@ -10,7 +10,7 @@ import { TimerOutbox } from './notices.ts'
 import type { FoundTimer } from './work.ts'
 
 /** The owner of this key polls for all replicas of its kind. */
-const POLLER_KEY = ''
+export const POLLER_KEY = ''
 /**
  * One replica polls the store for all. Another polls for itself when it has not heard of a poll for this long.
  * @limit Internal

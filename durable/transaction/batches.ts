@@ -60,6 +60,8 @@ class Pending {
   clearsTimers = false
   isChanged = false
   revision: number | undefined
+  run: unknown
+  readonly afterCommit: (() => void)[] = []
   /** The ids of the first receipts. Only a page's calls need them. */
   #receiptIds: Set<string> | undefined
 
@@ -69,7 +71,9 @@ class Pending {
     return this.#receiptIds.has(id)
   }
 
-  add({ fields, clearsTimers, timers, sends, fired, revision }: Changes): void {
+  add({ fields, clearsTimers, timers, sends, fired, revision, afterCommit, run }: Changes): void {
+    this.run = run
+    if (afterCommit !== undefined) this.afterCommit.push(...afterCommit)
     this.isChanged = true
     this.fields = fields
     this.revision = revision
@@ -99,9 +103,11 @@ function batchScope(): CancelScope {
   return CancelScope.beside(currentScope())
 }
 
-interface CommitListener {
-  /** @param sentAt when the request began, by `performance.now()` */
-  committed(write: StoreWrite, sentAt: number): void
+export interface CommitListener {
+  /** @param sentAt when the request began, by `performance.now()` @param run as in {@link Changes} */
+  readonly committed: (write: StoreWrite, sentAt: number, run: unknown) => void
+  /** Unless the refusal is `STALE`, the write may have been applied. */
+  readonly refused: (write: StoreWrite, refusal: Refusal) => void
   /** Ends the use of an activation that its commit held. */
   release(activation: Activation): void
 }
@@ -164,7 +170,8 @@ export class Commits {
       for (const { activation, pending, write } of batch) {
         if (accepted.has(write.path)) {
           activation.row!.rev = write.rev
-          this.#listener.committed(write, sentAt)
+          for (const callback of pending.afterCommit) callback()
+          this.#listener.committed(write, sentAt, pending.run)
           this.#settle(activation, pending, undefined)
           continue
         }
@@ -173,6 +180,7 @@ export class Commits {
         activation.row = undefined
         activation.pending = undefined
         this.#dirty.delete(activation)
+        this.#listener.refused(write, refusal)
         this.#settle(activation, pending, refusal)
         if (later !== undefined) this.#settle(activation, later, STALE)
       }

@@ -5,9 +5,9 @@ import { startRealTimer } from '../../node/scopes/clock.ts'
 import type { Kind } from '../kind/kind.ts'
 import { isAnswer, type Refusal, type Reply } from '../kind/protocol.ts'
 import { findHolder, isMarked } from '../store/holds.ts'
-import type { Store, StoreResult, StoreWrite } from '../store/store.ts'
+import type { Store, StoreResult } from '../store/store.ts'
 import { readTimer, type TimerClaim } from '../store/timer-status.ts'
-import { Activation, Commits, Loads, STALE, storeRefusal } from './batches.ts'
+import { Activation, type CommitListener, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, type Row, rowOf } from './cache.ts'
 import { followsAtOnce, lookUpOrder, noteToken } from './call-order.ts'
 import type { Call } from './call.ts'
@@ -32,9 +32,8 @@ export interface Outcome {
 /** What the store has for a call. Only a repeat with an idempotency id needs a separate load for its round's receipt. */
 type Found = readonly [ofRound: StoreResult | undefined, loaded: StoreResult, ofStep: Uint8Array | undefined]
 
-export interface CallsOptions {
+export interface CallsOptions extends Omit<CommitListener, 'release'> {
   readonly store: Store
-  readonly committed: (write: StoreWrite, sentAt: number) => void
   /** Throws if sends cannot reach a kind. */
   readonly checkTarget: (kind: string) => void
   /** Whole milliseconds since 1970. */
@@ -65,7 +64,7 @@ export class Calls {
       fieldsOf: options.fieldsOf,
       loadTimer: (timer) => this.loads.loadTimer(timer),
     }
-    this.commits = new Commits(options.store, { committed: options.committed, release: (one) => this.#release(one) })
+    this.commits = new Commits(options.store, { ...options, release: (one) => this.#release(one) })
   }
 
   /** Resolves when the outcome is durable. @throws what the function threw */

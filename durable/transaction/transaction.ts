@@ -59,6 +59,10 @@ export interface Changes {
   readonly fired?: StoreWrite['fired']
   /** The row's next revision, if it must be a certain one. */
   readonly revision?: number
+  /** Called in order when these changes are durable. */
+  readonly afterCommit?: readonly (() => void)[] | undefined
+  /** The state of a run's row, which spares its driver a decoding. */
+  readonly run?: unknown
 }
 
 /** The `self` of one run of a function. It changes nothing but itself. */
@@ -79,6 +83,7 @@ export class Transaction implements Self<unknown> {
   #isDeleted = false
   #timers: Map<string, StoredTimer | undefined> | undefined
   #sends: StoredTimer[] | undefined
+  #afterCommit: (() => void)[] | undefined
   #count = 0
   #bytes = 0
 
@@ -167,6 +172,13 @@ export class Transaction implements Self<unknown> {
     self.#sends.push(timer)
   }
 
+  /** Calls back if this call changes something, when that is durable. After a failure of the store it does not, whatever was stored. */
+  static afterCommit(given: Self<unknown>, callback: () => void): void {
+    const self = given as Transaction
+    self.#afterCommit ??= []
+    self.#afterCommit.push(callback)
+  }
+
   /** Stores a page of this row's journal. */
   static setPage(given: Self<unknown>, index: number, items: readonly unknown[]): void {
     const self = given as Transaction
@@ -206,6 +218,8 @@ export class Transaction implements Self<unknown> {
       timers,
       sends: self.#sends ?? [],
       fired,
+      afterCommit: self.#afterCommit,
+      run: self.#kind.runRows && self.state,
     }
   }
 

@@ -1,4 +1,5 @@
 // Runs the function of one run on this replica, without holding the run's key. So a cancel never waits for a step.
+import { setTimeout as delay } from 'node:timers/promises'
 import { areaLog } from '../../node/actor/log.ts'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { Condition } from '../../node/async/condition.ts'
@@ -21,9 +22,10 @@ import { type Ending, Journal } from './journal.ts'
 import { describeRun, type LocalCalls, type RunRef } from './local-calls.ts'
 import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation } from './operation-types.ts'
 import { mayBegin } from './operations.ts'
-import { isDrivenBy, nurseryOf, type Run, type RunningRun } from './run.ts'
+import type { Worker } from './queue/worker.ts'
+import { isDrivenBy, nurseryOf, type Run, type RunningRun, slotOf } from './run.ts'
 import type { StepGroup } from './step-group.ts'
-import { type RunnerHost, StepRunner } from './step-runner.ts'
+import { type HeldStep, type RunnerHost, StepRunner } from './step-runner.ts'
 import type { StepAttempt } from './step.ts'
 import { isSuspect, type Suspects } from './suspects.ts'
 
@@ -48,7 +50,8 @@ export interface DriverContext {
   readonly heartbeat: Heartbeat
   readonly suspects: Suspects
   readonly isDraining: () => boolean
-  /** Limits the drivers of a workflow that are at work. */
+  readonly workerOf: (kind: Kind) => Worker
+  /** Keeps to `perReplica` also while a step that has lost its slot is still ending. */
   readonly permitsOf: (kind: Kind) => Semaphore
   readonly onIdle: (driver: Driver, isIdle: boolean) => void
   readonly onEnd: (kind: Kind, status: Finish['status']) => void
@@ -63,6 +66,8 @@ export class Driver implements Effects {
   isMisplaced = false
   /** Set if it could not even record why it has ended. A new driver would fail in the same way at once. */
   hasFailed = false
+  /** It commits nothing before this time of `performance.now()`. */
+  nextCommitAt = 0
   readonly #context: DriverContext
   readonly #scope: CancelScope
   readonly #journal: Journal
@@ -75,6 +80,9 @@ export class Driver implements Effects {
   #fence: Fence
   /** Starts that the code has gone past. They commit before any other effect, so a crash loses nothing. */
   #deferred: StartOperation[] = []
+  /** A step that the code has gone past, and its commit while that runs. Every other effect waits for it. */
+  #held: HeldStep | undefined
+  #heldCommit: Promise<void> | undefined
   #effect: Promise<unknown> | undefined
   #hasPermit = false
   #runner: StepRunner | undefined
@@ -108,6 +116,10 @@ export class Driver implements Effects {
     return this.#fence
   }
 
+  get hasSlot(): boolean {
+    return slotOf(this.#run) !== undefined
+  }
+
   /** Whether the run was still this replica's at the last commit. */
   get isAssigned(): boolean {
     return isDrivenBy(this.#run, this.#context.replica())
@@ -122,6 +134,8 @@ export class Driver implements Effects {
     })
     await ended
     await this.#effect
+    // If this fails, the next driver runs the step again, as after a crash.
+    await this.#commitHeld()?.catch(() => {})
     this.#endTurn?.()
     this.#releasePermit()
     this.#scope.close()
@@ -186,9 +200,12 @@ export class Driver implements Effects {
   }
 
   async finish(finish: Finish): Promise<never> {
+    const held = this.#scope.cancelled ? undefined : this.#held
+    if (held !== undefined) this.#held = undefined
     return await this.#guard(async () => {
       await this.#closeStrays([])
-      await this.#commitWhenAssigned([finish])
+      if (held === undefined) await this.#commitWhenAssigned([finish])
+      else await this.#commit([held.operation, finish], held.spentRecords)
       return this.#stopAtEnd(finish.status)
     })
   }
@@ -228,7 +245,8 @@ export class Driver implements Effects {
   }
 
   #newRunnerHost(): RunnerHost {
-    const { now, heartbeat, isDraining } = this.#context
+    const { now, heartbeat, isDraining, workerOf } = this.#context
+    const worker = workerOf(this.ref.kind)
     return {
       workflow: this.ref.kind.name,
       key: this.ref.key,
@@ -241,6 +259,10 @@ export class Driver implements Effects {
       untilAssigned: () => this.#untilAssigned(),
       isConfirmed: () => heartbeat.covers(this.#confirmedAt),
       confirm: () => this.#confirm(),
+      mayAttempt: (id) => worker.mayAttempt(this.ref.path, this.#run, id),
+      noteAttempt: () => worker.noteAttempt(this.ref.path, this.#run),
+      requeue: () => this.#requeue(),
+      hold: (step) => this.#hold(step),
       commit: (operations, spentRecords) => this.#commitSteps(operations, [...spentRecords]),
       takeEntry: (id) => this.#journal.take(id),
     }
@@ -249,7 +271,7 @@ export class Driver implements Effects {
   /** Runs an effect. If it fails, the driver ends, and the workflow's code hears nothing. */
   async #guard<T>(work: () => Promise<T>): Promise<T> {
     if (this.#scope.cancelled) return await never()
-    const effect = work()
+    const effect = (this.#commitHeld()?.then(work) ?? work())
       .catch(async (error: unknown) => {
         if (!this.#scope.cancelled) await this.#giveUp(this.#problem ?? `it cannot go on: ${describeError(error)}`)
       })
@@ -262,7 +284,7 @@ export class Driver implements Effects {
     this.#effect = effect
     this.#quietSince = Infinity
     const value = await effect
-    this.#quietSince = performance.now()
+    if (this.#effect === effect) this.#quietSince = performance.now()
     return this.#scope.cancelled ? await never() : (value as T)
   }
 
@@ -293,6 +315,36 @@ export class Driver implements Effects {
     await calls.retrying(this.#scope, async () => await untilCancelled(this.#scope, heartbeat.ensure()))
     const isOwn = await calls.call(this.ref, '$confirm', this.#fence)
     if (!isOwn) this.#stop()
+  }
+
+  async #requeue(): Promise<void> {
+    const isOwn = await this.#context.calls.call(this.ref, '$requeue', this.#fence)
+    if (!isOwn) this.#stop()
+    // A suspect must wait for its turn again.
+    if (isSuspect(this.#run)) this.#stop()
+  }
+
+  /** Keeps a step's success for a turn of the event loop, so that it can share a commit with the run's end. */
+  #hold(step: HeldStep): boolean {
+    if (this.#run.nurseries.length > 0 || this.#scope.cancelled || step.spentRecords.length > MAX_SPENT_RECORDS)
+      return false
+    this.#held = step
+    setImmediate(() => {
+      if (this.#held === step) void this.#guard(async () => {})
+    })
+    return true
+  }
+
+  /** Commits the held step by itself, or waits for that. */
+  #commitHeld(): Promise<void> | undefined {
+    const held = this.#held
+    if (held === undefined) return this.#heldCommit
+    this.#held = undefined
+    this.#heldCommit = this.#commitSteps([held.operation], [...held.spentRecords]).then(() => {
+      this.#journal.take(held.operation.id)
+      this.#heldCommit = undefined
+    })
+    return this.#heldCommit
   }
 
   /** Repeats an operation, with the run's waits in between, until the journal has its end. */
@@ -336,6 +388,8 @@ export class Driver implements Effects {
 
   async #commit(last: Advance['operations'], spentRecords: readonly string[] = []): Promise<void> {
     const { calls, scope, isDraining } = this.#context
+    const gapMs = this.nextCommitAt - performance.now()
+    if (gapMs > 0) await delay(gapMs)
     const operations = [...this.#deferred, ...last]
     const isLeaving = this.isMisplaced || isDraining() || scope.cancelled
     const shown = this.#shown

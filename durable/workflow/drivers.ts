@@ -20,8 +20,6 @@ import type { Finish } from './operation-types.ts'
 import { isDrivenBy, type Run } from './run.ts'
 import { Suspects } from './suspects.ts'
 
-/** Runs of one workflow that are at work in one replica. Others wait in its memory: give a long queue `limits`. @limit Internal */
-const MAX_ACTIVE_RUNS = 10_000
 /** Waiting runs whose functions a replica keeps in memory, and for how long. @limit Internal, with IDLE_RUN_MS */
 const MAX_IDLE_RUNS = 1_000
 const IDLE_RUN_MS = 10_000
@@ -31,6 +29,8 @@ const STEP_POLL_MS = 500
 const POLLED_OWN_RUNS = 250
 /** A run moves to its key's usual replica after this many polls. By then a probe has shown whether that one answers. */
 const MISPLACED_POLLS = 6
+/** It is longer than a caller's first pauses between its attempts. */
+const COMMIT_GAP_MS = 100
 
 export interface DriversOptions {
   readonly runtime: ActorRuntime
@@ -38,6 +38,7 @@ export interface DriversOptions {
   readonly replica: () => ReplicaId
   readonly now: () => number
   readonly heartbeat: Heartbeat
+  readonly workerOf: DriverContext['workerOf']
   /** Whether a key's calls usually come to this replica. If not, it probes the one that they go to. */
   readonly isOwn: (ref: RunRef) => boolean
 }
@@ -55,14 +56,14 @@ export class Drivers {
   readonly #misplacedPolls = new WeakMap<Driver, number>()
   /** By path. */
   readonly #emissions = new Map<string, Emissions>()
-  readonly #permits = new Map<string, Semaphore>()
+  readonly #permits = new WeakMap<Kind, Semaphore>()
   readonly #changed = new Condition()
   readonly #polls: BackgroundTask
   #isPolling = false
   #leaving = 0
 
   constructor(options: DriversOptions) {
-    const { runtime, calls, replica, now, heartbeat } = options
+    const { runtime, calls, replica, now, heartbeat, workerOf } = options
     const { scope, drain } = runtime
     this.#options = options
     this.#log = new RetryLog(scope)
@@ -74,6 +75,7 @@ export class Drivers {
       replica,
       now,
       heartbeat,
+      workerOf,
       suspects: new Suspects(),
       isDraining: () => drain.hasBegun,
       permitsOf: (kind) => this.#permitsOf(kind),
@@ -87,6 +89,12 @@ export class Drivers {
   isActive(path: string): boolean {
     const driver = this.#drivers.get(path)
     return driver !== undefined && !this.#idle.has(driver)
+  }
+
+  /** Leaves a gap before a run's next commit, in which another replica can write its row. */
+  delayCommits(path: string): void {
+    const driver = this.#drivers.get(path)
+    if (driver !== undefined) driver.nextCommitAt = performance.now() + COMMIT_GAP_MS
   }
 
   countActive(workflow: string): number {
@@ -214,7 +222,7 @@ export class Drivers {
     const isOwn = this.#options.isOwn(driver.ref)
     const polls = isOwn ? 0 : (this.#misplacedPolls.get(driver) ?? 0) + 1
     this.#misplacedPolls.set(driver, polls)
-    driver.isMisplaced = polls >= MISPLACED_POLLS
+    driver.isMisplaced = polls >= MISPLACED_POLLS && !driver.hasSlot
     return isOwn ? 'own' : 'misplaced'
   }
 
@@ -229,9 +237,9 @@ export class Drivers {
     return isDrivenBy(run, this.#options.replica())
   }
 
-  #permitsOf({ name }: Kind): Semaphore {
-    const permits = this.#permits.get(name) ?? new Semaphore(MAX_ACTIVE_RUNS, Infinity, Error)
-    this.#permits.set(name, permits)
+  #permitsOf(kind: Kind): Semaphore {
+    const permits = this.#permits.get(kind) ?? new Semaphore(kind.workflow!.perReplica, Infinity, Error)
+    this.#permits.set(kind, permits)
     return permits
   }
 

@@ -5,12 +5,12 @@ import type { Kind } from '../kind/kind.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import { passDeadlines } from './deadlines.ts'
 import type { MessageName, QueueMessages, RunMessages } from './messages.ts'
-import { advance, showLongStep } from './operations.ts'
-import { QueueRow } from './queue-row.ts'
+import { advance, requeue, showLongStep } from './operations.ts'
 import { RunRow } from './run-row.ts'
 import { isOpen } from './run.ts'
 import type { RunHost, WorkflowRow } from './workflow-row.ts'
-import * as queue from './queue.ts'
+import * as queue from './queue/queue-row.ts'
+import * as slots from './queue/slots.ts'
 import * as recovery from './recovery.ts'
 import * as requests from './requests.ts'
 
@@ -37,14 +37,23 @@ const OF_RUNS: Handlers<RunRow, RunMessages> = {
   $leave: recovery.leave,
   $misfit: recovery.misfit,
   $timer: recovery.onTimer,
-  $slot: queue.takeSlot,
+  $requeue: requeue,
+  $take: slots.take,
+  $revoke: slots.revoke,
+  $slot: slots.refuseOldSlot,
 }
 
-const OF_QUEUES: Handlers<QueueRow, QueueMessages> = {
-  $enqueue: queue.enqueue,
+const OF_QUEUES: Handlers<queue.QueueRow, QueueMessages> = {
+  $claimWindow: queue.claimWindow,
+  $storeWindow: queue.storeWindow,
+  $pause: queue.pause,
+  $resume: queue.resume,
+  $fence: queue.fenceTenant,
+  $unfence: queue.unfenceTenant,
   $release: queue.release,
-  $readHead: queue.readHead,
-  $timer: queue.onTimer,
+  $enqueue: queue.reportTenant,
+  $readHead: queue.reportTenant,
+  $timer: queue.reportTenant,
 }
 
 /** A message as it arrives, from a caller or from the store. */
@@ -55,23 +64,22 @@ export interface Message {
 
 /** Runs a message's handler on the row of a run or a queue, and then settles that row. */
 export function applyMessage(kind: Kind, host: RunHost, self: Self<unknown>, message: Message): unknown {
-  if (isQueueKey(self.key)) return handle(new QueueRow(kind, host, self), OF_QUEUES, message, queue.settle)
+  if (isQueueKey(self.key)) return handle(new queue.QueueRow(kind, host, self), OF_QUEUES, message)
   const row = new RunRow(kind, host, self)
   if (isOpen(row.run)) passDeadlines(row.run, row.now)
-  return handle(row, OF_RUNS, message, () => row.settle())
+  return handle(row, OF_RUNS, message)
 }
 
 function handle<Row extends WorkflowRow>(
   row: Row,
   handlers: Partial<Record<MessageName, (row: Row, ...args: never[]) => unknown>>,
   { name, args }: Message,
-  settle: (row: Row) => void,
 ): unknown {
   const handler = handlers[name]
   if (handler === undefined) throw new InvalidArgument('this key is reserved for a queue: use another one')
   if (name === '$timer') row.noteTimerFired()
   const conclude = (result: unknown): unknown => {
-    settle(row)
+    row.settle()
     return result
   }
   const returned = handler(row, ...(args as never[]))

@@ -244,10 +244,15 @@ export class Journal {
       default:
         if (entry.type === 'receive' && !('error' in entry))
           entry.value = this.#takeSignals(entry.signal ?? baseNameOf(entry.id), 1)
-        if (entry.extras !== undefined) restoreExtras(entry.extras, baseNameOf(entry.id))
-        this.operations.set(entry.id, entry)
+        this.operations.set(entry.id, withExtras(entry))
     }
   }
+}
+
+/** Gives the value or error of a decoded entry its getters back. Returns the entry. */
+export function withExtras(entry: OperationEntry): OperationEntry {
+  if (entry.extras !== undefined) restoreExtras(entry.extras, baseNameOf(entry.id))
+  return entry
 }
 
 function pushTo<T>(lists: Map<string, T[]>, name: string, item: T): void {

@@ -3,7 +3,10 @@
 import type { Cancel, Parent, RunRequests, StopMode } from '../kind/run-requests.ts'
 import type { EndedStatus } from '../kind/run-state.ts'
 import type { Advance, Assignment, Fence } from './operation-types.ts'
-import type { LongStep, OpenNursery, QueuedRun } from './run.ts'
+import type { TokenGrant } from './queue/hints.ts'
+import type { Placement } from './queue/placement.ts'
+import type { OldQueue, SpentToken, StoredWindow } from './queue/queue-state.ts'
+import type { LongStep, OpenNursery } from './run.ts'
 
 export interface RunMessages extends RunRequests {
   /** From a caller. Each returns false if it has changed nothing. */
@@ -36,18 +39,32 @@ export interface RunMessages extends RunRequests {
   $check: () => void
   /** From any replica: replaces a driver that is lost. Returns why the run is stuck instead, if it is. */
   $takeOver: (assignment: Assignment) => string | void
-  /** From its queue: grants a slot. */
-  $slot: (queueKey: string, id: string) => void
+  /** From the driver: puts the run back into the queue. Returns false if it is fenced out. */
+  $requeue: (fence: Fence) => boolean
+  /** From the replica that has got a slot for it. */
+  $take: (id: string, grant: TokenGrant, placement?: Placement) => 'taken' | 'gone' | 'unplaced'
+  /** From a dispatcher or a full replica: replaces a request unless it has taken its slot. Returns whether it has done so. */
+  $revoke: (id: string) => boolean
+  /** From a queue of release 0.5.0: grants a slot. */
+  $slot: (tenant: string, id: string) => void
   $timer: () => void
 }
 
 export interface QueueMessages {
-  /** From a run: asks for a slot. */
-  $enqueue: (queued: QueuedRun) => void
-  /** From a run: returns its slot, or takes its request back. */
+  /** From a dispatcher, for the row of the window. */
+  $claimWindow: (epoch: string) => StoredWindow
+  $storeWindow: (window: StoredWindow, page: readonly SpentToken[] | undefined) => boolean
+  /** From any replica, for the row of the pauses. */
+  $pause: (tenant: string | undefined) => void
+  $resume: (tenant: string | undefined) => void
+  /** From a dispatcher, for a tenant's row. */
+  $fence: (id: string) => OldQueue | undefined
+  $unfence: (id: string) => void
+  /** From an erase, or from a run that release 0.5.0 has queued: returns a slot, or takes a request back. */
   $release: (id: string) => void
-  /** From the queue itself: reads the next runs that wait. */
-  $readHead: () => Promise<void>
+  /** From release 0.5.0, for a tenant's row. */
+  $enqueue: () => void
+  $readHead: () => void
   $timer: () => void
 }
 
@@ -71,7 +88,16 @@ export const MESSAGE_NAMES = [
   '$leave',
   '$misfit',
   '$timer',
+  '$requeue',
+  '$take',
+  '$revoke',
   '$slot',
+  '$claimWindow',
+  '$storeWindow',
+  '$pause',
+  '$resume',
+  '$fence',
+  '$unfence',
   '$enqueue',
   '$release',
   '$readHead',

@@ -9,6 +9,7 @@ import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from './deadlines.ts'
 import type { OperationEntry } from './journal.ts'
 import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from './operation-types.ts'
+import { needsToken } from './queue/slot-request.ts'
 import { restartRun } from './restart.ts'
 import type { RunRow } from './run-row.ts'
 import {
@@ -57,7 +58,17 @@ export function advance(row: RunRow, fence: Fence, given: Advance): boolean {
   if (shown !== undefined) row.show(shown)
   if (!isBusy) slowCaughtCancels(row, operations.at(-1))
   if (row.run.status !== 'running') run.misfits = []
-  else if (isLeaving && !isBusy) row.drive(true)
+  else if (isLeaving && !isBusy) row.wake(true)
+  else if (run.checkAt === Infinity) row.checkLater()
+  return true
+}
+
+/** Puts a run back into the queue before a step, which lacks a slot or a token, or is paused. Returns false if it is fenced out. */
+export function requeue(row: RunRow, fence: Fence): boolean {
+  const run = drivenRun(row, fence)
+  if (run === undefined) return false
+  if (needsToken(run)) run.isCounted = false
+  row.enqueue()
   return true
 }
 
@@ -65,6 +76,7 @@ export function showLongStep(row: RunRow, fence: Fence, step: LongStep, shown: U
   const run = drivenRun(row, fence)
   if (run === undefined) return false
   run.longStep = step
+  if (run.checkAt === Infinity) row.checkLater()
   if (shown !== undefined) row.show(shown)
   return true
 }
@@ -144,6 +156,8 @@ function timeOutAround(run: Run, { scopes }: Operation): void {
 function endAttempt(row: RunRow, operation: StepOperation, result: StepResult): void {
   const { run } = row
   const { id, scopes } = operation
+  if ('entry' in result && !result.hasFailed) delete run.isCounted
+  else run.isCounted = true
   if ('entry' in result) {
     row.append(result.entry)
     noteEnd(run, operation)
@@ -226,6 +240,7 @@ function startChild(row: RunRow, operation: StartOperation): void {
   row.send(workflow, treePrefix(kind.name, self.key) + id, '$begin', args, { user: run.user, trace: run.trace, parent })
   nursery.started = countEnded(nursery) + nursery.open + 1
   nursery.open += 1
+  delete run.isCounted
   if (!run.workflows.includes(workflow)) run.workflows.push(workflow)
   record(row, operation, { workflow })
 }

@@ -1,11 +1,11 @@
 // Finds another driver for a run whose own is gone, silent, stopping, or has code that does not fit.
 import { DRIVER_SILENCE_MS } from '../routing/liveness.ts'
-import type { ReplicaId } from '../routing/replica-id.ts'
+import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 import type { Assignment, Fence } from './operation-types.ts'
 import { drivenRun } from './operations.ts'
 import { retryStuck } from './requests.ts'
 import { DOUBT_CHECK_MS, type RunRow, STUCK_RETRY_MS } from './run-row.ts'
-import { driverOf, isDrivenBy, isOpen, type Run, type RunningRun } from './run.ts'
+import { isDrivenBy, isOpen, type Run, type RunningRun } from './run.ts'
 import { isSuspect, STUCK_AFTER_CRASHES } from './suspects.ts'
 
 /** The replicas that a run remembers not to fit. */
@@ -31,20 +31,22 @@ export function check(row: RunRow): void {
 export function leave(row: RunRow, fence: Fence): void {
   if (drivenRun(row, fence) === undefined) return
   row.run.stops += 1
-  row.drive()
+  row.wake()
   row.doubtDriver()
 }
 
 /** Passes a run to the next replica. If none is left, the run is stuck, and this returns true. */
 export function misfit(row: RunRow, fence: Fence, problem: string): boolean {
-  const { run } = row
+  const { run, host, kind, self } = row
   // The code can make a mistake after the run has begun to wait.
   const isWaiting = run.status === 'waiting' && run.id === fence.id && run.progress === fence.progress
   if (!isWaiting && drivenRun(row, fence) === undefined) return false
-  run.misfits = [...run.misfits, row.host.replica].slice(-MAX_MISFITS)
-  if (!isWaiting) row.drive()
+  // A dispatcher sends a run back to a misfit only if it has no other replica.
+  const isRepeat = run.misfits.some((replica) => isSameReplica(replica, host.replica))
+  if (!isRepeat) run.misfits = [...run.misfits, host.replica].slice(-MAX_MISFITS)
+  if (isWaiting || isRepeat || !host.chooseDriver(kind, self.key, run, false)) row.markStuck(problem, STUCK_RETRY_MS)
+  else row.wake()
   row.doubtDriver()
-  if (driverOf(run) === undefined) row.markStuck(problem, STUCK_RETRY_MS)
   return run.status === 'stuck'
 }
 
@@ -63,9 +65,9 @@ export function takeOver(row: RunRow, seen: Assignment): string | void {
   const isUnchanged = run.id === seen.id && run.progress === seen.progress && run.wakes === seen.wakes
   if (!isUnchanged || !isDrivenBy(run, seen.driver)) return
   // A suspect that was still waiting for its turn cannot have caused it.
-  if (isSuspect(run) && run.isBeingTried !== true) return row.drive()
+  if (isSuspect(run) && run.isBeingTried !== true) return row.wake()
   run.crashes += 1
-  if (run.crashes < STUCK_AFTER_CRASHES) return row.drive()
+  if (run.crashes < STUCK_AFTER_CRASHES) return row.wake()
   run.misfits = []
   const problem = `its replica has ended or fallen silent ${run.crashes} times in a row, which its next step may cause: correct that step and use 'greenroom runs retry', or cancel the run`
   row.markStuck(problem, STUCK_RETRY_MS)
@@ -78,7 +80,10 @@ export function assignmentOf({ id, progress, wakes }: Run, driver: ReplicaId): A
 
 function checkDriver(row: RunRow, run: RunningRun): void {
   const { host, kind, self } = row
-  if (run.driver === undefined || host.isTooOld(kind, run.driver, run)) return row.drive()
+  if (run.driver === undefined || host.isTooOld(kind, run.driver, run)) return row.wake()
+  // Another replica has handed the run over, without knowing this one's limits or room.
+  const isHandedOver = isDrivenBy(run, host.replica) && run.slot === undefined && !host.isActive(row.path)
+  if (isHandedOver && !row.queue.worker.admit(row.path)) return row.enqueue()
   const silentMs = host.silenceOf(kind, run.driver)
   if (silentMs >= DRIVER_SILENCE_MS) host.takeOverIfLost(kind, self.key, assignmentOf(run, run.driver))
   // The commit reminds the driver's replica, which may have missed the first one.

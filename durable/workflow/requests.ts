@@ -1,12 +1,10 @@
 // What callers, parents, children and operators ask of a run. Sends have no order, so each function also expects the others
 // to come first.
-import { hash } from 'node:crypto'
 import { aboutRequest } from '../../node/errors/error-source.ts'
-import { Cancelled, GreenroomError, InvalidArgument, LimitExceeded } from '../../node/errors/errors.ts'
-import { showGiven } from '../../node/input/read-options.ts'
+import { Cancelled, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { checkName, checkRootKey, childNameOf, QUEUE_PREFIX, treePrefix } from '../kind/run-names.ts'
+import { checkName, checkRootKey, childNameOf, treePrefix } from '../kind/run-names.ts'
 import type { Cancel, Origin, Parent, StopMode } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
@@ -16,6 +14,7 @@ import { noteEndInTime } from './deadlines.ts'
 import { logForUsers } from './for-users.ts'
 import { type ChildEntry, encodeValue, readEntries } from './journal.ts'
 import { checkJournalRoom } from './operations.ts'
+import { place, type Placement, placementOf } from './queue/placement.ts'
 import type { RunRow } from './run-row.ts'
 import { awaitedNames, isOpen, nurseryOf, type OpenNursery, type Outcome, type Run, waitsOf } from './run.ts'
 
@@ -31,9 +30,9 @@ const TOLD_AT_ONCE = 2_000
 export function start(row: RunRow, ...args: unknown[]): boolean {
   checkRootKey(row.self.key)
   if (row.run.status !== 'new') return false
-  const tenant = tenantOf(row, args)
+  const placement = placementOf(row.kind, args)
   open(row, { user: row.self.user, trace: currentTracing()?.trace })
-  storeArguments(row, args, tenant)
+  storeArguments(row, args, placement)
   admit(row)
   return true
 }
@@ -45,7 +44,7 @@ export function begin(row: RunRow, args: readonly unknown[], origin: Origin): vo
   if (row.run.status !== 'new') return
   open(row, origin)
   try {
-    storeArguments(row, args, tenantOf(row, args))
+    storeArguments(row, args, placementOf(row.kind, args))
   } catch (error) {
     logForUsers(row.kind, row.self.key, error)
     return row.end('failed', encodeValue({ error }, 'an error'))
@@ -173,6 +172,7 @@ function repeatFailedStep(row: RunRow, id: string): undefined {
   const { run } = row
   row.append({ type: 'retry', id })
   run.failedStep = undefined
+  run.isCounted = false
   run.progress += 1
   row.wake()
 }
@@ -190,12 +190,12 @@ function open(row: RunRow, { user, trace, parent }: Origin): void {
   run.parent = parent
 }
 
-/** Stores the arguments and the tenant, unless a cancel has come first. @throws InvalidArgument, LimitExceeded */
-function storeArguments(row: RunRow, args: readonly unknown[], tenant: string | undefined): void {
+/** Stores the arguments and the placement, unless a cancel has come first. @throws InvalidArgument, LimitExceeded */
+function storeArguments(row: RunRow, args: readonly unknown[], placement: Placement): void {
   const { run } = row
   if (run.cancel !== undefined) return
   row.appendArguments(args)
-  run.tenant = tenant
+  if (row.definition.limits !== undefined) place(run, row.kind, placement)
 }
 
 /** Lets a new run go on, or ends it if a cancel has come first. */
@@ -224,15 +224,6 @@ function adopt(row: RunRow, parent: Parent): boolean {
 
 function keepForStart(row: RunRow): void {
   row.run.checkAt = row.now + Math.max(row.definition.keepMs, EARLY_KEEP_MS)
-}
-
-/** The key of the queue for these arguments. It is a hash, so that it keeps no name after an erase. */
-function tenantOf({ definition: { limits }, kind }: RunRow, args: readonly unknown[]): string | undefined {
-  if (limits === undefined) return undefined
-  const tenant: unknown = limits.by === undefined ? '' : limits.by(...args)
-  if (typeof tenant !== 'string' && typeof tenant !== 'number')
-    throw new InvalidArgument(`limits.by of '${kind.name}' must return a string or a number, got ${showGiven(tenant)}`)
-  return QUEUE_PREFIX + hash('sha256', String(tenant), 'base64url').slice(0, 22)
 }
 
 function checkSignalName(name: unknown): string {

@@ -27,6 +27,7 @@ export function restartRun(row: RunRow, restart: Restart): void {
   run.shape = 0
   run.wait = undefined
   run.failedStep = undefined
+  run.isCounted = false
   delete run.retries
   delete run.shown
   row.requireVersion()

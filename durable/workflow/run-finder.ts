@@ -3,16 +3,18 @@ import { readQuery } from '../fields/read-query.ts'
 import { canQuery, type FieldUpkeep } from '../fields/upkeep.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
 import type { EntityQuery } from '../kind/query-types.ts'
-import { splitPath } from '../store/format.ts'
+import { pathOf, splitPath, STORE_PAGE } from '../store/format.ts'
+import { compareRows, isSelected, type Position } from '../store/match-rows.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { decodeRun } from './local-calls.ts'
-import type { Run } from './run.ts'
+import type { QueuedRun } from './queue/slot-request.ts'
+import type { Run, RunningRun } from './run.ts'
 
 const PAGE_RUNS = 200
 
-export interface FoundRun {
+export interface FoundRun<Found = Run> {
   readonly key: string
-  readonly run: Run
+  readonly run: Found
 }
 
 /** Finds the rows of runs by their fields. */
@@ -35,14 +37,25 @@ export class RunFinder {
     return canQuery(this.#store)
   }
 
+  /** Yields the queued runs of a range of groups, in order. @throws StoreFailed */
+  queued(kind: Kind, group: { gte: string; lt: string }, pageRuns: number): AsyncGenerator<FoundRun<QueuedRun>, void> {
+    const query = { where: { group }, orderBy: { group: 'asc', ticket: 'asc' } } as const
+    return this.#findInAnyStore(kind, query, Math.min(pageRuns, PAGE_RUNS))
+  }
+
   /** @throws StoreFailed */
-  async *find(kind: Kind, options: EntityQuery): AsyncGenerator<FoundRun, void> {
+  running(kind: Kind): AsyncGenerator<FoundRun<RunningRun>, void> {
+    return this.#findInAnyStore(kind, { where: { status: 'running' }, orderBy: { startedAt: 'asc' } }, PAGE_RUNS)
+  }
+
+  /** @throws StoreFailed */
+  async *find(kind: Kind, options: EntityQuery, pageRuns: number = PAGE_RUNS): AsyncGenerator<FoundRun, void> {
     const finder = new Finder(kind, this.#store, this.#upkeeps.get(kind.name))
     let query = readQuery(kind.name, options)
     let left = options.limit ?? Infinity
     try {
       while (left > 0) {
-        const { rows, isLast } = await finder.page(query, Math.min(left, PAGE_RUNS))
+        const { rows, isLast } = await finder.page(query, Math.min(left, pageRuns))
         for (const { path, state } of rows) yield { key: splitPath(path).key, run: decodeRun(state) }
         left = isLast ? 0 : left - rows.length
         query = { ...query, after: rows.at(-1) }
@@ -50,5 +63,23 @@ export class RunFinder {
     } catch (error) {
       throw error instanceof QueryRefused ? new StoreFailed(error.message, { cause: error }) : error
     }
+  }
+
+  #findInAnyStore<Found>(kind: Kind, options: EntityQuery, pageRuns: number): AsyncGenerator<FoundRun<Found>, void> {
+    const found = this.canFind ? this.find(kind, options, pageRuns) : this.#findByListing(kind, options)
+    return found as AsyncGenerator<FoundRun<Found>, void>
+  }
+
+  /** Reads all rows of the workflow, for a store that cannot query. */
+  async *#findByListing(kind: Kind, options: EntityQuery): AsyncGenerator<FoundRun, void> {
+    const query = readQuery(kind.name, options)
+    const { fields } = this.#upkeeps.get(kind.name)!
+    const matches: (FoundRun & Position)[] = []
+    for await (const found of this.find(kind, {}, STORE_PAGE)) {
+      const path = pathOf(kind.name, found.key)
+      const row = { ...found, path, values: fields.valuesOf(path, found.run) }
+      if (isSelected(query, row)) matches.push(row)
+    }
+    yield* matches.toSorted((a, b) => compareRows(query.order, a, b))
   }
 }

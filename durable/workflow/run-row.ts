@@ -2,25 +2,15 @@
 import { Cancelled } from '../../node/errors/errors.ts'
 import type { Cancel } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
-import { isSameReplica } from '../routing/replica-id.ts'
-import { TIMER_PREFIX } from '../store/format.ts'
+import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 import { Transaction } from '../transaction/transaction.ts'
 import { newId } from '../transaction/turn.ts'
 import { cancelOfChildren } from './cancels.ts'
 import { deadlineOf, isReady, passDeadlines } from './deadlines.ts'
 import { append, encodeValue, type Entry, MAX_RUN_VALUE_BYTES } from './journal.ts'
-import {
-  asRun,
-  driverOf,
-  isOpen,
-  type OpenNursery,
-  type Phase,
-  type QueuedRun,
-  type Run,
-  RUN_VERSION,
-  slotOf,
-  type Wait,
-} from './run.ts'
+import { place, type Placement, SHARED_PLACEMENT } from './queue/placement.ts'
+import { type QueuedRun, requestOf } from './queue/slot-request.ts'
+import { asRun, driverOf, isOpen, type OpenNursery, type Phase, type Run, slotOf, type Wait } from './run.ts'
 import { checkTransition, moveTo } from './transitions.ts'
 import { WorkflowRow } from './workflow-row.ts'
 
@@ -69,11 +59,6 @@ export class RunRow extends WorkflowRow {
     run.tail = []
   }
 
-  /** @param name the stored name of a page, or of a call's record */
-  deletePage(name: string): void {
-    this.self.clearTimer(name.slice(TIMER_PREFIX.length))
-  }
-
   /** Deletes the row's timer too, which {@link settle} sets again. */
   deleteAllPages(): void {
     const { run, self } = this
@@ -88,31 +73,32 @@ export class RunRow extends WorkflowRow {
     this.requireVersion()
   }
 
-  /** Keeps replicas of release 0.5.0 from this row for good. */
-  requireVersion(): void {
-    this.run.version = RUN_VERSION
-  }
-
-  /** Makes the run go on, as soon as it has a slot. */
-  wake(): void {
-    const { run } = this
-    if (run.tenant === undefined || this.definition.limits === undefined) return this.drive()
-    const slot = newId()
-    moveTo(run, { status: 'queued', tenant: run.tenant, slot })
-    run.checkAt = Infinity
-    const queued: QueuedRun = [this.self.key, slot, run.ticket, run.begunAt === undefined]
-    this.send(this.kind.name, run.tenant, '$enqueue', queued)
-  }
-
-  /** Gives the run to a replica. Without one, it stays `running`, and the next check looks again. */
-  drive(prefersOwner = false): void {
-    const { run, now } = this
-    const driver = this.host.chooseDriver(this.kind, this.self.key, run, prefersOwner)
-    moveTo(run, { status: 'running', driver })
-    run.begunAt ??= now
-    run.wokenAt = now
-    delete run.isBeingTried
+  /** Makes the run go on at a replica with room, as soon as its limits allow. It first returns any slot that it holds. */
+  wake(prefersOwner = false): void {
+    if (!this.queue.worker.admit(this.path)) return this.enqueue()
+    this.#releaseSlot()
+    // Without a replica it stays `running`, and the next check looks again.
+    this.#drive(this.host.chooseDriver(this.kind, this.self.key, this.run, prefersOwner))
     this.checkLater()
+  }
+
+  /** Asks the dispatcher for a slot, in place of any that the run holds or waits for. */
+  enqueue(placement?: Placement): void {
+    const { run, kind, queue, self } = this
+    this.#releaseSlot()
+    if (placement !== undefined) place(run, kind, placement)
+    if (run.status !== 'queued') run.wokenAt = this.now
+    moveTo(run, { status: 'queued', tenant: run.tenant ?? SHARED_PLACEMENT.tenant, slot: newId() })
+    run.isDispatched = true
+    run.checkAt = Infinity
+    const request = requestOf(self.key, run as QueuedRun)
+    this.afterCommit(() => queue.report(['queued', request]))
+  }
+
+  /** Gives a queued run to this replica. The dispatcher checks its driver at first, which spares a short job a timer. */
+  takeSlot(): void {
+    this.#drive(this.host.replica)
+    this.run.isDispatched = true
   }
 
   /** Plans the next check of the driver. */
@@ -182,10 +168,28 @@ export class RunRow extends WorkflowRow {
   /** Takes the run from its driver, and returns its slot in the same commit. */
   #halt(next: Exclude<Phase, { status: 'new' | 'queued' | 'running' }>, checkAt: number): void {
     const { run } = this
-    const slot = slotOf(run)
-    if (slot !== undefined) this.send(this.kind.name, run.tenant!, '$release', slot)
+    this.#releaseSlot()
     moveTo(run, next)
     run.checkAt = checkAt
+  }
+
+  #drive(driver: ReplicaId | undefined): void {
+    const { run, now } = this
+    moveTo(run, { status: 'running', driver })
+    run.begunAt ??= now
+    run.wokenAt = now
+    delete run.isBeingTried
+  }
+
+  /** Reports that the run's slot or request ends with this commit. The next transition removes it from the row. */
+  #releaseSlot(): void {
+    const { run, queue, path } = this
+    const slot = slotOf(run)
+    if (slot === undefined) return
+    if (run.isDispatched !== true) this.send(this.kind.name, run.tenant!, '$release', slot)
+    run.isDispatched = false
+    if (run.status === 'queued') this.afterCommit(() => queue.report(['free', slot, true]))
+    else this.afterCommit(() => queue.worker.noteReleased(path, slot, run))
   }
 
   #passCancelOn(nursery: OpenNursery): void {

@@ -2,7 +2,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { baseNameOf } from '../kind/run-names.ts'
-import type { Cancel, Parent } from '../kind/run-requests.ts'
+import type { Cancel, Parent, StartOrder } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 
@@ -68,9 +68,6 @@ export interface Wait {
   }
 }
 
-/** A run that waits for a slot. `id` names this one request. */
-export type QueuedRun = readonly [key: string, id: string, ticket: number, isNew: boolean]
-
 /** A step that is running, once it has taken a while. A write at the start of each step would double its cost. */
 export interface LongStep {
   readonly id: string
@@ -82,7 +79,7 @@ export interface LongStep {
 export type Phase =
   /** The row is missing, or has only the signals and the cancel that have come before the start. */
   | { readonly status: 'new' }
-  /** `slot` is the id of its request to its tenant's queue. */
+  /** `slot` is the id of its request for a slot. */
   | { readonly status: 'queued'; readonly tenant: string; readonly slot: string }
   | {
       readonly status: 'running'
@@ -112,8 +109,21 @@ interface Identity {
   user?: string | undefined
   trace?: string | undefined
   parent?: Parent | undefined
-  /** The key of its tenant's queue, if the workflow has limits. */
+}
+
+/** Its place in its workflow's queue. */
+interface Queueing {
+  /** The key of its tenant, once it has been queued. */
   tenant?: string | undefined
+  priority?: number
+  /** The `placementCode` of the code that has computed those two. */
+  placedBy?: string | undefined
+  /** Replaces `ticket` in the queue. */
+  order?: StartOrder
+  /** Set while its request or slot is with a dispatcher, and not with a queue of release 0.5.0. */
+  isDispatched?: boolean
+  /** Whether the rates have counted it. If unset, they have once it has finished a step or started a child. */
+  isCounted?: boolean
 }
 
 /** What the row knows of the journal, so that a commit need not read it. */
@@ -163,7 +173,7 @@ interface Supervision {
   progress: number
   /** Counts requests to the driver's replica, so that each changes the row. */
   wakes: number
-  /** When it first and last began to run. */
+  /** When it first began to run, and when it last did or was queued. */
   begunAt?: number | undefined
   wokenAt: number
   /** When its driver is checked, a stuck run is tried again, or the row is deleted. */
@@ -180,7 +190,7 @@ interface Supervision {
 }
 
 /** A run's row. It is stored as one flat object. */
-export type Run = Phase & Identity & JournalSummary & Position & Supervision
+export type Run = Phase & Identity & Queueing & JournalSummary & Position & Supervision
 
 export type RunningRun = Extract<Run, { status: 'running' }>
 
@@ -224,6 +234,11 @@ export function asRun(state: unknown): Run {
   throw new InvalidArgument(
     "this key holds an entity's state, and not a run: give the workflow another name than the kind",
   )
+}
+
+/** A replica of release 0.5.0 refuses a row whose version is not 0. */
+export function versionOf({ version, isDispatched }: Run): number {
+  return isDispatched === true ? RUN_VERSION : (version ?? 0)
 }
 
 export function isOpen(run: Run): boolean {

@@ -10,14 +10,14 @@ import type { Watches } from '../feed/watches.ts'
 import type { FieldUpkeep } from '../fields/upkeep.ts'
 import type { Self } from '../kind/entity-types.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
-import type { Reply } from '../kind/protocol.ts'
+import type { Refusal, Reply } from '../kind/protocol.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import type { RunStatus } from '../kind/run-state.ts'
 import type { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { isSameReplica, ownReplicaId, type ReplicaId } from '../routing/replica-id.ts'
 import { splitPath } from '../store/format.ts'
-import { RetryLog } from '../store/retry-log.ts'
+import { RetryLog, storeTask } from '../store/retry-log.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
 import type { Owners } from '../timers/owners.ts'
 import type { Calls } from '../transaction/calls.ts'
@@ -28,12 +28,19 @@ import { applyMessage, type Message } from './functions.ts'
 import type { LoadTimer } from './journal.ts'
 import { decodeRun, LocalCalls, refOf, type RunRef } from './local-calls.ts'
 import type { Assignment } from './operation-types.ts'
+import { readQueueNews } from './queue/hints.ts'
+import { localReceivers } from './queue/queue-peers.ts'
+import { Queue } from './queue/queue.ts'
+import type { Worker } from './queue/worker.ts'
 import { RunFinder } from './run-finder.ts'
 import { RunStats } from './run-stats.ts'
-import { driverOf, type QueuedRun, type Run } from './run.ts'
+import { driverOf, isDrivenBy, isRun, type Run, slotOf } from './run.ts'
 import { Sweeper } from './sweeper.ts'
 import { TRIAL_VARIABLE } from './trial-variable.ts'
 import type { RunHost } from './workflow-row.ts'
+
+/** How often a replica reads the pauses, in case it has missed a hint. @limit Internal */
+const QUEUE_POLL_MS = 2_000
 
 export interface RunsOptions {
   readonly runtime: ActorRuntime
@@ -58,29 +65,46 @@ export class Runs implements RunHost {
   readonly #options: RunsOptions
   readonly #log: RetryLog
   readonly #sweeper: Sweeper
+  /** By workflow. */
+  readonly #queues = new Map<string, Queue>()
 
   constructor(options: RunsOptions) {
     const { runtime, store, upkeeps, owners, liveness, now } = options
     const { heartbeat } = liveness
     const isOwn = (ref: RunRef): boolean => this.#isOwn(ref)
+    const workerOf = (kind: Kind): Worker => this.queueOf(kind).worker
     this.#options = options
     this.#log = new RetryLog(runtime.scope)
     this.calls = new LocalCalls(runtime.scope, options.calls, store)
     this.loadTimer = this.calls.loadTimer
     this.finder = new RunFinder(store, upkeeps)
-    this.drivers = new Drivers({ runtime, calls: this.calls, replica: () => this.replica, now, isOwn, heartbeat })
+    this.drivers = new Drivers({
+      runtime,
+      calls: this.calls,
+      replica: () => this.replica,
+      now,
+      isOwn,
+      heartbeat,
+      workerOf,
+    })
     this.stats = new RunStats(this.finder, this.drivers, (ref) => owners.isOwn(ref))
     const { calls, finder, drivers } = this
     const workflows = [...upkeeps.keys()]
     this.#sweeper = new Sweeper({ runtime, liveness, owners, host: this, calls, finder, drivers, workflows })
+    for (const workflow of workflows) {
+      const replicas = options.directory.replicasOf(workflow)
+      this.#queues.set(workflow, new Queue({ runtime, workflow, replicas, store, calls, finder, heartbeat, drivers }))
+    }
   }
 
   get replica(): ReplicaId {
     return ownReplicaId(this.#options.runtime)
   }
 
-  /** In a release that starts on trial, checks that the open runs fit its code. @throws GreenroomError `RUNS_DO_NOT_FIT` */
-  async checkOnTrial(): Promise<void> {
+  /** Reads the pauses. In a release that starts on trial, it checks that the open runs fit. @throws GreenroomError `RUNS_DO_NOT_FIT` */
+  async open(): Promise<void> {
+    // After a failure, runs are queued until a poll has read them.
+    await Promise.allSettled(this.#queues.values().map(async ({ pauses }) => await pauses.read()))
     if (!(Date.now() < Number(readEnv(TRIAL_VARIABLE)))) return
     const { checkOpenRuns } = await import('./trial.ts')
     await checkOpenRuns(this)
@@ -90,6 +114,10 @@ export class Runs implements RunHost {
   start(): void {
     const { runtime, directory, liveness, upkeeps } = this.#options
     const workflows = [...upkeeps.keys()]
+    const { scope, self } = runtime
+    localReceivers.set(self.id, async (peer, news) => await scope.run(async () => await this.takeHints(peer, news)))
+    scope.onCancel(() => localReceivers.delete(self.id))
+    storeTask(scope, 'polling the queues', QUEUE_POLL_MS, () => this.#pollQueues()).wake()
     this.#sweeper.start()
     abortStepsWhenCutOff({ runtime, directory, liveness, drivers: this.drivers, workflows })
   }
@@ -100,15 +128,27 @@ export class Runs implements RunHost {
   }
 
   /** Starts or informs the driver of a row that this replica has changed. Returns the run's status, if it is one. */
-  noteCommit({ path, state }: StoreWrite, sentAt: number): RunStatus | undefined {
+  noteCommit({ path, state }: StoreWrite, sentAt: number, decoded: unknown): RunStatus | undefined {
     const ref = this.#refOf(path)
     if (ref === undefined) return undefined
-    const run = decodeRun(state)
+    const run = isRun(decoded) ? decoded : decodeRun(state)
+    this.queueOf(ref.kind).worker.noteCommit(path, slotOf(run) === undefined && isDrivenBy(run, this.replica))
     this.drivers.noteCommit(ref, run, sentAt)
     const driver = driverOf(run)
     if (driver !== undefined && driver.peerId !== this.#options.runtime.self.id)
       this.#options.notices.tellReplica(path, driver.peerId)
     return run.status
+  }
+
+  /** Takes a write that the store has refused, or may have applied without an answer. */
+  noteRefusal({ path, base }: StoreWrite, { code }: Refusal): void {
+    const ref = this.#refOf(path)
+    if (ref === undefined) return
+    const queue = this.queueOf(ref.kind)
+    queue.worker.forgetIfInactive(path)
+    if (code !== 'STALE') queue.noteLoss()
+    else if (base !== 0 && !this.isActive(path))
+      this.#askDriverToYield(ref).catch((error: unknown) => this.#log.note('reading a run', error))
   }
 
   /** Takes the notice that a row was changed elsewhere. */
@@ -158,9 +198,31 @@ export class Runs implements RunHost {
       .catch((error: unknown) => this.#log.note('taking over a run', error))
   }
 
-  async *queued(kind: Kind, queue: string): AsyncGenerator<QueuedRun> {
-    for await (const { key, run } of this.finder.find(kind, { where: { group: queue }, orderBy: { ticket: 'asc' } }))
-      if (run.status === 'queued') yield [key, run.slot, run.ticket, run.begunAt === undefined]
+  isActive(path: string): boolean {
+    return this.drivers.isActive(path)
+  }
+
+  queueOf({ name }: Kind): Queue {
+    return this.#queues.get(name)!
+  }
+
+  /** Serves `entityQueue`. @throws StoreFailed, InvalidArgument */
+  async takeHints(peer: string, sent: unknown): Promise<void> {
+    const news = readQueueNews(sent)
+    await this.#queues.get(news.workflow)?.receive(peer, news)
+  }
+
+  /** A run with a slot stays at its replica. Its commits, step after step, could keep a cancel from ever committing here. */
+  async #askDriverToYield({ kind, key, path }: RunRef): Promise<void> {
+    const run = await this.calls.load(path)
+    const driver = driverOf(run)
+    if (driver !== undefined && slotOf(run) !== undefined) this.queueOf(kind).askToYield(key, driver.peerId)
+  }
+
+  /** The reads of all workflows share one request. */
+  async #pollQueues(): Promise<number> {
+    await Promise.all(this.#queues.values().map(async (queue) => await queue.poll()))
+    return QUEUE_POLL_MS
   }
 
   #isOwn({ kind, key }: RunRef): boolean {

@@ -3,6 +3,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import type { FieldValue } from '../kind/query-types.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import { hasEnded, type RunState } from '../kind/run-state.ts'
+import { groupOfQueued, ticketOf } from './queue/slot-request.ts'
 import { asRun, countEnded, isOpen, isRun, newRun, nurseryOf, type Outcome, type Run, type Wait } from './run.ts'
 
 export const RUN_INDEXES = [
@@ -14,12 +15,18 @@ export const RUN_INDEXES = [
 export function fieldsOf(state: unknown): Record<string, FieldValue> {
   const run = isRun(state) ? state : newRun()
   const { status, ticket, user = null } = run
-  return { status, startedAt: status === 'new' ? null : startedAt(ticket), user, group: groupOf(run), ticket }
+  return {
+    status,
+    startedAt: status === 'new' ? null : startedAt(ticket),
+    user,
+    group: groupOf(run),
+    ticket: ticketOf(run),
+  }
 }
 
 /** The queue of a queued run, or the shape of a waiting one. No run is both, so they share an index. */
 function groupOf(run: Run): string | null {
-  if (run.status === 'queued') return run.tenant
+  if (run.status === 'queued') return groupOfQueued(run)
   return run.status === 'waiting' ? `shape ${run.shape} ${baseNameOf(run.wait.id)}` : null
 }
 

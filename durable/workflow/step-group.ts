@@ -23,6 +23,8 @@ export class StepGroup {
   isAbandoned = false
   /** Set a turn of the event loop after it has begun to run. A step that joins then has waited for a timer or for I/O. */
   isUnderWay = false
+  /** Set after a group of several. Its answers must then take a turn of the event loop, as they do in a replay. */
+  followsBranches = false
   /** Both by `performance.now()`. */
   readonly #firstAt = performance.now()
   #lastAt = 0

@@ -2,7 +2,8 @@
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { startTimer } from '../../node/scopes/clock.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
-import type { OperationEntry } from './journal.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { type OperationEntry, withExtras } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
 import { mayBegin } from './operations.ts'
 import { type Run, waitsOf } from './run.ts'
@@ -15,6 +16,13 @@ const MAX_STEPS_AT_ONCE = 100
 const MAX_OPEN_STEPS = 500
 /** A commit ends with the result that passes this size. */
 const MAX_COMMIT_BYTES = 4 * 1024 * 1024
+/** A larger result is committed at once, because a held one may be decoded twice. */
+const MAX_HELD_BYTES = 1_000
+
+export interface HeldStep {
+  readonly operation: StepOperation
+  readonly spentRecords: readonly string[]
+}
 
 /** What a group needs of its driver. Each promise rejects if the run cannot go on here. */
 export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
@@ -25,6 +33,12 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
   /** Whether the store has lately confirmed that the run is this replica's. */
   readonly isConfirmed: () => boolean
   readonly confirm: () => Promise<void>
+  /** Whether the workflow's limits and pauses let a step begin now. */
+  readonly mayAttempt: (id: string) => boolean
+  readonly noteAttempt: () => void
+  readonly requeue: () => Promise<void>
+  /** Returns true if the driver will commit a step's success, and the code may go on meanwhile. */
+  readonly hold: (step: HeldStep) => boolean
   /** Commits, and reads what is new in the journal. @param spentRecords those of the calls of steps that have succeeded */
   readonly commit: (operations: readonly StepOperation[], spentRecords: readonly string[]) => Promise<void>
   readonly takeEntry: (id: string) => OperationEntry | undefined
@@ -47,6 +61,9 @@ export class StepRunner {
   /** Those of them that need an attempt, now or later. */
   #waiting: Member[] = []
   readonly #reports: Report[] = []
+  /** Set if the run must go back to its queue, once the running attempts have ended. */
+  #isLimited = false
+  #hasHeld = false
   #fault: { readonly error: unknown } | undefined
 
   constructor(group: StepGroup, host: RunnerHost) {
@@ -67,6 +84,8 @@ export class StepRunner {
         if (this.#reports.length === 0 && this.attempts.size > 0) await this.#untilNews()
         if (this.#fault !== undefined) throw this.#fault.error
         if (this.#reports.length > 0) await this.#commitReports()
+        // A step that joins now must wait for the commit of a held one, and so gets another runner.
+        if (this.#hasHeld) return
       }
     } catch (error) {
       this.abort()
@@ -83,7 +102,7 @@ export class StepRunner {
   #wantsAttempts(): boolean {
     const { scope, isDraining } = this.#host
     if (scope.cancelled || this.#group.isAbandoned) return false
-    if (isDraining() && this.isBusy) return false
+    if ((isDraining() || this.#isLimited) && this.isBusy) return false
     return this.#waiting.length > 0 || this.#taken < this.#group.members.length
   }
 
@@ -91,14 +110,28 @@ export class StepRunner {
   async #beginAttempts(): Promise<void> {
     const host = this.#host
     await host.untilAssigned()
+    this.#isLimited = false
     // An attempt may block the event loop, so each one needs the check.
     for (const member of this.#takeDue()) {
       while (!host.isConfirmed()) await host.confirm()
       if (this.#group.isAbandoned || host.scope.cancelled) return
-      if (mayBegin(host.run(), member.operation)) void this.#attempt(member)
-      else this.#reports.push({ member })
+      this.#begin(member)
     }
-    if (!this.isBusy && this.#waiting.length > 0) this.#reports.push({ member: this.#waiting.shift()! })
+    if (this.isBusy || this.#waiting.length === 0) return
+    if (this.#isLimited) await host.requeue()
+    else this.#reports.push({ member: this.#waiting.shift()! })
+  }
+
+  #begin(member: Member): void {
+    const host = this.#host
+    if (!mayBegin(host.run(), member.operation)) this.#reports.push({ member })
+    else if (host.mayAttempt(member.operation.id)) {
+      void this.#attempt(member)
+      host.noteAttempt()
+    } else {
+      this.#isLimited = true
+      this.#waiting.push(member)
+    }
   }
 
   /** Removes the steps that can begin or must be refused, and leaves the others in the order of their retries. */
@@ -159,6 +192,7 @@ export class StepRunner {
     const reports = this.#reports.splice(0, countForCommit(this.#reports))
     const isInGroup = this.#group.members.length > 1
     const operations = reports.map(({ member, result }) => ({ ...member.operation, result, isInGroup }))
+    if (!isInGroup && !this.#group.followsBranches && this.#hold(reports[0]!, operations[0]!)) return
     await this.#host.commit(
       operations,
       reports.flatMap(({ spentRecords = [] }) => spentRecords),
@@ -167,6 +201,15 @@ export class StepRunner {
       member.ending = this.#host.takeEntry(member.operation.id)
       if (member.ending === undefined) this.#waiting.push(member)
     }
+  }
+
+  /** Gives the code a success before its commit, decoded as in a replay. Returns false if it must be committed first. */
+  #hold({ member, result, spentRecords = [] }: Report, operation: StepOperation): boolean {
+    if (result === undefined || !('entry' in result) || result.hasFailed) return false
+    if (result.entry.length > MAX_HELD_BYTES || !this.#host.hold({ operation, spentRecords })) return false
+    member.ending = withExtras(decode(result.entry) as OperationEntry)
+    this.#hasHeld = true
+    return true
   }
 }
 

@@ -45,6 +45,7 @@ export class Steps {
   add(member: Member): void {
     if (this.group === undefined) {
       this.group = new StepGroup()
+      this.group.followsBranches = this.#hadBranches
       this.ended = this.#complete(this.group)
     }
     if (this.group.isUnderWay) this.#warnOfNamesake(this.group, member)

@@ -101,10 +101,12 @@ export class Sweeper {
   }
 
   async #sweep(): Promise<void> {
-    const { owners, finder } = this.#options
+    const { owners, finder, host } = this.#options
     for (const name of this.#unswept) {
       this.#unswept.delete(name)
       try {
+        // A replica that has gone may have taken hints with it, and a new one has room.
+        host.queueOf(kinds.get(name)!).report(['missed'])
         if (owners.isActive(name) && finder.canFind) await this.#sweepWorkflow(kinds.get(name)!)
       } catch (error) {
         this.#unswept.add(name)

@@ -1,6 +1,6 @@
 // All transitions between the statuses of a run. Its usual way is:
 //
-//   new ──▶ queued ──▶ running ──▶ done        Without limits, it passes over `queued`.
+//   new ──▶ queued ──▶ running ──▶ done        Without limits, it passes over `queued` while its replica has room.
 //             ▲           │
 //             └─ waiting ◀┘
 import { hasEnded, type RunStatus } from '../kind/run-state.ts'
@@ -16,10 +16,12 @@ const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>
     new: 'nobody has started it, and its early messages are deleted',
   },
   queued: {
+    queued: 'its request is revoked, or it gets another tenant',
     running: 'it gets a slot',
     cancelled: 'it is killed, or cancelled before it has ever run',
   },
   running: {
+    queued: 'it needs another slot or a token, or is paused',
     running: 'it gets another driver',
     waiting: 'an operation cannot end yet',
     stuck: 'no replica fits it, it has lost too many drivers in a row, or it keeps catching its cancel',
@@ -62,7 +64,7 @@ export function moveTo(run: Run, next: Exclude<Phase, { status: 'new' }>): void 
 /** The fields that a transition unsets. Release 0.5.0 reads them without a look at the status. */
 function clearedFields(run: Run, to: RunStatus): Readonly<Record<string, undefined>> {
   if (hasEnded(run)) return { outcome: undefined, endedAt: undefined }
-  if (to === 'queued') return {}
-  if (to === 'running') return { longStep: undefined }
+  if (run.status === 'queued') return to === 'running' ? {} : { slot: undefined }
+  if (run.status !== 'running') return {}
   return { slot: undefined, driver: undefined, longStep: undefined }
 }

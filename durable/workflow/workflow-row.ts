@@ -2,11 +2,23 @@ import type { Self } from '../kind/entity-types.ts'
 import type { Kind } from '../kind/kind.ts'
 import type { Definition } from '../kind/workflow-definition.ts'
 import type { ReplicaId } from '../routing/replica-id.ts'
+import { pathOf, TIMER_PREFIX } from '../store/format.ts'
 import { Transaction } from '../transaction/transaction.ts'
 import type { LoadTimer } from './journal.ts'
 import type { ArgumentsOf, MessageName } from './messages.ts'
 import type { Assignment } from './operation-types.ts'
-import { asRun, type QueuedRun, type Run } from './run.ts'
+import type { Report, TokenGrant } from './queue/hints.ts'
+import { asRun, type Run, RUN_VERSION } from './run.ts'
+
+/** What a transaction needs of its workflow's queue. queue/worker.ts explains the methods. */
+interface RowQueue {
+  report(report: Report): void
+  readonly worker: {
+    admit(path: string): boolean
+    noteTaken(path: string, id: string, grant: TokenGrant): void
+    noteReleased(path: string, id: string, run: Run): void
+  }
+}
 
 /** What a transaction needs of the replica that runs it. */
 export interface RunHost {
@@ -20,8 +32,9 @@ export interface RunHost {
   silenceOf(kind: Kind, replica: ReplicaId): number
   /** Asks the store whether a run's driver is lost, and if so takes the run over in a later transaction. */
   takeOverIfLost(kind: Kind, key: string, assignment: Assignment): void
-  /** Yields the runs of a queue in order. */
-  queued(kind: Kind, queue: string): AsyncIterable<QueuedRun>
+  /** Whether a run's function is at work in this replica. */
+  isActive(path: string): boolean
+  queueOf(kind: Kind): RowQueue
 }
 
 /** One transaction on a row of a workflow, which is a run or a queue. Either can send messages, and has one timer. */
@@ -40,6 +53,32 @@ export abstract class WorkflowRow {
 
   get definition(): Definition {
     return this.kind.workflow!
+  }
+
+  get path(): string {
+    return pathOf(this.kind.name, this.self.key)
+  }
+
+  get queue(): RowQueue {
+    return this.host.queueOf(this.kind)
+  }
+
+  /** Every message ends with it. */
+  abstract settle(): void
+
+  /** Calls back when this transaction's changes are durable. */
+  afterCommit(callback: () => void): void {
+    Transaction.afterCommit(this.self, callback)
+  }
+
+  /** @param name the stored name of a page, or of a call's record */
+  deletePage(name: string): void {
+    this.self.clearTimer(name.slice(TIMER_PREFIX.length))
+  }
+
+  /** Keeps replicas of release 0.5.0 from this row for good. */
+  requireVersion(): void {
+    this.#state.version = RUN_VERSION
   }
 
   /** Calls a function of a run or a queue after this commit. */
@@ -61,7 +100,7 @@ export abstract class WorkflowRow {
     this.#state.timerAt = Infinity
   }
 
-  get #state(): { timerAt: number } {
+  get #state(): Pick<Run, 'timerAt' | 'version'> {
     return asRun(this.self.state)
   }
 }

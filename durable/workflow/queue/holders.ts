@@ -1,0 +1,63 @@
+// The slots that are held, by tenant and by replica.
+import { choose } from '../../../patterns/service/balancer.ts'
+import type { Member } from '../../../patterns/service/member.ts'
+import type { Line } from './line.ts'
+import type { SlotRequest } from './slot-request.ts'
+
+/** A run goes to its key's usual replica, which has its row cached, unless that has this many times the runs of another. */
+const OWNER_LOAD_FACTOR = 1.5
+
+export interface Holder {
+  readonly key: string
+  readonly id: string
+  readonly line: Line
+  /** It is empty if the run has no driver. */
+  readonly peerId: string
+  /** By `performance.now()`. */
+  readonly since: number
+  /** Whether it has a token that is not known to be spent. */
+  hasToken: boolean
+  hasBegun: boolean
+}
+
+export class Holders {
+  /** By id. */
+  readonly all = new Map<string, Holder>()
+  /** By peer id. */
+  readonly #loads = new Map<string, number>()
+
+  add(holder: Holder): void {
+    this.all.set(holder.id, holder)
+    holder.line.heldAt = holder.since
+    this.#count(holder, 1)
+  }
+
+  delete(holder: Holder): void {
+    this.all.delete(holder.id)
+    this.#count(holder, -1)
+  }
+
+  /** The replica that should get a run, unless all are full. */
+  chooseWorker(
+    request: SlotRequest,
+    workers: readonly Member[],
+    roomOf: (worker: Member) => number,
+  ): Member | undefined {
+    const loadOf = ({ record }: Member): number => this.#loads.get(record.peerId) ?? 0
+    const fits = ({ record }: Member): boolean => !request.misfits.includes(record.peerId)
+    const withRoom = workers.filter((worker) => loadOf(worker) < roomOf(worker))
+    if (withRoom.length === 0) return undefined
+    // A run that fits only full replicas waits at one of them, and so holds up no other.
+    const able = [withRoom.filter(fits), workers.filter(fits)].find(({ length }) => length > 0) ?? withRoom
+    const least = able.reduce((a, b) => (loadOf(b) < loadOf(a) ? b : a))
+    const owner = choose(workers, request.key)!
+    return able.includes(owner) && loadOf(owner) <= OWNER_LOAD_FACTOR * loadOf(least) ? owner : least
+  }
+
+  #count({ line, peerId }: Holder, by: 1 | -1): void {
+    const load = (this.#loads.get(peerId) ?? 0) + by
+    line.held += by
+    if (load === 0) this.#loads.delete(peerId)
+    else this.#loads.set(peerId, load)
+  }
+}

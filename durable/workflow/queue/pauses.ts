@@ -1,0 +1,88 @@
+// The stored pauses of a workflow. Each replica keeps a copy, so that a run stops before its next step.
+import { areaLog } from '../../../node/actor/log.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { InvalidArgument, NotExposed, showActor } from '../../../node/errors/errors.ts'
+import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
+import type { Member } from '../../../patterns/service/member.ts'
+import { refOf } from '../local-calls.ts'
+import { tenantKey } from './placement.ts'
+import type { QueueContext } from './queue-context.ts'
+import { PAUSES_KEY } from './queue-row.ts'
+import type { QueueState, StoredPauses } from './queue-state.ts'
+
+/** How long a pause waits for each replica to confirm it. One that is silent finds it in the store. @limit Internal */
+const CONFIRM_PAUSE_MS = 3_000
+
+const NO_PAUSES: StoredPauses = { isAll: false, tenants: [] }
+
+export class Pauses {
+  /** As last read. It is undefined before the first read, and everything then counts as paused. */
+  stored: StoredPauses | undefined
+  readonly #context: QueueContext
+  readonly #onChange: () => void
+  #tenantKeys = new Set<string>()
+
+  constructor(context: QueueContext, onChange: () => void) {
+    this.#context = context
+    this.#onChange = onChange
+  }
+
+  /** @param tenant its key */
+  has(tenant = ''): boolean {
+    return this.stored === undefined || this.stored.isAll || this.#tenantKeys.has(tenant)
+  }
+
+  /** @throws StoreFailed */
+  async read(): Promise<void> {
+    const { calls, kind } = this.#context
+    const { pauses = NO_PAUSES }: QueueState = await calls.load(refOf(kind(), PAUSES_KEY).path)
+    if (JSON.stringify(pauses) === JSON.stringify(this.stored)) return
+    this.stored = pauses
+    this.#tenantKeys = new Set(pauses.tenants.map(tenantKey))
+    this.#onChange()
+  }
+
+  /** Pauses a tenant, or all. @throws InvalidArgument, LimitExceeded, StoreFailed, or NotExposed for a replica that would go on */
+  async pause(tenant: string | undefined): Promise<void> {
+    const { kind, peers } = this.#context
+    const { name, workflow } = kind()
+    if (tenant !== undefined && workflow!.limits?.by === undefined)
+      throw new InvalidArgument(`'${name}' has no tenants: pause all of it, or give it limits.by`)
+    const old = (await this.#tellAll()).find((replica) => peers.isOld(replica))
+    if (old !== undefined) throw new NotExposed('pause', `${nameOf(old)} cannot pause '${name}': upgrade it to 0.6.0`)
+    await this.#change('$pause', tenant)
+  }
+
+  /** Ends a tenant's pause, or all pauses. @throws InvalidArgument, StoreFailed */
+  async resume(tenant: string | undefined): Promise<void> {
+    await this.#change('$resume', tenant)
+  }
+
+  async #change(message: '$pause' | '$resume', tenant: string | undefined): Promise<void> {
+    const { calls, kind } = this.#context
+    await calls.callOnce(refOf(kind(), PAUSES_KEY), message, tenant)
+    await this.read()
+    for (const replica of await this.#tellAll())
+      areaLog('store').warn(
+        `${nameOf(replica)} has not confirmed the pauses of ${kind().name}, and may follow them late`,
+      )
+  }
+
+  /** Has the other replicas read the pauses. Returns those that have not confirmed that. */
+  async #tellAll(): Promise<Member[]> {
+    const { peers, scope } = this.#context
+    const unconfirmed = new Set(peers.all.filter((replica) => !peers.isSelf(replica)))
+    const tell = async (replica: Member): Promise<void> => {
+      await peers.send(replica, [['pauses']])
+      unconfirmed.delete(replica)
+    }
+    // A request is never cancelled, because an unanswered cancel would get a replica killed that is only busy.
+    const told = CancelScope.beside(scope).run(() => Promise.allSettled([...unconfirmed].map(tell)))
+    await waitAtMost(CONFIRM_PAUSE_MS, told, { scopes: [scope] })
+    return [...unconfirmed]
+  }
+}
+
+function nameOf({ record }: Member): string {
+  return showActor({ name: record.name, id: record.peerId })
+}

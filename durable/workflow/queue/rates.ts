@@ -1,0 +1,128 @@
+// Counts tokens against `perSecond` and `perMinute`. A token counts from its grant until a period after its step has
+// begun. So the rate holds however late a step begins.
+import { isClockFaked, wallTime } from '../../../node/scopes/clock.ts'
+import type { WorkflowTotals } from '../../kind/workflow-types.ts'
+import type { SpentToken } from './queue-state.ts'
+
+/** A step's request reaches its server a moment after the step has begun, and that moment varies. */
+const MARGIN = 1.01
+
+/** Milliseconds since about 1970, on a clock that cannot be set. */
+export function steadyTime(): number {
+  return isClockFaked() ? wallTime() : performance.timeOrigin + performance.now()
+}
+
+/** The tokens of one period. */
+class Period {
+  readonly #ms: number
+  readonly #ofTenant: number
+  readonly #ofAll: number
+  /** By tenant. */
+  readonly #counts = new Map<string, number>()
+  #count = 0
+  /** The oldest first. */
+  readonly #spent: SpentToken[] = []
+
+  constructor(ms: number, ofTenant = Infinity, ofAll = Infinity) {
+    this.#ms = ms
+    this.#ofTenant = ofTenant
+    this.#ofAll = ofAll
+  }
+
+  get ms(): number {
+    return isClockFaked() ? this.#ms : MARGIN * this.#ms
+  }
+
+  get isLimited(): boolean {
+    return Math.min(this.#ofTenant, this.#ofAll) < Infinity
+  }
+
+  get nextExpiry(): number {
+    return (this.#spent[0]?.[1] ?? Infinity) + this.ms
+  }
+
+  countOf(tenant: string): number {
+    return this.#counts.get(tenant) ?? 0
+  }
+
+  hasToken(tenant: string | undefined): boolean {
+    return this.#count < this.#ofAll && (tenant === undefined || this.countOf(tenant) < this.#ofTenant)
+  }
+
+  change(tenant: string, by: 1 | -1): void {
+    const count = this.countOf(tenant) + by
+    this.#count += by
+    if (count === 0) this.#counts.delete(tenant)
+    else this.#counts.set(tenant, count)
+  }
+
+  spend(token: SpentToken): void {
+    this.#spent.splice(this.#spent.findLastIndex(([, at]) => at <= token[1]) + 1, 0, token)
+  }
+
+  expire(now: number): string[] {
+    const kept = this.#spent.findIndex(([, at]) => at + this.ms > now)
+    const tenants = this.#spent.splice(0, kept === -1 ? Infinity : kept).map(([tenant]) => tenant)
+    for (const tenant of tenants) this.change(tenant, -1)
+    return tenants
+  }
+}
+
+/** All times are by {@link steadyTime}. */
+export class Rates {
+  readonly #periods: readonly Period[]
+
+  constructor(ofTenant: WorkflowTotals = {}, ofAll: WorkflowTotals = {}) {
+    this.#periods = [
+      new Period(1_000, ofTenant.perSecond, ofAll.perSecond),
+      new Period(60_000, ofTenant.perMinute, ofAll.perMinute),
+    ].filter(({ isLimited }) => isLimited)
+  }
+
+  get isLimited(): boolean {
+    return this.#periods.length > 0
+  }
+
+  /** For how long a spent token counts. */
+  get periodMs(): number {
+    return this.#periods.at(-1)?.ms ?? 0
+  }
+
+  /** When a token next stops counting, or `Infinity`. */
+  get nextExpiry(): number {
+    return Math.min(...this.#periods.map(({ nextExpiry }) => nextExpiry))
+  }
+
+  /** Whether a token is left for a tenant, or without one for any. */
+  hasToken(tenant?: string): boolean {
+    return this.#periods.every((period) => period.hasToken(tenant))
+  }
+
+  isCounting(tenant: string): boolean {
+    return this.#periods.some((period) => period.countOf(tenant) > 0)
+  }
+
+  /** Counts a token until it is refunded, or has been spent and has expired. */
+  grant(tenant: string): void {
+    for (const period of this.#periods) period.change(tenant, 1)
+  }
+
+  refund(tenant: string): void {
+    for (const period of this.#periods) period.change(tenant, -1)
+  }
+
+  spend(token: SpentToken): void {
+    for (const period of this.#periods) period.spend(token)
+  }
+
+  /** Counts a token that another dispatcher has granted. */
+  inherit([tenant, at]: SpentToken): void {
+    this.grant(tenant)
+    this.spend([tenant, Math.min(at, steadyTime())])
+  }
+
+  /** Drops the tokens that count no longer, and returns their tenants. */
+  expire(now: number): string[] {
+    return this.#periods.flatMap((period) => period.expire(now))
+  }
+}
