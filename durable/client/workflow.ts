@@ -1,31 +1,25 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
-import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import type { Drain } from '../../nursery/runtime/drain.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
-import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
-import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import type { EntityRequest } from '../kind/entity-options.ts'
 import type { Self } from '../kind/entity-types.ts'
 import type { Flow } from '../kind/flow-types.ts'
 import { Kind, KIND } from '../kind/kind.ts'
-import { throughOutages } from '../kind/outages.ts'
 import type { ReceivedValues, SentValues, SignalSchemas, TypedWorkflow } from '../kind/page-types.ts'
 import type { AnyFields, EntityFilter, EntityQuery, FieldValue } from '../kind/query-types.ts'
 import { isQueueKey } from '../kind/run-names.ts'
-import { type Emitted, FOLLOW, type RunState, STARTED_STATUSES, untilEnded } from '../kind/run-state.ts'
+import { FOLLOW, type RunState, STARTED_STATUSES } from '../kind/run-state.ts'
 import { define, type Definition } from '../kind/workflow-definition.ts'
-import type { RunRequest, Workflow, WorkflowOptions, WorkflowRun } from '../kind/workflow-types.ts'
+import type { RunRequest, Workflow, WorkflowOptions } from '../kind/workflow-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
 import { runForUser } from '../workflow/for-users.ts'
 import { MESSAGE_NAMES } from '../workflow/messages.ts'
 import { fieldsWith, lacksArguments, withArguments } from '../workflow/run-fields.ts'
 import { newRun, type Run, RUN_VERSION, versionOf } from '../workflow/run.ts'
 import { fieldsOf, RUN_INDEXES, showRun } from '../workflow/show-run.ts'
-import { awaitResult } from './await-result.ts'
 import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
-import { Handle, loadClient } from './handle.ts'
+import { follow, RunHandle } from './run-handle.ts'
 
 /**
  * Declares a workflow: an async function whose runs survive crashes and deploys, and whose children cannot outlive it.
@@ -125,61 +119,5 @@ function servedFollow(kind: Kind): (to: unknown) => AsyncGenerator<unknown, void
   return async function* (to) {
     if (Array.isArray(to)) yield* replicaHere().follow(kind, to[0], currentUser(), to[1] === true)
     else yield* follow({ workflow: kind.name, key: handleOf(kind, to).key }, currentRuntime().drain)
-  }
-}
-
-async function* follow(
-  run: Pick<WorkflowRun, 'workflow' | 'key'>,
-  drain?: Drain,
-): AsyncGenerator<Emitted | null, void> {
-  const [client, { followRun }] = await Promise.all([loadClient(), import('./follow-run.ts')])
-  yield* followRun(client.directory.replicasOf(run.workflow), run, drain)
-}
-
-class RunHandle implements WorkflowRun {
-  readonly workflow: string
-  readonly key: string
-  readonly #row: Handle<RunState>
-
-  constructor(kind: Kind, key: string) {
-    this.#row = new Handle(kind, key, NO_OPTIONS)
-    this.workflow = kind.name
-    this.key = key
-  }
-
-  get [KIND](): Kind {
-    return this.#row[KIND]
-  }
-
-  get [UNSENDABLE](): string {
-    return "a run's handle (send its key, and call get(key) there)"
-  }
-
-  async start(...args: unknown[]): Promise<boolean> {
-    return (await this.#row.call('start', args)) as boolean
-  }
-
-  async signal(name: string, value?: unknown): Promise<boolean> {
-    return (await this.#row.call('signal', [name, value])) as boolean
-  }
-
-  async cancel(): Promise<boolean> {
-    return (await this.#row.call('cancel', [])) as boolean
-  }
-
-  async result(): Promise<unknown> {
-    return await awaitResult(this, (signal) => throughOutages(currentScope(), () => this.#row.with({ signal }).watch()))
-  }
-
-  async read(): Promise<RunState> {
-    return await this.#row.read()
-  }
-
-  async *watch(): AsyncGenerator<RunState, void> {
-    yield* untilEnded(throughOutages(currentScope(), () => this.#row.watch()))
-  }
-
-  async *follow(): AsyncGenerator<Emitted, void> {
-    for await (const emitted of follow(this)) if (emitted !== null) yield emitted
   }
 }
