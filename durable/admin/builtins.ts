@@ -1,4 +1,5 @@
 // The caller says whether it wants error texts, so that a gateway can tell from the arguments what its guest needs.
+import { showActor } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
 import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
@@ -111,6 +112,32 @@ export const RUN_REPAIR = defineBuiltin({
   ],
   result: returns<string | null>(),
 })
+
+export type PauseAct = 'pause' | 'resume'
+
+/**
+ * Pauses or resumes a workflow's tenant, or with null all of it. Streams `[null]`, or `[reason]` if an older replica
+ * prevents it, or [a refusal](#entities).
+ *
+ * @needs `end`, and `call WORKFLOW#$pause` or `call WORKFLOW#$resume`
+ */
+export const RUN_PAUSE = defineBuiltin({
+  name: 'runPause',
+  kind: 'stream',
+  needs: ([act, workflow]) => ['end', rightOfKind(workflow, act)],
+  args: [
+    ['act', option.oneOf<PauseAct>(['pause', 'resume'])],
+    ['workflow', option.string(64)],
+    ['tenant', unchecked<string | null>()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<Reply<string | null>>(),
+})
+
+/** Names a replica that lacks `runPause`, and would go on during a pause. */
+export function whyNoPauses({ name, id }: { readonly name: string; readonly id: string }): string {
+  return `${showActor({ name, id })} runs a release before 0.6.0, which has no pauses: upgrade it`
+}
 
 function rightOfKind(kind: unknown, name: unknown): Need {
   return rightTo('call', typeof kind === 'string' && typeof name === 'string' ? `${kind}#$${name}` : undefined)

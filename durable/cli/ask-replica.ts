@@ -20,6 +20,7 @@ export async function askReplica<T>(
   kind: string,
   ask: (portal: Portal) => Promise<T>,
   mayGoOn: (error: unknown) => boolean = () => true,
+  timeoutMs: number = ASKED_REPLICA_MS,
 ): Promise<T> {
   const replicas = entityReplicas(meshView.members()).filter(({ kinds }) => kinds.includes(kind))
   if (replicas.length === 0)
@@ -29,7 +30,7 @@ export async function askReplica<T>(
   const errors: unknown[] = []
   for (const replica of inOrder.slice(0, MAX_ASKED_REPLICAS)) {
     try {
-      return await askWithin(ASKED_REPLICA_MS, async () => await ask(meshView.portal(replica)))
+      return await askWithin(timeoutMs, async () => await ask(meshView.portal(replica)))
     } catch (error) {
       currentScope().throwIfCancelled()
       if (!mayGoOn(error)) throw error

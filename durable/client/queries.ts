@@ -46,7 +46,7 @@ export async function erase(
   const functionId = `${kind}#$erase`
   const open = (portal: Member['portal']): AsyncIterable<unknown> => askStream(portal, ENTITY_ERASE, kind, options)
   const explainOld = (error: unknown, replica: Member): Error | undefined =>
-    isUnknownBuiltin(causeOf(error)) ? tooOld(functionId, replica, 'erase') : undefined
+    isUnknownBuiltin(error) ? tooOld(functionId, replica, 'erase') : undefined
   let erased = NOTHING_ERASED
   for await (const step of streamFromReplicas(replicas, { functionId, open, explainOld }, scope)) {
     if (step === null) break
@@ -66,7 +66,8 @@ function causeOf(error: unknown): unknown {
 }
 
 /** An actor that requires grants refuses a built-in that it does not know, and names no right. */
-function isUnknownBuiltin(cause: unknown): boolean {
+export function isUnknownBuiltin(error: unknown): boolean {
+  const cause = causeOf(error)
   return cause instanceof NotExposed || (cause instanceof NotGranted && cause.right === undefined)
 }
 

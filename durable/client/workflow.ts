@@ -71,6 +71,12 @@ export function workflow<
     list: { value: (query: EntityQuery = {}) => list(ofStarted(query)) },
     count: { value: async (filter: EntityFilter = {}) => await count(ofStarted(filter)) },
     erase: { value: erase },
+    pause: {
+      value: async (...args: unknown[]) => await (await import('./change-pause.ts')).changePause('pause', name, args),
+    },
+    resume: {
+      value: async (...args: unknown[]) => await (await import('./change-pause.ts')).changePause('resume', name, args),
+    },
   }) as never
 }
 

@@ -190,6 +190,34 @@ export interface Workflow<
   count(options?: EntityFilter<RunFields & Fields>): Promise<number>
   /** Removes runs with all their descendants, as the `erase` of a kind of entity does. Open ones get no clean-up. */
   erase(options: EraseOptions): Promise<Erased>
+  /**
+   * Pauses the runs of one tenant of `limits.by`, or without an argument all runs. The pause is stored, and lasts until `resume`.
+   *
+   * Running steps finish. Once this has resolved no other step begins, and runs that could go on are `queued`. Starts and
+   * signals are still stored, and timeouts still pass. A cancelled run that has begun cleans up only after the pause.
+   * A replica that does not answer within 3 seconds is named in the log, and follows when it next reads the store.
+   *
+   * Where grants are required, it needs the rights `end` and `call WORKFLOW#$pause`.
+   *
+   * @throws InvalidArgument if the tenant is neither a string nor a number. `undefined` does not stand for all.
+   * @throws NotExposed if a replica has a release before 0.6.0. Nothing is paused then.
+   * @throws RemoteActorError whose cause is `InvalidArgument` for a tenant without `limits.by`, or `LimitExceeded` if 10,000 are paused
+   * @example
+   * ```ts
+   * await encode.pause('acme')
+   * await encode.resume('acme')
+   * ```
+   */
+  pause(...tenant: [] | [tenant: string | number]): Promise<void>
+  /**
+   * Ends the pause of one tenant, or without an argument all pauses. It does nothing if there is none.
+   *
+   * Where grants are required, it needs the rights `end` and `call WORKFLOW#$resume`.
+   *
+   * @throws InvalidArgument if the tenant is neither a string nor a number. `undefined` does not stand for all.
+   * @throws RemoteActorError whose cause is `InvalidArgument`, for one tenant while the whole workflow is paused
+   */
+  resume(...tenant: [] | [tenant: string | number]): Promise<void>
 }
 
 // oxlint-enable typescript/no-explicit-any

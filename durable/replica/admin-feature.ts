@@ -2,7 +2,15 @@
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Feature } from '../../nursery/runtime/feature.ts'
 import { serve } from '../../rpc/functions/define-builtin.ts'
-import { ENTITY_ERASE, ENTITY_FAILING, ENTITY_REPAIR, ENTITY_WORK, RUN_REPAIR, RUN_TREE } from '../admin/builtins.ts'
+import {
+  ENTITY_ERASE,
+  ENTITY_FAILING,
+  ENTITY_REPAIR,
+  ENTITY_WORK,
+  RUN_PAUSE,
+  RUN_REPAIR,
+  RUN_TREE,
+} from '../admin/builtins.ts'
 
 /** Lets an operator who cannot open the store, as in the dashboard, see and repair timers, sends and runs, and erase. */
 export const entityAdmin: Feature = {
@@ -30,6 +38,10 @@ export const entityAdmin: Feature = {
     serve(RUN_REPAIR, async (runtime: ActorRuntime, peer, act, workflow, key, as) => {
       const { repairRun } = await import('./serve-runs.ts')
       return await repairRun(runtime, peer, { act, workflow, key, as })
+    }),
+    serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as) {
+      const { servePause } = await import('./serve-runs.ts')
+      yield await servePause(runtime, peer, { act, workflow, tenant, as })
     }),
   ],
 }

@@ -5,11 +5,16 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
+import type { PauseAct } from '../admin/builtins.ts'
 import { kinds } from '../kind/kind.ts'
+import type { Reply } from '../kind/protocol.ts'
+import { StoreFailed } from '../store/store.ts'
+import { storeRefusal } from '../transaction/batches.ts'
 import { readArguments } from '../workflow/journal.ts'
-import { type LocalCalls, refOf } from '../workflow/local-calls.ts'
+import { refOf } from '../workflow/local-calls.ts'
 import { readTree } from '../workflow/read-tree.ts'
 import { isOpen } from '../workflow/run.ts'
+import type { Runs } from '../workflow/runs.ts'
 import type { RunAct, TreeRow } from '../workflow/tree-rows.ts'
 import { recordAct, replicaOf } from './serve-work.ts'
 
@@ -21,6 +26,11 @@ interface RepairRequest {
   readonly as: unknown
 }
 
+interface PauseRequest extends Pick<RepairRequest, 'workflow' | 'as'> {
+  readonly act: PauseAct
+  readonly tenant: unknown
+}
+
 export async function serveTree(
   runtime: ActorRuntime,
   workflow: string,
@@ -29,14 +39,14 @@ export async function serveTree(
 ): Promise<TreeRow[]> {
   const isServed = (name: string): boolean =>
     name === workflow || runtime.discovery.directory.members(groupOfKind(name)).length > 0
-  const options = { calls: callsOf(runtime, workflow), now: Math.floor(wallTime()), withErrors, isServed }
+  const options = { calls: runsOf(runtime, workflow).calls, now: Math.floor(wallTime()), withErrors, isServed }
   return await untilCancelled(currentScope(), readTree(options, workflow, key))
 }
 
 /** Returns null, or why nothing was done. */
 export async function repairRun(runtime: ActorRuntime, peer: string, request: RepairRequest): Promise<string | null> {
   const { act, workflow, key, as } = request
-  const calls = callsOf(runtime, workflow)
+  const { calls } = runsOf(runtime, workflow)
   const ref = refOf(kinds.get(workflow)!, key)
   const run = await calls.load(ref.path)
   if (run.status === 'new') return 'it was never started, or has been deleted'
@@ -52,8 +62,31 @@ export async function repairRun(runtime: ActorRuntime, peer: string, request: Re
   return (await calls.callOnce(ref, '$retry', args)) ?? null
 }
 
-function callsOf(runtime: ActorRuntime, workflow: string): LocalCalls {
+/** Answers with null, or why nothing was done. */
+export async function servePause(
+  runtime: ActorRuntime,
+  peer: string,
+  request: PauseRequest,
+): Promise<Reply<string | null>> {
+  const { act, workflow, tenant, as } = request
+  if (tenant !== null && typeof tenant !== 'string') throw new InvalidArgument('a tenant is a string, or null for all')
+  const kind = kinds.get(workflow)!
+  const { pauses } = runsOf(runtime, workflow).queueOf(kind)
+  const refusal = replicaOf(runtime, workflow).refusalOf(kind)
+  if (refusal !== undefined) return refusal
+  recordAct(runtime, peer, as, `${workflow}#$${act}${tenant === null ? '' : ` ${JSON.stringify(tenant)}`}`)
+  try {
+    const obstacle = act === 'pause' ? await untilCancelled(currentScope(), pauses.findObstacle()) : null
+    if (obstacle === null) await untilCancelled(currentScope(), pauses[act](tenant ?? undefined))
+    return [obstacle]
+  } catch (error) {
+    if (!(error instanceof StoreFailed)) throw error
+    return storeRefusal(error)
+  }
+}
+
+function runsOf(runtime: ActorRuntime, workflow: string): Runs {
   const replica = replicaOf(runtime, workflow)
-  if (kinds.get(workflow)!.workflow !== undefined) return replica.runs.calls
+  if (kinds.get(workflow)!.workflow !== undefined) return replica.runs
   throw new InvalidArgument(`'${workflow}' is a kind of entity, and not a workflow: use 'greenroom entities'`)
 }

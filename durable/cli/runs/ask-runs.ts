@@ -6,14 +6,17 @@ import type { Portal } from '../../../index.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
 import { describeError } from '../../../node/errors/errors.ts'
 import * as shape from '../../../node/input/shapes.ts'
-import { ask } from '../../../rpc/functions/define-builtin.ts'
-import { RUN_REPAIR, RUN_TREE } from '../../admin/builtins.ts'
-import { LIST } from '../../kind/protocol.ts'
+import { ask, askStream } from '../../../rpc/functions/define-builtin.ts'
+import { type PauseAct, RUN_PAUSE, RUN_REPAIR, RUN_TREE, whyNoPauses } from '../../admin/builtins.ts'
+import { isAnswer, LIST } from '../../kind/protocol.ts'
 import { FOLLOW, type RunStatus, STARTED_STATUSES } from '../../kind/run-state.ts'
 import { MAX_TREE_ROWS, ROW_TYPES, type RunAct, type TreeRow } from '../../workflow/tree-rows.ts'
 import { askReplica, isTooOld, missingRight } from '../ask-replica.ts'
 import type { RunQuery, RunSummary } from '../messages.ts'
 import { entityReplicas } from '../store-faults.ts'
+
+/** A replica may wait twice for a silent one before it confirms a pause. @limit Internal */
+const PAUSE_MS = 15_000
 
 const STATUS = shape.oneOf('new', ...STARTED_STATUSES)
 const [text, number] = [shape.lenient(shape.string), shape.lenient(shape.number)]
@@ -141,6 +144,28 @@ export async function steerRun(
   }
   // After any other failure, the act may have taken effect.
   return await askReplica(meshView, workflow, steer, (error) => isTooOld(error) || missingRight(error) !== undefined)
+}
+
+/** Returns null, or why nothing was done. It may be repeated at any replica. @param tenant null for all */
+export async function changePause(
+  meshView: MeshView,
+  act: PauseAct,
+  workflow: string,
+  tenant: string | null,
+): Promise<string | null> {
+  let asked: Portal | undefined
+  const change = async (portal: Portal): Promise<string | null> => {
+    asked = portal
+    const [reply] = await Array.fromAsync(askStream(portal, RUN_PAUSE, act, workflow, tenant, operatorName()))
+    if (reply !== undefined && isAnswer(reply)) return read(shape.nullable(shape.string), reply[0], portal)
+    throw new Error(read(shape.string, reply?.message, portal))
+  }
+  try {
+    return await askReplica(meshView, workflow, change, undefined, PAUSE_MS)
+  } catch (error) {
+    if (!isTooOld(error)) throw error
+    return whyNoPauses(asked!)
+  }
 }
 
 /** Whether a key has no run. It is false if the caller lacks the right to know. */

@@ -18,22 +18,28 @@ export const runCommands = commandGroup('Manage runs and stored entities:', decl
   cancel: async () => (await import('./steer.ts')).cancel,
   retry: async () => (await import('./steer.ts')).retry,
   kill: async () => (await import('./steer.ts')).kill,
+  pause: async () => (await import('./pause.ts')).pause,
+  resume: async () => (await import('./pause.ts')).resume,
 })
 
 export type RunsOptions = OptionsOf<typeof declare>
 
 function declare(declaration: Declaration) {
-  const runs = declaration.plain('runs', 'lists, shows, signals, cancels, retries and kills the runs of workflows', [
-    'greenroom runs --mesh shop',
-    'greenroom runs --status stuck',
-    'greenroom runs show order 17',
-  ])
+  const runs = declaration.plain(
+    'runs',
+    'lists, shows, signals, cancels, retries, kills and pauses the runs of workflows',
+    ['greenroom runs --mesh shop', 'greenroom runs --status stuck', 'greenroom runs show order 17'],
+  )
   const sub = (name: string, description: string, ...examples: string[]) =>
     withMeshOptions(withJson(subcommand(runs, name, description, examples, { isDefault: name === 'list' })))
   const ofRun = (name: string, description: string, ...examples: string[]) =>
     sub(name, description, ...examples)
       .argument('<workflow>', 'the name given to workflow()')
       .argument('<key>', 'the text as typed, or a JSON string in double quotes')
+  const ofTenant = (name: string, description: string) =>
+    sub(name, description, `greenroom runs ${name} encode`, `greenroom runs ${name} encode acme`)
+      .argument('<workflow>', 'the name given to workflow()')
+      .argument('[tenant]', 'a result of limits.by, as typed or as a JSON string in double quotes; default all')
   return {
     list: sub(
       'list',
@@ -61,5 +67,7 @@ function declare(declaration: Declaration) {
       'greenroom runs retry order 17 --from-start',
     ).option('--from-start', 'runs all of an ended run again, with its arguments and new step ids'),
     kill: ofRun('kill', 'ends a run and its children at once, without their clean-up', 'greenroom runs kill order 17'),
+    pause: ofTenant('pause', 'lets the running steps of a workflow or tenant finish, and begins no others'),
+    resume: ofTenant('resume', "ends a tenant's pause, or all pauses of a workflow"),
   }
 }

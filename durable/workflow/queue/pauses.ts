@@ -1,9 +1,10 @@
 // The stored pauses of a workflow. Each replica keeps a copy, so that a run stops before its next step.
 import { areaLog } from '../../../node/actor/log.ts'
 import { waitAtMost } from '../../../node/async/wait-at-most.ts'
-import { InvalidArgument, NotExposed, showActor } from '../../../node/errors/errors.ts'
+import { InvalidArgument, showActor } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../../patterns/service/member.ts'
+import { whyNoPauses } from '../../admin/builtins.ts'
 import { refOf } from '../local-calls.ts'
 import { tenantKey } from './placement.ts'
 import type { QueueContext } from './queue-context.ts'
@@ -21,6 +22,9 @@ export class Pauses {
   readonly #context: QueueContext
   readonly #onChange: () => void
   #tenantKeys = new Set<string>()
+  /** The numbers of the last read that has begun, and of the last whose answer was used. */
+  #begunRead = 0
+  #usedRead = 0
 
   constructor(context: QueueContext, onChange: () => void) {
     this.#context = context
@@ -35,21 +39,29 @@ export class Pauses {
   /** @throws StoreFailed */
   async read(): Promise<void> {
     const { calls, kind } = this.#context
+    this.#begunRead += 1
+    const read = this.#begunRead
     const { pauses = NO_PAUSES }: QueueState = await calls.load(refOf(kind(), PAUSES_KEY).path)
+    // A slow read from before a pause must not undo it.
+    if (read < this.#usedRead) return
+    this.#usedRead = read
     if (JSON.stringify(pauses) === JSON.stringify(this.stored)) return
     this.stored = pauses
     this.#tenantKeys = new Set(pauses.tenants.map(tenantKey))
     this.#onChange()
   }
 
-  /** Pauses a tenant, or all. @throws InvalidArgument, LimitExceeded, StoreFailed, or NotExposed for a replica that would go on */
+  /** Returns null, or names a replica that would go on during a pause. */
+  async findObstacle(): Promise<string | null> {
+    const old = (await this.#tellAll()).find((replica) => this.#context.peers.isOld(replica))
+    return old === undefined ? null : whyNoPauses(old.portal)
+  }
+
+  /** Pauses a tenant, or all. @throws InvalidArgument, LimitExceeded, StoreFailed */
   async pause(tenant: string | undefined): Promise<void> {
-    const { kind, peers } = this.#context
-    const { name, workflow } = kind()
+    const { name, workflow } = this.#context.kind()
     if (tenant !== undefined && workflow!.limits?.by === undefined)
       throw new InvalidArgument(`'${name}' has no tenants: pause all of it, or give it limits.by`)
-    const old = (await this.#tellAll()).find((replica) => peers.isOld(replica))
-    if (old !== undefined) throw new NotExposed('pause', `${nameOf(old)} cannot pause '${name}': upgrade it to 0.6.0`)
     await this.#change('$pause', tenant)
   }
 

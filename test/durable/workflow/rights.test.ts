@@ -38,3 +38,18 @@ test('showing a run needs see, its errors logs, and a kill end', async () => {
   expect(await ask('runRepair', 'kill', 'order', '17')).toBeNull()
   await visitor.act(() => until(run, 'cancelled'))
 })
+
+test('a pause and its end each need end, and the right to call them', async () => {
+  const order = declare('order', () => {})
+  await using mesh = await openTestMesh({ mesh: 'shop', logLevel: 'silent' })
+  const replica = await mesh.startActor('replica', { modules: [order], grants: 'required' })
+  const visitor = await mesh.startActor('visitor')
+  const grant = (...can: string[]) =>
+    replica.act(async () => await issueGrant({ to: (await waitForActor('visitor')).id, can }))
+
+  await grant('call order#$pause')
+  expect(await refusalOf(visitor.act(() => order.pause()))).toMatchObject({ right: 'end' })
+  await grant('end')
+  await visitor.act(() => order.pause())
+  expect(await refusalOf(visitor.act(() => order.resume()))).toMatchObject({ right: 'call order#$resume' })
+})

@@ -137,3 +137,14 @@ test('a follower that does not read delays neither the step nor another follower
     expect(await failureOf(run.result())).toBeInstanceOf(Cancelled)
   })
 })
+
+test('a user cannot pause a workflow, even if allow lets everything through', async () => {
+  const { agent, held } = declareAgent({ allow: () => true })
+  const { mesh } = await serve([agent])
+  await using service = await openService(mesh, { authenticate })
+  using page = await service.join('ada')
+  const pausing = Array.fromAsync(page.portal('a').stream('greenroom#runPause', 'pause', 'agent', null))
+  expect(await failureOf(pausing)).toMatchObject({ code: 'NOT_GRANTED' })
+  await page.workflow('agent', 'ada/1').start('why?')
+  await held.untilArrived()
+})
