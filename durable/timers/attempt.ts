@@ -3,6 +3,7 @@
 //   unread ──read──▶ ready ──claim──▶ claimed ──run──▶ running ──▶ committing ──finish──▶ committed
 //
 //   from                    to         when
+//   ready                   running    it needs no claim
 //   unread, ready           gone       the read or the claim finds that the timer has changed
 //   unread, ready           unable     the key's row needs a migration that this replica lacks
 //   unread, ready, claimed  refused    the store fails, or the key is in use elsewhere, before the function runs
@@ -13,6 +14,7 @@
 //   running                 stopped    the actor stops as planned
 //   committing              failed     the function has thrown, or the store refuses the changes of an attempt with a hold
 //   committing              discarded  the store is down, or refuses the changes of an attempt without a hold
+//   committing              refused    the same for an attempt without a claim, which has had no effect
 //
 // timer-turns.ts takes these steps while it has the key's lock. attempt-recorder.ts then acts on the ending.
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
@@ -43,9 +45,9 @@ import {
 } from './retries.ts'
 import { currentArguments } from './stored-arguments.ts'
 import type { Swaps } from './swaps.ts'
-import { kindOf, retryOf, type Work } from './work.ts'
+import { kindOf, needsClaim, retryOf, type Work } from './work.ts'
 
-/** `claim` is the timer with this replica's claim. `body` is the packed call. `sentAt` is by `performance.now()`. */
+/** `claim` is the timer with this replica's claim, if it needs one. `body` is the packed call. `sentAt` is by `performance.now()`. */
 type State =
   | { readonly type: 'unread' }
   | { readonly type: 'ready'; readonly body: string }
@@ -130,9 +132,17 @@ export class Attempt {
   async run(activation: Activation, hasHold: boolean): Promise<void> {
     if (this.#state.type !== 'claimed') return
     const { claim, body, sentAt } = this.#state
-    const { runtime, calls, heartbeat } = this.#context
     // Another replica may have taken the timer over while the store's answer was on its way.
-    if (!heartbeat.covers(sentAt)) return
+    if (this.#context.heartbeat.covers(sentAt)) await this.#runFunction(activation, claim, body, hasHold)
+  }
+
+  /** The same for a timer that needs no claim. */
+  async runUnclaimed(activation: Activation): Promise<void> {
+    if (this.#state.type === 'ready') await this.#runFunction(activation, this.work.timer, this.#state.body, false)
+  }
+
+  async #runFunction(activation: Activation, claim: TimerEntry, body: string, hasHold: boolean): Promise<void> {
+    const { runtime, calls } = this.#context
     const limits = { signals: [], timeoutMs: retryOf(this.work).timeoutMs }
     const scope = new CallScope(runtime.scope, new CancelScope(), limits, 'running a timer or send')
     this.#state = { type: 'running', claim, scope }
@@ -176,7 +186,7 @@ export class Attempt {
 
   /** Waits for the commit, if there is one. Call it after the turn, so that the key is free meanwhile. */
   async finish(): Promise<Ending> {
-    const ending = await endingOf(this.#state)
+    const ending = await endingOf(this.#state, this.work)
     this.#state = ending
     return ending
   }
@@ -211,7 +221,7 @@ export class Attempt {
   }
 }
 
-async function endingOf(state: State): Promise<Ending> {
+async function endingOf(state: State, work: Work): Promise<Ending> {
   switch (state.type) {
     case 'unread':
     case 'ready':
@@ -221,15 +231,19 @@ async function endingOf(state: State): Promise<Ending> {
     case 'running':
       throw new Error('an attempt cannot finish while its function runs')
     case 'committing':
-      return await endingOfCommit(state)
+      return await endingOfCommit(state, work)
     default:
       return state
   }
 }
 
-async function endingOfCommit({ outcome, claim, hasHold }: Extract<State, { type: 'committing' }>): Promise<Ending> {
+async function endingOfCommit(
+  { outcome, claim, hasHold }: Extract<State, { type: 'committing' }>,
+  work: Work,
+): Promise<Ending> {
   const { reply, failure, settled, wasAsync } = outcome
   const refusal = settled === undefined ? (reply as Refusal) : await settled
+  if (refusal !== undefined && refusal.code !== 'STORE_FAILED' && !needsClaim(work)) return { type: 'refused', refusal }
   // A send without a hold may have begun on an outdated row, which also excuses its error.
   if (refusal?.code === 'STALE' && !hasHold && wasAsync !== true) return { type: 'discarded', refusal, claim }
   if (failure !== undefined) return { type: 'failed', failure: thrownFailure(failure.error), claim }

@@ -8,7 +8,7 @@ import { refuseNewerRow } from '../transaction/calls.ts'
 import { stateOf } from '../transaction/transaction.ts'
 import { Attempt, type AttemptContext } from './attempt.ts'
 import { lackedMigration, thrownFailure } from './retries.ts'
-import { isNewSend, kindOf, retryOf, type Work } from './work.ts'
+import { isNewSend, kindOf, needsClaim, retryOf, type Work } from './work.ts'
 
 /** Sends that share a commit block the event loop for about this long. The rest waits for the next. @limit Internal */
 const SEND_BATCH_MS = 20
@@ -57,12 +57,13 @@ export class TimerTurns {
   }
 
   /**
-   * Claims and runs timers of one key, whose changes share a commit. Without a hold, it does not wait for that commit.
+   * Claims and runs timers of one key, whose changes share a commit. It does not wait for the commit of quick sends.
    *
    * @param onBegin called before each function
    */
   async run(works: readonly Work[], onBegin?: () => void): Promise<Attempt[]> {
     return await this.#takeTurn(works, async (turn) => {
+      if (!needsClaim(works[0]!)) return await this.#runUnclaimed(turn)
       // The row was read before the claims found the timers. So its revision shows whether any has fired since.
       await Promise.all(turn.attempts.map(async (attempt) => await attempt.claim()))
       const needsHold = works.some((work) => this.#needsHold(work))
@@ -111,6 +112,13 @@ export class TimerTurns {
     const changes = { ...calls.rewrite(kindOf(first.work), activation.path, activation.row!), revision }
     const refusal = await calls.commits.add(activation, changes, [receipt])
     if (refusal !== undefined) for (const attempt of attempts) attempt.abandon({ type: 'refused', refusal })
+  }
+
+  /** Runs one timer with no claim and no hold, so that its commit is its only write. */
+  async #runUnclaimed({ activation, attempts }: Turn): Promise<void> {
+    await attempts[0]!.runUnclaimed(activation)
+    // The timer may be gone. The store's refusal must then not hit a call that has shared the commit.
+    await activation.settled
   }
 
   async #runClaimed({ activation, attempts }: Turn, hasHold: boolean, onBegin?: () => void): Promise<void> {

@@ -52,6 +52,16 @@ export function isNewSend({ timer }: Work): boolean {
   return sourceOf(timer).type !== 'timer' && type === 'due' && timer.attempts === 0 && lastError === ''
 }
 
+/**
+ * Whether an attempt must claim its timer. The first attempt of a workflow's timer need not: its function is the
+ * library's own and only changes the row, so the commit's checks of the revision and the timer are enough.
+ */
+export function needsClaim(work: Work): boolean {
+  const { timer } = work
+  if (kindOf(work).workflow === undefined || sourceOf(timer).type !== 'timer') return true
+  return work.isUnverified === true || timer.attempts > 0 || readTimer(timer).type !== 'due'
+}
+
 export function kindOf({ kind }: Work): Kind {
   return kinds.get(kind)!
 }
