@@ -5,7 +5,7 @@ import { pageName } from '../../store/timer-names.ts'
 import { Transaction } from '../../transaction/transaction.ts'
 import { asRun } from '../run.ts'
 import { WorkflowRow } from '../workflow-row.ts'
-import type { OldQueue, QueueState, SpentToken, StoredWindow } from './queue-state.ts'
+import type { OldQueue, OldRequest, QueueState, SpentToken, StoredWindow } from './queue-state.ts'
 
 export const WINDOW_KEY = `${QUEUE_PREFIX}.window`
 export const PAUSES_KEY = `${QUEUE_PREFIX}.pauses`
@@ -84,7 +84,13 @@ export function release(row: QueueRow, id: string): void {
   row.queue.report(['free', id, false])
 }
 
-/** Has the dispatcher read the runs of a tenant that release 0.5.0 has queued. */
-export function reportTenant({ queue, self }: QueueRow): void {
-  queue.report(['tenant', self.key])
+/** Tells the dispatcher of a run that release 0.5.0 has queued, or else has it read all those of the tenant. */
+export function reportTenant({ queue, self }: QueueRow, queued?: OldRequest): void {
+  if (queued === undefined) return queue.report(['tenant', self.key])
+  // Each report of the tenant voids the running read, so a stream of them would stop its line.
+  const [key, id, ticket, needsToken] = queued
+  queue.report([
+    'queued',
+    { key, id, tenant: self.key, priority: 0, ticket, after: undefined, needsToken, misfits: [] },
+  ])
 }

@@ -27,6 +27,9 @@ export interface OldQueue {
   readonly begun: readonly (readonly [at: number, count: number])[]
 }
 
+/** The argument of that release's `$enqueue`. */
+export type OldRequest = readonly [key: string, id: string, ticket: number, isNew: boolean]
+
 /** A row of a queue. It also has the unused fields of a `new` run, because a kind has only one initial state. */
 export interface QueueState {
   readonly greenroomRun: 1

@@ -1,6 +1,9 @@
 // One workflow's queue at one replica. It passes hints to the dispatcher, and becomes that when it is its turn.
+import { areaLog } from '../../../node/actor/log.ts'
 import type { BackgroundTask } from '../../../node/async/background-task.ts'
 import { jitter } from '../../../node/async/backoff.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { describeError } from '../../../node/errors/errors.ts'
 import { readEnvSwitch } from '../../../node/input/environment.ts'
 import { wallTime } from '../../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../../nursery/runtime/actor-runtime.ts'
@@ -16,6 +19,8 @@ import type { QueueNews, Report, Take } from './hints.ts'
 import { Pauses } from './pauses.ts'
 import type { QueueContext } from './queue-context.ts'
 import { QueuePeers } from './queue-peers.ts'
+import { WINDOW_KEY } from './queue-row.ts'
+import type { QueueState } from './queue-state.ts'
 import type { SlotRequest } from './slot-request.ts'
 import { START_ORDER_MS, StartSorter } from './start-sorter.ts'
 import { storedTenants } from './take-over.ts'
@@ -26,6 +31,10 @@ import { Worker } from './worker.ts'
 const QUEUE_AUDIT_MS = 30_000
 /** The delay of a report that hints were lost. It bounds the work while they keep getting lost. */
 const REPORT_LOSS_MS = 250
+/** The store is read again at least this long after a loss, because a commit that has seemed to fail may still arrive. */
+const LATE_COMMIT_MS = 1_000
+/** A stopping replica waits this long for the deletion of its idle tenants' rows. */
+const LAST_UNFENCE_MS = 500
 /** Replicas that share a store and cannot see each other take turns as the dispatcher, for about this long. */
 const DISPUTE_MS = 1_000
 
@@ -52,14 +61,17 @@ export class Queue {
   #dispatcher: Member | undefined
   /** Set while this replica is the dispatcher, once the queue has been used. */
   #term: Term | undefined
+  /** The term that this replica's own stop has ended. */
+  #lastTerm: Term | undefined
   #hasLoss = false
-  /** Both by `performance.now()`. */
+  /** All by `performance.now()`. */
+  #resyncAgainAt = Infinity
   #nextTermAt = 0
   #auditedAt = performance.now()
 
   constructor(options: QueueOptions) {
     const { runtime, workflow, replicas, store, calls, finder, drivers } = options
-    const { scope, drain } = runtime
+    const { scope } = runtime
     const room = (): number => this.worker.announceRoom()
     this.#options = options
     this.#log = new RetryLog(scope)
@@ -67,7 +79,7 @@ export class Queue {
     this.#context = { scope, kind: () => kinds.get(workflow)!, store, calls, finder, peers: this.peers }
     this.pauses = new Pauses(this.#context, () => this.#wakeAllLines())
     this.worker = new Worker(this.#context, {
-      isStopping: () => drain.hasBegun || scope.cancelled,
+      isStopping: () => this.#isStopping,
       isPaused: (tenant) => this.pauses.has(tenant),
       isActive: (path) => drivers.isActive(path),
       report: (report) => this.report(report),
@@ -75,6 +87,7 @@ export class Queue {
     this.#sorter = new StartSorter(scope, (request) => this.#add(request))
     this.#takeovers = storeTask(scope, 'taking over a queue', ENTITY_POLL_MS, () => this.#takeOverIfUsed())
     this.#lossReports = storeTask(scope, 'reporting lost hints', ENTITY_POLL_MS, async () => this.#reportLoss())
+    runtime.atEnd(async () => await waitAtMost(LAST_UNFENCE_MS, this.#unfenceAtStop()))
   }
 
   /** Passes a hint to the dispatcher. Without one it is dropped, because the next reads the store. */
@@ -123,12 +136,18 @@ export class Queue {
     if (dispatcher !== undefined && this.peers.all.some((one) => this.peers.isOld(one))) this.peers.probe(dispatcher)
     this.worker.prune()
     await this.pauses.read()
+    if (performance.now() > this.#resyncAgainAt) this.#resync(Infinity)
     // Tests switch the audits off, because those would hide a lost hint.
     if (performance.now() - this.#auditedAt < QUEUE_AUDIT_MS || readEnvSwitch('GREENROOM_QUEUE_AUDITS') === 'off')
       return
     this.#auditedAt = performance.now()
     this.#takeovers.wake()
     await this.#term?.audit()
+  }
+
+  get #isStopping(): boolean {
+    const { drain, scope } = this.#options.runtime
+    return drain.hasBegun || scope.cancelled
   }
 
   /** Returns the replica that should be the dispatcher now, and ends a term that is outdated. */
@@ -150,6 +169,7 @@ export class Queue {
   #apply(report: Report): void {
     if (report[0] === 'passed') return void this.#sorter.postpones(report[1])
     if (report[0] === 'queued') return this.#addInOrder(report[1])
+    if (report[0] === 'missed') return this.#resync(performance.now() + LATE_COMMIT_MS)
     if (this.#term === undefined) return report[0] === 'room' ? undefined : this.#takeovers.wake()
     const { dispatcher } = this.#term
     switch (report[0]) {
@@ -161,9 +181,13 @@ export class Queue {
         return dispatcher.backlog.reread(dispatcher.backlog.lineOf(report[1]))
       case 'room':
         return dispatcher.dispatchSoon()
-      case 'missed':
-        return this.#term.resync()
     }
+  }
+
+  #resync(againAt: number): void {
+    this.#resyncAgainAt = againAt
+    if (this.#term === undefined) this.#takeovers.wake()
+    else this.#term.resync()
   }
 
   #addInOrder(request: SlotRequest): void {
@@ -200,9 +224,11 @@ export class Queue {
     }
   }
 
-  /** Whether runs are queued, or an earlier dispatcher has left rows to delete. */
+  /** Whether runs are queued, or an earlier dispatcher has left rows or keys to delete. */
   async #isUsed(): Promise<boolean> {
-    const { finder, kind } = this.#context
+    const { calls, finder, kind } = this.#context
+    const { window }: QueueState = await calls.load(pathOf(kind().name, WINDOW_KEY))
+    if (window !== undefined && window.entries.length > 0) return true
     const queued = await finder.queued(kind(), { gte: QUEUE_PREFIX, lt: `${QUEUE_PREFIX}~` }, 1).next()
     return queued.done !== true || (await storedTenants(this.#context).next()).done !== true
   }
@@ -231,6 +257,17 @@ export class Queue {
 
   #endTerm(): void {
     this.#term?.end()
+    if (this.#isStopping) this.#lastTerm ??= this.#term
     this.#term = undefined
+  }
+
+  async #unfenceAtStop(): Promise<void> {
+    this.#endTerm()
+    try {
+      await this.#lastTerm?.unfenceIdle()
+    } catch (error) {
+      // The next dispatcher deletes them.
+      areaLog('store').debug(`the rows of idle tenants stay in the store: ${describeError(error)}`)
+    }
   }
 }

@@ -27,12 +27,12 @@ export async function takeOver(context: QueueContext, dispatcher: Dispatcher): P
 export async function takeOverTenant(context: QueueContext, dispatcher: Dispatcher, line: Line): Promise<void> {
   const { tenant } = line
   const fence = newId()
-  const { holders = [], begun = [] } =
-    (await context.calls.callOnce(refOf(context.kind(), tenant), '$fence', fence)) ?? {}
+  const old = await context.calls.callOnce(refOf(context.kind(), tenant), '$fence', fence)
+  const { holders = [], begun = [] } = old ?? {}
   await Promise.all(holders.map(async (entry) => await settleEntry(context, dispatcher, entry)))
   for (const [at, count] of begun)
     for (let token = 0; token < count; token++) dispatcher.rates.inherit([tenant, at + steadyTime() - wallTime()])
-  if (holders.length + begun.length > 0) dispatcher.backlog.reread(line)
+  if (old !== undefined) dispatcher.backlog.reread(line)
   line.fence = fence
   dispatcher.wake(line)
 }

@@ -11,7 +11,7 @@ import { Dispatcher, type DispatcherHost } from './dispatcher.ts'
 import type { Holder } from './holders.ts'
 import type { Line } from './line.ts'
 import type { QueueContext } from './queue-context.ts'
-import { needsToken } from './slot-request.ts'
+import { needsToken, requestOf } from './slot-request.ts'
 import { storedTenants, takeOver, takeOverTenant } from './take-over.ts'
 
 /** How often the rows of holders are read from which no hint can be expected. */
@@ -56,6 +56,24 @@ export class Term {
   end(): void {
     this.#context.scope.cancel('another dispatcher takes over')
     this.#context.scope.close()
+  }
+
+  /** Lets replicas of release 0.5.0 serve the idle tenants again. Call it after {@link end}. @throws StoreFailed */
+  async unfenceIdle(): Promise<void> {
+    const { calls, kind } = this.#context
+    const { backlog, holders, rates } = this.dispatcher
+    // A drain ends runs after the term.
+    const dropIfOver = async (holder: Holder): Promise<void> => {
+      const run = await calls.load(refOf(kind(), holder.key).path)
+      if (slotOf(run) === undefined) this.dispatcher.free(holder.id, false)
+    }
+    await Promise.all(holders.all.values().map(dropIfOver))
+    const idle = backlog.lines
+      .values()
+      .filter(({ isIdle, fence, tenant }) => isIdle && fence !== undefined && !rates.isCounting(tenant))
+    await Promise.all(
+      idle.map(async ({ tenant, fence }) => await calls.callOnce(refOf(kind(), tenant), '$unfence', fence!)),
+    )
   }
 
   /** Makes up for hints that are known to be lost. */
@@ -116,6 +134,8 @@ export class Term {
     const ref = refOf(kind(), key)
     const ageMs = performance.now() - since
     const run = await calls.load(ref.path)
+    // A stopping replica sends no hint for a run that it gives up.
+    if (run.status === 'queued' && run.slot !== id) this.dispatcher.backlog.add(requestOf(key, run))
     if (slotOf(run) !== id) return this.dispatcher.free(id, false)
     if (run.status === 'running') {
       if (!hasToken || run.longStep !== undefined || !needsToken(run)) this.dispatcher.noteBegun(id)

@@ -1,4 +1,4 @@
-import { expect, onTestFinished } from 'vitest'
+import { expect, onTestFinished, vi } from 'vitest'
 import {
   currentSignal,
   type ExposedModule,
@@ -40,6 +40,12 @@ export async function serve(modules: ExposedModule[], { count = 1, store = 'memo
   const replicas: TestActor[] = []
   for (const name of 'abcd'.slice(0, count)) replicas.push(await start(name))
   return { mesh, replicas, log, start, act: mesh.act.bind(mesh) }
+}
+
+/** Switches the audits of queues off for this test and its processes, because they would hide a lost hint. */
+export function withoutAudits(): void {
+  vi.stubEnv('GREENROOM_QUEUE_AUDITS', 'off')
+  onTestFinished(() => void vi.unstubAllEnvs())
 }
 
 /** Waits until a run has a status. Call it as an actor. */
