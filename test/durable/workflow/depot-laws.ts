@@ -26,12 +26,13 @@ import {
 } from './fixtures/depot.ts'
 
 /** A silent replica keeps its runs for 30 s. */
-const patiently = { timeout: deadline(45_000), interval: 200 }
+export const patiently = { timeout: deadline(45_000), interval: 200 }
 
-const keysOf = (prefix: string, length: number): string[] => Array.from({ length }, (_, index) => `${prefix}${index}`)
+export const keysOf = (prefix: string, length: number): string[] =>
+  Array.from({ length }, (_, index) => `${prefix}${index}`)
 
 /** There are several, so that each of two replicas is likely to keep a queue. */
-const TENANTS = keysOf('tenant', 6)
+export const TENANTS = keysOf('tenant', 6)
 /** One tenant has more than the 128 jobs that 0.5.0 keeps in a queue's own row. */
 const EARLY_JOBS = TENANTS.flatMap((tenant, index) => keysOf(`${tenant}/early`, index === 0 ? 135 : 4))
 const LATE_JOBS = TENANTS.flatMap((tenant) => keysOf(`${tenant}/late`, 2))
@@ -76,20 +77,29 @@ const ENDS: Record<Plot, { status: string; result?: unknown; steps: string[] }> 
 
 type States = Record<string, RunState<unknown>>
 
-/** Leaves runs of every status, queued jobs and fields in the store. Returns the states of the resting orders. */
-export async function leaveOpenWork(folder: string): Promise<States> {
+interface OpenWork {
+  readonly resting: States
+  /** Otherwise the queue of jobs was used, and is empty. */
+  readonly hasBacklog: boolean
+}
+
+/** Leaves runs of every status and fields in the store. */
+export async function leaveOpenWork(folder: string, { hasBacklog = true } = {}): Promise<OpenWork> {
   await storeCrates()
-  await queueJobs(folder)
+  await startWaitingJob()
+  if (hasBacklog) await queueJobs(folder)
   await openOrders()
   await makeStuck()
-  await queueMail()
-  return await restingStates()
+  if (hasBacklog) await queueMail()
+  return { resting: await restingStates(), hasBacklog }
 }
 
 /** Expects all that `leaveOpenWork` has left, lets it end, and checks the witness. */
-export async function expectWorkGoesOn(folder: string, left: States): Promise<void> {
-  expect(await restingStates()).toEqual(left)
+export async function expectWorkGoesOn(folder: string, { resting, hasBacklog }: OpenWork): Promise<void> {
+  expect(await restingStates()).toEqual(resting)
   await expectQueriesAnswer()
+  if (!hasBacklog) await Promise.all([(await waitForActor('second')).run(startJobs, EARLY_JOBS), queueMail()])
+  await expect.poll(() => jobs.count({ where: { status: 'queued' } }), patiently).toBe(EARLY_JOBS.length - SLOTS)
   await (await waitForActor('second')).run(startJobs, LATE_JOBS)
   await jobs.get(WAITING_JOB).signal('go')
   writeFileSync(join(folder, GATE_FILE), '')
@@ -116,9 +126,12 @@ async function storeCrates(): Promise<void> {
   await crates.get('c').run(update, { city: 'Köln', kilos: 7, dueAt: new Date(2e12) })
 }
 
-async function queueJobs(folder: string): Promise<void> {
+async function startWaitingJob(): Promise<void> {
   await jobs.get(WAITING_JOB).start('tenant0', true)
   await expect.poll(() => jobs.get(WAITING_JOB).read(), patiently).toMatchObject({ status: 'waiting' })
+}
+
+async function queueJobs(folder: string): Promise<void> {
   await (await waitForActor('first')).run(startJobs, EARLY_JOBS)
   await expect.poll(() => readWitness(folder), patiently).toHaveLength(SLOTS)
 }
@@ -160,7 +173,6 @@ async function expectQueriesAnswer(): Promise<void> {
   await crates.get('c').run(update, { city: 'Oslo' })
   expect(await find({ where: { city: 'Oslo' }, orderBy: { kilos: 'desc' } })).toEqual(['b', 'c', 'a'])
   expect(await orders.count({ where: { status: { in: ['failed', 'cancelled'] } } })).toBe(2)
-  expect(await jobs.count({ where: { status: 'queued' } })).toBe(EARLY_JOBS.length - SLOTS)
 }
 
 async function endOrders(): Promise<void> {
@@ -194,8 +206,10 @@ function expectSameIds(events: readonly StepEvent[]): void {
   expect([...steps.values()].filter((own) => own.some(({ id }) => id !== own[0]!.id))).toEqual([])
 }
 
-/** A job counts from its first begin to its end, so an interrupted one must keep its slot. */
-function expectWithinAtOnce(events: readonly StepEvent[]): void {
+/** An attempt without an end was interrupted, before the next replica has started. */
+export function expectWithinAtOnce(all: readonly StepEvent[]): void {
+  const ended = new Set(all.filter(({ type }) => type === 'end').map(({ key, replica }) => `${key} ${replica}`))
+  const events = all.filter(({ key, replica }) => ended.has(`${key} ${replica}`))
   for (const tenant of TENANTS) {
     const working = new Set<string>()
     for (const { type, key } of events.filter((event) => event.key.startsWith(`${tenant}/`))) {

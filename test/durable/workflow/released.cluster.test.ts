@@ -1,18 +1,39 @@
-// Runs, queues and fields pass between this build and the releases. Only public names are used, so that these tests
-// outlast any change of mechanism.
+// Runs, queues and fields pass between this build and the releases. A release refuses the jobs that this build has
+// queued, and their tenants, so only an empty queue goes back.
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test, type TestContext } from 'vitest'
-import { run, waitForActor } from '../../../index.ts'
+import { afterAll, beforeAll, beforeEach, describe, expect, test, type TestContext } from 'vitest'
+import { pathOf } from '../../../durable/store/format.ts'
+import { openStore } from '../../../durable/store/open-store.ts'
+import { tenantKey } from '../../../durable/workflow/queue/placement.ts'
+import { run, sleep, waitForActor } from '../../../index.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { checkout, execute, INSTALL_MS } from '../../support/installed.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { startProgram } from '../../support/program.ts'
 import { oldestAndNewest, type Release, releasedBuild, releasedFixture, releasesSince } from '../../support/released.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
-import { expectWorkGoesOn, leaveOpenWork, readWitness } from './depot-laws.ts'
+import {
+  expectWithinAtOnce,
+  expectWorkGoesOn,
+  keysOf,
+  leaveOpenWork,
+  patiently,
+  readWitness,
+  TENANTS,
+} from './depot-laws.ts'
 import { ballot } from './fixtures/ballot.ts'
-import { MESH } from './fixtures/depot.ts'
-import { range, until } from './support.ts'
+import {
+  AT_ONCE,
+  GATE_FILE,
+  jobs,
+  letters,
+  LETTERS_PER_MINUTE,
+  MESH,
+  startJobs,
+  startLetters,
+} from './fixtures/depot.ts'
+import { range, until, withoutAudits } from './support.ts'
 
 const FIXTURE = new URL('fixtures/depot.ts', import.meta.url)
 const THIS_BUILD = 'this build'
@@ -28,6 +49,7 @@ afterAll(async () => await postgres?.[Symbol.asyncDispose]())
 
 const folder = useRuntimeDir()
 expectNothingLeft()
+beforeEach(withoutAudits)
 
 describe.each(releasesSince('0.5.0'))(
   'open runs, queued jobs and fields, with release %s',
@@ -42,7 +64,8 @@ describe.each(releasesSince('0.5.0'))(
       const store = await newStore(database, context)
       await run(async () => {
         await using first = await startReplica('first', writer, store)
-        const left = await leaveOpenWork(folder.path)
+        const left = await leaveOpenWork(folder.path, { hasBacklog: writer === release })
+        if (writer === THIS_BUILD && signal === 'SIGKILL') await untilForgotten(store, 'tenant0')
         await first.stop(signal)
         await using _second = await startReplica('second', reader, store)
         await expectWorkGoesOn(folder.path, left)
@@ -73,7 +96,7 @@ describe.each(oldestAndNewest(releasesSince('0.5.0')))(
       [THIS_BUILD, release, 'PostgreSQL'],
       [release, THIS_BUILD, 'SQLite'],
     ] as const)(
-      'shares its runs and queues when %s joins %s on %s',
+      'shares its runs, and leaves its queues to this build, when %s joins %s on %s',
       async ([newcomer, resident, database], context) => {
         const store = await newStore(database, context)
         await run(async () => {
@@ -86,10 +109,44 @@ describe.each(oldestAndNewest(releasesSince('0.5.0')))(
           const begun = readWitness(folder.path)
             .slice(before)
             .filter(({ type }) => type === 'begin')
-          for (const name of ['work', 'pack']) {
-            const replicas = begun.filter(({ step }) => step === name).map(({ replica }) => replica)
-            expect(new Set(replicas)).toEqual(new Set(['first', 'second']))
-          }
+          const replicasOf = (name: string) => begun.filter(({ step }) => step === name).map(({ replica }) => replica)
+          expect(new Set(replicasOf('pack'))).toEqual(new Set(['first', 'second']))
+          expect(replicasOf('work').at(-1)).toBe(resident === THIS_BUILD ? 'first' : 'second')
+        }, MESH)
+      },
+    )
+
+    test.for([
+      [THIS_BUILD, release, 'SQLite'],
+      [release, THIS_BUILD, 'PostgreSQL'],
+    ] as const)(
+      'keeps its limits under a stream of starts when %s joins %s on %s',
+      async ([newcomer, resident, database], context) => {
+        const store = await newStore(database, context)
+        writeFileSync(join(folder.path, GATE_FILE), '')
+        await run(async () => {
+          await using _first = await startReplica('first', resident, store)
+          await (await waitForActor('first')).run(startLetters, keysOf('early', LETTERS_PER_MINUTE / 2))
+          let goal = Infinity
+          const isOver = () => beginsOf('work').length >= goal
+          const streams = [streamJobs('first', isOver)]
+          await using _second = await startReplica('second', newcomer, store)
+          goal = beginsOf('work').length + 200
+          streams.push(streamJobs('second', isOver))
+          for (const name of ['second', 'first'])
+            await (await waitForActor(name)).run(startLetters, keysOf(name, LETTERS_PER_MINUTE))
+          const keys = (await Promise.all(streams)).flat()
+          await expect.poll(() => jobs.count({ where: { status: 'done' } }), patiently).toBe(keys.length)
+
+          expect(
+            beginsOf('work')
+              .map(({ key }) => key)
+              .toSorted(),
+          ).toEqual(keys.toSorted())
+          expectWithinAtOnce(readWitness(folder.path))
+          const { startedAt } = await letters.get('early0').read()
+          const inOneMinute = beginsOf('letter').filter(({ at }) => at < startedAt!.getTime() + 60_000)
+          expect(inOneMinute.length).toBeLessThanOrEqual(LETTERS_PER_MINUTE)
         }, MESH)
       },
     )
@@ -117,6 +174,52 @@ test(
     await run(vote, { mesh: 'ballots' })
   },
 )
+
+test(
+  "after a return to 0.5.0, a busy tenant's jobs wait for this build, and other tenants go on",
+  { timeout: INSTALL_MS },
+  async (context) => {
+    const store = await newStore('SQLite', context)
+    await run(async () => {
+      await using first = await startReplica('first', THIS_BUILD, store)
+      await startJobs(keysOf('tenant0/early', 5))
+      await expect.poll(() => beginsOf('work'), patiently).toHaveLength(AT_ONCE)
+      await using _old = await startReplica('old', '0.5.0', store)
+      await first.stop('SIGTERM')
+      writeFileSync(join(folder.path, GATE_FILE), '')
+      await startJobs(['tenant0/late', 'tenant1/late'])
+      await until(jobs.get('tenant1/late'), 'done')
+      expect(await jobs.get('tenant0/late').read()).toMatchObject({ status: 'queued' })
+      await expect(jobs.get('tenant0/early4').read()).rejects.toMatchObject({ code: 'STATE_TOO_NEW' })
+      await using _second = await startReplica('second', THIS_BUILD, store)
+      await expect.poll(() => jobs.count({ where: { status: 'done' } }), patiently).toBe(7)
+      expectWithinAtOnce(readWitness(folder.path))
+    }, MESH)
+  },
+)
+
+function beginsOf(name: string) {
+  return readWitness(folder.path).filter(({ type, step }) => type === 'begin' && step === name)
+}
+
+/** Starts bursts of jobs through a replica, and returns their keys. */
+async function streamJobs(replica: string, isOver: () => boolean): Promise<string[]> {
+  const portal = await waitForActor(replica)
+  const keys: string[] = []
+  for (let round = 0; !isOver(); round++) {
+    const burst = keysOf(`${TENANTS[round % TENANTS.length]}/${replica} ${round} `, 2 * AT_ONCE)
+    await Promise.all(burst.map((key) => portal.run(startJobs, [key])))
+    keys.push(...burst)
+    await sleep(50)
+  }
+  return keys
+}
+
+/** Waits until this build has deleted the row of an idle tenant. A planned stop does that at once. */
+async function untilForgotten(location: string, tenant: string): Promise<void> {
+  await using store = await openStore(location)
+  await expect.poll(() => store.list(pathOf('job', tenantKey(tenant))), patiently).toEqual([])
+}
 
 async function newStore(database: Database, { skip }: TestContext): Promise<string> {
   if (database === 'SQLite') return `sqlite:${join(folder.path, 'depot.db')}`
