@@ -1,4 +1,4 @@
-// Plays random trees of runs under faults, and returns the breaches of their laws.
+// Plays random trees of runs and limited jobs under faults, and returns the breaches of their laws.
 import { randomUUID } from 'node:crypto'
 import { openStore } from '../../../durable/store/open-store.ts'
 import { currentActor, joinMesh } from '../../../index.ts'
@@ -10,7 +10,10 @@ import type { Release } from '../../support/released.ts'
 import { smallDisk } from '../../support/small-disk.ts'
 import { within } from '../../support/within.ts'
 import { UnreliableStore } from '../bank/fixtures/unreliable-store.ts'
-import { declareTree, tally } from './fixtures/tree.ts'
+import { declareJobs, type JobEvent } from './fixtures/limited-jobs.ts'
+import { declareTree, type StepEvent, tally } from './fixtures/tree.ts'
+import { Jobs } from './jobs.ts'
+import { withoutAudits } from './support.ts'
 import { type Fault, FAULTS } from './tree-faults.ts'
 import { type Breaches, breachesOf, type TreeEvent } from './tree-laws.ts'
 import { MESH, TreeSite } from './tree-site.ts'
@@ -32,8 +35,12 @@ interface Play {
 
 /** Kills, drains and restarts in a test mesh, on a store that loses commits and answers, and applies some late. */
 export async function treesInMesh(seed: number, rounds: number): Promise<Breaches> {
+  withoutAudits()
   const events: TreeEvent[] = []
-  const tree = declareTree(0, (event) => events.push({ ...event, replica: currentActor().name, at: Date.now() }))
+  const note = (event: StepEvent | JobEvent) => events.push({ ...event, replica: currentActor().name, at: Date.now() })
+  const tree = declareTree(0, note)
+  const queues = declareJobs(note)
+  const modules = [tree, tally, ...Object.values(queues)]
   await using memory = await openStore(`memory:${randomUUID()}`)
   const store = new UnreliableStore(memory, seeded(seed))
   await using mesh = await openTestMesh({ logLevel: 'silent' })
@@ -42,7 +49,7 @@ export async function treesInMesh(seed: number, rounds: number): Promise<Breache
     const name = `replica ${started++}`
     // Its store fails all the time.
     events.push({ type: 'unhealthy', replica: name, at: Date.now() })
-    return await mesh.startActor(name, { modules: [tree, tally], store: UnreliableStore.url, drainMs: 1_000 })
+    return await mesh.startActor(name, { modules, store: UnreliableStore.url, drainMs: 1_000 })
   }
   const replicas = await Array.fromAsync({ length: REPLICAS }, start)
   const replace = async (end: 'die' | 'leave', at: number): Promise<void> => {
@@ -51,11 +58,12 @@ export async function treesInMesh(seed: number, rounds: number): Promise<Breache
     replicas[at] = await start()
   }
   const trees = new Trees(tree, seed, 10)
+  const jobs = new Jobs(queues, seed, (type) => events.push({ type, replica: 'caller', at: Date.now() }))
   const ends = Array.from({ length: rounds }, () => ['die', 'leave'] as const).flat()
-  const applying = applyFaults(trees, seed, ends, replace).then(() => store.calm())
+  const applying = mesh.act(() => applyFaults(trees, jobs, seed, ends, replace)).then(() => store.calm())
   await within(
-    'the trees',
-    Promise.all([mesh.act(() => trees.run(LOADS.heavy.atOnce)), applying]),
+    'the trees and jobs',
+    Promise.all([mesh.act(() => trees.run(LOADS.heavy.atOnce)), mesh.act(() => jobs.run()), applying]),
     rounds * PATIENCE_MS,
   )
   return breachesOf({ ...(await mesh.act(() => trees.history())), events })
@@ -71,6 +79,7 @@ export async function treesInProcesses(
   folder: string,
   { seed, faults, load = 'light', release }: Play,
 ): Promise<Breaches> {
+  withoutAudits()
   const parentFolder = faults.includes('a full disk') ? smallDisk('512m', '755') : undefined
   await using postgres = await startPostgres({
     parentFolder,
@@ -81,28 +90,35 @@ export async function treesInProcesses(
   const trees = new Trees(tree, seed, LOADS[load].stepMs, release === undefined)
   await using site = new TreeSite(trees, postgres, folder, release)
   await Promise.all(Array.from({ length: REPLICAS }, () => site.start()))
-  const applying = applyFaults(trees, seed, faults, (fault, at) => FAULTS[fault](site, site.replicas[at]!))
-  const running = trees.run(LOADS[load].atOnce)
-  await Promise.all([running, applying.then(() => within('the last trees', running, PATIENCE_MS))])
+  const queues = declareJobs(() => {})
+  const jobs =
+    release === undefined ? new Jobs(queues, seed, (type) => site.mark(type, [{ name: 'caller' }])) : undefined
+  const applying = applyFaults(trees, jobs, seed, faults, (fault, at) => FAULTS[fault](site, site.replicas[at]!))
+  const running = Promise.all([trees.run(LOADS[load].atOnce), jobs?.run()])
+  await Promise.all([running, applying.then(() => within('the last trees and jobs', running, PATIENCE_MS))])
   const history = await trees.history()
   await Promise.all(site.replicas.map((replica) => site.stop(replica, 'SIGTERM')))
   return breachesOf({ ...history, events: site.events() })
 }
 
-/** Applies each fault to a random replica, lets some trees end in between, and then stops the trees. */
+/** Applies each fault to a random replica, while a tenant is paused. Some trees end in between. It then stops the work. */
 async function applyFaults<Name extends string>(
   trees: Trees,
+  jobs: Jobs | undefined,
   seed: number,
   faults: readonly Name[],
   apply: (fault: Name, at: number) => Promise<void>,
 ): Promise<void> {
   const random = seeded(seed)
   try {
-    for (const fault of shuffled(random, faults)) {
+    for (const [index, fault] of shuffled(random, faults).entries()) {
       await trees.untilEnded(2)
+      if (index === 0) await jobs?.pause()
       await apply(fault, wholeBetween(random, 0, REPLICAS - 1))
     }
+    await jobs?.resume()
   } finally {
     trees.stop()
+    jobs?.stop()
   }
 }

@@ -7,8 +7,15 @@ import { treesInProcesses, whyNotPlayable } from './fault-laws.ts'
 
 const folder = useRuntimeDir()
 
-describe.each(['a failover', 'a full disk'] as const)('under %s', { timeout: deadline(240_000) }, (fault) => {
-  test.skipIf(whyNotPlayable([fault])).each(fixedSeeds(1))('random trees keep the laws, with seed %i', async (seed) => {
-    expect(await treesInProcesses(folder.path, { seed, faults: [fault] })).toEqual({})
-  })
-})
+describe.each(['a failover', 'a full disk', 'a wrong clock'] as const)(
+  'under %s',
+  { timeout: deadline(240_000) },
+  (fault) => {
+    test.skipIf(whyNotPlayable([fault])).each(fixedSeeds(1))(
+      'random trees keep the laws, with seed %i',
+      async (seed) => {
+        expect(await treesInProcesses(folder.path, { seed, faults: [fault] })).toEqual({})
+      },
+    )
+  },
+)

@@ -17,6 +17,7 @@ const LONG_SILENCE_MS = 50_000
 const DRIVER_CHECK_MS = 11_000
 /** Longer than the timeout of a call. */
 const OUTAGE_MS = 40_000
+const CLOCK_ERROR_MS = 3_600_000
 /** The last message of PostgreSQL's answer, when no transaction is open. */
 const READY_FOR_QUERY = 'Z\0\0\0\x05I'
 
@@ -32,6 +33,7 @@ export const FAULTS = {
   'a start during a silence': startDuringSilence,
   'a failover': failOver,
   'a full disk': fillDisk,
+  'a wrong clock': setClocks,
 } satisfies Record<string, (site: TreeSite, victim: Replica) => Promise<void>>
 
 export type Fault = keyof typeof FAULTS
@@ -121,6 +123,21 @@ async function startDuringSilence(site: TreeSite, victim: Replica): Promise<void
 async function afterReturn({ name }: Replica): Promise<void> {
   await eventually(`${name} is back`, () => findActor(name), PATIENCE_MS)
   await delay(DRIVER_CHECK_MS)
+}
+
+/** Lets each replica's clock jump for a while, and replaces it with one that has started under a wrong clock. */
+async function setClocks(site: TreeSite, victim: Replica): Promise<void> {
+  for (const replica of site.replicas) {
+    const errorMs = replica === victim ? CLOCK_ERROR_MS : -CLOCK_ERROR_MS
+    replica.program.type(`clock ${errorMs}`)
+    await delay(DRIVER_CHECK_MS)
+    replica.program.type('clock 0')
+    await untilAtWork(site, replica)
+    const successor = await site.load()
+    successor.program.type(`origin ${errorMs}`)
+    await site.join(successor)
+    await site.stop(replica, 'SIGTERM')
+  }
 }
 
 async function failOver(site: TreeSite): Promise<void> {

@@ -1,17 +1,22 @@
 // The laws that trees of runs keep under any faults. Each is a function that yields its breaches.
 import { isDeepStrictEqual } from 'node:util'
 import type { RunState } from '../../../index.ts'
+import type { JobEvent } from './fixtures/limited-jobs.ts'
 import { AT_ONCE, type Plan, type StepEvent } from './fixtures/tree.ts'
+import { beyondRates, beyondSlots, duringPause, type PauseMark } from './job-laws.ts'
 import { FAILED, resultOf } from './tree-plans.ts'
 
 /**
  * From `suspect` until `trusted`, a replica may be dead or frozen. Its steps can then act after their blocks have ended.
  * From `unhealthy` until `healthy`, it may lose its unfinished steps, which then begin again.
  */
-export type Mark = 'suspect' | 'trusted' | 'unhealthy' | 'healthy'
+export type Mark = 'suspect' | 'trusted' | 'unhealthy' | 'healthy' | PauseMark
 
 /** What the witness records, outside the store. `at` is by `Date.now()`. */
-export type TreeEvent = (StepEvent | { readonly type: Mark }) & { readonly replica: string; readonly at: number }
+export type TreeEvent = (StepEvent | JobEvent | { readonly type: Mark }) & {
+  readonly replica: string
+  readonly at: number
+}
 
 export interface Root {
   readonly key: string
@@ -58,9 +63,15 @@ const LAWS = {
 
   *'a finished step never begins again'({ events }) {
     const finishes = new Map<string, TreeEvent>()
+    /** By run, the success that must be stored before any other step begins. */
+    const held = new Map<string, TreeEvent & StepEvent>()
     for (const event of events) {
-      if (event.type === 'finished') finishes.set(stepOf(event), event)
-      if (event.type === 'begin' && finishes.has(stepOf(event))) yield [finishes.get(stepOf(event)), event]
+      if (event.type === 'finished' && event.mayBeHeld) held.set(event.key, event)
+      else if (event.type === 'finished') finishes.set(stepOf(event), event)
+      if (event.type !== 'begin') continue
+      if (finishes.has(stepOf(event))) yield [finishes.get(stepOf(event)), event]
+      const last = held.get(event.key)
+      if (last !== undefined && last.place !== event.place) finishes.set(stepOf(last), last)
     }
   },
 
@@ -74,8 +85,8 @@ const LAWS = {
         unhealthy.add(event.replica)
         for (const [step, { replica }] of kept) if (replica === event.replica) kept.delete(step)
       }
-      if (event.type === 'fail') kept.delete(stepOf(event))
-      if (event.type !== 'begin') continue
+      if (event.type === 'fail' || event.type === 'job fails') kept.delete(stepOf(event))
+      if (event.type !== 'begin' && event.type !== 'job begins') continue
       if (kept.has(stepOf(event))) yield [kept.get(stepOf(event)), event]
       if (!unhealthy.has(event.replica)) kept.set(stepOf(event), event)
     }
@@ -136,6 +147,10 @@ const LAWS = {
     }
   },
 
+  'jobs keep to atOnce, total and perReplica': ({ events }) => beyondSlots(withSuspects(events)),
+  'jobs and their retries keep to perSecond and perMinute': ({ events }) => beyondRates(events),
+  'no job of a paused tenant begins': ({ events }) => duringPause(events),
+
   *'a run that has begun cleans up'({ events }) {
     const attempts = events.filter((event) => 'attempt' in event)
     for (const [key, ofRun] of Map.groupBy(attempts, (event) => event.key))
@@ -162,8 +177,8 @@ function* withSuspects(events: readonly TreeEvent[]): Generator<[TreeEvent, Read
   }
 }
 
-function stepOf({ key, place }: StepEvent): string {
-  return `${key} ${place}`
+function stepOf(event: StepEvent | JobEvent): string {
+  return `${event.key} ${'place' in event ? event.place : event.workflow}`
 }
 
 function ancestorsOf(key: string): string[] {

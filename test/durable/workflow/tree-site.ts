@@ -65,7 +65,7 @@ export class TreeSite implements AsyncDisposable {
     return this.#events
   }
 
-  mark(type: Mark, replicas: readonly Replica[]): void {
+  mark(type: Mark, replicas: readonly Pick<Replica, 'name'>[]): void {
     for (const { name } of replicas)
       appendFileSync(this.#witness, `${JSON.stringify({ type, replica: name, at: Date.now() })}\n`)
   }
@@ -74,9 +74,11 @@ export class TreeSite implements AsyncDisposable {
   async load(): Promise<Replica> {
     const name = `replica ${this.#loaded++}`
     const release = this.#release
-    const file = release ? await releasedFixture(REPLICA, release, ['tree.ts', 'tree-sockets.ts']) : REPLICA
+    const file = release
+      ? await releasedFixture(REPLICA, release, ['tree.ts', 'tree-sockets.ts', 'limited-jobs.ts'])
+      : REPLICA
     const link = this.#resources.use(await startTcpProxy(this.postgres.port))
-    const args = [MESH, name, `${this.version}`, this.#witness, link.through(this.postgres.url)]
+    const args = [MESH, name, `${this.version}`, this.#witness, link.through(this.postgres.url)].concat(release ?? [])
     const program = this.#resources.use(await startProgram(file, { args, fromModules: release !== undefined }))
     await program.waitForLine('loaded', 30_000)
     return { name, program, link }

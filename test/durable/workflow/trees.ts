@@ -115,7 +115,7 @@ export class Trees {
 }
 
 /** A call may time out during a fault. */
-async function persistently<T>(call: () => Promise<T>): Promise<T> {
+export async function persistently<T>(call: () => Promise<T>): Promise<T> {
   const [value] = await eventually('a call succeeds', async () => [await call()] as const, 120_000)
   return value
 }

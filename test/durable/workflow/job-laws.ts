@@ -1,0 +1,62 @@
+// Finds the breaches of the limits in fixtures/limited-jobs.ts, from the witness alone.
+import type { WorkflowLimits } from '../../../index.ts'
+import { JOB_LIMITS, type JobEvent } from './fixtures/limited-jobs.ts'
+
+export const PAUSED_TENANT = 'paused'
+/** A busy machine can stall a replica between the count of a step and its first line. */
+const STALL_MS = 100
+
+export type PauseMark = 'paused' | 'resumed'
+
+interface Witnessed {
+  readonly type: string
+  readonly replica: string
+  readonly at: number
+}
+type Attempt = Witnessed & JobEvent
+
+/** The steps of a replica that may be dead or frozen count only for its own limit. */
+export function* beyondSlots(events: Iterable<[Witnessed, suspects: ReadonlySet<string>]>): Generator<object> {
+  const { atOnce, total, perReplica } = JOB_LIMITS.slotJob
+  let running: Attempt[] = []
+  for (const [event, suspects] of events) {
+    if (!isOfJob(event) || event.workflow !== 'slotJob') continue
+    if (event.type === 'job ends')
+      running = running.filter((one) => one.key !== event.key || one.replica !== event.replica)
+    if (event.type !== 'job begins') continue
+    running.push(event)
+    const trusted = running.filter(({ replica }) => !suspects.has(replica))
+    if (trusted.length > total.atOnce) yield { total: trusted }
+    if (trusted.filter(({ tenant }) => tenant === event.tenant).length > atOnce) yield { atOnce: trusted }
+    if (running.filter(({ replica }) => replica === event.replica).length > perReplica)
+      yield { perReplica: [...running] }
+  }
+}
+
+/** Every attempt counts, whatever has happened to its replica. */
+export function* beyondRates(events: readonly Witnessed[]): Generator<object> {
+  const begins = events.filter(isOfJob).filter(({ type }) => type === 'job begins')
+  for (const [name, ofAll] of Map.groupBy(begins, ({ workflow }) => workflow)) {
+    const limits: WorkflowLimits = JOB_LIMITS[name]
+    yield* burstsIn(ofAll, limits.total!)
+    for (const ofTenant of Map.groupBy(ofAll, ({ tenant }) => tenant).values()) yield* burstsIn(ofTenant, limits)
+  }
+}
+
+export function* duringPause(events: readonly Witnessed[]): Generator<object> {
+  let isPaused = false
+  for (const event of events) {
+    if (event.type === 'paused' || event.type === 'resumed') isPaused = event.type === 'paused'
+    if (isPaused && isOfJob(event) && event.type === 'job begins' && event.tenant === PAUSED_TENANT) yield event
+  }
+}
+
+function* burstsIn(begins: readonly Attempt[], { perSecond, perMinute }: WorkflowLimits): Generator<Attempt[]> {
+  const [most, ms] = perSecond === undefined ? [perMinute ?? Infinity, 60_000] : [perSecond, 1_000]
+  for (const [index, { at }] of begins.slice(most).entries())
+    if (at - begins[index]!.at < ms - STALL_MS) yield begins.slice(index, index + most + 1)
+}
+
+function isOfJob(event: Witnessed): event is Attempt {
+  return 'workflow' in event
+}
