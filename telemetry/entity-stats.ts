@@ -1,6 +1,9 @@
 /** A schedule has a backlog once its last run was unfinished at this many times in a row. @limit Internal */
 export const BACKLOG_TIMES = 3
 
+/** What one replica reports of a workflow's queue. */
+export type QueueFigures = NonNullable<NonNullable<EntityStats['runs']>['queue']>
+
 /** One replica's part of a kind of entity. The counts of calls, commits and timers are totals since it started. */
 export interface EntityStats {
   readonly kind: string
@@ -92,6 +95,20 @@ export interface EntityStats {
         readonly cancelled: number
         readonly stuck: number
         readonly problems: readonly { readonly key: string; readonly error: string }[]
+        /**
+         * Only one replica of a workflow reports its queue, and none before release 0.6.0. `depth` counts the queued runs,
+         * and `oldestMs` is the longest time since one of them was queued. `tenants` has the first 5 paused ones. A
+         * figure that could not be read is left out.
+         */
+        readonly queue?:
+          | {
+              readonly depth?: number | undefined
+              readonly oldestMs?: number | undefined
+              readonly pauses?:
+                | { readonly isAll: boolean; readonly tenantCount: number; readonly tenants: readonly string[] }
+                | undefined
+            }
+          | undefined
       }
     | undefined
   /** The busiest keys of the last 10 to 20 seconds, at most 5, the busiest first. The rates are lower bounds. */

@@ -18,7 +18,7 @@ export function observeActor(
   const plain = METRICS.map((metric) => ({
     metric,
     instrument: instrumentOf(meter, metric),
-    last: [] as (MetricLabels | undefined)[],
+    last: new Map<string, MetricLabels | undefined>(),
   }))
   const latencies = LATENCIES.map(({ name, description, of }) => ({
     of,
@@ -37,10 +37,16 @@ export function observeActor(
     const actor = { 'greenroom.actor.name': reading.name, 'greenroom.actor.id': reading.id }
     for (const one of plain) {
       const series = one.metric.read(reading)
-      // The SDK keeps exporting the last value of a series that has gone. A later observation replaces this 0.
-      for (const labels of one.last) result.observe(one.instrument, 0, { ...actor, ...labels })
       for (const [value, labels] of series) result.observe(one.instrument, value, { ...actor, ...labels })
-      if (one.metric.isSparse) one.last = series.map(([, labels]) => labels)
+      if (one.metric.isSparse !== true) continue
+      const present = new Map(series.map(([, labels]) => [JSON.stringify(labels), labels]))
+      // The SDK keeps exporting the last value of a series that has gone.
+      for (const [id, labels] of one.last) {
+        if (present.has(id)) continue
+        if (one.metric.isUnknown?.(reading, labels) === true) present.set(id, labels)
+        else result.observe(one.instrument, 0, { ...actor, ...labels })
+      }
+      one.last = present
     }
     for (const { of, bucket, sum } of latencies) {
       const { counts, sum: seconds } = bucketsOf(of(reading))

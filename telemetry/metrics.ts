@@ -1,6 +1,6 @@
 import type { CallStats } from '../node/actor/actor-stats.ts'
 import { type DeployStats, INSTANCE_STATES, readDeployStats } from './deploy-stats.ts'
-import type { EntityStats } from './entity-stats.ts'
+import type { EntityStats, QueueFigures } from './entity-stats.ts'
 import type { PatternStats } from './pattern-stats.ts'
 import { readEntities } from './read-entities.ts'
 import { type ActorReading, type ActorTotals, creditTotals } from './reading.ts'
@@ -19,6 +19,8 @@ export interface Metric {
   readonly kind: 'counter' | 'gauge'
   /** Whether its series come and go. One that has gone counts as 0. */
   readonly isSparse?: boolean
+  /** Whether a sparse series is missing only because its value could not be read. It then does not count as 0. */
+  readonly isUnknown?: (reading: ActorReading, labels: MetricLabels | undefined) => boolean
   readonly read: (reading: ActorReading) => Series
 }
 
@@ -258,6 +260,25 @@ export const METRICS: readonly Metric[] = [
         : (['done', 'failed', 'cancelled'] as const).map((outcome) => [runs[outcome], { outcome }]),
     ),
   ),
+  queueGauge('greenroom.workflow.queue.depth', '{run}', 'Runs that are queued', ({ depth }) => depth),
+  queueGauge(
+    'greenroom.workflow.queue.age',
+    's',
+    'How long the oldest queued run has been in the queue',
+    ({ oldestMs }) => (oldestMs === undefined ? undefined : oldestMs / 1_000),
+  ),
+  queueGauge(
+    'greenroom.workflow.queue.paused',
+    '{pause}',
+    '1 while the whole workflow is paused, else 0',
+    ({ pauses }) => pauses && Number(pauses.isAll),
+  ),
+  queueGauge(
+    'greenroom.workflow.queue.paused_tenants',
+    '{tenant}',
+    'Tenants that are paused by name',
+    ({ pauses }) => pauses?.tenantCount,
+  ),
   gauge(
     'greenroom.entity.timers.running',
     '{key}',
@@ -406,6 +427,24 @@ function byKind(read: (stats: EntityStats) => Series): Metric['read'] {
     readEntities(reading).flatMap((one) =>
       read(one).map(([value, labels]) => [value, { kind: one.kind, ...labels }] as const),
     )
+}
+
+/** A figure of a workflow's queue. It is sparse, because the replica that reports a queue changes. */
+function queueGauge(
+  name: string,
+  unit: string,
+  description: string,
+  read: (queue: QueueFigures) => number | undefined,
+): Metric {
+  const series = byKind(({ runs }) => {
+    const value = runs?.queue && read(runs.queue)
+    return value === undefined ? [] : [[value]]
+  })
+  const isUnknown: Metric['isUnknown'] = (reading, labels) => {
+    const stats = readEntities(reading).find(({ kind }) => kind === labels?.['kind'])
+    return (stats?.runs?.queue ?? stats?.storeProblem) !== undefined
+  }
+  return { ...gauge(name, unit, description, series), isSparse: true, isUnknown }
 }
 
 /** Reads series of a root that takes deployments. */

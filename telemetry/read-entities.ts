@@ -31,6 +31,12 @@ const SCHEDULE = v.object({
 
 const FIELD = v.object({ name: text, type: v.oneOf('string', 'number', 'boolean', 'date', 'mixed') })
 
+const QUEUE = v.object({
+  depth: v.lenient(v.count),
+  oldestMs: v.lenient(v.count),
+  pauses: v.lenient(v.object({ isAll: v.boolean, tenantCount: v.count, tenants: readable(text) })),
+})
+
 const RUNS = v.object({
   running: v.count,
   done: v.count,
@@ -38,6 +44,7 @@ const RUNS = v.object({
   cancelled: v.count,
   stuck: v.count,
   problems: readable(v.object({ key: text, error: text })),
+  queue: v.lenient(QUEUE),
 })
 
 const ENTITIES = readable(

@@ -5,6 +5,7 @@ import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { Reply } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
+import type { BlockedStep } from '../workflow/self-waits.ts'
 import { RUN_ACTS, type TreeRow } from '../workflow/tree-rows.ts'
 import { WORK_ACTS, type WorkList, type WorkOutcome } from './work.ts'
 
@@ -138,6 +139,32 @@ export const RUN_PAUSE = defineBuiltin({
 export function whyNoPauses({ name, id }: { readonly name: string; readonly id: string }): string {
   return `${showActor({ name, id })} runs a release before 0.6.0, which has no pauses: upgrade it`
 }
+
+export interface QueueReport {
+  readonly oldestQueuedMs: number | null
+  readonly isPaused: boolean
+  readonly pausedTenants: readonly string[]
+}
+
+/**
+ * Returns `{ oldestQueuedMs, isPaused, pausedTenants }` from the store. The first is null if no run is queued.
+ *
+ * @needs `call WORKFLOW#$list`, `see`
+ */
+export const RUN_QUEUE = defineBuiltin({
+  name: 'runQueue',
+  needs: ([workflow]) => [rightOfKind(workflow, 'list'), 'see'],
+  args: [['workflow', option.string(64)]],
+  result: returns<QueueReport>(),
+})
+
+/** Returns steps that wait here for a run of their own full queue, one for each workflow, as `{ workflow, key, step, awaitedKey, limit }`. */
+export const RUN_BLOCKED = defineBuiltin({
+  name: 'runBlocked',
+  needs: 'see',
+  args: [],
+  result: returns<BlockedStep[]>(),
+})
 
 function rightOfKind(kind: unknown, name: unknown): Need {
   return rightTo('call', typeof kind === 'string' && typeof name === 'string' ? `${kind}#$${name}` : undefined)

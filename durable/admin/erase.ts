@@ -11,6 +11,7 @@ import { type Store, type StoredRow, type StoredTimer, StoreFailed, type StoreWr
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
 import { isWork, readTimer } from '../store/timer-status.ts'
 import { descendantsOf, sendsAtDeletion } from '../workflow/erase-runs.ts'
+import { isQueueRow } from './queue-rows.ts'
 
 /** How often `erase` goes over its keys while calls keep writing them. It then fails with `ENTITY_BUSY`. @limit Internal */
 const MAX_ERASE_PASSES = 20
@@ -105,7 +106,8 @@ async function* eraseRows(eraser: Eraser, paths: TextRange): AsyncGenerator<Eras
       if (!(yield* eraseUntilEmpty({ ...eraser, isTree: true }, tree))) throw keptBusy()
     const deleted = await store.commit(rows.map((row) => deletionOf(row, sendsAtDeletion(row, !isTree))))
     for (const path of deleted) onDeleted?.(path)
-    yield { ...NOTHING_ERASED, entities: deleted.length }
+    const ofQueue = new Set(rows.filter(isQueueRow).map(({ path }) => path))
+    yield { ...NOTHING_ERASED, entities: deleted.filter((path) => !ofQueue.has(path)).length }
     last = rows.at(-1)!.path
   }
 }

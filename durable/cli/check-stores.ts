@@ -5,7 +5,8 @@ import { type ActorVitals, type MemberSnapshot, readVitals } from '../../index.t
 import { askAll, type Unanswered } from '../../nursery/inspect/ask-all.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
-import { judgeRuns } from './judge-runs.ts'
+import { checkBlockedSteps } from './check-blocked-steps.ts'
+import { judgePauses, judgeRuns } from './judge-runs.ts'
 import { judgeTimers } from './judge-timers.ts'
 import { type EntityReplica, entityReplicas } from './store-faults.ts'
 import { type StoreReport, storeReport } from './store-report.ts'
@@ -29,6 +30,7 @@ export async function checkStores(meshView: MeshView, timeoutMs: number): Promis
   // A report may be newer than the record.
   const unusable = others.filter(({ fault, report }) => fault === 'unusable' || report?.problem !== undefined)
   const working = others.filter((replica) => !unusable.includes(replica))
+  const workers = working.filter(({ entities }) => entities.some(({ runs }) => (runs?.running ?? 0) > 0))
   return [
     ...judgeUnusable(unusable),
     ...judgeMismatch(mismatched),
@@ -38,6 +40,8 @@ export async function checkStores(meshView: MeshView, timeoutMs: number): Promis
     ...judgeStandbys(working),
     ...judgeTimers(replicas.flatMap(({ shown, entities }) => entities.map((stats) => ({ ...stats, replica: shown })))),
     ...judgeRuns(replicas.flatMap(({ entities }) => entities)),
+    ...judgePauses(replicas.flatMap(({ entities }) => entities)),
+    ...(await checkBlockedSteps(meshView, workers, timeoutMs)),
   ]
 }
 

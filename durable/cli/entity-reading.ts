@@ -3,8 +3,10 @@ import type { ActorView } from '../../cli/kit/model/mesh-model.ts'
 import { kindOfGroup } from '../../cli/kit/output/entity-groups.ts'
 import { visible } from '../../cli/kit/output/text.ts'
 import type { PatternStats } from '../../index.ts'
+import type { QueueFigures } from '../../telemetry/entity-stats.ts'
 import { entityRows } from './entity-rows.ts'
 import type { EntityReading, EntityRow } from './messages.ts'
+import { showKey } from './show-stored.ts'
 
 export function entityReading(actor: ActorView): EntityReading {
   const entities = entityRows(actor).map(escaped)
@@ -32,7 +34,7 @@ function escaped(row: EntityRow): EntityRow {
     heldKeys: row.heldKeys?.map((one) => ({ ...one, key: visible(one.key), function: visible(one.function) })),
     hotKeys: row.hotKeys.map((one) => ({ ...one, key: visible(one.key) })),
     // The page lists stuck runs with a query.
-    runs: row.runs && { ...row.runs, problems: [] },
+    runs: row.runs && { ...row.runs, problems: [], queue: row.runs.queue && escapedQueue(row.runs.queue) },
     schedules: row.schedules?.map(({ name, cron, timeZone, key, next }) => ({
       name: visible(name),
       cron: visible(cron),
@@ -49,4 +51,8 @@ function escaped(row: EntityRow): EntityRow {
       error: error.split('\n').map(visible).join('\n'),
     })),
   }
+}
+
+function escapedQueue({ pauses, ...backlog }: QueueFigures): QueueFigures {
+  return { ...backlog, pauses: pauses && { ...pauses, tenants: pauses.tenants.map((tenant) => showKey(tenant)) } }
 }

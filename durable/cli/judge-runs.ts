@@ -1,6 +1,7 @@
 import { showCount, visible } from '../../cli/kit/output/text.ts'
-import { type Finding, ok, problem } from '../../cli/kit/views/finding.ts'
+import { type Finding, note, ok, problem } from '../../cli/kit/views/finding.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import { showPauses } from './runs/show-pauses.ts'
 import { showKey } from './show-stored.ts'
 
 const CHECK = 'runs'
@@ -19,4 +20,19 @@ export function judgeRuns(all: readonly EntityStats[]): Finding[] {
     const remedy = `'greenroom runs ${workflow} --status stuck' lists them; they go on when code that fits them is deployed, or end with 'greenroom runs kill ${workflow} KEY'`
     return problem(CHECK, `'${workflow}' has ${showCount(stuck, 'stuck run')}${example}`, remedy)
   })
+}
+
+/** Mentions each workflow that has a pause. It is only a note, because somebody has wanted it. */
+export function judgePauses(all: readonly EntityStats[]): Finding[] {
+  const findings = new Map<string, Finding>()
+  for (const { kind, runs } of all) {
+    const paused = runs?.queue?.pauses === undefined ? '' : showPauses(runs.queue.pauses)
+    if (paused === '') continue
+    const workflow = visible(kind)
+    findings.set(
+      kind,
+      note(CHECK, `'${workflow}' is paused for ${paused}`, `'greenroom runs resume ${workflow}' ends its pauses`),
+    )
+  }
+  return [...findings.values()]
 }

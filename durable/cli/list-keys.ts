@@ -6,6 +6,7 @@ import * as shape from '../../node/input/shapes.ts'
 import { readEntities } from '../../telemetry/read-entities.ts'
 import { readFilters } from '../fields/read-filters.ts'
 import { LIST } from '../kind/protocol.ts'
+import { isQueueKey } from '../kind/run-names.ts'
 import { KEY_PAGE, type KeyList, type KeyQuery } from './messages.ts'
 import { showKey } from './show-stored.ts'
 
@@ -26,6 +27,8 @@ export async function listKeys(portal: Portal, { kind, prefix, after, where = ''
   for await (const item of portal.stream(`${kind}#${LIST}`, { prefix, after, ...query })) {
     if (items.length === KEY_PAGE) return { items, hasMore: true }
     const { key } = shape.read(ITEM, item, (why) => new Error(`the answer of ${portal.name} is malformed: ${why}`))
+    // A query has a limit, so a row that is left out would end its list early.
+    if (isQueueKey(key) && filters.length === 0) continue
     const state = inspect((item as { state: unknown }).state, SUMMARY_FORMAT)
     const summary = state.length > SUMMARY_LENGTH ? `${state.slice(0, SUMMARY_LENGTH).toWellFormed()}…` : state
     items.push({ key: visible(key), target: showKey(key), state: visible(summary) })

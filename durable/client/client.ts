@@ -36,6 +36,7 @@ import { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { pack, pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
 import { newId, Turn } from '../transaction/turn.ts'
+import { noteSelfWait } from '../workflow/self-waits.ts'
 import { Attempts, purposeOf } from './attempts.ts'
 import { CallWindow } from './call-window.ts'
 import type * as Queries from './queries.ts'
@@ -219,6 +220,7 @@ export class EntityClient {
       changed.notify()
     }
     const following = this.#follow(watched, scope, keepNewest).catch((error: unknown) => finish({ error }))
+    noteSelfWait(this.#runtime, watched.kind, watched.key, following)
     try {
       for (;;) {
         await changed.until(() => newest !== undefined || end !== undefined)

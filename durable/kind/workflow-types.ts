@@ -191,7 +191,8 @@ export interface Workflow<
   /** Removes runs with all their descendants, as the `erase` of a kind of entity does. Open ones get no clean-up. */
   erase(options: EraseOptions): Promise<Erased>
   /**
-   * Pauses the runs of one tenant of `limits.by`, or without an argument all runs. The pause is stored, and lasts until `resume`.
+   * Pauses the runs of one tenant of `limits.by`, or without an argument all runs. The pause is stored, and lasts until `resume`
+   * or `erase({ all: true })`.
    *
    * Running steps finish. Once this has resolved no other step begins, and runs that could go on are `queued`. Starts and
    * signals are still stored, and timeouts still pass. A cancelled run that has begun cleans up only after the pause.

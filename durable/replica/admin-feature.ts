@@ -7,7 +7,9 @@ import {
   ENTITY_FAILING,
   ENTITY_REPAIR,
   ENTITY_WORK,
+  RUN_BLOCKED,
   RUN_PAUSE,
+  RUN_QUEUE,
   RUN_REPAIR,
   RUN_TREE,
 } from '../admin/builtins.ts'
@@ -42,6 +44,14 @@ export const entityAdmin: Feature = {
     serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as) {
       const { servePause } = await import('./serve-runs.ts')
       yield await servePause(runtime, peer, { act, workflow, tenant, as })
+    }),
+    serve(RUN_QUEUE, async (runtime: ActorRuntime, _peer, workflow) => {
+      const { serveQueue } = await import('./serve-runs.ts')
+      return await serveQueue(runtime, workflow)
+    }),
+    serve(RUN_BLOCKED, async (runtime: ActorRuntime) => {
+      const { serveBlocked } = await import('./serve-runs.ts')
+      return await serveBlocked(runtime)
     }),
   ],
 }

@@ -5,16 +5,19 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf } from '../../nursery/runtime/requester.ts'
-import type { PauseAct } from '../admin/builtins.ts'
+import { type PauseAct, type QueueReport, whyNoPauses } from '../admin/builtins.ts'
 import { kinds } from '../kind/kind.ts'
 import type { Reply } from '../kind/protocol.ts'
 import { StoreFailed } from '../store/store.ts'
 import { storeRefusal } from '../transaction/batches.ts'
 import { readArguments } from '../workflow/journal.ts'
 import { refOf } from '../workflow/local-calls.ts'
+import { findBlockedSteps } from '../workflow/queue/blocked-steps.ts'
+import { readOldestWait } from '../workflow/queue/oldest-wait.ts'
 import { readTree } from '../workflow/read-tree.ts'
 import { isOpen } from '../workflow/run.ts'
 import type { Runs } from '../workflow/runs.ts'
+import { type BlockedStep, selfWaits } from '../workflow/self-waits.ts'
 import type { RunAct, TreeRow } from '../workflow/tree-rows.ts'
 import { recordAct, replicaOf } from './serve-work.ts'
 
@@ -76,13 +79,29 @@ export async function servePause(
   if (refusal !== undefined) return refusal
   recordAct(runtime, peer, as, `${workflow}#$${act}${tenant === null ? '' : ` ${JSON.stringify(tenant)}`}`)
   try {
-    const obstacle = act === 'pause' ? await untilCancelled(currentScope(), pauses.findObstacle()) : null
-    if (obstacle === null) await untilCancelled(currentScope(), pauses[act](tenant ?? undefined))
-    return [obstacle]
+    const old = act === 'pause' ? await untilCancelled(currentScope(), pauses.findOldReplica()) : undefined
+    if (old !== undefined) return [whyNoPauses(old.portal)]
+    await untilCancelled(currentScope(), pauses[act](tenant ?? undefined))
+    return [null]
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error
     return storeRefusal(error)
   }
+}
+
+export async function serveQueue(runtime: ActorRuntime, workflow: string): Promise<QueueReport> {
+  const runs = runsOf(runtime, workflow)
+  const kind = kinds.get(workflow)!
+  const { pauses } = runs.queueOf(kind)
+  await untilCancelled(currentScope(), pauses.read())
+  const { isAll, tenants } = pauses.stored!
+  return { oldestQueuedMs: await readOldestWait(runs.finder, kind), isPaused: isAll, pausedTenants: tenants }
+}
+
+export async function serveBlocked(runtime: ActorRuntime): Promise<BlockedStep[]> {
+  const waits = [...(selfWaits.of(runtime) ?? [])]
+  if (waits.length === 0) return []
+  return await untilCancelled(currentScope(), findBlockedSteps(runsOf(runtime, waits[0]!.workflow), waits))
 }
 
 function runsOf(runtime: ActorRuntime, workflow: string): Runs {

@@ -1,4 +1,5 @@
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import { isQueueKey } from '../kind/run-names.ts'
 
 const COUNTERS = 64
 const WINDOW_MS = 10_000
@@ -33,6 +34,7 @@ export class KindCounts {
     const sums = new Map(this.#before.keys)
     for (const [key, calls] of this.#keys) sums.set(key, calls + (sums.get(key) ?? 0))
     return [...sums]
+      .filter(([key]) => !isQueueKey(key))
       .sort(([, a], [, b]) => b - a)
       .slice(0, MAX_SHOWN_KEYS)
       .map(([key, calls]) => ({ key, callsPerSecond: calls / seconds }))

@@ -31,6 +31,7 @@ export interface TurnCall {
 
 /** What a step adds to its requests to entities. */
 export interface StepRequests {
+  readonly run: { readonly workflow: string; readonly key: string }
   /** Counts a call that has an idempotency id, and returns what its replica must know of the step. */
   noteCall(path: string, name: string, id: string): CallingStep
   /** Reports a call in whose place an earlier attempt has made another. */

@@ -61,7 +61,17 @@ export class RunFinder {
         query = { ...query, after: rows.at(-1) }
       }
     } catch (error) {
-      throw error instanceof QueryRefused ? new StoreFailed(error.message, { cause: error }) : error
+      throw asStoreFailure(error)
+    }
+  }
+
+  /** @throws StoreFailed */
+  async count(kind: Kind, status: Run['status']): Promise<number> {
+    const finder = new Finder(kind, this.#store, this.#upkeeps.get(kind.name))
+    try {
+      return await finder.count(readQuery(kind.name, { where: { status } }))
+    } catch (error) {
+      throw asStoreFailure(error)
     }
   }
 
@@ -82,4 +92,8 @@ export class RunFinder {
     }
     yield* matches.toSorted((a, b) => compareRows(query.order, a, b))
   }
+}
+
+function asStoreFailure(error: unknown): unknown {
+  return error instanceof QueryRefused ? new StoreFailed(error.message, { cause: error }) : error
 }

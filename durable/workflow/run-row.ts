@@ -9,7 +9,7 @@ import { cancelOfChildren } from './cancels.ts'
 import { deadlineOf, isReady, passDeadlines } from './deadlines.ts'
 import { append, encodeValue, type Entry, MAX_RUN_VALUE_BYTES } from './journal.ts'
 import { place, type Placement, SHARED_PLACEMENT } from './queue/placement.ts'
-import { type QueuedRun, requestOf } from './queue/slot-request.ts'
+import { queuedAt, type QueuedRun, requestOf } from './queue/slot-request.ts'
 import { asRun, driverOf, isOpen, type OpenNursery, type Phase, type Run, slotOf, type Wait } from './run.ts'
 import { checkTransition, moveTo } from './transitions.ts'
 import { WorkflowRow } from './workflow-row.ts'
@@ -85,9 +85,9 @@ export class RunRow extends WorkflowRow {
   /** Asks the dispatcher for a slot, in place of any that the run holds or waits for. */
   enqueue(placement?: Placement): void {
     const { run, kind, queue, self } = this
+    run.wokenAt = run.status === 'queued' ? Math.min(this.now, queuedAt(run)) : this.now
     this.#releaseSlot()
     if (placement !== undefined) place(run, kind, placement)
-    if (run.status !== 'queued') run.wokenAt = this.now
     moveTo(run, { status: 'queued', tenant: run.tenant ?? SHARED_PLACEMENT.tenant, slot: newId() })
     run.isDispatched = true
     run.checkAt = Infinity

@@ -1,17 +1,16 @@
-import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
 import type { Kind } from '../kind/kind.ts'
 import { StoreFailed } from '../store/store.ts'
 import { MAX_SHOWN_KEYS } from '../transaction/kind-counts.ts'
 import type { Drivers } from './drivers.ts'
 import { refOf, type RunRef } from './local-calls.ts'
+import { PacedRead } from './paced-read.ts'
+import { QueueStats } from './queue/queue-stats.ts'
+import type { Queue } from './queue/queue.ts'
 import type { RunFinder } from './run-finder.ts'
 
 /** Stuck runs of one workflow that the vitals count. @limit Internal */
 const MAX_COUNTED_STUCK = 1_000
-/** The vitals read them at most this often, and wait this long before they show the last ones known. */
-const READ_EVERY_MS = 2_000
-const READ_WAIT_MS = 250
 
 type Stuck = NonNullable<EntityStats['runs']>['problems']
 
@@ -22,27 +21,30 @@ export class RunStats {
   readonly #isOwn: (ref: RunRef) => boolean
   /** By workflow. */
   readonly #stuck = new Map<string, Stuck>()
-  #readAt = -Infinity
-  #reading: Promise<void> | undefined
+  readonly #queues: QueueStats
+  /** They are apart, so that counting a long queue does not delay the news of a stuck run. */
+  readonly #reads = [new PacedRead(() => this.#readAll()), new PacedRead(() => this.#queues.readAll())]
 
-  constructor(finder: RunFinder, drivers: Drivers, isOwn: (ref: RunRef) => boolean) {
+  constructor(finder: RunFinder, drivers: Drivers, isOwn: (ref: RunRef) => boolean, queueOf: (kind: Kind) => Queue) {
     this.#finder = finder
     this.#drivers = drivers
     this.#isOwn = isOwn
+    this.#queues = new QueueStats(finder, queueOf)
   }
 
   async refresh(): Promise<void> {
-    if (performance.now() - this.#readAt > READ_EVERY_MS) this.#reading ??= this.#readAll()
-    if (this.#reading !== undefined) await waitAtMost(READ_WAIT_MS, this.#reading)
+    await Promise.all(this.#reads.map(async (read) => await read.refresh()))
   }
 
   of(workflow: string): NonNullable<EntityStats['runs']> {
     const stuck = this.#stuck.get(workflow) ?? []
+    const queue = this.#queues.of(workflow)
     return {
       running: this.#drivers.countActive(workflow),
       ...(this.#drivers.ended.get(workflow) ?? { done: 0, failed: 0, cancelled: 0 }),
       stuck: stuck.length,
       problems: stuck.slice(0, MAX_SHOWN_KEYS),
+      ...(queue && { queue }),
     }
   }
 
@@ -52,9 +54,6 @@ export class RunStats {
     } catch (error) {
       // StoreHealth reports the store's own failures.
       if (!(error instanceof StoreFailed)) throw error
-    } finally {
-      this.#readAt = performance.now()
-      this.#reading = undefined
     }
   }
 

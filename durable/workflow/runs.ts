@@ -87,7 +87,12 @@ export class Runs implements RunHost {
       heartbeat,
       workerOf,
     })
-    this.stats = new RunStats(this.finder, this.drivers, (ref) => owners.isOwn(ref))
+    this.stats = new RunStats(
+      this.finder,
+      this.drivers,
+      (ref) => owners.isOwn(ref),
+      (kind) => this.queueOf(kind),
+    )
     const { calls, finder, drivers } = this
     const workflows = [...upkeeps.keys()]
     this.#sweeper = new Sweeper({ runtime, liveness, owners, host: this, calls, finder, drivers, workflows })

@@ -33,6 +33,11 @@ export class StepCalls implements StepRequests {
     this.#warn = warn
   }
 
+  get run(): StepRequests['run'] {
+    const [workflow, key] = this.#step
+    return { workflow, key }
+  }
+
   noteCall(path: string, name: string, callId: string): CallingStep {
     this.#counts ??= new Map()
     const place = (this.#counts.get(`${name} ${path}`) ?? 0) + 1

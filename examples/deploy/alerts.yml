@@ -78,3 +78,18 @@ groups:
           severity: warning
         annotations:
           summary: 'Timers of {{ $labels.kind }} run over a minute late.'
+      # Paused runs count too, so that no pause is forgotten. Raise the limit for a workflow that works off large batches.
+      - alert: GreenroomQueueOld
+        expr: max by (kind) (greenroom_workflow_queue_age) > 900
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A run of {{ $labels.kind }} has been queued for over 15 minutes. See 'greenroom runs'."
+      - alert: GreenroomRunsStuck
+        expr: sum by (kind) (greenroom_workflow_runs_stuck) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Runs of {{ $labels.kind }} are stuck. See 'greenroom runs --status stuck'."

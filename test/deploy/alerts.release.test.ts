@@ -25,6 +25,8 @@ const SERIES = [
   ['greenroom_entity_store_problems{kind="cart"}', '0x60', '1x60'],
   ['greenroom_entity_timers_parked{kind="cart"}', '0x60', '1x60'],
   ['greenroom_entity_timers_delay{kind="cart"}', '1x60', '90x60'],
+  ['greenroom_workflow_queue_age{kind="encode"}', '30x60', '0+60x60'],
+  ['greenroom_workflow_runs_stuck{kind="encode"}', '0x60', '1x60'],
 ] as const
 
 test('the alerts name metrics that exist', () => {

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { openIdentity } from '../../node/network/security/identity.ts'
 import { startNetwork } from '../../node/network/network.ts'
 import { CallCounter } from '../../rpc/stats/stats.ts'
-import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import type { EntityStats, QueueFigures } from '../../telemetry/entity-stats.ts'
 import { observeActor } from '../../telemetry/instruments.ts'
 import { type Libp2pMetrics, libp2pMetrics } from '../../telemetry/libp2p-metrics.ts'
 import { bucketsOf, LATENCIES, LATENCY_BOUNDS, MAX_MEASURED_FUNCTIONS, METRICS } from '../../telemetry/metrics.ts'
@@ -255,6 +255,21 @@ test('an SDK gets 0 for a key that is no longer hot', async () => {
   }
   expect(await collect({ ada: 9, bob: 5 })).toEqual({ ada: 9, bob: 5 })
   expect(await collect({ bob: 6, cy: 2 })).toEqual({ ada: 0, bob: 6, cy: 2 })
+  await provider.shutdown()
+})
+
+test('an SDK gets 0 for a queue that has moved to another replica, and not for a failed read', async () => {
+  const reader = new Asked()
+  const provider = new MeterProvider({ readers: [reader] })
+  let reading = readingOf('alice', {})
+  const stats = reading.entities![0]!
+  observeActor(async () => await Promise.resolve(reading), provider.getMeter('test'))
+  const collect = async (queue: QueueFigures | undefined): Promise<unknown> => {
+    reading = { ...reading, entities: [{ ...stats, runs: { ...stats.runs!, queue } }] }
+    const { metrics } = (await reader.collect()).resourceMetrics.scopeMetrics[0]!
+    return metrics.find(({ descriptor }) => descriptor.name === 'greenroom.workflow.queue.depth')?.dataPoints[0]?.value
+  }
+  expect([await collect({ depth: 7 }), await collect({}), await collect(undefined)]).toEqual([7, 7, 0])
   await provider.shutdown()
 })
 

@@ -2,6 +2,7 @@ import { badOption } from '../../../cli/kit/command-error.ts'
 import { readKey } from '../../../cli/kit/input/read-key.ts'
 import { showCount, visible } from '../../../cli/kit/output/text.ts'
 import { addErased, erase, NOTHING_ERASED, pathsToErase } from '../../admin/erase.ts'
+import { countQueueRows } from '../../admin/queue-rows.ts'
 import type { Erased, EraseOptions } from '../../kind/query-types.ts'
 import type { StoreOptions } from './declare.ts'
 import { safeJson } from './export-format.ts'
@@ -19,8 +20,9 @@ export async function eraseEntities(kind: string, options: StoreOptions['erase']
   return await withStore(options, async (store, output) => {
     if (options.yes !== true) {
       const { count } = await store.countByFields({ kind, version: 0, ...paths, where: [] })
+      const ofQueue = options.all === true ? await countQueueRows(store, kind) : 0
       throw badOption(
-        `this would erase ${showEntities(count)} of '${kind}' for good, with their timers, sends and results: add --yes`,
+        `this would erase ${showEntities(count - ofQueue)} of '${kind}' for good, with their timers, sends and results: add --yes`,
       )
     }
     let erased = NOTHING_ERASED

@@ -3,6 +3,7 @@ import { badOption, CommandError, EXIT } from '../../../cli/kit/command-error.ts
 import { readKey } from '../../../cli/kit/input/read-key.ts'
 import { pause } from '../../../node/async/wait-at-most.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { isQueueRow } from '../../admin/queue-rows.ts'
 import { chooseIndex } from '../../fields/choose-index.ts'
 import { cursorOf } from '../../fields/cursor.ts'
 import { layoutOf, readDeclaration } from '../../fields/declaration.ts'
@@ -42,10 +43,12 @@ export async function printMatches(
     const limit = Math.min(left + 1, STORE_PAGE)
     const page = await currentPage(store, { ...request, after, limit })
     const rows = page.slice(0, left)
-    await print(rows)
-    count += rows.length
+    const entities = rows.filter((row) => !isQueueRow(row))
+    await print(entities)
+    count += entities.length
     after = rows.at(-1) ?? after
-    if (page.length > left) return { count, next: `--cursor=${cursorOf(after!, query.order)}` }
+    if (page.length > left && count === options.limit)
+      return { count, next: `--cursor=${cursorOf(after!, query.order)}` }
     if (!isFullPage(page, limit)) return { count, next: undefined }
   }
 }

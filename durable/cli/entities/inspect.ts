@@ -3,6 +3,7 @@ import { readKey } from '../../../cli/kit/input/read-key.ts'
 import type { Output } from '../../../cli/kit/output/output.ts'
 import { fit, showCount, showTime, visible, widthOf } from '../../../cli/kit/output/text.ts'
 import { currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { isQueueRow } from '../../admin/queue-rows.ts'
 import { workOf } from '../../admin/read-work.ts'
 import { pathOf, splitPath, STORE_PAGE, unescapeText } from '../../store/format.ts'
 import type { Store, StoredRow, StoredTimer } from '../../store/store.ts'
@@ -50,11 +51,13 @@ async function printByKeys(
     await currentScope().checkpoint()
     const page = await store.list(prefix, last)
     if (page.length === 0) return { count, next: undefined }
-    const rows = page.slice(0, limit - count)
+    const entities = page.filter((row) => !isQueueRow(row))
+    const rows = entities.slice(0, limit - count)
     await print(rows)
     count += rows.length
-    last = rows.at(-1)?.path ?? last
-    if (page.length > rows.length) return { count, next: `--after=${shellWord(showKey(splitPath(last!).key))}` }
+    const hasMore = entities.length > rows.length
+    last = (hasMore ? rows : page).at(-1)?.path ?? last
+    if (hasMore) return { count, next: `--after=${shellWord(showKey(splitPath(last!).key))}` }
   }
 }
 

@@ -2,6 +2,7 @@ import { CommandError, EXIT } from '../../../cli/kit/command-error.ts'
 import type { Output } from '../../../cli/kit/output/output.ts'
 import { visible } from '../../../cli/kit/output/text.ts'
 import { parkedPages } from '../../admin/find-work.ts'
+import { countQueueRows } from '../../admin/queue-rows.ts'
 import { statusOf } from '../../admin/read-work.ts'
 import { OVERDUE_MS } from '../../admin/work.ts'
 import { duePages } from '../../store/due-pages.ts'
@@ -51,6 +52,7 @@ export async function listKinds(store: BulkStore, output: Output): Promise<void>
 async function countKinds(store: BulkStore): Promise<KindRow[]> {
   const stored = await storedKinds(store)
   const rows = new Map(stored.map((row) => [row.kind, { ...row, parked: 0, running: 0, overdue: 0 }]))
+  for (const row of rows.values()) row.entities = Math.max(0, row.entities - (await countQueueRows(store, row.kind)))
   const kinds = [...rows.keys()]
   const now = Date.now()
   for (const pages of [duePages(store, kinds, now), parkedPages(store, kinds)]) {

@@ -10,6 +10,7 @@ import { actors } from '../../../cli/kit/page/state.ts'
 import { STARTED_STATUSES } from '../../kind/run-state.ts'
 import { type EntityReading, RUN_PAGE, type RunSummary } from '../messages.ts'
 import { Key } from './key.tsx'
+import { Queues } from './queues.tsx'
 import { RunTree, Status, useTicks } from './run-tree.tsx'
 
 const ROWS_A_PAGE = 20
@@ -44,6 +45,7 @@ function Runs(): VNode {
         <Filter label="Keys that begin with" />
       </div>
       {ofRun !== undefined && <RunTree key={run} run={{ workflow: ofRun, key }} />}
+      <Queues />
       {workflow === undefined ? (
         <Empty icon="clock" title="No workflows">
           <p>

@@ -7,7 +7,15 @@ import { operatorName } from '../../../node/actor/operator-name.ts'
 import { describeError } from '../../../node/errors/errors.ts'
 import * as shape from '../../../node/input/shapes.ts'
 import { ask, askStream } from '../../../rpc/functions/define-builtin.ts'
-import { type PauseAct, RUN_PAUSE, RUN_REPAIR, RUN_TREE, whyNoPauses } from '../../admin/builtins.ts'
+import {
+  type PauseAct,
+  type QueueReport,
+  RUN_PAUSE,
+  RUN_QUEUE,
+  RUN_REPAIR,
+  RUN_TREE,
+  whyNoPauses,
+} from '../../admin/builtins.ts'
 import { isAnswer, LIST } from '../../kind/protocol.ts'
 import { FOLLOW, type RunStatus, STARTED_STATUSES } from '../../kind/run-state.ts'
 import { MAX_TREE_ROWS, ROW_TYPES, type RunAct, type TreeRow } from '../../workflow/tree-rows.ts'
@@ -41,6 +49,11 @@ const TREE: shape.Shape<TreeRow[]> = shape.list(
   MAX_TREE_ROWS,
   1,
 )
+const QUEUE = shape.object({
+  oldestQueuedMs: shape.nullable(shape.count),
+  isPaused: shape.boolean,
+  pausedTenants: shape.list(shape.string, Infinity),
+})
 const LISTED = shape.object({ key: shape.string, state: shape.object({ status: STATUS }) })
 const FOUND = shape.object({
   key: shape.string,
@@ -94,6 +107,18 @@ export async function countRuns(meshView: MeshView, workflow: string, status: Ru
     const [count] = await Array.fromAsync(portal.stream(`${workflow}#${LIST}`, { where: { status }, count: true }))
     return read(shape.count, count, portal)
   })
+}
+
+/** Returns undefined if the replicas or the gateway have a release before 0.6.0, or if a right is missing. */
+export async function readQueue(meshView: MeshView, workflow: string): Promise<QueueReport | undefined> {
+  try {
+    return await askReplica(meshView, workflow, async (portal) =>
+      read(QUEUE, await ask(portal, RUN_QUEUE, workflow), portal),
+    )
+  } catch (error) {
+    if (!isTooOld(error) && missingRight(error) === undefined) throw error
+    return undefined
+  }
 }
 
 /** The newest runs, the newest first. An index serves only one status at a time. */

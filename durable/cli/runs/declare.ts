@@ -43,7 +43,7 @@ function declare(declaration: Declaration) {
   return {
     list: sub(
       'list',
-      'counts the runs of each workflow by status; with a workflow or a filter, lists the newest runs',
+      "counts the runs of each workflow by status, and shows its oldest queued run's age and its pauses; with a workflow or a filter, lists the newest runs",
       'greenroom runs list',
       'greenroom runs list order --status failed --json',
     )

@@ -4,11 +4,13 @@ import { withMesh } from '../../../cli/kit/mesh/with-mesh.ts'
 import type { Output } from '../../../cli/kit/output/output.ts'
 import type { Column } from '../../../cli/kit/output/table.ts'
 import { showMs, showTime, visible } from '../../../cli/kit/output/text.ts'
+import type { QueueReport } from '../../admin/builtins.ts'
 import { STARTED_STATUSES } from '../../kind/run-state.ts'
 import type { RunSummary } from '../messages.ts'
 import { showKey } from '../show-stored.ts'
-import { countRuns, findRuns, newestFirst, noSuchWorkflow, servedWorkflows } from './ask-runs.ts'
+import { countRuns, findRuns, newestFirst, noSuchWorkflow, readQueue, servedWorkflows } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
+import { showPauses } from './show-pauses.ts'
 
 const COLUMNS: readonly Column<RunSummary>[] = [
   { title: 'WORKFLOW', cell: ({ workflow }) => visible(workflow) },
@@ -21,6 +23,23 @@ const COLUMNS: readonly Column<RunSummary>[] = [
     right: true,
   },
   { title: 'NOTE', cell: ({ note }) => visible(note) },
+]
+
+interface CountRow {
+  readonly workflow: string
+  /** By status. */
+  readonly counts: Readonly<Record<string, number>>
+  readonly queue: QueueReport | undefined
+}
+
+const COUNT_COLUMNS: readonly Column<CountRow>[] = [
+  { title: 'WORKFLOW', cell: ({ workflow }) => visible(workflow) },
+  ...STARTED_STATUSES.map((status): Column<CountRow> => ({
+    title: status.toUpperCase(),
+    cell: ({ counts }) => String(counts[status]),
+    right: true,
+  })),
+  { title: 'OLDEST', cell: ({ queue }) => (queue === undefined ? '?' : showMs(queue.oldestQueuedMs)), right: true },
 ]
 
 /** Counts the runs of each workflow, or lists the newest. Returns the exit code. */
@@ -38,6 +57,7 @@ export async function listRuns(workflow: string | undefined, options: RunsOption
     else if (runs.length > 0) await output.table(COLUMNS, runs)
     if (found.length === 0) output.note('no run matches')
     if (found.length > limit) output.note(`these are the newest ${limit}: raise --limit`)
+    if (workflow !== undefined) notePauses(workflow, await readQueue(meshView, workflow), output)
   })
 }
 
@@ -49,21 +69,23 @@ async function chooseWorkflows(meshView: MeshView, given: string | undefined): P
 }
 
 async function printCounts(meshView: MeshView, workflows: readonly string[], output: Output): Promise<void> {
-  const rows: { workflow: string; counts: number[] }[] = []
-  for (const workflow of workflows)
-    rows.push({
-      workflow,
-      counts: await Promise.all(STARTED_STATUSES.map((status) => countRuns(meshView, workflow, status))),
-    })
-  if (output.json) {
-    for (const { workflow, counts } of rows)
-      await output.item({ workflow, ...Object.fromEntries(STARTED_STATUSES.map((status, at) => [status, counts[at]])) })
-    return
+  const rows: CountRow[] = []
+  for (const workflow of workflows) {
+    const [queue, ...counts] = await Promise.all([
+      readQueue(meshView, workflow),
+      ...STARTED_STATUSES.map(async (status) => [status, await countRuns(meshView, workflow, status)] as const),
+    ])
+    rows.push({ workflow, counts: Object.fromEntries(counts), queue })
   }
-  const ofStatuses = STARTED_STATUSES.map((status, at): Column<(typeof rows)[number]> => ({
-    title: status.toUpperCase(),
-    cell: ({ counts }) => String(counts[at]),
-    right: true,
-  }))
-  await output.table([{ title: 'WORKFLOW', cell: ({ workflow }) => visible(workflow) }, ...ofStatuses], rows)
+  if (output.json) for (const { workflow, counts, queue } of rows) await output.item({ workflow, ...counts, ...queue })
+  else await output.table(COUNT_COLUMNS, rows)
+  for (const { workflow, queue } of rows) notePauses(workflow, queue, output)
+}
+
+/** It is no column, because a narrow terminal would cut that off. */
+function notePauses(workflow: string, queue: QueueReport | undefined, output: Output): void {
+  if (queue === undefined || output.json) return
+  const { isPaused: isAll, pausedTenants: tenants } = queue
+  const paused = showPauses({ isAll, tenants, tenantCount: tenants.length })
+  if (paused !== '') output.note(`${visible(workflow)} is paused for ${paused}`)
 }

@@ -4,7 +4,6 @@ import { waitAtMost } from '../../../node/async/wait-at-most.ts'
 import { InvalidArgument, showActor } from '../../../node/errors/errors.ts'
 import { CancelScope } from '../../../node/scopes/cancel-scope.ts'
 import type { Member } from '../../../patterns/service/member.ts'
-import { whyNoPauses } from '../../admin/builtins.ts'
 import { refOf } from '../local-calls.ts'
 import { tenantKey } from './placement.ts'
 import type { QueueContext } from './queue-context.ts'
@@ -51,10 +50,9 @@ export class Pauses {
     this.#onChange()
   }
 
-  /** Returns null, or names a replica that would go on during a pause. */
-  async findObstacle(): Promise<string | null> {
-    const old = (await this.#tellAll()).find((replica) => this.#context.peers.isOld(replica))
-    return old === undefined ? null : whyNoPauses(old.portal)
+  /** Returns a replica that would go on during a pause, if there is one. */
+  async findOldReplica(): Promise<Member | undefined> {
+    return (await this.#tellAll()).find((replica) => this.#context.peers.isOld(replica))
   }
 
   /** Pauses a tenant, or all. @throws InvalidArgument, LimitExceeded, StoreFailed */

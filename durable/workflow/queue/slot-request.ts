@@ -47,6 +47,12 @@ export function isUncounted({ isCounted, lastStep, workflows, crashes, stops }: 
   return crashes + stops > 0 || !(isCounted ?? (lastStep !== undefined || workflows.length > 0))
 }
 
+/** When a run was last queued. Release 0.5.0 does not store that, so this is then the latest time that is possible. */
+export function queuedAt({ ticket, wokenAt, isDispatched, begunAt, wait }: Run): number {
+  if (isDispatched === true || begunAt === undefined) return Math.max(Math.floor(ticket / 1_000), wokenAt)
+  return Math.max(wokenAt, wait?.until ?? Infinity)
+}
+
 export function compareRanks(a: Rank, b: Rank): number {
   return b.priority - a.priority || a.ticket - b.ticket || compareText(a.key, b.key)
 }

@@ -13,15 +13,19 @@ const MARKUP = '<i id="markup">Zoë</i>'
 const directory = useRuntimeDir()
 
 test.skipIf(!hasChromium)(
-  "draws a run's tree live, as text, and cancels it",
+  "draws a run's tree live, as text, cancels it, and shows the queues",
   { timeout: deadline(120_000) },
   async () => {
     const ship = declare('ship', (flow) => flow.step('drive', () => hang()))
-    const order = declare('order', async (flow) => {
-      await flow.step('check', () => Promise.reject(new Error(MARKUP)), { attempts: 1 }).catch(() => {})
-      await flow.receive('approval')
-      await flow.nursery('parcels', (nursery) => Promise.all([MARKUP, 'p2'].map((name) => nursery.start(name, ship))))
-    })
+    const order = declare(
+      'order',
+      async (flow) => {
+        await flow.step('check', () => Promise.reject(new Error(MARKUP)), { attempts: 1 }).catch(() => {})
+        await flow.receive('approval')
+        await flow.nursery('parcels', (nursery) => Promise.all([MARKUP, 'p2'].map((name) => nursery.start(name, ship))))
+      },
+      { limits: { by: () => MARKUP, atOnce: 1 } },
+    )
     await using browser = await launchBrowser()
     const store = `sqlite:${join(directory.path, 'shop.db')}`
     await using _shop = await joinMesh({
@@ -51,5 +55,13 @@ test.skipIf(!hasChromium)(
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click()
     await until(run, 'cancelled')
     await shows(row('drive'), 'cancelled')
+
+    await order.pause(MARKUP)
+    await ship.pause()
+    for (const key of 'abc') await order.get(key).start()
+    const queues = page.getByRole('region', { name: 'Queues' })
+    await shows(queues.getByRole('cell', { name: '3', exact: true }), '3')
+    await shows(queues, 'Zoë</i>')
+    expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
   },
 )

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { currentActor, type Flow, joinMesh } from '../../../index.ts'
+import { currentActor, type Flow, joinMesh, type Workflow, type WorkflowLimits } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
@@ -177,4 +177,77 @@ test('a stuck run shows in doctor and the metrics', async () => {
   )
   await runs('kill', 'order', '1')
   await until(order.get('1'), 'cancelled')
+})
+
+test('a pause by the command is recorded, and shows with its queue in runs, doctor and the metrics', async () => {
+  const tenant = 'acme\u001B[2J'
+  const encode = declare('encode', (_flow, _tenant: string) => {}, { limits: { by: (name) => name, atOnce: 1 } })
+  const store = `sqlite:${join(folder.path, 'encode.db')}`
+  await using _ = await joinMesh({ mesh: 'shop', store, modules: [encode], metrics: ':0', logLevel: 'silent' })
+  expect(await runs('pause', 'encode', tenant)).toMatchObject({ code: 0 })
+  for (const key of 'abc') await encode.get(key).start(tenant)
+  expect((await greenroom('events', '--mesh', 'shop', '--json')).stdout).toContain('encode#$pause')
+  expect(JSON.parse((await runs('--json')).stdout)).toMatchObject({
+    queued: 3,
+    oldestQueuedMs: expect.any(Number),
+    isPaused: false,
+    pausedTenants: [tenant],
+  })
+  const paused = expect.stringContaining(String.raw`paused for tenant "acme\u001b[2J"`)
+  expect(await runs()).toMatchObject({ stdout: expect.stringMatching(/OLDEST\nencode +3 .*\d m?s$/m), stderr: paused })
+  expect((await greenroom('doctor', '--mesh', 'shop')).stdout).toEqual(paused)
+  const scrape = async () => await (await fetch(currentActor().metricsUrl!)).text()
+  await eventually('the metrics show it', async () => /queue_depth{.*} 3$/m.test(await scrape()), 20_000)
+  expect(await scrape()).toMatch(/queue_paused_tenants{.*} 1$/m)
+  expect(await scrape()).not.toContain('acme')
+
+  expect(await runs('pause', 'encod')).toMatchObject({ code: 4 })
+  expect(await runs('resume', 'encode')).toMatchObject({ code: 0 })
+  await encode.get('c').result()
+})
+
+test("a queue's own rows are neither listed nor counted as entities", async () => {
+  const encode = declare('encode', () => {}, { limits: { atOnce: 1 } })
+  const store = `sqlite:${join(folder.path, 'encode.db')}`
+  const entities = async (...args: string[]) =>
+    JSON.parse((await greenroom('entities', ...args, '--store', store, '--json')).stdout)
+  await using _ = await joinMesh({ mesh: 'shop', store, modules: [encode], logLevel: 'silent' })
+  await encode.get('a').start()
+  await encode.get('a').result()
+  await encode.pause()
+  expect(await entities()).toMatchObject([{ entities: 1 }])
+  for (const order of [[], ['--order-by', 'ticket']])
+    expect(await entities('list', 'encode', '--limit', '1', ...order)).toMatchObject({ key: 'a' })
+  expect(await encode.erase({ all: true })).toMatchObject({ entities: 1 })
+})
+
+test('doctor names a step that waits for a run of its own queue, if that is full', async () => {
+  const waiting = (limits: WorkflowLimits) =>
+    [
+      (flow: Flow, index: number): Promise<void> =>
+        flow.step('nest', async () => {
+          await jobs[index]!.get('inner').start(index)
+          await jobs[index]!.get('inner').result()
+        }),
+      { limits },
+    ] as const
+  const jobs: Workflow[] = [
+    declare('one', ...waiting({ atOnce: 1 })),
+    declare('total', ...waiting({ total: { atOnce: 1 } })),
+    declare('replica', ...waiting({ perReplica: 1 })),
+    declare('rate', ...waiting({ perMinute: 1 })),
+  ]
+  await using _ = await joinMesh({ mesh: 'shop', store: 'memory:', modules: jobs, logLevel: 'silent', drainMs: 0 })
+  for (const [index, job] of jobs.entries()) {
+    await job.get('outer').start(index)
+    await until(job.get('inner'), 'queued')
+  }
+  const { stdout } = await greenroom('doctor', '--mesh', 'shop')
+  const named = stdout.matchAll(/step 'nest' of (\w+) outer waits for the run inner .*\((.*)\)/g)
+  expect(Object.fromEntries(named.map(([, name, limit]) => [name, limit]))).toEqual({
+    one: 'atOnce',
+    total: 'total.atOnce',
+    replica: 'perReplica',
+  })
+  expect(stdout).toContain('flow.call')
 })

@@ -7,6 +7,7 @@ import { pathOf } from '../../../durable/store/format.ts'
 import { openStore } from '../../../durable/store/open-store.ts'
 import { tenantKey } from '../../../durable/workflow/queue/placement.ts'
 import { run, sleep, waitForActor } from '../../../index.ts'
+import { greenroom } from '../../cli/support/greenroom.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { checkout, execute, INSTALL_MS } from '../../support/installed.ts'
 import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
@@ -176,6 +177,31 @@ test(
 )
 
 test(
+  'a pause names a replica of 0.5.0, and the commands of each release read the other',
+  { timeout: INSTALL_MS },
+  async (context) => {
+    const store = await newStore('SQLite', context)
+    const fixture = new URL('fixtures/ballot.ts', import.meta.url)
+    const upgrade = expect.stringMatching(/old.*upgrade it/)
+    const runs = (...args: string[]) => greenroom('runs', ...args, '--mesh', 'ballots')
+    const pause = async () => {
+      await using old = await startReplica('old', '0.5.0', store, fixture)
+      await expect(ballot.pause()).rejects.toMatchObject({ code: 'NOT_EXPOSED', message: upgrade })
+      expect(await runs('pause', 'ballot')).toMatchObject({ code: 1, stderr: upgrade })
+      expect((await runs()).stdout).toMatch(/ballot .* \?$/m)
+      await using _first = await startReplica('first', THIS_BUILD, store, fixture)
+      expect(await runs('pause', 'ballot')).toMatchObject({ code: 1, stderr: upgrade })
+      await expect(ballot.pause()).rejects.toMatchObject({ code: 'NOT_EXPOSED', message: upgrade })
+      await old.stop('SIGTERM')
+      await ballot.pause()
+      const findings = await runCommand(await releasedBuild('0.5.0'), 'doctor', '--mesh', 'ballots', '--json')
+      expect(findings).toContain("run of 'ballot'")
+    }
+    await run(pause, { mesh: 'ballots' })
+  },
+)
+
+test(
   "after a return to 0.5.0, a busy tenant's jobs wait for this build, and other tenants go on",
   { timeout: INSTALL_MS },
   async (context) => {
@@ -243,6 +269,6 @@ async function startReplica(name: string, build: Build, store: string, fixture =
   return { stop, [Symbol.asyncDispose]: async () => await stop('SIGTERM') }
 }
 
-async function runCommand(sources: string, ...args: string[]): Promise<void> {
-  await execute(process.execPath, [join(sources, 'cli/index.ts'), ...args], folder.path)
+async function runCommand(sources: string, ...args: string[]): Promise<string> {
+  return await execute(process.execPath, [join(sources, 'cli/index.ts'), ...args], folder.path)
 }

@@ -97,7 +97,15 @@ export function readingOf(name: string, calls: Readonly<Record<string, number>>)
         timerDelayMs: 1_500,
         schedules: [{ name: 'report', cron: '0 3 * * *', timeZone: 'UTC', key: 'all', next: 97_200_000, skipped: 4 }],
         failures: [{ key: 'ada', name: 'expire', attempts: 2, error: 'no till' }],
-        runs: { running: 1, done: 2, failed: 0, cancelled: 0, stuck: 1, problems: [] },
+        runs: {
+          running: 1,
+          done: 2,
+          failed: 0,
+          cancelled: 0,
+          stuck: 1,
+          problems: [],
+          queue: { depth: 3, oldestMs: 1_500, pauses: { isAll: false, tenantCount: 1, tenants: ['acme'] } },
+        },
         hotKeys: [
           { key: 'ada', callsPerSecond: 12.5 },
           { key: 'bob', callsPerSecond: 0.1 },

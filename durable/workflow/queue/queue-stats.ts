@@ -1,0 +1,69 @@
+import { truncate } from '../../../node/actor/safe-text.ts'
+import type { QueueFigures } from '../../../telemetry/entity-stats.ts'
+import { type Kind, kinds } from '../../kind/kind.ts'
+import { StoreFailed } from '../../store/store.ts'
+import { MAX_SHOWN_KEYS } from '../../transaction/kind-counts.ts'
+import type { RunFinder } from '../run-finder.ts'
+import { readOldestWait } from './oldest-wait.ts'
+import type { Queue } from './queue.ts'
+
+/** Older figures are not shown, for example while the store hangs. It allows for a scrape every few minutes. */
+const MAX_FIGURE_AGE_MS = 330_000
+const MAX_SHOWN_TENANT_LENGTH = 100
+
+interface Backlog {
+  readonly depth: number
+  readonly oldestMs: number
+}
+
+/** The figures of queues for a replica's vitals. Only a queue's dispatcher reads and reports them. */
+export class QueueStats {
+  readonly #finder: RunFinder
+  readonly #queueOf: (kind: Kind) => Queue
+  /** By workflow. `at` is by `performance.now()`. */
+  readonly #read = new Map<string, { readonly backlog: Backlog; readonly at: number }>()
+
+  constructor(finder: RunFinder, queueOf: (kind: Kind) => Queue) {
+    this.#finder = finder
+    this.#queueOf = queueOf
+  }
+
+  of(workflow: string): QueueFigures | undefined {
+    const kind = kinds.get(workflow)!
+    if (!this.#isOwn(kind)) return undefined
+    const { stored } = this.#queueOf(kind).pauses
+    const read = this.#read.get(workflow)
+    const isCurrent = read !== undefined && performance.now() - read.at < MAX_FIGURE_AGE_MS
+    const pauses = stored && {
+      isAll: stored.isAll,
+      tenantCount: stored.tenants.length,
+      tenants: stored.tenants.slice(0, MAX_SHOWN_KEYS).map((tenant) => truncate(tenant, MAX_SHOWN_TENANT_LENGTH)),
+    }
+    return { ...(isCurrent && read.backlog), ...(pauses && { pauses }) }
+  }
+
+  async readAll(): Promise<void> {
+    for (const kind of this.#finder.workflows) {
+      const backlog = this.#isOwn(kind) ? await this.#readBacklog(kind) : undefined
+      if (backlog === undefined) this.#read.delete(kind.name)
+      else this.#read.set(kind.name, { backlog, at: performance.now() })
+    }
+  }
+
+  async #readBacklog(kind: Kind): Promise<Backlog | undefined> {
+    try {
+      const oldestMs = await readOldestWait(this.#finder, kind)
+      if (oldestMs === null) return { depth: 0, oldestMs: 0 }
+      return { depth: await this.#finder.count(kind, 'queued'), oldestMs }
+    } catch (error) {
+      // StoreHealth reports the store's own failures.
+      if (!(error instanceof StoreFailed)) throw error
+      return undefined
+    }
+  }
+
+  #isOwn(kind: Kind): boolean {
+    const { peers } = this.#queueOf(kind)
+    return peers.isSelf(peers.dispatcher)
+  }
+}
