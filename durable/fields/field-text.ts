@@ -14,7 +14,7 @@ export const FIELD_TYPES = ['boolean', 'date', 'number', 'string'] as const
 /** Halves of surrogate pairs, which no database stores, and the unassigned character before them. */
 const UNSTORABLE = /[\uD7FF\p{Surrogate}]/gu
 
-const bits = new DataView(new ArrayBuffer(8))
+const bits = Buffer.alloc(8)
 
 /** Undefined if no field can have this value. */
 export function tryFieldText(value: unknown): string | undefined {
@@ -46,12 +46,9 @@ function escapeUnit(unit: string): string {
 /** The bits give the order, and the decimal form is for SQL views. */
 function numberText(type: string, value: number): string | undefined {
   if (!Number.isFinite(value)) return undefined
-  bits.setFloat64(0, Math.abs(value))
-  const [high, low] = [bits.getUint32(0), bits.getUint32(4)]
-  const digits = value < 0 ? hex(0x7f_ff_ff_ff - high) + hex(0xff_ff_ff_ff - low) : hex(0x80_00_00_00 + high) + hex(low)
-  return `${type}${digits}${value}`
-}
-
-function hex(word: number): string {
-  return word.toString(16).padStart(8, '0')
+  bits.writeDoubleBE(Math.abs(value))
+  // The first bit puts negative numbers first, and their other bits are inverted.
+  if (value < 0) for (const at of [0, 4]) bits.writeInt32BE(~bits.readInt32BE(at), at)
+  bits[0] = bits[0]! ^ 0x80
+  return `${type}${bits.toString('hex')}${value}`
 }

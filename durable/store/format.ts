@@ -115,6 +115,11 @@ export function pack(value: unknown, what: string): string {
   return fromBytes(encodeInPlace(transferable(value, what)))
 }
 
+/** Like {@link pack} without its checks, for a tree of the library's own values. */
+export function packTree(value: unknown): string {
+  return fromBytes(encodeInPlace(value))
+}
+
 export function unpack(packed: string): unknown {
   return decode(toBytes(packed))
 }

@@ -18,6 +18,8 @@ import type { Turn } from './turn.ts'
 const MAX_BATCH_KEYS = 256
 /** A commit ends with the key that passes this size. @limit Internal */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024
+/** A commit runs beside another only if it has this many keys. */
+const SECOND_LANE_KEYS = 8
 /** Calls that wait for one key in one replica. @limit Entities */
 const MAX_KEY_QUEUE = 100_000
 
@@ -112,14 +114,23 @@ export interface CommitListener {
   release(activation: Activation): void
 }
 
-/** Group commit: one request at a time takes all keys that have waited. */
+interface BatchEntry {
+  readonly activation: Activation
+  readonly pending: Pending
+  readonly write: StoreWrite
+}
+
+/** Group commit: a request takes all keys that have waited. Under load two run at a time, so that Node works while the store does. */
 export class Commits {
   readonly #store: Store
   readonly #listener: CommitListener
+  /** The keys that wait for a request, and those that are in one. No key is in both. */
   readonly #dirty = new Set<Activation>()
+  readonly #writing = new Set<Activation>()
   readonly #idle = new Condition()
   readonly #scope = batchScope()
-  #isRunning = false
+  /** The loops that send requests. */
+  #lanes = 0
 
   constructor(store: Store, listener: CommitListener) {
     this.#store = store
@@ -144,55 +155,74 @@ export class Commits {
     }
     pending.receipts.push(...receipts)
     if (records !== undefined) pending.sends.push(...records)
-    this.#dirty.add(activation)
-    if (!this.#isRunning) void this.#scope.runInStartContext(() => this.#run())
+    if (!this.#writing.has(activation)) this.#dirty.add(activation)
+    if (this.#needsLane()) void this.#scope.runInStartContext(() => this.#run())
     activation.settled = pending.outcome.promise
     return activation.settled
   }
 
   async idle(): Promise<void> {
-    await this.#idle.until(() => !this.#isRunning)
+    await this.#idle.until(() => this.#lanes === 0)
+  }
+
+  /** Whether another request should begin. A second is worth its cost only for several keys. */
+  #needsLane(): boolean {
+    return this.#lanes === 0 || (this.#lanes === 1 && this.#dirty.size >= SECOND_LANE_KEYS)
   }
 
   async #run(): Promise<void> {
-    this.#isRunning = true
+    this.#lanes += 1
     // Each wait lets in the calls that have arrived meanwhile.
     for (await nextTurn(); this.#dirty.size > 0; await nextTurn()) {
-      const batch = this.#take()
-      const sentAt = performance.now()
-      let accepted = new Set<string>()
-      let refusal = STALE
-      try {
-        accepted = new Set(await this.#store.commit(batch.map(({ write }) => write)))
-      } catch (error) {
-        refusal = storeRefusal(error)
-      }
-      for (const { activation, pending, write } of batch) {
-        if (accepted.has(write.path)) {
-          activation.row!.rev = write.rev
-          for (const callback of pending.afterCommit) callback()
-          this.#listener.committed(write, sentAt, pending.run)
-          this.#settle(activation, pending, undefined)
-          continue
-        }
-        // Later calls have built on the lost state.
-        const later = activation.pending
-        activation.row = undefined
-        activation.pending = undefined
-        this.#dirty.delete(activation)
-        this.#listener.refused(write, refusal)
-        this.#settle(activation, pending, refusal)
-        if (later !== undefined) this.#settle(activation, later, STALE)
-      }
+      if (this.#writing.size > 0 && this.#dirty.size < SECOND_LANE_KEYS) break
+      await this.#commit(this.#take())
     }
-    this.#isRunning = false
+    this.#lanes -= 1
     this.#idle.notify()
   }
 
-  #take(): { activation: Activation; pending: Pending; write: StoreWrite }[] {
+  async #commit(batch: readonly BatchEntry[]): Promise<void> {
+    const sentAt = performance.now()
+    let accepted = new Set<string>()
+    let refusal = STALE
+    try {
+      accepted = new Set(await this.#store.commit(batch.map(({ write }) => write)))
+    } catch (error) {
+      refusal = storeRefusal(error)
+    }
+    for (const entry of batch) {
+      this.#writing.delete(entry.activation)
+      if (accepted.has(entry.write.path)) this.#accept(entry, sentAt)
+      else this.#refuse(entry, refusal)
+    }
+  }
+
+  #accept({ activation, pending, write }: BatchEntry, sentAt: number): void {
+    activation.row!.rev = write.rev
+    if (activation.pending !== undefined) this.#dirty.add(activation)
+    for (const callback of pending.afterCommit) callback()
+    this.#listener.committed(write, sentAt, pending.run)
+    this.#settle(activation, pending, undefined)
+  }
+
+  #refuse({ activation, pending, write }: BatchEntry, refusal: Refusal): void {
+    // Later calls have built on the lost state.
+    const later = activation.pending
+    activation.row = undefined
+    activation.pending = undefined
+    this.#listener.refused(write, refusal)
+    this.#settle(activation, pending, refusal)
+    if (later !== undefined) this.#settle(activation, later, STALE)
+  }
+
+  #take(): BatchEntry[] {
     const batch = []
+    // Otherwise all callers would go on waiting for the same request, and this process would be idle meanwhile.
+    const leavesHalf = this.#lanes === 2 && this.#writing.size === 0 && this.#dirty.size >= 2 * SECOND_LANE_KEYS
+    const maxKeys = Math.min(MAX_BATCH_KEYS, leavesHalf ? Math.ceil(this.#dirty.size / 2) : Infinity)
     let bytes = 0
     for (const activation of this.#dirty) {
+      this.#writing.add(activation)
       const pending = activation.pending!
       const write = pending.toWrite(activation.path, activation.row!)
       activation.pending = undefined
@@ -201,7 +231,7 @@ export class Commits {
       for (const { result } of write.receipts) bytes += result.byteLength
       for (const { body } of write.setTimers) bytes += body.byteLength
       batch.push({ activation, pending, write })
-      if (batch.length === MAX_BATCH_KEYS || bytes > MAX_BATCH_BYTES) break
+      if (batch.length === maxKeys || bytes > MAX_BATCH_BYTES) break
     }
     return batch
   }

@@ -1,8 +1,11 @@
+import { kinds } from '../kind/kind.ts'
 import { fromBytes } from '../store/format.ts'
 import type { StoreResult } from '../store/store.ts'
 
 /** The memory for idle entities in one replica. Others are read from the store again. @limit Internal */
 export const ENTITY_CACHE_BYTES = 64 * 1024 * 1024
+/** The same for runs. Most are used for a moment and never again, so they must not displace the entities. @limit Internal */
+const RUN_CACHE_BYTES = 8 * 1024 * 1024
 /** What a map entry and its two strings take beside their characters. */
 const ENTRY_BYTES = 100
 
@@ -15,17 +18,43 @@ export interface Row {
   state: string | undefined
 }
 
-export function rowOf({ rev, version, state }: StoreResult): Row {
+export function rowOf({ rev, version, state }: Pick<StoreResult, 'rev' | 'version' | 'state'>): Row {
   return { rev, version, state: state && fromBytes(state) }
 }
 
-/** Keeps each idle entity as one string. Two generations bound the memory without a list. */
+/** The rows of a replica's idle entities and runs. */
 export class IdleCache {
+  readonly #entities = new Generations(ENTITY_CACHE_BYTES)
+  readonly #runs = new Generations(RUN_CACHE_BYTES)
+
+  /** Removes a row and returns it. */
+  take(path: string): Row | undefined {
+    return this.#entities.take(path) ?? this.#runs.take(path)
+  }
+
+  put(path: string, row: Row): void {
+    const isRun = kinds.get(path.slice(0, path.indexOf('/')))?.workflow !== undefined
+    const rows = isRun ? this.#runs : this.#entities
+    rows.put(path, row)
+  }
+
+  clear(): void {
+    this.#entities.clear()
+    this.#runs.clear()
+  }
+}
+
+/** Keeps each row as one string. Two generations bound the memory without a list. */
+class Generations {
+  readonly #maxBytes: number
   #young = new Map<string, string>()
   #old = new Map<string, string>()
   #youngBytes = 0
 
-  /** Removes a row and returns it. */
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes
+  }
+
   take(path: string): Row | undefined {
     const idle = this.#young.get(path) ?? this.#old.get(path)
     if (idle === undefined) return undefined
@@ -41,7 +70,7 @@ export class IdleCache {
     // Unlike a template, a join makes one flat string.
     const idle = [rev, ' ', version, ':', state].join('')
     const bytes = sizeOf(path, idle)
-    if (this.#youngBytes + bytes > ENTITY_CACHE_BYTES / 2) this.#age()
+    if (this.#youngBytes + bytes > this.#maxBytes / 2) this.#age()
     this.#young.set(path, idle)
     this.#youngBytes += bytes
   }

@@ -2,10 +2,11 @@
 import { pause } from '../../node/async/wait-at-most.ts'
 import { CancelScope, currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { startRealTimer } from '../../node/scopes/clock.ts'
+import { currentTracing } from '../../node/scopes/tracing.ts'
 import type { Kind } from '../kind/kind.ts'
 import { isAnswer, type Refusal, type Reply } from '../kind/protocol.ts'
 import { findHolder, isMarked } from '../store/holds.ts'
-import type { Store, StoreResult } from '../store/store.ts'
+import type { Store, StoredRow, StoreResult } from '../store/store.ts'
 import { readTimer, type TimerClaim } from '../store/timer-status.ts'
 import { Activation, type CommitListener, Commits, Loads, STALE, storeRefusal } from './batches.ts'
 import { IdleCache, type Row, rowOf } from './cache.ts'
@@ -68,12 +69,14 @@ export class Calls {
   }
 
   /** Resolves when the outcome is durable. @throws what the function threw */
-  async serve(call: Call): Promise<Reply> {
+  async serve(call: Call, mayGuess = true): Promise<Reply> {
     const scope = currentScope()
     const activation = this.#activate(call.path)
+    const isGuess = mayGuess && activation.row === undefined && activation.users === 1 && isLikelyNew(call)
     try {
       const waiting = call.chain.length === 0 ? activation.lock.acquire(scope) : this.#acquireNested(activation, call)
       if (waiting !== undefined) await waiting
+      if (isGuess) activation.row = { rev: 0, version: 0, state: undefined }
       let outcome: Outcome
       try {
         outcome = await this.#takeTurn(activation, call, scope)
@@ -82,6 +85,7 @@ export class Calls {
       }
       if (outcome.settled !== undefined) {
         const refusal = await untilCancelled(scope, outcome.settled)
+        if (refusal === STALE && isGuess) return await this.serve(call, false)
         if (refusal !== undefined) return refusal
       }
       if (outcome.failure !== undefined) throw outcome.failure.error
@@ -100,6 +104,12 @@ export class Calls {
     } finally {
       this.#release(activation)
     }
+  }
+
+  /** Caches a row that a query has found, and that a call is about to need. */
+  prefetch(row: StoredRow): void {
+    const { path, rev } = row
+    if (!this.active.has(path) && !isMarked(rev)) this.cache.put(path, this.cache.take(path) ?? rowOf(row))
   }
 
   /** The changes that only store a row again, which gives it a new revision. */
@@ -263,6 +273,14 @@ export class Calls {
 /** Whether the store may hold a receipt for the call, or a change that must keep its user's function from starting. */
 function needsLookUp({ isRepeat, idReceipt, user }: Call): boolean {
   return isRepeat === true || idReceipt !== undefined || user !== undefined
+}
+
+/**
+ * Whether a call may run without a load, as if its key had no row. If it has one, the store refuses the write. A traced start
+ * may not, because its span would show a run that never was.
+ */
+function isLikelyNew(call: Call): boolean {
+  return call.name === 'start' && call.kind.workflow !== undefined && !needsLookUp(call) && !currentTracing()
 }
 
 /** Asks `allow` about a user's call, on the row that its function would see. */

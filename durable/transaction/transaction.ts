@@ -11,6 +11,7 @@ import type { WorkflowRun } from '../kind/workflow-types.ts'
 import {
   MAX_STATE_BYTES,
   pack,
+  packTree,
   pathOf,
   SEND_PREFIX,
   storedText,
@@ -194,7 +195,7 @@ export class Transaction implements Self<unknown> {
    * @throws LimitExceeded, or InvalidArgument if the state cannot be stored
    */
   static changesOf(self: Transaction, fired: StoreWrite['fired']): Changes | undefined {
-    const state = pack(self.state, 'state')
+    const state = self.#kind.runRows === undefined ? pack(self.state, 'state') : packTree(self.state)
     const isSame = state === self.#before
     if (isSame && !self.#isDeleted && self.#timers === undefined && self.#sends === undefined && fired === undefined)
       return undefined

@@ -5,7 +5,7 @@ import { type Kind, kinds } from '../kind/kind.ts'
 import type { EntityQuery } from '../kind/query-types.ts'
 import { pathOf, splitPath, STORE_PAGE } from '../store/format.ts'
 import { compareRows, isSelected, type Position } from '../store/match-rows.ts'
-import { type Store, StoreFailed } from '../store/store.ts'
+import { type Store, type StoredRow, StoreFailed } from '../store/store.ts'
 import { decodeRun } from './local-calls.ts'
 import type { QueuedRun } from './queue/slot-request.ts'
 import type { Run, RunningRun } from './run.ts'
@@ -21,8 +21,11 @@ export interface FoundRun<Found = Run> {
 export class RunFinder {
   readonly #store: Store
   readonly #upkeeps: ReadonlyMap<string, FieldUpkeep>
+  readonly #onQueued: (row: StoredRow) => void
 
-  constructor(store: Store, upkeeps: ReadonlyMap<string, FieldUpkeep>) {
+  /** @param onQueued gets the row of each queued run that it finds */
+  constructor(store: Store, upkeeps: ReadonlyMap<string, FieldUpkeep>, onQueued: (row: StoredRow) => void) {
+    this.#onQueued = onQueued
     this.#store = store
     this.#upkeeps = upkeeps
   }
@@ -56,7 +59,11 @@ export class RunFinder {
     try {
       while (left > 0) {
         const { rows, isLast } = await finder.page(query, Math.min(left, pageRuns))
-        for (const { path, state } of rows) yield { key: splitPath(path).key, run: decodeRun(state) }
+        for (const row of rows) {
+          const run = decodeRun(row.state)
+          if (run.status === 'queued') this.#onQueued(row)
+          yield { key: splitPath(row.path).key, run }
+        }
         left = isLast ? 0 : left - rows.length
         query = { ...query, after: rows.at(-1) }
       }

@@ -77,7 +77,7 @@ export class Runs implements RunHost {
     this.#log = new RetryLog(runtime.scope)
     this.calls = new LocalCalls(runtime.scope, options.calls, store)
     this.loadTimer = this.calls.loadTimer
-    this.finder = new RunFinder(store, upkeeps)
+    this.finder = new RunFinder(store, upkeeps, (row) => options.calls.prefetch(row))
     this.drivers = new Drivers({
       runtime,
       calls: this.calls,

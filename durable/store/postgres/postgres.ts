@@ -252,7 +252,10 @@ function valuesOfOne(write: StoreWrite): unknown[] {
 /** The first entry of the argument `timed`, if there are fields. Before migration 4, it changes no timers and is ignored. */
 function fieldsEntry(writes: readonly StoreWrite[]): object[] {
   if (writes.length === 0) return []
-  return [{ fields: Object.fromEntries(writes.map(({ path, fields }) => [path, fields])), deletes: [] }]
+  // An ordinary object would get a new hidden class for each path.
+  const byPath = Object.create(null) as Record<string, unknown>
+  for (const { path, fields } of writes) byPath[path] = fields
+  return [{ fields: byPath, deletes: [] }]
 }
 
 /** A write's entry in the argument `timed` of the function `apply`, if it needs one. */
