@@ -9,6 +9,8 @@ import type { Queue } from './queue.ts'
 
 /** Older figures are not shown, for example while the store hangs. It allows for a scrape every few minutes. */
 const MAX_FIGURE_AGE_MS = 330_000
+/** An empty queue is read again after this long, or once its dispatcher has seen a run. */
+const IDLE_READ_MS = 240_000
 const MAX_SHOWN_TENANT_LENGTH = 100
 
 interface Backlog {
@@ -44,6 +46,7 @@ export class QueueStats {
 
   async readAll(): Promise<void> {
     for (const kind of this.#finder.workflows) {
+      if (this.#isStillEmpty(kind)) continue
       const backlog = this.#isOwn(kind) ? await this.#readBacklog(kind) : undefined
       if (backlog === undefined) this.#read.delete(kind.name)
       else this.#read.set(kind.name, { backlog, at: performance.now() })
@@ -60,6 +63,11 @@ export class QueueStats {
       if (!(error instanceof StoreFailed)) throw error
       return undefined
     }
+  }
+
+  #isStillEmpty(kind: Kind): boolean {
+    const read = this.#read.get(kind.name)
+    return read?.backlog.depth === 0 && performance.now() - read.at < IDLE_READ_MS && !this.#queueOf(kind).hasLines
   }
 
   #isOwn(kind: Kind): boolean {

@@ -90,6 +90,11 @@ export class Queue {
     runtime.atEnd(async () => await waitAtMost(LAST_UNFENCE_MS, this.#unfenceAtStop()))
   }
 
+  /** Whether this replica is the dispatcher, and has lately seen a queued run. */
+  get hasLines(): boolean {
+    return (this.#term?.dispatcher.backlog.lines.size ?? 0) > 0
+  }
+
   /** Passes a hint to the dispatcher. Without one it is dropped, because the next reads the store. */
   report(report: Report): void {
     const dispatcher = this.#findDispatcher()

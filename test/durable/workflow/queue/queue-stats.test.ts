@@ -21,6 +21,7 @@ test('one replica reports a queue, and a failed read gives no depth', async () =
   const read = () => act(() => queuesOf('a', 'b'))
   const pauses = { isAll: true, tenantCount: 0, tenants: [] }
   await act(() => job.pause())
+  await expect.poll(read, PATIENT).toEqual([{ depth: 0, oldestMs: 0, pauses }])
   for (const key of 'xyz') await act(() => job.get(key).start())
   await expect.poll(read, PATIENT).toEqual([{ depth: 3, oldestMs: expect.any(Number), pauses }])
   const count = vi.spyOn(RunFinder.prototype, 'count').mockRejectedValue(new StoreFailed('it is down'))
