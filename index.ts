@@ -136,6 +136,7 @@ export type {
 } from './durable/kind/flow-types.ts'
 export type {
   RunRequest,
+  RunStartOptions,
   Workflow,
   WorkflowChanges,
   WorkflowLimits,

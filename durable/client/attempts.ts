@@ -1,3 +1,4 @@
+import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { pause } from '../../node/async/wait-at-most.ts'
 import {
   ActorDied,
@@ -16,10 +17,11 @@ import type { Member } from '../../patterns/service/member.ts'
 import { actingUser } from '../../rpc/access/users.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import { refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
-import { ENTITY_CALL_MS, type Refusal } from '../kind/protocol.ts'
+import { ENTITY_CALL_MS, type Refusal, type Reply } from '../kind/protocol.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
 import { actorPauseMs, isReplicaLost, NEWER_REPLICA_MS } from '../routing/retry-policy.ts'
 import { StoreFailed } from '../store/store.ts'
+import { isStart } from './starter.ts'
 
 /** An older replica refuses users and feeds, but serves the same function to actors. So its refusals are kept apart. */
 export function forPages(functionId: string): string {
@@ -67,6 +69,15 @@ export class Attempts {
 
   /** Waits for a replica that will tell this actor before it drains. */
   async next(): Promise<Member> {
+    for (;;) {
+      const replica = await this.nextIfAny()
+      if (replica !== undefined) return replica
+      await this.#waitForReplica()
+    }
+  }
+
+  /** Like {@link next}, but returns undefined while no actor serves the kind. */
+  async nextIfAny(): Promise<Member | undefined> {
     const replicas = this.#replicas
     for (;;) {
       this.#scope.throwIfCancelled()
@@ -74,7 +85,7 @@ export class Attempts {
       this.#isWithoutReplica = replicas.candidates(this.#functionId).length === 0
       if (replica?.isRegistered === true) return replica
       if (replica !== undefined) await this.#register(replica)
-      else if (this.#isWithoutReplica) await this.#waitForReplica()
+      else if (this.#isWithoutReplica) return undefined
       else await this.pause()
     }
   }
@@ -123,6 +134,19 @@ export class Attempts {
     // Real time, because gossip takes real time.
     this.#tooNewSince ??= performance.now()
     if (performance.now() - this.#tooNewSince > NEWER_REPLICA_MS) throw error
+  }
+
+  /** Makes an attempt on the caller's own store. After a timeout its outcome is unknown. */
+  async atOwnStore(attempt: () => Promise<Reply>): Promise<Reply> {
+    this.#mayHaveRun = true
+    return await this.#scope.run(attempt)
+  }
+
+  /** Pauses after the caller's own store has not taken a start. Even a lasting fault does not end the call, because a replica may come. */
+  async storeRefused({ code, message }: Refusal): Promise<void> {
+    warnRarely(this.#replicas, 'store', `${this.#functionId} waits for a replica, because ${message}`)
+    this.#last = new StoreFailed(message, { isTransient: code === 'UNAVAILABLE' })
+    await this.pause()
   }
 
   /** Passes over a replica that cannot serve this one request, as during a deploy. Throws once none can. */
@@ -206,7 +230,13 @@ export class Attempts {
     // A refusal and NO_MEMBER say that the call has not run.
     if (this.#mayHaveRun) return undefined
     if (!this.#isWithoutReplica) return last instanceof RemoteActorError && wasRefused(last) ? last : undefined
-    const [kind] = this.#functionId.split('#')
+    const [kind = '', name = ''] = this.#functionId.split('#')
+    if (isStart(kind, name))
+      return new GreenroomError(
+        'NO_MEMBER',
+        `no actor served the workflow '${kind}' within ${ms} ms: put it into the modules of run() or startActor(), or deploy its file. ` +
+          "To start runs while no worker is up, give this process the workers' 'store' or GREENROOM_STORE",
+      )
     return new GreenroomError(
       'NO_MEMBER',
       `no actor served the entities '${kind}' within ${ms} ms: put the result of entity() into the modules of run() or startActor(), or deploy its file`,

@@ -31,6 +31,7 @@ import {
   WATCH,
 } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
+import type { StartOrder } from '../kind/run-requests.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
 import { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { pack, pathOf } from '../store/format.ts'
@@ -42,6 +43,7 @@ import { CallWindow } from './call-window.ts'
 import type * as Queries from './queries.ts'
 import { streamFromReplicas } from './replica-stream.ts'
 import type { SharedWatches } from './shared-watches.ts'
+import { isStart, Starter } from './starter.ts'
 
 type Options = Layered<EntityCallOptions> & { readonly order?: CallOrder }
 
@@ -59,6 +61,9 @@ interface CallRequest {
   /** Its idempotency id. */
   readonly id: string | undefined
   readonly step: CallingStep | undefined
+  /** Set if it starts a run, unless it does so for a user. */
+  readonly starter: Starter | undefined
+  readonly startOrder: StartOrder | undefined
 }
 
 interface Watched {
@@ -88,6 +93,8 @@ export class EntityClient {
   readonly #windows = new Map<string, CallWindow>()
   /** By kind, the time up to which its store is known to have purged. It is in the future only after a wrong clock. */
   readonly #purged = new Map<string, number>()
+  /** By workflow. */
+  readonly #starters = new Map<string, Starter>()
 
   constructor(runtime: ActorRuntime) {
     this.#runtime = runtime
@@ -99,7 +106,10 @@ export class EntityClient {
     const id = options.id ?? (options.fresh === true ? undefined : parent?.idOf(target.path, name, args))
     const requests = parent?.of.step
     const step = id === undefined ? undefined : requests?.noteCall(target.path, name, id)
-    const call = (): Promise<unknown> => this.#call(target, { name, args, parent, id, step }, options)
+    const starter = this.#starterOf(target.kind, name)
+    const send = (startOrder?: StartOrder): Promise<unknown> =>
+      this.#call(target, { name, args, parent, id, step, starter, startOrder }, options)
+    const call = starter === undefined ? send : (): Promise<unknown> => starter.inOrder(send)
     return requests === undefined ? call() : requests.outlast(call, id !== undefined && mayWait(options))
   }
 
@@ -110,7 +120,7 @@ export class EntityClient {
   }
 
   async #call({ kind, key, path }: Target, request: CallRequest, options: Options): Promise<unknown> {
-    const { name, args, parent } = request
+    const { name, args, parent, starter, startOrder } = request
     const { signals, timeoutMs = ENTITY_CALL_MS } = options
     const functionId = `${kind}#${name}`
     const chain = parent?.chainTo(path) ?? []
@@ -131,27 +141,33 @@ export class EntityClient {
       // A nested call commits by itself, so it must not follow from a state that may yet be refused.
       if (parent?.isDurable !== undefined) await untilCancelled(scope, parent.isDurable)
       for (;;) {
-        const replica = attempts.nextNow() ?? (await attempts.next())
+        const replica =
+          attempts.nextNow() ?? (await (starter?.canStore === true ? attempts.nextIfAny() : attempts.next()))
         if (!isRepeat) expires = Math.ceil(Math.max(wallTime(), this.#purged.get(kind) ?? 0) + timeoutMs + 1)
         const withId = idOfEnvelope(request, options, expires)
         const fields = [key, callId, round, expires, isRepeat, withId, chain] as const
-        const envelope: Envelope = order === undefined ? fields : [...fields, order]
+        const envelope: Envelope =
+          startOrder !== undefined ? [...fields, order, startOrder] : order === undefined ? fields : [...fields, order]
         order &&= [order[0], order[1], order[2], false]
-        const window = this.#windowOf(replica)
-        const held = window.acquire(path, functionId, parent !== undefined, scope)
-        if (held !== undefined) await held
         let reply: Reply
-        try {
-          // The replica may have drained or fallen silent meanwhile.
-          if (held !== undefined && attempts.nextNow() !== replica) continue
-          reply = await this.#send(replicas, replica, functionId, [envelope, ...args], scope)
-        } catch (error) {
-          attempts.failed(replica, error)
-          isRepeat ||= !wasRefused(error)
-          continue
-        } finally {
-          window.release(path)
-          if (window.isIdle) this.#windows.delete(replica.record.peerId)
+        if (replica === undefined) reply = await attempts.atOwnStore(() => starter!.store(name, envelope, args))
+        else {
+          const window = this.#windowOf(replica)
+          const held = window.acquire(path, functionId, parent !== undefined, scope)
+          if (held !== undefined) await held
+          try {
+            // The replica may have drained or fallen silent meanwhile.
+            if (held !== undefined && attempts.nextNow() !== replica) continue
+            if (starter !== undefined) starter.lastReplica = replica.record
+            reply = await this.#send(replicas, replica, functionId, [envelope, ...args], scope)
+          } catch (error) {
+            attempts.failed(replica, error)
+            isRepeat ||= !wasRefused(error)
+            continue
+          } finally {
+            window.release(path)
+            if (window.isIdle) this.#windows.delete(replica.record.peerId)
+          }
         }
         if (isAnswer(reply)) {
           if (reply[1] === true && options.id === undefined) parent?.skipped.push(functionId)
@@ -168,7 +184,8 @@ export class EntityClient {
           if (isRepeat) throw new StoreFailed(reply.message)
           await attempts.pause()
         } else {
-          attempts.refused(replica, reply)
+          if (replica === undefined) await attempts.storeRefused(reply)
+          else attempts.refused(replica, reply)
           isRepeat ||= reply.code === 'UNAVAILABLE' || reply.code === 'STORE_FAILED'
         }
       }
@@ -295,6 +312,13 @@ export class EntityClient {
     if (needsFeed && gatewayLinkOf(this.#runtime) === undefined)
       await scope.translate(this.followShared(watched, scope, (bytes) => onValue(decode(bytes))))
     else for await (const value of this.#stream(kind, name, key, scope, () => key)) onValue(value)
+  }
+
+  /** A user's start gets none, because only a replica asks `allow`. */
+  #starterOf(kind: string, name: string): Starter | undefined {
+    if (!isStart(kind, name) || actingUser(currentScope()) !== undefined) return undefined
+    if (!this.#starters.has(kind)) this.#starters.set(kind, new Starter(this.#runtime, kind))
+    return this.#starters.get(kind)
   }
 
   #windowOf({ record: { peerId } }: Member): CallWindow {

@@ -1,11 +1,15 @@
+import { NotExposed, RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Drain } from '../../nursery/runtime/drain.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
+import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
 import { throughOutages } from '../kind/outages.ts'
+import { START_MODE, type StartMode } from '../kind/run-requests.ts'
 import { type Emitted, type RunState, untilEnded } from '../kind/run-state.ts'
-import type { WorkflowRun } from '../kind/workflow-types.ts'
+import { modeOf, readStartOptions } from '../kind/start-options.ts'
+import type { RunStartOptions, WorkflowRun } from '../kind/workflow-types.ts'
 import { awaitResult } from './await-result.ts'
 import { Handle, loadClient } from './handle.ts'
 
@@ -22,8 +26,10 @@ export class RunHandle implements WorkflowRun {
   readonly workflow: string
   readonly key: string
   readonly #row: Handle<RunState>
+  readonly #options: RunStartOptions
 
-  constructor(kind: Kind, key: string) {
+  constructor(kind: Kind, key: string, options: RunStartOptions = {}) {
+    this.#options = options
     this.#row = new Handle(kind, key, NO_OPTIONS)
     this.workflow = kind.name
     this.key = key
@@ -33,12 +39,26 @@ export class RunHandle implements WorkflowRun {
     return this.#row[KIND]
   }
 
+  get [START_MODE](): StartMode | undefined {
+    return modeOf(this.#options)
+  }
+
   get [UNSENDABLE](): string {
     return "a run's handle (send its key, and call get(key) there)"
   }
 
   async start(...args: unknown[]): Promise<boolean> {
-    return (await this.#row.call('start', args)) as boolean
+    const mode = this[START_MODE]
+    if (mode === undefined) return (await this.#row.call('start', args)) as boolean
+    try {
+      return (await this.#row.call('startWith', [mode, ...args])) as boolean
+    } catch (error) {
+      throw explainOldReplica(error, this.workflow)
+    }
+  }
+
+  with(options: RunStartOptions): RunHandle {
+    return new RunHandle(this[KIND], this.key, { ...this.#options, ...readStartOptions(options) })
   }
 
   async signal(name: string, value?: unknown): Promise<boolean> {
@@ -64,4 +84,11 @@ export class RunHandle implements WorkflowRun {
   async *follow(): AsyncGenerator<Emitted, void> {
     for await (const emitted of follow(this)) if (emitted !== null) yield emitted
   }
+}
+
+/** Names the cure if no replica has `startWith`. */
+function explainOldReplica(error: unknown, workflow: string): unknown {
+  if (!(error instanceof RemoteActorError && refusesFunction(error) && error.cause instanceof NotExposed)) return error
+  const message = `${showActor(error.origin)} cannot start runs of '${workflow}' with delayMs or replace: upgrade it to 0.6.0`
+  return new NotExposed(`${workflow}#startWith`, message)
 }

@@ -89,8 +89,9 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
       replicaHere().runs.apply(kind, self, { name: functionName, args })
     return [functionName, fn] as const
   })
+  // An `allow` that admits a user to a key does not expect that user to replace its run.
   const allowsRun = (request: EntityRequest<unknown>): boolean =>
-    !isQueueKey(request.key) && allow!(request as RunRequest)
+    !isQueueKey(request.key) && request.functionName !== 'startWith' && allow!(request as RunRequest)
   const viewOfRun = (state: unknown, user: string): unknown => {
     const shown = runForUser(state as RunState)
     return view === undefined ? shown : view(shown, user)

@@ -222,10 +222,13 @@ export interface EntityScheduleOptions {
    * What happens to a time while the last run is still waiting, running or being retried. `skip` leaves it out, and
    * `queue` runs it afterwards. Default: `queue`.
    *
+   * `skipWhileOpen` is like `skip`, and also leaves a time out while a workflow's run is open that the function has given to
+   * `self.start` the last time. A `stuck` run is open too.
+   *
    * The log and `greenroom doctor` warn of runs that pile up. `greenroom describe` and the metrics count the skipped
    * times.
    */
-  readonly overlap?: 'skip' | 'queue'
+  readonly overlap?: 'skip' | 'skipWhileOpen' | 'queue'
 }
 
 /** What an entity's `allow` decides on. */

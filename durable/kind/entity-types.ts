@@ -62,7 +62,8 @@ export interface Self<State> {
     ...args: NoInfer<Args>
   ): void
   /**
-   * Starts a run of a workflow after this call has committed, as `send` would. A key that was started before stays as it is.
+   * Starts a run of a workflow after this call has committed, as `send` would. A key that was started before stays as it is,
+   * unless the handle is `with({ replace: true })`. With `limits`, an entity's starts are queued in their order.
    *
    * @throws GreenroomError `STORE_MISMATCH` if the workflow is served from another store
    * @example

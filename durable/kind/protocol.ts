@@ -1,6 +1,7 @@
 // What callers and replicas of a kind send each other. See "Entities" in docs/internals/protocol.md.
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { EntityQuery } from './query-types.ts'
+import type { StartOrder } from './run-requests.ts'
 
 /** The default timeout of a call, and of each attempt of a timer or send. @limit Option */
 export const ENTITY_CALL_MS = 30_000
@@ -59,7 +60,9 @@ export type Envelope = readonly [
   /** The paths that the calls above this one hold. */
   chain: readonly string[],
   /** Only for a page's call, which has an `id` too. */
-  order?: CallOrder,
+  order?: CallOrder | undefined,
+  /** Only for the start of a run. Releases before 0.6.0 ignore it. */
+  startOrder?: StartOrder,
 ]
 
 /** A replica's reason for not answering. It is a value, so that no error of a function can be taken for one. */

@@ -31,7 +31,7 @@ const SCHEDULE = option.nested<EntityScheduleOptions>({
   cron: option.string(),
   timeZone,
   key: option.string(),
-  overlap: option.oneOf(['skip', 'queue']),
+  overlap: option.oneOf(['skip', 'skipWhileOpen', 'queue']),
 })
 
 /** @throws InvalidArgument */

@@ -23,7 +23,18 @@ export interface Origin {
   readonly user?: string | undefined
   readonly trace?: string | undefined
   readonly parent?: Parent
+  /** Release 0.5.0 ignores it. */
+  readonly order?: StartOrder | undefined
 }
+
+/** The options of a start that its replica applies. */
+export interface StartMode {
+  readonly delayMs: number
+  readonly replace: boolean
+}
+
+/** The key under which a run's handle has its {@link StartMode}. It is undefined for a plain start. */
+export const START_MODE: unique symbol = Symbol('start mode')
 
 /** After a cancel a run cleans up. After a kill none of its code runs. */
 export type StopMode = 'cancel' | 'kill'
@@ -31,6 +42,8 @@ export type StopMode = 'cancel' | 'kill'
 export interface RunRequests {
   /** From a parent or an entity: starts the run. */
   $begin: (args: readonly unknown[], origin: Origin) => void
-  /** From a parent, an entity or an operator: cancels or kills the run. */
-  $stop: (how: StopMode, reason: Cancel, parent?: Parent) => void
+  /** The same with options. A replica of release 0.5.0 lacks this function, and so leaves the send to a newer one. */
+  $beginWith: (args: readonly unknown[], origin: Origin, mode: StartMode) => void
+  /** From a parent, an entity or an operator: cancels or kills the run. An entity adds a ticket, as for a start. */
+  $stop: (how: StopMode, reason: Cancel, parent?: Parent, ticket?: number) => void
 }

@@ -7,7 +7,7 @@ export const FOLLOW = '$follow'
  * - `new`: it has not been started, or was deleted.
  * - `queued`: it waits for its workflow's `limits`, for a replica with room, or for the end of a pause.
  * - `running`: a replica runs its function, or is about to.
- * - `waiting`: it waits for a time, a signal, its children or a step's next attempt.
+ * - `waiting`: it waits for its start's `delayMs`, a time, a signal, its children or a step's next attempt.
  * - `stuck`: no replica has code that fits it, its code has made a mistake, or it keeps crashing its replica or catching its cancel.
  * - `done`: its function has returned.
  * - `failed`: its function has thrown, or its arguments were refused.
@@ -33,9 +33,9 @@ export interface RunState<Result = unknown> {
   readonly lastStep?: string
   /** The name of the step that has been running for longest, once that has taken about a second. */
   readonly runningStep?: string
-  /** What it is `waiting` for. For `retry`, `error` says why the step has failed. */
+  /** What it is `waiting` for. For `retry`, `error` says why the step has failed. For `delay`, it has not begun, and `until` says when it may. */
   readonly waitingFor?: {
-    readonly type: 'sleep' | 'signal' | 'children' | 'retry'
+    readonly type: 'sleep' | 'signal' | 'children' | 'retry' | 'delay'
     readonly name: string
     /** All names, if it waits for one of several signals. */
     readonly names?: readonly string[]
@@ -49,6 +49,8 @@ export interface RunState<Result = unknown> {
   }
   /** Set from a cancel until the end of its clean-up. */
   readonly isCancelling?: true
+  /** Set if `replace` has asked for one more run after this one. */
+  readonly hasSuccessor?: true
   /** Why it is `stuck`, with the cure. */
   readonly problem?: string
   /** Set when it is `done`. */

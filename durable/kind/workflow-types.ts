@@ -117,6 +117,29 @@ export interface RunRequest<Result = unknown> {
   readonly args: readonly unknown[]
 }
 
+/** Options for a run's `with`. They apply to `start`, and to `self.start`. */
+export interface RunStartOptions {
+  /**
+   * Milliseconds from the start until the run may begin, up to 100 years. A negative number counts as 0. Default: 0.
+   *
+   * Until then it is `waiting`, runs no code and counts against no limit. It can be cancelled, and keeps its signals. It then
+   * joins its queue as if it were started at that time. Runs that are due at almost the same time may begin in any order.
+   */
+  readonly delayMs?: number | undefined
+  /**
+   * Whether to start a key that was started before. `start` then always returns true. With `delayMs`, this is a debounce.
+   * Default: false.
+   *
+   * A run that has ended is deleted, and starts again. One that has not begun gets the new arguments, delay and place in its
+   * queue, and keeps its signals. One that has begun goes on, and one more follows after its end, also after a failure. That
+   * successor has the arguments and the due time of the last such start.
+   *
+   * `result()` and `watch()` go on to the successor's end. Signals go only to the present run. A cancel or a kill also drops
+   * the successor. A `self.start` that is delivered after a later replacement or cancel is dropped, going by the hosts' clocks.
+   */
+  readonly replace?: boolean | undefined
+}
+
 /**
  * The handle of one run. It holds nothing open. Its calls are repeated like those of an entity, and throw the same errors.
  */
@@ -124,8 +147,27 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
   /** The workflow's name. */
   readonly workflow: string
   readonly key: string
-  /** Starts the run, and resolves when that is durable. Returns false and changes nothing if the key was started before. */
+  /**
+   * Starts the run, and resolves when that is durable. Returns false and changes nothing if the key was started before.
+   * With `limits`, the starts of one actor are queued in the order of their calls, whether or not it awaits each.
+   *
+   * While no actor serves the workflow, the start is written to this process's `store` or `GREENROOM_STORE`, **which must be
+   * that of the workers**. A default store and `memory:` are never used for that, and a guest does not do it.
+   *
+   * @throws GreenroomError `NO_MEMBER` after 30 s with neither a replica nor such a store
+   */
   start(...args: Args): Promise<boolean>
+  /**
+   * Returns a handle of the same run whose starts have these options. A guest needs the right `call WORKFLOW#startWith` for
+   * them, and a page's user cannot use them.
+   *
+   * @throws InvalidArgument
+   * @example
+   * ```ts
+   * await reindex.get(id).with({ delayMs: 5_000, replace: true }).start(text)
+   * ```
+   */
+  with(options: RunStartOptions): WorkflowRun<Args, Result, Signals>
   /**
    * Stores a signal for `flow.receive`, also before the start. Returns false if the run has ended.
    *

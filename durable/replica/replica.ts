@@ -40,7 +40,7 @@ import type { Scheduler } from '../timers/scheduler.ts'
 import { Timers } from '../timers/timers.ts'
 import { storeRefusal } from '../transaction/batches.ts'
 import { rowOf } from '../transaction/cache.ts'
-import { callOf, withCheckedArguments } from '../transaction/call.ts'
+import { type Call, callOf, withCheckedArguments } from '../transaction/call.ts'
 import { Calls } from '../transaction/calls.ts'
 import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { KindCounts } from '../transaction/kind-counts.ts'
@@ -221,11 +221,13 @@ export class Replica {
       const reply = refusal ?? (await this.#calls.serve(checked instanceof Promise ? await checked : checked))
       // An earlier attempt may have committed unnoticed, if the store's answer was lost.
       if (isRepeat) this.#watches.noteCommit(call.path)
+      if (isAnswer(reply) && reply[1] === true) this.#passStart(call)
       if (isAnswer(reply)) counts.succeeded += 1
       else if (FAILURES.has(reply.code) || reply === mismatch) counts.failed += 1
       else counts.repeated += 1
       return reply
     } catch (error) {
+      this.#passStart(call)
       counts.failed += 1
       throw error
     }
@@ -392,6 +394,11 @@ export class Replica {
       }
     })
     return { entities }
+  }
+
+  /** Lets a caller's next start go on, after one that has failed or has only found its receipt. */
+  #passStart({ kind, startOrder }: Call): void {
+    if (startOrder !== undefined) this.runs.queueOf(kind).report(['passed', startOrder])
   }
 
   async #openFields(withFields: readonly Kind[]): Promise<void> {

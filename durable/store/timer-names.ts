@@ -24,6 +24,14 @@ export function scheduledName(id: string, time: number): string {
   return `${SEND_PREFIX}${id}@${time}`
 }
 
+/** A run that a scheduled call has started, with the name of the send that does so. */
+export type StartedRun = readonly [path: string, send: string]
+
+/** The name of the page with the {@link StartedRun}s of a schedule's last call. */
+export function startedRunsName(schedule: string): string {
+  return `${TIMER_PREFIX}greenroom:runs of ${schedule}`
+}
+
 /** The name of a page of a run's journal. */
 export function pageName(index: number): string {
   return `${TIMER_PREFIX}page ${index}`

@@ -18,6 +18,7 @@ import { newId } from '../transaction/turn.ts'
 import { Alarm } from './alarm.ts'
 import { cronTimes, findAmbiguities, type NextTime } from './cron-times.ts'
 import { type Progress, progressUnder, ranByWrongClock, type Rule, timeAfter } from './schedule-progress.ts'
+import { hasOpenRuns } from './started-runs.ts'
 import type { Timers } from './timers.ts'
 
 /** Other replicas leave a time to the owner of the schedule's key for this long. */
@@ -114,10 +115,13 @@ export class Scheduler {
 
   /** One step stands for all times up to now. */
   async #stepAt(store: Store, rule: Rule, before: Progress, now: number): Promise<Step> {
-    const isOverlap = await isUnfinished(store, before)
+    const { name, overlap } = this.#schedule
+    const isOverlap =
+      (await isUnfinished(store, before)) ||
+      (overlap === 'skipWhileOpen' && (await hasOpenRuns(store, this.#target, name)))
     const overlaps = isOverlap ? (before.overlaps ?? 0) + 1 : 0
     const progress = { ...before, last: now, next: timeAfter(rule, before, now), overlaps }
-    if (isOverlap && this.#schedule.overlap === 'skip') return { progress, isSkipped: true }
+    if (isOverlap && overlap !== 'queue') return { progress, isSkipped: true }
     const send = this.#sendFor(before.next, now)
     return { progress: { ...progress, run: { path: send.path, name: send.name, time: before.next } }, send }
   }

@@ -2,6 +2,8 @@ import { hash } from 'node:crypto'
 import { checkArguments } from '../../rpc/functions/check-arguments.ts'
 import type { Kind } from '../kind/kind.ts'
 import { type CallOrder, type Envelope, MAX_ENTITY_ID_BYTES } from '../kind/protocol.ts'
+import type { StartOrder } from '../kind/run-requests.ts'
+import { isStartOrder } from '../kind/start-order.ts'
 import { signalSchemas } from '../kind/workflow-definition.ts'
 import { pathOf, storedText } from '../store/format.ts'
 import type { StoredReceipt, TimerEntry } from '../store/store.ts'
@@ -36,6 +38,8 @@ export interface Call extends TurnCall {
   readonly isRepeat?: boolean
   /** Set if a page keeps its calls in order. */
   readonly order?: Order | undefined
+  /** Set for a start that has a place among those of its caller. */
+  readonly startOrder?: StartOrder | undefined
   /** Set for a timer or send. */
   readonly timer?: TimerEntry | undefined
 }
@@ -61,16 +65,42 @@ export function callOf(
   const callId = withId?.[0] ?? roundId
   const order = envelope[7] && orderOf(envelope[7], user)
   const records = withId?.[2] && new StepRecords(withId[2], { path, name, callId })
-  return { kind, key, path, name, args, user, callId, lastRun, chain, receipt, idReceipt, records, isRepeat, order }
+  const startOrder = kind.workflow !== undefined && isStartOrder(envelope[8]) ? envelope[8] : undefined
+  return {
+    kind,
+    key,
+    path,
+    name,
+    args,
+    user,
+    callId,
+    lastRun,
+    chain,
+    receipt,
+    idReceipt,
+    records,
+    isRepeat,
+    order,
+    startOrder,
+  }
 }
 
 /** Returns a promise only if a schema does, because a wait lets later calls overtake. @throws InvalidArgument */
 export function withCheckedArguments(call: Call): Call | Promise<Call> {
+  if (call.name === 'startWith' && call.kind.workflow !== undefined) return withCheckedStart(call)
   const schemas =
     call.kind.schemasOf(call.name) ?? (call.name === 'signal' ? signalSchemas(call.kind, call.args[0]) : undefined)
   if (schemas === undefined) return call
   const checked = checkArguments(`${call.kind.name}#${call.name}`, schemas, call.args)
   return checked instanceof Promise ? checked.then((args) => ({ ...call, args })) : { ...call, args: checked }
+}
+
+/** The arguments of `startWith` are its options, and then those of `start`. */
+function withCheckedStart(call: Call): Call | Promise<Call> {
+  const [options, ...args] = call.args
+  const withOptions = (plain: Call): Call => ({ ...call, args: [options, ...plain.args] })
+  const checked = withCheckedArguments({ ...call, name: 'start', args })
+  return checked instanceof Promise ? checked.then(withOptions) : withOptions(checked)
 }
 
 function orderOf([token, after, closes, isNew]: CallOrder, user: string | undefined): Order {

@@ -6,7 +6,9 @@ import type { Entity, Self } from '../kind/entity-types.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
 import { MAX_ENTITY_ID_BYTES, type Refusal } from '../kind/protocol.ts'
 import { checkRootKey } from '../kind/run-names.ts'
-import type { RunRequests } from '../kind/run-requests.ts'
+import { type Origin, type RunRequests, START_MODE, type StartMode, type StartOrder } from '../kind/run-requests.ts'
+import { startCall } from '../kind/start-options.ts'
+import { nextTicket } from '../kind/start-order.ts'
 import type { WorkflowRun } from '../kind/workflow-types.ts'
 import {
   MAX_STATE_BYTES,
@@ -22,11 +24,12 @@ import {
 import type { StoredFields } from '../store/store-queries.ts'
 import type { StoredTimer, StoreWrite, TimerEntry } from '../store/store.ts'
 import { packCall, type StoredCall } from '../store/stored-call.ts'
-import { pageName, sourceOf } from '../store/timer-names.ts'
+import { pageName, sourceOf, type StartedRun, startedRunsName } from '../store/timer-names.ts'
 import { readTimer, willFire, withStatus } from '../store/timer-status.ts'
 import type { Row } from './cache.ts'
 import type { Call } from './call.ts'
 import { dueTime } from './due-time.ts'
+import { SentStarts } from './sent-starts.ts'
 import { newId, type Turn } from './turn.ts'
 
 /** Timers and sends that one call sets. @limit Entities */
@@ -44,6 +47,8 @@ export interface TransactionContext {
   fieldsOf(kind: Kind, path: string, state: unknown): StoredFields | undefined
   loadTimer(timer: Pick<TimerEntry, 'path' | 'name'>): Promise<TimerEntry | undefined>
 }
+
+type RunToStart = Pick<WorkflowRun, 'workflow' | 'key'> & { readonly [START_MODE]?: StartMode | undefined }
 
 /** What one call has changed. */
 export interface Changes {
@@ -77,6 +82,8 @@ export class Transaction implements Self<unknown> {
   readonly #fired: TimerEntry | undefined
   readonly #kind: Kind
   readonly #turn: Turn
+  readonly #row: Row
+  readonly #startOrder: StartOrder | undefined
   readonly #context: TransactionContext
   /** The state that needs no write, and whether there is a row for it. */
   #before: string
@@ -85,10 +92,12 @@ export class Transaction implements Self<unknown> {
   #timers: Map<string, StoredTimer | undefined> | undefined
   #sends: StoredTimer[] | undefined
   #afterCommit: (() => void)[] | undefined
+  #starts: SentStarts | undefined
+  #startedRuns: StartedRun[] | undefined
   #count = 0
   #bytes = 0
 
-  constructor({ kind, key, user, timer }: Call, row: Row, turn: Turn, context: TransactionContext) {
+  constructor({ kind, key, user, timer, startOrder }: Call, row: Row, turn: Turn, context: TransactionContext) {
     this.key = key
     this.user = user
     this.callId = turn.of.callId
@@ -97,6 +106,8 @@ export class Transaction implements Self<unknown> {
     this.#fired = timer
     this.#kind = kind
     this.#turn = turn
+    this.#row = row
+    this.#startOrder = startOrder
     this.#context = context
     this.#hasRow = row.state !== undefined
     // A call that only reads does not store a migration, so that older code can still open the row.
@@ -124,7 +135,10 @@ export class Transaction implements Self<unknown> {
     const { key } = checkRun('start', run)
     checkRootKey(key)
     const origin = { user: this.user, trace: currentTracing()?.trace }
-    this.#sendToRun(run, '$begin', args, origin)
+    Transaction.startRun(this, run, args, origin)
+    const { path, name } = this.#sends!.at(-1)!
+    this.#startedRuns ??= []
+    this.#startedRuns.push([path, name])
   }
 
   cancel(run: WorkflowRun): void {
@@ -133,7 +147,8 @@ export class Transaction implements Self<unknown> {
       by: `the entity '${this.#kind.name}'`,
       why: `the run ${JSON.stringify(key)} of ${workflow} was cancelled`,
     }
-    this.#sendToRun(run, '$stop', 'cancel', reason)
+    const args: Parameters<RunRequests['$stop']> = ['cancel', reason, undefined, nextTicket(this.now)]
+    Transaction.sendTo(this, workflow, key, { name: '$stop', args, version: 0 })
   }
 
   setTimer(name: string, when: number | Date, fn: unknown, ...args: unknown[]): void {
@@ -173,6 +188,20 @@ export class Transaction implements Self<unknown> {
     self.#sends.push(timer)
   }
 
+  /** Sends a run's start, in order with this row's other starts. */
+  static startRun(given: Self<unknown>, run: RunToStart, args: readonly unknown[], origin: Origin): void {
+    const self = given as Transaction
+    const { workflow, key, [START_MODE]: mode } = run
+    self.#starts ??= self.#openStarts()
+    const order = self.#starts.next(workflow, mode, self.now)
+    Transaction.sendTo(self, workflow, key, startCall(args, order === undefined ? origin : { ...origin, order }, mode))
+  }
+
+  /** The place of this call among its caller's starts, if it has one. */
+  static startOrderOf(given: Self<unknown>): StartOrder | undefined {
+    return (given as Transaction).#startOrder
+  }
+
   /** Calls back if this call changes something, when that is durable. After a failure of the store it does not, whatever was stored. */
   static afterCommit(given: Self<unknown>, callback: () => void): void {
     const self = given as Transaction
@@ -183,9 +212,7 @@ export class Transaction implements Self<unknown> {
   /** Stores a page of this row's journal. */
   static setPage(given: Self<unknown>, index: number, items: readonly unknown[]): void {
     const self = given as Transaction
-    const page = self.#schedule(self.#turn.of.path, pageName(index), 0, { name: '$page', args: items, version: 0 })
-    self.#timers ??= new Map()
-    self.#timers.set(page.name, withStatus(page, { type: 'page', lastError: '' }))
+    self.#setPage(pageName(index), items)
   }
 
   /**
@@ -195,6 +222,7 @@ export class Transaction implements Self<unknown> {
    * @throws LimitExceeded, or InvalidArgument if the state cannot be stored
    */
   static changesOf(self: Transaction, fired: StoreWrite['fired']): Changes | undefined {
+    if (fired !== undefined) self.#recordStartedRuns()
     const state = self.#kind.runRows === undefined ? pack(self.state, 'state') : packTree(self.state)
     const isSame = state === self.#before
     if (isSame && !self.#isDeleted && self.#timers === undefined && self.#sends === undefined && fired === undefined)
@@ -211,10 +239,12 @@ export class Transaction implements Self<unknown> {
     // The row's revision fences its timers too, so a timer needs a row.
     const needsRow = self.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
     const version = self.#kind.runRows?.versionOf(self.state) ?? self.#kind.migrations.length
+    const fields = needsRow ? self.#context.fieldsOf(self.#kind, path, self.state) : undefined
+    self.#starts?.noteReturned()
     return {
       state: needsRow ? state : undefined,
       version,
-      fields: needsRow ? self.#context.fieldsOf(self.#kind, path, self.state) : undefined,
+      fields,
       clearsTimers: self.#isDeleted,
       timers,
       sends: self.#sends ?? [],
@@ -224,12 +254,23 @@ export class Transaction implements Self<unknown> {
     }
   }
 
-  #sendToRun<Name extends keyof RunRequests>(
-    run: WorkflowRun,
-    name: Name,
-    ...args: Parameters<RunRequests[Name]>
-  ): void {
-    Transaction.sendTo(this, run.workflow, run.key, { name, args, version: 0 })
+  #openStarts(): SentStarts {
+    const starts = new SentStarts(this.#context, this.#turn.of.path, this.#row)
+    Transaction.afterCommit(this, () => starts.noteCommitted())
+    return starts
+  }
+
+  #setPage(name: string, items: readonly unknown[]): void {
+    const page = this.#schedule(this.#turn.of.path, name, 0, { name: '$page', args: items, version: 0 })
+    this.#timers ??= new Map()
+    this.#timers.set(name, withStatus(page, { type: 'page', lastError: '' }))
+  }
+
+  /** Stores which runs a scheduled call has started, if its schedule waits for them. */
+  #recordStartedRuns(): void {
+    const { name } = this.#turn.of
+    const isAwaited = this.#kind.schedules.some((one) => one.name === name && one.overlap === 'skipWhileOpen')
+    if (isAwaited && this.scheduledAt !== undefined) this.#setPage(startedRunsName(name), this.#startedRuns ?? [])
   }
 
   async #findTimer(name: string): Promise<TimerEntry | undefined> {

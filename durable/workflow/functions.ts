@@ -13,6 +13,7 @@ import * as queue from './queue/queue-row.ts'
 import * as slots from './queue/slots.ts'
 import * as recovery from './recovery.ts'
 import * as requests from './requests.ts'
+import * as starts from './starts.ts'
 
 type Handlers<Row, Messages> = {
   readonly [Name in keyof Messages]: Messages[Name] extends (...args: infer Args) => infer Result
@@ -21,10 +22,13 @@ type Handlers<Row, Messages> = {
 }
 
 const OF_RUNS: Handlers<RunRow, RunMessages> = {
-  start: requests.start,
+  start: starts.start,
+  startWith: starts.startWith,
   signal: requests.signal,
   cancel: requests.cancel,
-  $begin: requests.begin,
+  $begin: starts.begin,
+  $beginWith: starts.begin,
+  $succeed: starts.succeed,
   $stop: requests.stop,
   $tell: requests.tell,
   $childEnded: requests.childEnded,

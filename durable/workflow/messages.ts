@@ -2,6 +2,7 @@
 // Sends and timers store the names and arguments, so those are a format. Callers reach only the names without a `$`.
 import type { Cancel, Parent, RunRequests, StopMode } from '../kind/run-requests.ts'
 import type { EndedStatus } from '../kind/run-state.ts'
+import type { RunStartOptions } from '../kind/workflow-types.ts'
 import type { Advance, Assignment, Fence } from './operation-types.ts'
 import type { TokenGrant } from './queue/hints.ts'
 import type { Placement } from './queue/placement.ts'
@@ -11,10 +12,13 @@ import type { LongStep, OpenNursery } from './run.ts'
 export interface RunMessages extends RunRequests {
   /** From a caller. Each returns false if it has changed nothing. */
   start: (...args: unknown[]) => boolean
+  startWith: (options: RunStartOptions, ...args: unknown[]) => boolean
   signal: (name: unknown, value: unknown) => boolean
   cancel: () => boolean
   /** From the run itself: stops the children of a nursery, after the first `skipped`. */
   $tell: (runId: string, nursery: OpenNursery, how: StopMode, reason: Cancel, skipped: number) => Promise<void>
+  /** From the run itself, at its end: starts its successor. */
+  $succeed: () => Promise<void>
   /** From a child: reports its end, and the workflows of its descendants. Release 0.5.0 sends no `endedAt`. */
   $childEnded: (
     parent: Parent,
@@ -73,9 +77,12 @@ type Messages = RunMessages & QueueMessages
 /** A message that is not listed here cannot be sent. */
 export const MESSAGE_NAMES = [
   'start',
+  'startWith',
   'signal',
   'cancel',
   '$begin',
+  '$beginWith',
+  '$succeed',
   '$stop',
   '$tell',
   '$childEnded',

@@ -4,6 +4,7 @@ import { hashText } from '../../patterns/service/balancer.ts'
 import { baseNameOf, childNameOf, treePrefix } from '../kind/run-names.ts'
 import type { Parent } from '../kind/run-requests.ts'
 import { isSameReplica } from '../routing/replica-id.ts'
+import { Transaction } from '../transaction/transaction.ts'
 import { cancelOf, isCancelled } from './cancels.ts'
 import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from './deadlines.ts'
@@ -237,7 +238,8 @@ function startChild(row: RunRow, operation: StartOperation): void {
   const nursery = nurseryOf(run, operation.nursery)!
   if (isCancelled(run, nursery.scopes)) return record(row, operation)
   const parent: Parent = { workflow: kind.name, key: self.key, id: run.id, nursery: nursery.id, child: childNameOf(id) }
-  row.send(workflow, treePrefix(kind.name, self.key) + id, '$begin', args, { user: run.user, trace: run.trace, parent })
+  const key = treePrefix(kind.name, self.key) + id
+  Transaction.startRun(self, { workflow, key }, args, { user: run.user, trace: run.trace, parent })
   nursery.started = countEnded(nursery) + nursery.open + 1
   nursery.open += 1
   delete run.isCounted

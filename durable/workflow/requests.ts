@@ -2,21 +2,20 @@
 // to come first.
 import { aboutRequest } from '../../node/errors/error-source.ts'
 import { Cancelled, GreenroomError, LimitExceeded } from '../../node/errors/errors.ts'
-import { currentTracing } from '../../node/scopes/tracing.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { checkName, checkRootKey, childNameOf, treePrefix } from '../kind/run-names.ts'
-import type { Cancel, Origin, Parent, StopMode } from '../kind/run-requests.ts'
+import { checkName, childNameOf, treePrefix } from '../kind/run-names.ts'
+import type { Cancel, Parent, StopMode } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
+import { nextTicket } from '../kind/start-order.ts'
 import { pathOf } from '../store/format.ts'
-import { newId } from '../transaction/turn.ts'
 import { cancelOfChildren } from './cancels.ts'
 import { noteEndInTime } from './deadlines.ts'
-import { logForUsers } from './for-users.ts'
-import { type ChildEntry, encodeValue, readEntries } from './journal.ts'
+import { type ChildEntry, readEntries } from './journal.ts'
 import { checkJournalRoom } from './operations.ts'
-import { place, type Placement, placementOf } from './queue/placement.ts'
 import type { RunRow } from './run-row.ts'
-import { awaitedNames, isOpen, nurseryOf, type OpenNursery, type Outcome, type Run, waitsOf } from './run.ts'
+import { awaitedNames, isOpen, isStarted, nurseryOf, type OpenNursery, type Outcome, type Run, waitsOf } from './run.ts'
+import { adopt, begin } from './starts.ts'
+import { dropSuccessor } from './successor.ts'
 
 /** The signals of one run that it has not received, and their different names in UTF-8. The one that it waits for is always taken. @limit Workflows, with MAX_SIGNAL_NAME_BYTES */
 const MAX_UNREAD_SIGNALS = 10_000
@@ -25,32 +24,6 @@ const MAX_SIGNAL_NAME_BYTES = 500_000
 const EARLY_KEEP_MS = 24 * 60 * 60 * 1_000
 /** Children that one commit cancels. */
 const TOLD_AT_ONCE = 2_000
-
-/** Starts a run for a caller, who gets any error. Returns false if it was started before. */
-export function start(row: RunRow, ...args: unknown[]): boolean {
-  checkRootKey(row.self.key)
-  if (row.run.status !== 'new') return false
-  const placement = placementOf(row.kind, args)
-  open(row, { user: row.self.user, trace: currentTracing()?.trace })
-  storeArguments(row, args, placement)
-  admit(row)
-  return true
-}
-
-/** Starts a run for a parent or an entity. Nobody could catch an error, so it fails the run. */
-export function begin(row: RunRow, args: readonly unknown[], origin: Origin): void {
-  if (origin.parent !== undefined && !adopt(row, origin.parent))
-    throw new GreenroomError('ENTITY_BUSY', 'a child of an earlier run with the same key has not ended yet')
-  if (row.run.status !== 'new') return
-  open(row, origin)
-  try {
-    storeArguments(row, args, placementOf(row.kind, args))
-  } catch (error) {
-    logForUsers(row.kind, row.self.key, error)
-    return row.end('failed', encodeValue({ error }, 'an error'))
-  }
-  admit(row)
-}
 
 export function signal(row: RunRow, name: unknown, value: unknown): boolean {
   const { run } = row
@@ -63,19 +36,28 @@ export function signal(row: RunRow, name: unknown, value: unknown): boolean {
   return true
 }
 
-/** Cancels a run for a caller. Returns false unless it is open. */
+/** Cancels a run for a caller. Returns false unless it is open, or about to be. */
 export function cancel(row: RunRow): boolean {
-  if (!isOpen(row.run)) return false
+  const { run } = row
+  if (!isStarted(run) || (hasEnded(run) && run.successor === undefined)) return false
   const by = row.self.user === undefined ? 'a caller' : `the user ${row.self.user}`
   stop(row, 'cancel', { by, why: `the run ${JSON.stringify(row.self.key)} of ${row.kind.name} was cancelled` })
   return true
 }
 
 /** Cancels a run, or kills it: then it ends at once, and none of its code runs. */
-export function stop(row: RunRow, how: StopMode, reason: Cancel, parent?: Parent): void {
+export function stop(
+  row: RunRow,
+  how: StopMode,
+  reason: Cancel,
+  parent?: Parent,
+  ticket: number = nextTicket(row.now),
+): void {
   if (parent !== undefined && !adopt(row, parent)) return
   const { run } = row
+  dropSuccessor(row)
   if (hasEnded(run)) return
+  run.decidedAt = Math.max(run.decidedAt ?? 0, ticket)
   run.cancel ??= reason
   if (run.status === 'new') keepForStart(row)
   else if (how === 'kill') kill(row, reason)
@@ -177,49 +159,12 @@ function repeatFailedStep(row: RunRow, id: string): undefined {
   row.wake()
 }
 
-function open(row: RunRow, { user, trace, parent }: Origin): void {
-  const { run, kind } = row
-  run.id = newId()
-  const attributes = { 'greenroom.workflow': kind.name, 'greenroom.run.id': run.id }
-  // No process lasts as long as a run. So its span marks only the start, and is the parent of its steps and children.
-  const span = currentTracing()?.start(`workflow ${kind.name}`, { kind: 'internal', attributes, from: trace ?? null })
-  span?.end('succeeded')
-  run.ticket = nextTicket(row.now)
-  run.user = user
-  run.trace = span?.trace ?? trace
-  run.parent = parent
-}
-
-/** Stores the arguments and the placement, unless a cancel has come first. @throws InvalidArgument, LimitExceeded */
-function storeArguments(row: RunRow, args: readonly unknown[], placement: Placement): void {
-  const { run } = row
-  if (run.cancel !== undefined) return
-  row.appendArguments(args)
-  if (row.definition.limits !== undefined) place(run, row.kind, placement)
-}
-
-/** Lets a new run go on, or ends it if a cancel has come first. */
-function admit(row: RunRow): void {
-  const { run } = row
-  if (run.cancel === undefined) row.wake()
-  else row.endCancelled(run.cancel)
-}
-
 function kill(row: RunRow, reason: Cancel): void {
   const { run, kind, self, definition } = row
   const withChildren = run.nurseries.filter((nursery) => nursery.open > 0)
   for (const nursery of withChildren) row.send(kind.name, self.key, '$tell', run.id, nursery, 'kill', reason, 0)
   // Those sends still need the journal.
   row.endCancelled(reason, Math.max(definition.keepMs, withChildren.length > 0 ? EARLY_KEEP_MS : 0))
-}
-
-/** Clears what a child of an earlier parent with the same key has left. Returns false if that child is still open. */
-function adopt(row: RunRow, parent: Parent): boolean {
-  const isOther = row.run.parent !== undefined && row.run.parent.id !== parent.id
-  if (isOther && isOpen(row.run)) return false
-  if (isOther) row.delete()
-  row.run.parent = parent
-  return true
 }
 
 function keepForStart(row: RunRow): void {
@@ -257,15 +202,4 @@ function cancelledAlone(child: string, outcome: Outcome): Outcome {
   const cause = 'error' in outcome ? outcome.error : undefined
   const why = cause instanceof Cancelled ? ` by ${cause.by}` : ''
   return { error: new GreenroomError('CHILD_CANCELLED', `the child '${child}' was cancelled${why}`, { cause }) }
-}
-
-let lastTicket = 0
-
-/** Microseconds since 1970, which never repeat in one process. Milliseconds would not order quick starts on two replicas. */
-function nextTicket(now: number): number {
-  const precise = performance.timeOrigin + performance.now()
-  const ticket = Math.floor(1_000 * (Math.abs(precise - now) < 2 ? precise : now))
-  // A fake clock stands still, and the next test's begins earlier.
-  lastTicket = ticket <= lastTicket && lastTicket - ticket < 1_000_000 ? lastTicket + 1 : ticket
-  return lastTicket
 }

@@ -44,8 +44,8 @@ function pagesToKeep({ entries, pages, tail }: Run, { read }: Restart): number[]
 
 function deletePages(row: RunRow, kept: readonly number[]): void {
   const { round, pages } = row.run
-  // That also deletes the records of the calls of failed steps.
-  if (kept.every((index) => index === pages)) return row.deleteAllPages()
+  // That also deletes the records of the calls of failed steps, but would lose a successor's arguments.
+  if (row.run.successor === undefined && kept.every((index) => index === pages)) return row.deleteAllPages()
   const stored = new Set([...(round?.signalPages ?? []), ...range(round?.firstPage ?? 0, pages)])
   for (const index of stored.difference(new Set(kept))) row.deletePage(pageName(index))
 }

@@ -10,7 +10,18 @@ import { deadlineOf, isReady, passDeadlines } from './deadlines.ts'
 import { append, encodeValue, type Entry, MAX_RUN_VALUE_BYTES } from './journal.ts'
 import { place, type Placement, SHARED_PLACEMENT } from './queue/placement.ts'
 import { queuedAt, type QueuedRun, requestOf } from './queue/slot-request.ts'
-import { asRun, driverOf, isOpen, type OpenNursery, type Phase, type Run, slotOf, type Wait } from './run.ts'
+import {
+  asRun,
+  driverOf,
+  isDelayed,
+  isOpen,
+  isStarted,
+  type OpenNursery,
+  type Phase,
+  type Run,
+  slotOf,
+  type Wait,
+} from './run.ts'
 import { checkTransition, moveTo } from './transitions.ts'
 import { WorkflowRow } from './workflow-row.ts'
 
@@ -75,6 +86,7 @@ export class RunRow extends WorkflowRow {
 
   /** Makes the run go on at a replica with room, as soon as its limits allow. It first returns any slot that it holds. */
   wake(prefersOwner = false): void {
+    if (isDelayed(this.run)) this.run.wait = undefined
     if (!this.queue.worker.admit(this.path)) return this.enqueue()
     this.#releaseSlot()
     // Without a replica it stays `running`, and the next check looks again.
@@ -123,11 +135,18 @@ export class RunRow extends WorkflowRow {
     const { run, now } = this
     const { parent } = run
     this.#halt({ status, endedAt: now, outcome }, now + keepMs)
+    if (run.successor !== undefined) this.callSuccessor()
     run.wait = undefined
     delete run.retries
     run.unread.clear()
     if (parent !== undefined)
       this.send(parent.workflow, parent.key, '$childEnded', parent, status, outcome, run.workflows, now)
+  }
+
+  /** Keeps an ended run until its successor starts. That takes a later transaction, which can load the arguments. */
+  callSuccessor(): void {
+    this.run.checkAt = Infinity
+    this.send(this.kind.name, this.self.key, '$succeed')
   }
 
   endCancelled({ by, why }: Cancel, keepMs?: number): void {
@@ -144,7 +163,7 @@ export class RunRow extends WorkflowRow {
   settle(): void {
     const { run, now } = this
     // A send to a deleted run has made a row, which nothing else would remove.
-    if (run.status === 'new' && run.entries === 0 && run.cancel === undefined) return this.delete()
+    if (!isStarted(run) && run.entries === 0 && run.cancel === undefined) return this.delete()
     // The row has no room for both.
     if (hasEnded(run) && run.outcome.length + (run.shown?.length ?? 0) > MAX_RUN_VALUE_BYTES) delete run.shown
     const nurseries = isOpen(run) ? run.nurseries : []
@@ -176,6 +195,8 @@ export class RunRow extends WorkflowRow {
   #drive(driver: ReplicaId | undefined): void {
     const { run, now } = this
     moveTo(run, { status: 'running', driver })
+    // A replacement has made this round, whose time must not be from before the delay.
+    if (run.begunAt === undefined && run.round !== undefined) run.round = { ...run.round, at: now }
     run.begunAt ??= now
     run.wokenAt = now
     delete run.isBeingTried

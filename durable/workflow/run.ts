@@ -2,7 +2,7 @@
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
 import { baseNameOf } from '../kind/run-names.ts'
-import type { Cancel, Parent, StartOrder } from '../kind/run-requests.ts'
+import type { Cancel, Origin, Parent, StartOrder } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 
@@ -111,6 +111,21 @@ interface Identity {
   parent?: Parent | undefined
 }
 
+/** The run that `replace` has asked for after the present one. Its arguments are in a page of their own. */
+export interface Successor {
+  readonly origin: Origin
+  readonly dueAt: number
+}
+
+/** The starts of its key that have not taken effect yet. */
+interface Starts {
+  /** Set on a `new` row if a caller without a replica has stored its start as a send. */
+  isStarting?: true
+  successor?: Successor
+  /** The ticket of the newest replacement or cancel. A replacement that was sent before it is outdated. */
+  decidedAt?: number
+}
+
 /** Its place in its workflow's queue. */
 interface Queueing {
   /** The key of its tenant, once it has been queued. */
@@ -119,7 +134,7 @@ interface Queueing {
   /** The `placementCode` of the code that has computed those two. */
   placedBy?: string | undefined
   /** Replaces `ticket` in the queue. */
-  order?: StartOrder
+  order?: StartOrder | undefined
   /** Set while its request or slot is with a dispatcher, and not with a queue of release 0.5.0. */
   isDispatched?: boolean
   /** Whether the rates have counted it. If unset, they have once it has finished a step or started a child. */
@@ -190,7 +205,7 @@ interface Supervision {
 }
 
 /** A run's row. It is stored as one flat object. */
-export type Run = Phase & Identity & Queueing & JournalSummary & Position & Supervision
+export type Run = Phase & Identity & Starts & Queueing & JournalSummary & Position & Supervision
 
 export type RunningRun = Extract<Run, { status: 'running' }>
 
@@ -243,6 +258,16 @@ export function versionOf({ version, isDispatched }: Run): number {
 
 export function isOpen(run: Run): boolean {
   return run.status !== 'new' && !hasEnded(run)
+}
+
+/** Whether a plain start of its key is a duplicate. */
+export function isStarted(run: Run): boolean {
+  return run.status !== 'new' || run.isStarting === true
+}
+
+/** Whether it waits for its start's `delayMs`. */
+export function isDelayed(run: Run): boolean {
+  return run.status === 'waiting' && run.begunAt === undefined
 }
 
 /** The replica that runs its function now, if any. */

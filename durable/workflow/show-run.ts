@@ -4,7 +4,18 @@ import type { FieldValue } from '../kind/query-types.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import { hasEnded, type RunState } from '../kind/run-state.ts'
 import { groupOfQueued, ticketOf } from './queue/slot-request.ts'
-import { asRun, countEnded, isOpen, isRun, newRun, nurseryOf, type Outcome, type Run, type Wait } from './run.ts'
+import {
+  asRun,
+  countEnded,
+  isDelayed,
+  isOpen,
+  isRun,
+  newRun,
+  nurseryOf,
+  type Outcome,
+  type Run,
+  type Wait,
+} from './run.ts'
 
 export const RUN_INDEXES = [
   ['status', 'startedAt'],
@@ -27,7 +38,7 @@ export function fieldsOf(state: unknown): Record<string, FieldValue> {
 /** The queue of a queued run, or the shape of a waiting one. No run is both, so they share an index. */
 function groupOf(run: Run): string | null {
   if (run.status === 'queued') return groupOfQueued(run)
-  return run.status === 'waiting' ? `shape ${run.shape} ${baseNameOf(run.wait.id)}` : null
+  return run.status === 'waiting' && !isDelayed(run) ? `shape ${run.shape} ${baseNameOf(run.wait.id)}` : null
 }
 
 const WAITS = {
@@ -44,6 +55,14 @@ export function showRun(state: unknown): RunState {
   const run = asRun(state)
   const { status, ticket, user, lastStep, cancel } = run
   if (status === 'new') return { status }
+  // No end is shown between two runs, so that `result()` and `watch()` always go on to the successor.
+  if (hasEnded(run) && run.successor !== undefined)
+    return {
+      status: 'waiting',
+      startedAt: startedAt(ticket),
+      ...(user !== undefined && { user }),
+      waitingFor: showDelay(run.successor.dueAt),
+    }
   return {
     status,
     startedAt: startedAt(ticket),
@@ -53,6 +72,7 @@ export function showRun(state: unknown): RunState {
     ...(status === 'running' && run.longStep && { runningStep: baseNameOf(run.longStep.id) }),
     ...(status === 'waiting' && { waitingFor: showWait(run, run.wait) }),
     ...(cancel !== undefined && isOpen(run) && { isCancelling: true }),
+    ...(run.successor && { hasSuccessor: true }),
     ...(status === 'stuck' && { problem: run.problem }),
     ...(hasEnded(run) && { endedAt: new Date(run.endedAt), ...showOutcome(run.outcome) }),
   }
@@ -63,8 +83,13 @@ function showOutcome(encoded: Uint8Array): Pick<RunState, 'result' | 'error'> {
   return 'error' in outcome ? outcome : { result: outcome.value }
 }
 
+function showDelay(until: number): NonNullable<RunState['waitingFor']> {
+  return { type: 'delay', name: 'start', until: new Date(until) }
+}
+
 function showWait(run: Run, wait: Wait): NonNullable<RunState['waitingFor']> {
   const { type, id, until, failed, names } = wait
+  if (isDelayed(run)) return showDelay(until)
   const nursery = nurseryOf(run, wait.nursery)
   return {
     type: WAITS[type],

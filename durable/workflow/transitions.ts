@@ -11,6 +11,7 @@ const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>
   new: {
     queued: 'it starts, and has limits',
     running: 'it starts',
+    waiting: 'it starts with options',
     failed: 'a send starts it, and its arguments are refused',
     cancelled: 'it starts after its cancel',
     new: 'nobody has started it, and its early messages are deleted',
@@ -18,6 +19,7 @@ const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>
   queued: {
     queued: 'its request is revoked, or it gets another tenant',
     running: 'it gets a slot',
+    waiting: 'it is replaced before it has begun',
     cancelled: 'it is killed, or cancelled before it has ever run',
   },
   running: {
@@ -32,8 +34,10 @@ const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>
   waiting: {
     queued: 'its wait is over or cancelled, and it has limits',
     running: 'its wait is over or cancelled',
+    waiting: 'it is replaced during its delay',
     stuck: 'its code goes on beside the wait',
-    cancelled: 'it is killed',
+    failed: 'a send with options starts it, and its arguments are refused',
+    cancelled: 'it is killed, or cancelled during its delay',
   },
   stuck: {
     queued: 'it is tried again, and has limits',

@@ -9,6 +9,8 @@ import type { SlotRequest } from './slot-request.ts'
 export const START_ORDER_MS = 2_000
 /** The starts that wait, and the tickets in each of the two sets of those that have passed. */
 const MAX_STARTS = 20_000
+/** The shortest time between two searches for overdue starts. */
+const MIN_CHECK_MS = 50
 
 interface EarlyStart {
   readonly after: number
@@ -24,10 +26,10 @@ export class StartSorter {
   #passedBefore = new Set<number>()
   /** By ticket, the oldest first. */
   readonly #early = new Map<number, EarlyStart>()
-  /** The ticket that waits for each ticket. */
-  readonly #followers = new Map<number, number>()
+  /** The tickets that wait for each ticket. After a refused start there are two. */
+  readonly #followers = new Map<number, Set<number>>()
 
-  /** @param release gets each request that has waited */
+  /** @param release gets each request that has waited. Those of one turn come in any order, and their line sorts them. */
   constructor(scope: CancelScope, release: (request: SlotRequest) => void) {
     this.#release = release
     this.#timeouts = storeTask(scope, 'ordering starts', START_ORDER_MS, async () => this.#releaseOverdue())
@@ -45,7 +47,7 @@ export class StartSorter {
     }
     if (this.#early.size === 0) this.#timeouts.runAfter(START_ORDER_MS)
     this.#early.set(ticket, { after, request, since: performance.now() })
-    this.#followers.set(after, ticket)
+    this.#followers.set(after, (this.#followers.get(after) ?? new Set<number>()).add(ticket))
     return true
   }
 
@@ -55,12 +57,16 @@ export class StartSorter {
 
   /** Notes a ticket, and releases the starts behind it. */
   #pass(first: number): void {
-    for (let ticket: number | undefined = first; ticket !== undefined; ticket = this.#followers.get(ticket)) {
+    const tickets = [first]
+    for (const ticket of tickets) {
+      tickets.push(...(this.#followers.get(ticket) ?? []))
       this.#remember(ticket)
       const start = this.#early.get(ticket)
       if (start === undefined) continue
       this.#early.delete(ticket)
-      this.#followers.delete(start.after)
+      const followers = this.#followers.get(start.after)!
+      followers.delete(ticket)
+      if (followers.size === 0) this.#followers.delete(start.after)
       if (start.request !== undefined) this.#release(start.request)
     }
   }
@@ -72,19 +78,13 @@ export class StartSorter {
     this.#passed = new Set()
   }
 
+  /** Releases the starts that have waited too long. Those with earlier tickets go too, or they would be overtaken. */
   #releaseOverdue(): number | undefined {
-    for (const [ticket, { since }] of this.#early) {
-      const leftMs = since + START_ORDER_MS - performance.now()
-      if (leftMs > 0) return leftMs
-      this.#pass(this.#firstOfChain(ticket))
-      this.#pass(ticket)
-    }
-    return undefined
-  }
-
-  #firstOfChain(ticket: number): number {
-    let first = ticket
-    while (this.#early.has(this.#early.get(first)!.after)) first = this.#early.get(first)!.after
-    return first
+    const overdueSince = performance.now() - START_ORDER_MS
+    const overdue = this.#early.entries().filter(([, { since }]) => since <= overdueSince)
+    const last = overdue.reduce((highest, [ticket]) => Math.max(highest, ticket), -Infinity)
+    for (const ticket of this.#early.keys()) if (ticket <= last) this.#pass(ticket)
+    const [oldest] = this.#early.values()
+    return oldest && Math.max(MIN_CHECK_MS, oldest.since - overdueSince)
   }
 }

@@ -202,6 +202,45 @@ test(
 )
 
 test(
+  'a replica of 0.5.0 runs a stored start, and leaves starts with options to newer ones',
+  { timeout: INSTALL_MS },
+  async (context) => {
+    const store = await newStore('SQLite', context)
+    const fixture = new URL('fixtures/ballot.ts', import.meta.url)
+    const [stored, ...called] = range(8).map((key) => ballot.get(`${key}`).with({ delayMs: 3_600_000 }))
+    const vote = async () => {
+      await stored!.start()
+      await ballot.get('plain').start()
+      await using _old = await startReplica('old', '0.5.0', store, fixture)
+      // Its code uses `flow.show`, which that release lacks.
+      await until(ballot.get('plain'), 'failed')
+      await expect(called[0]!.start()).rejects.toThrow(/old.*upgrade/)
+      await using _first = await startReplica('first', THIS_BUILD, store, fixture)
+      await until(stored!, 'waiting', 60_000)
+      for (const one of called) await one.start()
+      for (const one of [stored!, ...called])
+        expect((await until(one, 'waiting', 60_000)).waitingFor!.type).toBe('delay')
+    }
+    await run(vote, { mesh: 'ballots', store })
+  },
+)
+
+test('a start is stored when its last replica has just been killed', async (context) => {
+  const store = await newStore('SQLite', context)
+  const fixture = new URL('fixtures/ballot.ts', import.meta.url)
+  const vote = async () => {
+    await using first = await startReplica('first', THIS_BUILD, store, fixture)
+    await ballot.get('1').start()
+    await until(ballot.get('1'), 'waiting')
+    await first.stop('SIGKILL')
+    expect(await ballot.get('2').start()).toBe(true)
+    await using _second = await startReplica('second', THIS_BUILD, store, fixture)
+    await until(ballot.get('2'), 'waiting')
+  }
+  await run(vote, { mesh: 'ballots', store })
+})
+
+test(
   "after a return to 0.5.0, a busy tenant's jobs wait for this build, and other tenants go on",
   { timeout: INSTALL_MS },
   async (context) => {

@@ -148,3 +148,13 @@ test('a user cannot pause a workflow, even if allow lets everything through', as
   await page.workflow('agent', 'ada/1').start('why?')
   await held.untilArrived()
 })
+
+test('a user cannot replace a run, whatever the rights and `allow` say', async () => {
+  const { agent } = declareAgent({ allow: () => true })
+  const { mesh } = await serve([agent])
+  await using service = await openService(mesh, { authenticate })
+  using page = await service.join('ada')
+  const row = page.entity('agent', 'ada/1') as unknown as { run(name: string, ...args: unknown[]): Promise<unknown> }
+  expect(await row.run('start', 'why?')).toBe(true)
+  await expect(row.run('startWith', { replace: true }, 'how?')).rejects.toThrow(NotGranted)
+})

@@ -1,0 +1,27 @@
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import type { StoredCall } from '../store/stored-call.ts'
+import { MAX_DELAY_MS } from './protocol.ts'
+import type { Origin, StartMode } from './run-requests.ts'
+import type { RunStartOptions } from './workflow-types.ts'
+
+const START_OPTIONS: OptionTypes<RunStartOptions> = {
+  delayMs: option.number('milliseconds, up to 100 years', (value) => value <= MAX_DELAY_MS),
+  replace: option.boolean,
+}
+
+/** @throws InvalidArgument */
+export function readStartOptions(given: RunStartOptions): RunStartOptions {
+  return readOptions('run.with', given, START_OPTIONS)
+}
+
+/** Returns undefined if checked options ask only for a plain start, which every release serves. */
+export function modeOf({ delayMs = 0, replace = false }: RunStartOptions): StartMode | undefined {
+  return delayMs > 0 || replace ? { delayMs: Math.max(0, Math.ceil(delayMs)), replace } : undefined
+}
+
+/** The send that starts a run. */
+export function startCall(args: readonly unknown[], origin: Origin, mode: StartMode | undefined): StoredCall {
+  if (mode === undefined) return { name: '$begin', args: [args, origin], version: 0 }
+  return { name: '$beginWith', args: [args, origin, mode], version: 0 }
+}

@@ -1,0 +1,58 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { z } from 'zod'
+import { StartSorter } from '../../../durable/workflow/queue/start-sorter.ts'
+import { entity, type Self } from '../../../index.ts'
+import { eventually } from '../../support/eventually.ts'
+import { declare, range, serve } from './support.ts'
+
+const NUMBERS = range(60)
+const begun: number[] = []
+
+const turn = declare('turn', (flow, number: number) => flow.step('note', () => begun.push(number)), {
+  args: [z.number().min(0)],
+  limits: { atOnce: 1 },
+})
+const round = declare('round', (flow) =>
+  flow.nursery('all', async (nursery) => {
+    for (const number of NUMBERS) await nursery.start(`${number}`, turn, number)
+  }),
+)
+const dealer = entity(import.meta, 'dealer', { deal }, { initial: () => ({}) })
+
+function deal(self: Self<object>, ...numbers: number[]): void {
+  for (const number of numbers) self.start(turn.get(`${number}`), number)
+  if (numbers.includes(-1)) throw new Error('it rolls back')
+}
+
+const start = (number: number) => turn.get(`${number}`).start(number)
+const send = (...numbers: number[]) => dealer.get('1').run(deal, ...numbers)
+/** Each number is followed by its duplicate, and by one that is refused. */
+const MIXED = NUMBERS.flatMap((number) => [number, number, -1])
+
+async function inTurn(call: (number: number) => Promise<unknown>): Promise<void> {
+  for (const number of MIXED) await Promise.allSettled([call(number)])
+}
+
+test.each<[string, () => Promise<unknown>]>([
+  ['that are awaited', () => inTurn(start)],
+  ['that are not awaited', () => Promise.allSettled(MIXED.map(start))],
+  ["of an entity's call", () => send(...NUMBERS)],
+  ["of an entity's awaited calls", () => inTurn(send)],
+  ["of an entity's calls that share commits", () => Promise.allSettled(MIXED.map((number) => send(number)))],
+  ['of a nursery', () => round.get('1').start()],
+])('starts %s keep their order over three replicas, and none waits for one that never comes', async (_, startAll) => {
+  const sorted = vi.spyOn(StartSorter.prototype, 'postpones')
+  onTestFinished(() => sorted.mockRestore())
+  const { act } = await serve([turn, round, dealer], { count: 3 })
+  // A queue that is still being opened would sort them in the store.
+  await act(() => start(100))
+  await act(() => turn.get('100').result())
+  begun.length = 0
+  await act(startAll)
+  await eventually('all have begun', () => begun.length === NUMBERS.length)
+  expect(begun).toEqual(NUMBERS)
+
+  const orders = sorted.mock.calls.map(([order]) => order)
+  const tickets = new Set(orders.map(([ticket]) => ticket))
+  expect(orders.filter(([, after]) => after !== undefined && !tickets.has(after))).toEqual([])
+})

@@ -1,0 +1,123 @@
+// Starts by an actor that has the store, while no actor serves the workflow.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, type TestContext, vi } from 'vitest'
+import { z } from 'zod'
+import { Replica } from '../../../durable/replica/replica.ts'
+import { fakeClock } from '../../../testing/index.ts'
+import { advanceUntil } from '../../support/advance-until.ts'
+import { eventually } from '../../support/eventually.ts'
+import { type Postgres, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { DAY, declare, gate, range, serve, until } from './support.ts'
+
+let postgres: Postgres | undefined
+beforeAll(async () => {
+  if (whyNoPostgres() === undefined) postgres = await startPostgres({ fsync: false })
+})
+afterAll(async () => await postgres?.[Symbol.asyncDispose]())
+
+const folder = useRuntimeDir()
+
+async function withoutWorker(store: string) {
+  const begun: number[] = []
+  const job = declare('job', (flow, number: number) => flow.step('note', () => void begun.push(number)), {
+    args: [z.number()],
+    limits: { atOnce: 1 },
+  })
+  return { job, begun, ...(await serve([job], { count: 0, store })) }
+}
+
+describe.each(['SQLite', 'PostgreSQL'])('in a new %s database', (database) => {
+  async function newStore({ skip }: TestContext): Promise<string> {
+    if (database === 'SQLite') return `sqlite:${join(folder.path, 'jobs.db')}`
+    skip(postgres === undefined, whyNoPostgres())
+    return await postgres!.newDatabase()
+  }
+
+  test('stored starts are checked, find duplicates, and run in order when workers come', async (context) => {
+    const { job, begun, act, start } = await withoutWorker(await newStore(context))
+    const numbers = range(100)
+    await act(async () => {
+      const started = await Promise.all(numbers.map((number) => job.get(`${number}`).start(number)))
+      expect(started).not.toContain(false)
+      expect(await job.get('0').start(-1)).toBe(false)
+      await expect(job.get('bad').start('x' as never)).rejects.toMatchObject({ cause: { argument: 1 } })
+      await job.get('last').start(numbers.length)
+    })
+    await Promise.all(['a', 'b', 'c'].map(start))
+    await act(() => job.get('last').result())
+    expect(begun).toEqual([...numbers, numbers.length])
+  })
+
+  test('one of two callers wins a key', async (context) => {
+    const { job, mesh } = await withoutWorker(await newStore(context))
+    const callers = [await mesh.startActor('web1'), await mesh.startActor('web2')]
+    for (const key of 'abc') {
+      const started = await Promise.all(callers.map((caller) => caller.act(() => job.get(key).start(1))))
+      expect(started.filter(Boolean)).toHaveLength(1)
+    }
+  })
+
+  test('stored starts keep their options', async (context) => {
+    const { job, begun, act, start } = await withoutWorker(await newStore(context))
+    await act(async () => {
+      await job.get('late').with({ delayMs: DAY }).start(0)
+      await job.get('1').with({ delayMs: DAY, replace: true }).start(1)
+      await job.get('1').with({ replace: true }).start(2)
+    })
+    await start('a')
+    await act(() => job.get('1').result())
+    await act(() => until(job.get('late'), 'waiting'))
+    expect(begun).toEqual([2])
+  })
+
+  test.for(['before', 'after'])(
+    'a start returns true and runs once if its last worker dies %s the commit',
+    async (when, context) => {
+      const { job, begun, act, start } = await withoutWorker(await newStore(context))
+      const worker = await start('a')
+      const held = gate()
+      const call = vi.spyOn(Replica.prototype, 'call').mockImplementationOnce(async function (this: Replica, ...args) {
+        if (when === 'after') await this.call(...args)
+        await held.pass()
+        return [false]
+      })
+      onTestFinished(() => call.mockRestore())
+      const started = act(() => job.get('1').with({ replace: true }).start(1))
+      await held.untilArrived()
+      if (when === 'after') await act(() => job.get('1').result())
+      await worker.die()
+      expect(await started).toBe(true)
+      await act(() => job.get('2').start(2))
+      await start('b')
+      await eventually('the next has begun', () => begun.includes(2))
+      expect(begun).toEqual([1, 2])
+    },
+  )
+})
+
+test('a caller opens its store only without a worker, and never uses one that its workers did not', async () => {
+  using clock = fakeClock()
+  const file = join(folder.path, 'other.db')
+  const { job, act, mesh, log } = await withoutWorker(`sqlite:${file}`)
+  const worker = await mesh.startActor('a', { modules: [job], store: 'memory:' })
+  await act(() => job.get('1').start(1))
+  expect(existsSync(file)).toBe(false)
+  await worker.leave()
+  const started = act(() => job.get('2').start(2))
+  await eventually('it has compared the stores', () => log.join().includes('another store'))
+  await advanceUntil(clock, 'the start fails', started)
+  await expect(started).rejects.toThrow(/another store/)
+})
+
+test('a start without a worker or a shared store names the cure', async () => {
+  using clock = fakeClock()
+  const { job, act } = await withoutWorker('memory:')
+  const started = act(() => job.get('1').start(1))
+  await advanceUntil(clock, 'the start fails', started)
+  await expect(started).rejects.toMatchObject({
+    code: 'NO_MEMBER',
+    message: expect.stringContaining('GREENROOM_STORE'),
+  })
+})
