@@ -6,7 +6,7 @@ import { eventually } from '../../support/eventually.ts'
 import { deadline } from '../../support/headroom.ts'
 import { newFile } from '../store/support.ts'
 import { storeOf } from '../timers/support.ts'
-import { DAY, declare, gate, range, serve, until } from './support.ts'
+import { DAY, declare, gate, range, serve, until, withoutAudits } from './support.ts'
 
 const options = { timeout: deadline(240_000) }
 
@@ -71,6 +71,29 @@ test("one tenant's 20,000 queued jobs are not in memory, and another's job passe
     await eventually('no send waits', async () => (await stats()).waitingTimers === 0, 60_000)
     expect([(await stats()).runs!.running, await job.count({ where: { status: 'queued' } })]).toEqual([2, 19_998])
   })
+})
+
+test('none of 26,000 tenants starves, although the queues of the others never empty', options, async () => {
+  withoutAudits()
+  const served = new Set<number>()
+  const job = declare(
+    'job',
+    async (flow, tenant: number) => {
+      for (;;) {
+        await flow.step('work', () => void served.add(tenant))
+        await flow.sleep('again', 1)
+      }
+    },
+    { limits: { by: (tenant) => tenant, total: { atOnce: 100 } } },
+  )
+  const { act } = await serve([job], { store: `sqlite:${newFile()}` })
+  await act(async () => {
+    await job.pause()
+    for (const batch of range(52))
+      await Promise.all(range(500).map((i) => job.get(`${batch}/${i}`).start(500 * batch + i)))
+    await job.resume()
+  })
+  await expect.poll(() => served.size, { timeout: deadline(180_000) }).toBe(26_000)
 })
 
 test('a full journal refuses operations, and leaves room for the clean-up', options, async () => {
