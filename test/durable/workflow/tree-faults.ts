@@ -125,19 +125,16 @@ async function afterReturn({ name }: Replica): Promise<void> {
   await delay(DRIVER_CHECK_MS)
 }
 
-/** Lets each replica's clock jump for a while, and replaces it with one that has started under a wrong clock. */
+/** Replaces all replicas for a while with some whose clocks are ahead or behind. One with a right clock would get all work. */
 async function setClocks(site: TreeSite, victim: Replica): Promise<void> {
   for (const replica of site.replicas) {
-    const errorMs = replica === victim ? CLOCK_ERROR_MS : -CLOCK_ERROR_MS
-    replica.program.type(`clock ${errorMs}`)
-    await delay(DRIVER_CHECK_MS)
-    replica.program.type('clock 0')
-    await untilAtWork(site, replica)
     const successor = await site.load()
-    successor.program.type(`origin ${errorMs}`)
+    successor.program.type(`clock ${replica === victim ? CLOCK_ERROR_MS : -CLOCK_ERROR_MS}`)
     await site.join(successor)
     await site.stop(replica, 'SIGTERM')
   }
+  await delay(DRIVER_CHECK_MS)
+  for (const replica of site.replicas) await replace(site, replica, 'SIGTERM')
 }
 
 async function failOver(site: TreeSite): Promise<void> {
