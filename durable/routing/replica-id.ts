@@ -6,9 +6,14 @@ export interface ReplicaId {
   readonly inc: number
 }
 
+/** A stopping actor has no record, but still commits its last steps. */
+const lastIncarnations = new WeakMap<ActorRuntime['discovery'], number>()
+
 /** Returns this actor's id as it is now. Its incarnation can grow while it runs. */
 export function ownReplicaId({ self, discovery }: ActorRuntime): ReplicaId {
-  return { peerId: self.id, inc: discovery.state.registry.get(self.id)?.inc ?? 0 }
+  const inc = discovery.state.registry.get(self.id)?.inc ?? lastIncarnations.get(discovery) ?? 0
+  lastIncarnations.set(discovery, inc)
+  return { peerId: self.id, inc }
 }
 
 export function isSameReplica(a: ReplicaId | undefined, b: ReplicaId): boolean {

@@ -343,3 +343,14 @@ test.each<[unknown[], RegExp]>([
 ])('workflow(%j) is refused', (args, cure) => {
   expect(() => (workflow as (...given: unknown[]) => unknown)({ url: import.meta.url }, ...args)).toThrow(cure)
 })
+
+test('a step that succeeds while its replica stops does not run again', async () => {
+  let attempts = 0
+  const job = declare('job', (flow) => flow.step('work', () => ++attempts === 1 && hang().catch(() => 'finished')))
+  const { act, replicas, start } = await serve([job])
+  await act(() => job.get('1').start())
+  await expect.poll(() => attempts).toBe(1)
+  await replicas[0]!.leave()
+  await start('b')
+  expect([await act(() => job.get('1').result()), attempts]).toEqual(['finished', 1])
+})
