@@ -13,6 +13,7 @@ import { FOLLOW, type RunState, STARTED_STATUSES } from '../kind/run-state.ts'
 import { define, type Definition } from '../kind/workflow-definition.ts'
 import type { RunRequest, Workflow, WorkflowOptions } from '../kind/workflow-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
+import { packTree } from '../store/format.ts'
 import { runForUser } from '../workflow/for-users.ts'
 import { MESSAGE_NAMES } from '../workflow/messages.ts'
 import { fieldsWith, lacksArguments, withArguments } from '../workflow/run-fields.ts'
@@ -107,6 +108,7 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
     args: { start: schemas },
   }
   const runRows: Kind['runRows'] = {
+    packedInitial: packTree(newRun()),
     newestVersion: RUN_VERSION,
     versionOf: (state) => versionOf(state as Run),
     lacksArguments: (state) => definition.fields !== undefined && lacksArguments(state),

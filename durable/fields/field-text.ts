@@ -13,12 +13,15 @@ export const FIELD_TYPES = ['boolean', 'date', 'number', 'string'] as const
 
 /** Halves of surrogate pairs, which no database stores, and the unassigned character before them. */
 const UNSTORABLE = /[\uD7FF\p{Surrogate}]/gu
+/** Such text needs no escapes. */
+const PRINTABLE = /^[ -~]*$/
 
 const bits = Buffer.alloc(8)
 
 /** Undefined if no field can have this value. */
 export function tryFieldText(value: unknown): string | undefined {
   if (value === null || value === undefined) return NULL_TEXT
+  if (typeof value === 'string' && PRINTABLE.test(value)) return `s${value}`
   if (typeof value === 'string') return `s${escapeText(value).replaceAll(UNSTORABLE, escapeUnit)}`
   if (typeof value === 'boolean') return value ? 'b1' : 'b0'
   if (typeof value === 'number') return numberText('n', value)

@@ -91,7 +91,7 @@ export class KindFields {
     const values: Record<string, string> = {}
     for (const name of this.names) {
       const value = Object.hasOwn(returned, name) ? returned[name] : null
-      values[name] = fieldText(value, `the field '${name}' of '${kind}'`)
+      values[name] = tryFieldText(value) ?? fieldText(value, `the field '${name}' of '${kind}'`)
     }
     return values
   }

@@ -38,6 +38,8 @@ interface Migration {
 
 /** How the rows of runs differ from those of entities. */
 interface RunRows {
+  /** It spares each start an encoding and a copy, because `initial` always returns a new object. */
+  readonly packedInitial: string
   /** A row's version follows from its state, and not from migrations. */
   readonly newestVersion: number
   readonly versionOf: (state: unknown) => number

@@ -110,6 +110,11 @@ export class Transaction implements Self<unknown> {
     this.#startOrder = startOrder
     this.#context = context
     this.#hasRow = row.state !== undefined
+    if (row.state === undefined && kind.runRows !== undefined) {
+      this.#before = kind.runRows.packedInitial
+      this.state = kind.initial()
+      return
+    }
     // A call that only reads does not store a migration, so that older code can still open the row.
     this.#before =
       row.state !== undefined && row.version >= kind.migrations.length ? row.state : pack(stateOf(kind, row), 'state')

@@ -58,8 +58,8 @@ export class LocalCalls {
   }
 
   /** Repeats a call through any outage of the store, until the actor stops. @throws what the function throws, or Cancelled */
-  async call<Name extends MessageName>(ref: RunRef, name: Name, ...args: ArgumentsOf<Name>): Promise<ResultOf<Name>> {
-    return await this.retrying(this.#actor, async () => await this.callOnce(ref, name, ...args))
+  call<Name extends MessageName>(ref: RunRef, name: Name, ...args: ArgumentsOf<Name>): Promise<ResultOf<Name>> {
+    return this.retrying(this.#actor, () => this.callOnce(ref, name, ...args))
   }
 
   /** Runs a message's handler on this replica, and commits. @throws StoreFailed, or what the function throws */

@@ -46,11 +46,11 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
   const tables = tablesIn(schema.name)
   const ask = async <Row>(text: string, ...values: unknown[]): Promise<Row[]> =>
     await pool.prepared<Row>(text, [id, ...values])
-  /** A shortcut for the write of a single call or timer. False means that nothing was written. */
+  /** A shortcut for the write of a single call, timer or step. False means that nothing was written. */
   async function tryAlone(write: StoreWrite): Promise<boolean> {
     const { base, rev, receipts, fired } = write
-    if (rev === base || receipts.length !== (fired === undefined ? 1 : 0)) return false
-    const text = fired === undefined ? sql.commitCall : sql.commitTimer
+    if (rev === base || receipts.length > (fired === undefined ? 1 : 0)) return false
+    const text = fired !== undefined ? sql.commitTimer : receipts.length > 0 ? sql.commitCall : sql.commitRow
     const [row] = await ask<{ refusals: number }>(text, ...valuesOfOne(write))
     return row?.refusals === 0
   }
@@ -223,7 +223,7 @@ class Slice {
   values(): unknown[] {
     const timed = JSON.stringify([...fieldsEntry(this.#withFields), ...this.#timed])
     const ofApply = [
-      this.paths,
+      arrayOf(this.paths),
       ...columnsOf(this.#rows, 5),
       ...columnsOf(this.#receipts, 5),
       timed,
@@ -234,7 +234,7 @@ class Slice {
   }
 }
 
-/** The arguments of `commitCall` or `commitTimer`. */
+/** The arguments of `commitCall`, `commitTimer` or `commitRow`. */
 function valuesOfOne(write: StoreWrite): unknown[] {
   const { path, base, rev, version, receipts, fired } = write
   const bytes = new Bytes()
@@ -245,7 +245,9 @@ function valuesOfOne(write: StoreWrite): unknown[] {
     ...timerChanges(write, bytes),
   ])
   const cause =
-    fired === undefined ? [receipts[0]!.id, receipts[0]!.expires, result.at, result.size] : [fired.name, fired.id]
+    fired === undefined
+      ? receipts.flatMap(({ id, expires }) => [id, expires, result.at, result.size])
+      : [fired.name, fired.id]
   return [path, base, rev, version, state.size, timed, bytes.join(), ...cause]
 }
 
@@ -264,16 +266,24 @@ function timerChanges(
   bytes: Bytes,
 ): object[] {
   if (!clears && deletes.length === 0 && setTimers.length === 0) return []
-  const timers = setTimers.map(({ body, ...timer }) => ({ ...timer, ...bytes.add(body) }))
+  const timers = setTimers.map(({ path: target, name, id, due, attempts, error, body }) => {
+    const { at, size } = bytes.add(body)
+    return { path: target, name, id, due, attempts, error, at, size }
+  })
   return [{ path, clears, deletes, timers }]
 }
 
-/** Numbers become an array's text here, because pg would escape each one. */
+/** Each becomes an array's text here, because pg would escape every item by itself. */
 function columnsOf(rows: readonly (readonly (string | number)[])[], width: number): unknown[] {
-  return Array.from({ length: width }, (_, index) => {
-    const column = rows.map((row) => row[index])
-    return typeof column[0] === 'string' ? column : `{${column.join()}}`
-  })
+  const columns: unknown[] = []
+  for (let index = 0; index < width; index++) columns.push(arrayOf(rows.map((row) => row[index]!)))
+  return columns
+}
+
+/** JSON and PostgreSQL write items alike, unless one needs an escape. */
+function arrayOf(items: readonly (string | number)[]): unknown {
+  const json = JSON.stringify(items)
+  return json.includes('\\') ? items : `{${json.slice(1, -1)}}`
 }
 
 function describeEntry(entry: DumpEntry, bytes: Bytes): object {

@@ -27,6 +27,7 @@ export type Statements = Readonly<
     | 'commitFired'
     | 'commitCall'
     | 'commitTimer'
+    | 'commitRow'
     | 'changeStamp'
     | 'time'
     | 'due'
@@ -71,6 +72,7 @@ export function statementsFor(schema: string, isReader: boolean): Statements {
       `'{}', '{}', '{}', '{}', '{}'`,
       `$10 = (select id from ${schema}.timers where path = $2 and name = $9)`,
     ),
+    commitRow: commitOne(schema, `'{}', '{}', '{}', '{}', '{}'`, 'true'),
     // Each write on the server changes the snapshot. A promoted standby may repeat one, but has another start time.
     changeStamp: `select concat(pg_current_snapshot(), ' ', extract(epoch from pg_postmaster_start_time())) stamp
       where ${isStore}`,

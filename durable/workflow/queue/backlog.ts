@@ -12,7 +12,9 @@ const MAX_LINES = 25_000
 const MAX_KNOWN_REQUESTS = 50_000
 /** One tenant's share of those runs lies between these. */
 const MIN_LINE_LENGTH = 4
-const MAX_LINE_LENGTH = 2_000
+const MAX_LINE_LENGTH = 5_000
+/** The runs of one tenant that are read at a time. Their rows must stay in the cache until their turn. */
+const REFILL_ROWS = 2_000
 /** Rows in one step of a scan over all tenants. */
 const SCAN_ROWS = 64
 const READS_AT_ONCE = 4
@@ -127,13 +129,17 @@ export class Backlog {
     return Math.max(MIN_LINE_LENGTH, Math.min(MAX_LINE_LENGTH, share, room))
   }
 
+  #refillSizeOf(line: Line): number {
+    return Math.min(REFILL_ROWS, this.#capacityOf(line))
+  }
+
   #noteChange(line: Line): void {
     this.#refillIfLow(line)
     this.#listener.onChange(line)
   }
 
   #refillIfLow(line: Line): void {
-    if (!line.hasMore || line.waiting.length > this.#capacityOf(line) / 8 || this.#toRefill.has(line)) return
+    if (!line.hasMore || line.waiting.length > this.#refillSizeOf(line) / 8 || this.#toRefill.has(line)) return
     this.#toRefill.add(line)
     this.#refills.wake()
   }
@@ -149,7 +155,7 @@ export class Backlog {
 
   async #refill(line: Line): Promise<void> {
     line.beginRead()
-    await this.#read(groupsOf(line.tenant), this.#capacityOf(line), (found, next) => {
+    await this.#read(groupsOf(line.tenant), this.#refillSizeOf(line), (found, next) => {
       // Otherwise it was closed meanwhile.
       if (!this.#toRefill.delete(line)) return
       line.endRead(found, next)

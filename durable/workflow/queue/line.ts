@@ -44,7 +44,9 @@ export class Line {
   }
 
   remove(request: SlotRequest): void {
-    this.waiting.splice(this.waiting.indexOf(request), 1)
+    // Unlike a splice, a shift moves no items.
+    if (this.waiting[0] === request) this.waiting.shift()
+    else this.waiting.splice(this.waiting.indexOf(request), 1)
     this.#index.delete(request.id)
   }
 
