@@ -71,14 +71,15 @@ export class Finder {
   }
 
   #filterOf(query: Query): StoreFilter {
-    const { kind, from, to, where } = query
+    const { kind, from, to, where, acceptsAnyVersion } = query
     if (!canQuery(this.#store)) {
       const message = `the store ${this.#store.location} cannot run queries: give it the methods queryByFields(), countByFields() and setFields(), or use list() without 'where' and 'orderBy'`
       throw new QueryRefused({ code: 'STORE_FAILED', message })
     }
     if (usedFields(query).length === 0) return { kind, from, to, where, version: 0 }
     const { version, problem, fields } = this.upkeep!
-    if (version !== undefined) return { kind, from, to, where, version, index: chooseIndex(fields.kind.indexes, query) }
+    if (version !== undefined)
+      return { kind, from, to, where, version, acceptsAnyVersion, index: chooseIndex(fields.kind.indexes, query) }
     throw new QueryRefused({
       code: 'UNAVAILABLE',
       message: `the fields of '${kind}' could not be declared, because ${problem}`,

@@ -22,7 +22,7 @@ const BOUNDS: Readonly<Record<string, (text: string) => Partial<TextRange>>> = {
 }
 
 /** A checked query. Its range is that of `prefix` and `afterPath`. */
-export interface Query extends Pick<StoreQuery, 'kind' | 'from' | 'to' | 'where' | 'order'> {
+export interface Query extends Pick<StoreQuery, 'kind' | 'from' | 'to' | 'where' | 'order' | 'acceptsAnyVersion'> {
   /** Both include the kind. */
   readonly prefix: string
   readonly afterPath: string | undefined

@@ -421,7 +421,7 @@ export class Replica {
       watches: this.#watches,
       notices: this.#notices,
       upkeeps: new Map(workflows.map(({ name }) => [name, this.#upkeeps.get(name)!])),
-      now: () => this.#replicaStore.clock.now(),
+      clock: this.#replicaStore.clock,
     })
     await this.#runs.open()
   }

@@ -3,7 +3,7 @@ import type { BackgroundTask } from '../../node/async/background-task.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { isClockFaked, wallTime } from '../../node/scopes/clock.ts'
 import { storeTask } from './retry-log.ts'
-import type { Store } from './store.ts'
+import { type Store, StoreFailed } from './store.ts'
 
 /** A replica whose clock differs from its store's by more than this runs no timers. @limit Entities */
 export const MAX_CLOCK_OFFSET_MS = 30_000
@@ -75,6 +75,13 @@ export class StoreClock {
   /** Ends a doubt as soon as it can. */
   wake(): void {
     this.#task?.wake()
+  }
+
+  /** Waits for the comparison that ends a doubt. @throws StoreFailed */
+  async settle(): Promise<void> {
+    await this.#task?.run()
+    if (!this.isInDoubt) return
+    throw new StoreFailed(`the clock of the store ${this.#store.location} has not been read yet`, { isTransient: true })
   }
 
   /** @throws StoreFailed */

@@ -25,6 +25,8 @@ export interface StoreFilter extends TextRange {
   readonly where: readonly FieldCondition[]
   /** The declared index that suits best. It may not have been built yet, and never changes the answer. */
   readonly index?: readonly string[] | undefined
+  /** If set, the fields in use are the same in all versions, and a store may treat those of any version as current. */
+  readonly acceptsAnyVersion?: boolean | undefined
 }
 
 /** Asks for one page of the rows that a filter selects. */

@@ -6,6 +6,7 @@ import type { Kind } from '../kind/kind.ts'
 import { ENTITY_POLL_MS, isAnswer } from '../kind/protocol.ts'
 import { actorPauseMs } from '../routing/retry-policy.ts'
 import { pathOf } from '../store/format.ts'
+import type { StoreClock } from '../store/store-clock.ts'
 import { type Store, StoreFailed } from '../store/store.ts'
 import { Loads } from '../transaction/batches.ts'
 import type { Calls } from '../transaction/calls.ts'
@@ -40,10 +41,12 @@ export class LocalCalls {
   /** A stopping actor still commits a step that has finished. */
   readonly #lasting: CancelScope
   readonly #calls: Calls
+  readonly #clock: StoreClock
   /** Apart from those of calls, which must not wait for a long journal. */
   readonly #loads: Loads
 
-  constructor(actor: CancelScope, calls: Calls, store: Store) {
+  constructor(actor: CancelScope, calls: Calls, store: Store, clock: StoreClock) {
+    this.#clock = clock
     this.#actor = actor
     this.#lasting = CancelScope.beside(actor)
     this.#calls = calls
@@ -70,6 +73,8 @@ export class LocalCalls {
   ): Promise<ResultOf<Name>> {
     const call = { kind, key, path, name, args, callId: '', lastRun: 0, chain: [] }
     for (let refusals = 0; ; refusals++) {
+      // After a jump of the clock, the commit's timers and sends would get a wrong time.
+      if (this.#clock.isInDoubt) await this.#clock.settle()
       const reply = await this.#lasting.run(() => this.#calls.serve(call))
       if (isAnswer(reply)) return reply[0] as ResultOf<Name>
       if (reply.code !== 'STALE') throw new StoreFailed(reply.message)

@@ -6,7 +6,7 @@ import type { RunStartOptions } from '../kind/workflow-types.ts'
 import type { Advance, Assignment, Fence } from './operation-types.ts'
 import type { TokenGrant } from './queue/hints.ts'
 import type { Placement } from './queue/placement.ts'
-import type { OldQueue, SpentToken, StoredWindow } from './queue/queue-state.ts'
+import type { OldQueue, OldRequest, SpentToken, StoredWindow } from './queue/queue-state.ts'
 import type { LongStep, OpenNursery } from './run.ts'
 
 export interface RunMessages extends RunRequests {
@@ -67,7 +67,7 @@ export interface QueueMessages {
   /** From an erase, or from a run that release 0.5.0 has queued: returns a slot, or takes a request back. */
   $release: (id: string) => void
   /** From release 0.5.0, for a tenant's row. */
-  $enqueue: () => void
+  $enqueue: (request: OldRequest) => void
   $readHead: () => void
   $timer: () => void
 }

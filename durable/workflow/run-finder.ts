@@ -1,5 +1,5 @@
 import { Finder, QueryRefused } from '../fields/finder.ts'
-import { readQuery } from '../fields/read-query.ts'
+import { type Query, readQuery } from '../fields/read-query.ts'
 import { canQuery, type FieldUpkeep } from '../fields/upkeep.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
 import type { EntityQuery } from '../kind/query-types.ts'
@@ -54,7 +54,7 @@ export class RunFinder {
   /** @throws StoreFailed */
   async *find(kind: Kind, options: EntityQuery, pageRuns: number = PAGE_RUNS): AsyncGenerator<FoundRun, void> {
     const finder = new Finder(kind, this.#store, this.#upkeeps.get(kind.name))
-    let query = readQuery(kind.name, options)
+    let query = queryOf(kind, options)
     let left = options.limit ?? Infinity
     try {
       while (left > 0) {
@@ -76,7 +76,7 @@ export class RunFinder {
   async count(kind: Kind, status: Run['status']): Promise<number> {
     const finder = new Finder(kind, this.#store, this.#upkeeps.get(kind.name))
     try {
-      return await finder.count(readQuery(kind.name, { where: { status } }))
+      return await finder.count(queryOf(kind, { where: { status } }))
     } catch (error) {
       throw asStoreFailure(error)
     }
@@ -89,7 +89,7 @@ export class RunFinder {
 
   /** Reads all rows of the workflow, for a store that cannot query. */
   async *#findByListing(kind: Kind, options: EntityQuery): AsyncGenerator<FoundRun, void> {
-    const query = readQuery(kind.name, options)
+    const query = queryOf(kind, options)
     const { fields } = this.#upkeeps.get(kind.name)!
     const matches: (FoundRun & Position)[] = []
     for await (const found of this.find(kind, {}, STORE_PAGE)) {
@@ -99,6 +99,11 @@ export class RunFinder {
     }
     yield* matches.toSorted((a, b) => compareRows(query.order, a, b))
   }
+}
+
+/** Only the built-in fields are used here. So a queue goes on while the workflow's own are computed again. */
+function queryOf(kind: Kind, options: EntityQuery): Query {
+  return { ...readQuery(kind.name, options), acceptsAnyVersion: true }
 }
 
 function asStoreFailure(error: unknown): unknown {

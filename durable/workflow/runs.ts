@@ -18,6 +18,7 @@ import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { isSameReplica, ownReplicaId, type ReplicaId } from '../routing/replica-id.ts'
 import { splitPath } from '../store/format.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
+import type { StoreClock } from '../store/store-clock.ts'
 import type { Store, StoreWrite } from '../store/store.ts'
 import type { Owners } from '../timers/owners.ts'
 import type { Calls } from '../transaction/calls.ts'
@@ -53,7 +54,7 @@ export interface RunsOptions {
   readonly notices: ChangeNotices
   /** By workflow. */
   readonly upkeeps: ReadonlyMap<string, FieldUpkeep>
-  readonly now: () => number
+  readonly clock: StoreClock
 }
 
 export class Runs implements RunHost {
@@ -69,20 +70,20 @@ export class Runs implements RunHost {
   readonly #queues = new Map<string, Queue>()
 
   constructor(options: RunsOptions) {
-    const { runtime, store, upkeeps, owners, liveness, now } = options
+    const { runtime, store, upkeeps, owners, liveness, clock } = options
     const { heartbeat } = liveness
     const isOwn = (ref: RunRef): boolean => this.#isOwn(ref)
     const workerOf = (kind: Kind): Worker => this.queueOf(kind).worker
     this.#options = options
     this.#log = new RetryLog(runtime.scope)
-    this.calls = new LocalCalls(runtime.scope, options.calls, store)
+    this.calls = new LocalCalls(runtime.scope, options.calls, store, clock)
     this.loadTimer = this.calls.loadTimer
     this.finder = new RunFinder(store, upkeeps, (row) => options.calls.prefetch(row))
     this.drivers = new Drivers({
       runtime,
       calls: this.calls,
       replica: () => this.replica,
-      now,
+      now: () => clock.now(),
       isOwn,
       heartbeat,
       workerOf,

@@ -81,7 +81,8 @@ class Data {
     for (const [path, row] of this.rows) {
       if (!path.startsWith(`${filter.kind}/`)) continue
       const { version = 0, values = {} } = filter.version === 0 ? {} : (this.fields.get(path) ?? {})
-      if (version !== filter.version) stale.push(path)
+      const isCurrent = filter.acceptsAnyVersion === true ? version !== 0 : version === filter.version
+      if (!isCurrent) stale.push(path)
       else if (isSelected(filter, { path, values })) rows.push({ ...row, values })
     }
     return { rows, stale: stale.slice(0, STORE_PAGE) }

@@ -112,21 +112,23 @@ export class PostgresFields implements FieldStore, AsyncDisposable {
   }
 
   #matches(filter: StoreFilter, dialect: Dialect): string {
-    const { kind, version, index } = filter
+    const { kind, version, index, acceptsAnyVersion } = filter
+    const isCurrent = acceptsAnyVersion === true ? '> 0' : `= ${Number(version)}`
     const conditions = [conditionsSql(filter, dialect)]
     // The planner has no statistics for this form, and so takes it to keep many rows.
-    if (version !== 0) conditions.push(`case when fields_version = ${Number(version)} then true end`)
+    if (version !== 0) conditions.push(`case when fields_version ${isCurrent} then true end`)
     if (index !== undefined) conditions.push(predicateOf(kind, index))
     return `from ${this.#schema.name}.entities where ${conditions.join(' and ')}`
   }
 
   /** The order makes the planner read the kind's index of versions, in which it finds nothing at once. */
-  #stalePaths({ kind, version }: StoreFilter): string {
-    const sides = ['<', '>'].map(
-      (operator) => `(select path from ${this.#schema.name}.entities
-        where ${predicateOf(kind)} and ${VERSION} ${operator} ${Number(version)} order by ${VERSION} limit ${STORE_PAGE})`,
+  #stalePaths({ kind, version, acceptsAnyVersion }: StoreFilter): string {
+    const tests = acceptsAnyVersion === true ? ['< 1'] : [`< ${Number(version)}`, `> ${Number(version)}`]
+    const sides = tests.map(
+      (test) => `(select path from ${this.#schema.name}.entities
+        where ${predicateOf(kind)} and ${VERSION} ${test} order by ${VERSION} limit ${STORE_PAGE})`,
     )
-    return `to_json(array(${sides.join(' union all ')} limit ${STORE_PAGE}))`
+    return `to_json(array(select path from (${sides.join(' union all ')}) stale limit ${STORE_PAGE}))`
   }
 }
 

@@ -10,6 +10,7 @@ import type { SqliteStatements } from './statements.ts'
 export interface SqliteSelect {
   readonly kind: string
   readonly version: number
+  readonly acceptsAnyVersion?: boolean | undefined
   readonly sql: string
   readonly withIndex?: { readonly tag: string; readonly sql: string }
   readonly values: readonly string[]
@@ -81,11 +82,12 @@ export class SqliteFieldTables {
     return withIndex !== undefined && this.#kind(kind)?.filled?.includes(withIndex.tag) === true ? withIndex.sql : sql
   }
 
-  stalePaths({ kind, version }: SqliteSelect, limit: number): string[] {
+  stalePaths({ kind, version, acceptsAnyVersion }: SqliteSelect, limit: number): string[] {
     if (version === 0) return []
     const ofVersions = `select path from entity_field_values where kind = ? and version < ?
       union all select path from entity_field_values where kind = ? and version > ? limit ?`
-    const stale = this.#sql.all<{ path: string }>(ofVersions, kind, version, kind, version, limit)
+    const [lowest, highest] = acceptsAnyVersion === true ? [1, 2 ** 31] : [version, version]
+    const stale = this.#sql.all<{ path: string }>(ofVersions, kind, lowest, kind, highest, limit)
     const { filled = null, swept = null } = this.#kind(kind) ?? {}
     if (filled === null) {
       const unswept = `select path from entities e where path >= ? and path < ?

@@ -99,7 +99,7 @@ function selectOf(
   filter: StoreFilter,
   statement: (rows: string, conditions: string, dialect: Dialect) => string,
 ): SqliteSelect {
-  const { kind, version, index } = filter
+  const { kind, version, index, acceptsAnyVersion } = filter
   const values: string[] = []
   const bind = (value: string): string => {
     values.push(value)
@@ -114,8 +114,14 @@ function selectOf(
   const ofValues = conditionsSql(filter, dialect)
   if (version === 0) return { kind, version, values, sql: statement('entities f', ofValues, dialect) }
   // The plus keeps SQLite from choosing the index of versions.
-  const conditions = `${ofValues} and +f.version = ${Number(version)}`
-  const select = { kind, version, values, sql: statement('entity_field_values f', conditions, dialect) }
+  const conditions = `${ofValues} and +f.version ${acceptsAnyVersion === true ? '> 0' : `= ${Number(version)}`}`
+  const select = {
+    kind,
+    version,
+    acceptsAnyVersion,
+    values,
+    sql: statement('entity_field_values f', conditions, dialect),
+  }
   if (index === undefined) return select
   const rows = `entity_field_values f indexed by ${quoteName(indexName(kind, index))}`
   const sql = statement(rows, `${conditions} and ${predicateOf(kind, index)}`, dialect)

@@ -142,12 +142,17 @@ export class Queue {
     this.worker.prune()
     await this.pauses.read()
     if (performance.now() > this.#resyncAgainAt) this.#resync(Infinity)
-    // Tests switch the audits off, because those would hide a lost hint.
-    if (performance.now() - this.#auditedAt < QUEUE_AUDIT_MS || readEnvSwitch('GREENROOM_QUEUE_AUDITS') === 'off')
-      return
+    if (!this.#isAuditDue()) return
     this.#auditedAt = performance.now()
     this.#takeovers.wake()
     await this.#term?.audit()
+  }
+
+  #isAuditDue(): boolean {
+    // Without queries, each audit lists all runs.
+    if (this.#term === undefined && !this.#context.finder.canFind) return false
+    // Tests switch the audits off, because those would hide a lost hint.
+    return performance.now() - this.#auditedAt >= QUEUE_AUDIT_MS && readEnvSwitch('GREENROOM_QUEUE_AUDITS') !== 'off'
   }
 
   get #isStopping(): boolean {

@@ -7,7 +7,7 @@ import { treesInProcesses, whyNotPlayable } from './fault-laws.ts'
 
 const folder = useRuntimeDir()
 
-describe.each(['a failover', 'a full disk', 'a wrong clock'] as const)(
+describe.each(['a failover', 'a full disk', 'a wrong clock', 'a jump of a clock'] as const)(
   'under %s',
   { timeout: deadline(240_000) },
   (fault) => {

@@ -20,13 +20,13 @@ async function contentOf(url: string): Promise<string[]> {
   )
 }
 
-function declareTree(onCancel = () => {}, options = {}) {
+function declareTree(wait = hang, options = {}) {
   const padded = (flow: Flow, secret: string) => flow.step('big', () => secret.repeat(500))
   const leaf = declare(
     'leaf',
     async (flow, secret: string, isLong: boolean) => {
       await padded(flow, secret)
-      if (isLong) await flow.step('hang', () => hang(onCancel))
+      if (isLong) await flow.step('hang', () => wait())
     },
     { ...options, limits: { atOnce: 2 } },
   )
@@ -47,8 +47,11 @@ function declareTree(onCancel = () => {}, options = {}) {
 
 test('erase removes open and finished runs with all their descendants, stops their steps, and leaves others', async () => {
   const url = `sqlite:${newFile()}`
-  let stopped = 0
-  const { leaf, middle, top } = declareTree(() => stopped++)
+  let hanging = 0
+  const { leaf, middle, top } = declareTree(() => {
+    hanging++
+    return hang(() => hanging--)
+  })
   const { act } = await serve([leaf, middle, top], { store: url, count: 2 })
   await act(async () => {
     for (const [key, secret] of [
@@ -61,15 +64,17 @@ test('erase removes open and finished runs with all their descendants, stops the
     await top.get('acme/2').start('secret', true)
     await eventually('two leaves hang, and two wait', async () => {
       const states = await Array.fromAsync(leaf.list({ prefix: 'acme/2' }))
-      return states.length === 4 && states.filter(({ state }) => state.lastStep === 'big').length === 2
+      return states.length === 4 && hanging === 2
     })
     expect(await top.erase({ prefix: 'acme/' })).toMatchObject({ entities: 14 })
     expect([await top.count(), await middle.count(), await leaf.count()]).toEqual([1, 2, 4])
     await leaf.get('next').start('public', false)
     await leaf.get('next').result()
   })
-  await eventually('the steps have stopped', () => stopped === 2)
-  expect((await contentOf(url)).filter((text) => /secret|acme/.test(text))).toEqual([])
+  await eventually('the steps have stopped', () => hanging === 0)
+  expect((await contentOf(url)).filter((text) => text.includes('secret'))).toEqual([])
+  // A queue forgets their keys a moment later.
+  await eventually('no key is left', async () => !(await contentOf(url)).join().includes('acme'))
 })
 
 test('erasing a child fails its parent, which does not wait for ever', async () => {

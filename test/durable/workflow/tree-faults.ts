@@ -34,6 +34,7 @@ export const FAULTS = {
   'a failover': failOver,
   'a full disk': fillDisk,
   'a wrong clock': setClocks,
+  'a jump of a clock': jumpClock,
 } satisfies Record<string, (site: TreeSite, victim: Replica) => Promise<void>>
 
 export type Fault = keyof typeof FAULTS
@@ -135,6 +136,12 @@ async function setClocks(site: TreeSite, victim: Replica): Promise<void> {
   }
   await delay(DRIVER_CHECK_MS)
   for (const replica of site.replicas) await replace(site, replica, 'SIGTERM')
+}
+
+async function jumpClock(site: TreeSite, victim: Replica): Promise<void> {
+  victim.program.type(`clock ${CLOCK_ERROR_MS}`)
+  await delay(DRIVER_CHECK_MS)
+  await replace(site, victim, 'SIGTERM')
 }
 
 async function failOver(site: TreeSite): Promise<void> {

@@ -6,7 +6,7 @@ import { currentActor, type Flow, sleep } from '../../../../index.ts'
 import { openTestMesh } from '../../../../testing/index.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { declare, gate, hang, range, serve, until, withoutAudits } from '../support.ts'
-import { sharedStore } from './shared-store.ts'
+import { sharedStore } from './fixtures/shared-store.ts'
 
 /** By then the dispatcher has looked for a failed commit once. */
 const LATE_MS = 600
