@@ -6,6 +6,9 @@ import type { SlotRequest } from './slot-request.ts'
 
 /** A run goes to its key's usual replica, which has its row cached, unless that has this many times the runs of another. */
 const OWNER_LOAD_FACTOR = 1.5
+/** It also goes there while jobs are this short, and there are so many for each replica that their keys spread them well. */
+const SHORT_JOB_MS = 200
+const MANY_JOBS = 3
 
 export interface Holder {
   readonly key: string
@@ -25,6 +28,8 @@ export class Holders {
   readonly all = new Map<string, Holder>()
   /** By peer id. */
   readonly #loads = new Map<string, number>()
+  /** A moving average of the time for which a slot is held. */
+  #heldMs = 2 * SHORT_JOB_MS
 
   add(holder: Holder): void {
     this.all.set(holder.id, holder)
@@ -35,6 +40,7 @@ export class Holders {
   delete(holder: Holder): void {
     this.all.delete(holder.id)
     this.#count(holder, -1)
+    this.#heldMs += (performance.now() - holder.since - this.#heldMs) / 16
   }
 
   /** The replica that should get a run, unless all are full. */
@@ -51,7 +57,9 @@ export class Holders {
     const able = [withRoom.filter(fits), workers.filter(fits)].find(({ length }) => length > 0) ?? withRoom
     const least = able.reduce((a, b) => (loadOf(b) < loadOf(a) ? b : a))
     const owner = choose(workers, request.key)!
-    return able.includes(owner) && loadOf(owner) <= OWNER_LOAD_FACTOR * loadOf(least) ? owner : least
+    const isSpread = this.#heldMs < SHORT_JOB_MS && this.all.size >= MANY_JOBS * workers.length
+    const isBalanced = isSpread || loadOf(owner) <= OWNER_LOAD_FACTOR * loadOf(least)
+    return able.includes(owner) && isBalanced ? owner : least
   }
 
   #count({ line, peerId }: Holder, by: 1 | -1): void {

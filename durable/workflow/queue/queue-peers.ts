@@ -69,12 +69,12 @@ export class QueuePeers {
     if (!this.isSelf(replica)) this.#options.replicas.probe(replica)
   }
 
-  /** Adds a hint to the next request to another replica. */
-  tell(replica: Member, hint: Hint): void {
+  /** Adds a hint to the next request to another replica. @param mayWait if set, it causes no request of its own */
+  tell(replica: Member, hint: Hint, mayWait = false): void {
     const { hints, sender } = this.#outboxes.get(replica) ?? this.#openOutbox(replica)
     if (hints.length < MAX_WAITING_HINTS) hints.push(hint)
     else this.#options.onLoss()
-    sender.flush()
+    if (!mayWait) sender.flush()
   }
 
   /** Resolves when another replica has taken the hints. @throws as a call does */

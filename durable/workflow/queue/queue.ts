@@ -82,7 +82,7 @@ export class Queue {
       isStopping: () => this.#isStopping,
       isPaused: (tenant) => this.pauses.has(tenant),
       isActive: (path) => drivers.isActive(path),
-      report: (report) => this.report(report),
+      report: (report, mayWait) => this.report(report, mayWait),
     })
     this.#sorter = new StartSorter(scope, (request) => this.#add(request))
     this.#takeovers = storeTask(scope, 'taking over a queue', ENTITY_POLL_MS, () => this.#takeOverIfUsed())
@@ -96,12 +96,12 @@ export class Queue {
   }
 
   /** Passes a hint to the dispatcher. Without one it is dropped, because the next reads the store. */
-  report(report: Report): void {
+  report(report: Report, mayWait = false): void {
     const dispatcher = this.#findDispatcher()
     // The run is likely to get its slot here, and its first step needs a heartbeat.
     if (report[0] === 'queued') this.#options.heartbeat.start()
     if (this.peers.isSelf(dispatcher)) this.#apply(report)
-    else if (dispatcher !== undefined) this.peers.tell(dispatcher, report)
+    else if (dispatcher !== undefined) this.peers.tell(dispatcher, report, mayWait)
   }
 
   /** Has the dispatcher compare its queue with the store soon. */

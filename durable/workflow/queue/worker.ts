@@ -15,7 +15,7 @@ interface WorkerHost {
   readonly isPaused: (tenant?: string) => boolean
   /** Whether a run's function is at work here. */
   readonly isActive: (path: string) => boolean
-  readonly report: (report: Report) => void
+  readonly report: (report: Report, mayWait?: boolean) => void
 }
 
 interface Slot {
@@ -99,7 +99,8 @@ export class Worker {
 
   noteTaken(path: string, id: string, grant: TokenGrant): void {
     this.#slots.set(path, { id, grant })
-    if (grant !== 'token') this.#host.report(['begun', id])
+    // It only shortens the window. If no other hint follows, the dispatcher reads the row.
+    if (grant !== 'token') this.#host.report(['begun', id], true)
   }
 
   /** Reports that a running run has given its slot back. One that has only begun to wait keeps no token. */
