@@ -39,8 +39,8 @@ interface Group {
   readonly skipsMeshTime: boolean
   /** Computed names can only be guessed, so these few files share only with each other. */
   readonly computesKind: boolean
-  /** The module that registers each name. */
-  readonly owners: Map<string, TestModule>
+  /** The module that registers each name, or null if either of two may. */
+  readonly owners: Map<string, TestModule | null>
 }
 
 export interface WorkerGroups {
@@ -90,7 +90,10 @@ function ownersIn(modules: readonly TestModule[]): (readonly [string, TestModule
 
 function addFile(group: Group, file: string, modules: readonly TestModule[]): void {
   group.files.push(file)
-  for (const [name, module] of ownersIn(modules)) group.owners.set(name, module)
+  for (const [name, module] of ownersIn(modules)) {
+    const isShared = group.owners.has(name) && group.owners.get(name) !== module
+    group.owners.set(name, isShared ? null : module)
+  }
 }
 
 /** The file, and all that it imports apart from the library. */
