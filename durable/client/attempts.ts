@@ -17,6 +17,7 @@ import type { Member } from '../../patterns/service/member.ts'
 import { actingUser } from '../../rpc/access/users.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import { refusesFunction, wasRefused } from '../../rpc/caller/refusals.ts'
+import { kinds } from '../kind/kind.ts'
 import { ENTITY_CALL_MS, type Refusal, type Reply } from '../kind/protocol.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
 import { actorPauseMs, isReplicaLost, NEWER_REPLICA_MS } from '../routing/retry-policy.ts'
@@ -231,11 +232,12 @@ export class Attempts {
     if (this.#mayHaveRun) return undefined
     if (!this.#isWithoutReplica) return last instanceof RemoteActorError && wasRefused(last) ? last : undefined
     const [kind = '', name = ''] = this.#functionId.split('#')
-    if (isStart(kind, name))
+    const forStarts = ". To start runs while no worker is up, give this process the workers' 'store' or GREENROOM_STORE"
+    if (kinds.get(kind)?.workflow !== undefined)
       return new GreenroomError(
         'NO_MEMBER',
-        `no actor served the workflow '${kind}' within ${ms} ms: put it into the modules of run() or startActor(), or deploy its file. ` +
-          "To start runs while no worker is up, give this process the workers' 'store' or GREENROOM_STORE",
+        `no actor served the workflow '${kind}' within ${ms} ms: put it into the modules of run() or startActor(), or deploy its file` +
+          (isStart(kind, name) ? forStarts : ''),
       )
     return new GreenroomError(
       'NO_MEMBER',

@@ -1,6 +1,7 @@
 // Stores an actor's starts as sends while their workflow has no replica. It runs each as a transaction on the run's row, with
 // the receipts that a replica would write. So a start commits once, also if its last replica has died while serving it.
 import { areaLog } from '../../node/actor/log.ts'
+import { setNewest } from '../../node/async/bounded.ts'
 import { RemoteActorError } from '../../node/errors/errors.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { wallTime } from '../../node/scopes/clock.ts'
@@ -10,7 +11,7 @@ import type { Self } from '../kind/entity-types.ts'
 import { Kind } from '../kind/kind.ts'
 import type { Envelope, Reply } from '../kind/protocol.ts'
 import { checkRootKey } from '../kind/run-names.ts'
-import type { StartMode } from '../kind/run-requests.ts'
+import type { StartMode, StartOrder } from '../kind/run-requests.ts'
 import { modeOf, readStartOptions, startCall } from '../kind/start-options.ts'
 import { nextTicket } from '../kind/start-order.ts'
 import type { RunStartOptions } from '../kind/workflow-types.ts'
@@ -23,6 +24,8 @@ import { Transaction } from '../transaction/transaction.ts'
 import { checkStart } from '../workflow/check-start.ts'
 import { never } from '../workflow/effects.ts'
 import { asRun, isStarted } from '../workflow/run.ts'
+
+const REMEMBERED_DUPLICATES = 1_000
 
 interface StartAttempt {
   readonly kind: Kind
@@ -44,6 +47,8 @@ export class StoredStarts {
   readonly #standIns = new WeakMap<Kind, Kind>()
   /** By workflow. However old that start is, it may still be in the store, and arrive together with the next. */
   readonly #lastTickets = new Map<string, number>()
+  /** By ticket, the predecessor of each duplicate. No dispatcher will see those tickets. */
+  readonly #duplicates = new Map<number, number | undefined>()
   #opening: Promise<Opened> | undefined
 
   constructor(runtime: ActorRuntime, url: string) {
@@ -70,7 +75,8 @@ export class StoredStarts {
     }
     try {
       const call = callOf(this.#standInFor(kind, store), name, envelope, args, undefined)
-      return await calls.serve(await withCheckedArguments(call))
+      // A duplicate that has first passed for new would be named as the next start's predecessor.
+      return await calls.serve(await withCheckedArguments(call), false)
     } catch (error) {
       scope.throwIfCancelled()
       throw new RemoteActorError(this.#runtime.self, [], error, '')
@@ -106,14 +112,22 @@ export class StoredStarts {
   #start(kind: Kind, self: Self<unknown>, args: readonly unknown[], mode: StartMode | undefined): boolean {
     checkRootKey(self.key)
     const run = asRun(self.state)
-    if (isStarted(run) && mode?.replace !== true) return false
+    const [ticket, after] = this.#orderOf(kind, self)
+    if (isStarted(run) && mode?.replace !== true) {
+      setNewest(this.#duplicates, ticket, after, REMEMBERED_DUPLICATES)
+      return false
+    }
     checkStart(kind, args)
     if (run.status === 'new') run.isStarting = true
-    const [ticket, after = this.#lastTickets.get(kind.name)] = Transaction.startOrderOf(self) ?? [nextTicket(self.now)]
     if (kind.workflow!.limits !== undefined) this.#lastTickets.set(kind.name, ticket)
     const origin = { trace: currentTracing()?.trace, order: [ticket, after] as const }
     Transaction.sendTo(self, kind.name, self.key, startCall(args, origin, mode))
     return true
+  }
+
+  #orderOf({ name }: Kind, self: Self<unknown>): StartOrder {
+    const [ticket, after = this.#lastTickets.get(name)] = Transaction.startOrderOf(self) ?? [nextTicket(self.now)]
+    return [ticket, after !== undefined && this.#duplicates.has(after) ? this.#duplicates.get(after) : after]
   }
 }
 

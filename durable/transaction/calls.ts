@@ -68,7 +68,12 @@ export class Calls {
     this.commits = new Commits(options.store, { ...options, release: (one) => this.#release(one) })
   }
 
-  /** Resolves when the outcome is durable. @throws what the function threw */
+  /**
+   * Resolves when the outcome is durable.
+   *
+   * @param mayGuess whether a start may first run without a load
+   * @throws what the function threw
+   */
   async serve(call: Call, mayGuess = true): Promise<Reply> {
     const scope = currentScope()
     const activation = this.#activate(call.path)

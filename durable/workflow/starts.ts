@@ -139,6 +139,7 @@ function clear(row: RunRow): void {
 function launch(row: RunRow, { args, origin, hasCaller, dueAt }: Start): void {
   const { run, kind, now } = row
   const isNew = run.status === 'new'
+  const storedTicket = run.isStarting && origin.order?.[0]
   open(row, origin)
   if (run.cancel !== undefined) return row.endCancelled(run.cancel)
   if (dueAt !== undefined) delay(row, dueAt)
@@ -152,6 +153,13 @@ function launch(row: RunRow, { args, origin, hasCaller, dueAt }: Start): void {
     return row.end('failed', encodeValue({ error }, 'an error'))
   }
   if (dueAt === undefined || dueAt <= now) row.wake()
+  if (storedTicket !== undefined) backdate(run, storedTicket)
+}
+
+/** Counts the time for which a stored start has waited for a replica, so that the queue's age shows an outage. */
+function backdate(run: Run, ticket: number): void {
+  run.ticket = Math.min(run.ticket, ticket)
+  if (run.status === 'queued') run.wokenAt = Math.floor(run.ticket / 1_000)
 }
 
 function open(row: RunRow, { user, trace, parent, order }: Origin): void {

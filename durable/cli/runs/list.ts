@@ -10,7 +10,7 @@ import type { RunSummary } from '../messages.ts'
 import { showKey } from '../show-stored.ts'
 import { countRuns, findRuns, newestFirst, noSuchWorkflow, readQueue, servedWorkflows } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
-import { showPauses } from './show-pauses.ts'
+import { notePauses } from './show-pauses.ts'
 
 const COLUMNS: readonly Column<RunSummary>[] = [
   { title: 'WORKFLOW', cell: ({ workflow }) => visible(workflow) },
@@ -80,12 +80,4 @@ async function printCounts(meshView: MeshView, workflows: readonly string[], out
   if (output.json) for (const { workflow, counts, queue } of rows) await output.item({ workflow, ...counts, ...queue })
   else await output.table(COUNT_COLUMNS, rows)
   for (const { workflow, queue } of rows) notePauses(workflow, queue, output)
-}
-
-/** It is no column, because a narrow terminal would cut that off. */
-function notePauses(workflow: string, queue: QueueReport | undefined, output: Output): void {
-  if (queue === undefined || output.json) return
-  const { isPaused: isAll, pausedTenants: tenants } = queue
-  const paused = showPauses({ isAll, tenants, tenantCount: tenants.length })
-  if (paused !== '') output.note(`${visible(workflow)} is paused for ${paused}`)
 }

@@ -5,8 +5,9 @@ import { withMesh } from '../../../cli/kit/mesh/with-mesh.ts'
 import { visible } from '../../../cli/kit/output/text.ts'
 import type { PauseAct } from '../../admin/builtins.ts'
 import { showKey } from '../show-stored.ts'
-import { changePause, requireWorkflow } from './ask-runs.ts'
+import { changePause, readQueue, requireWorkflow } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
+import { notePauses } from './show-pauses.ts'
 
 type Options = RunsOptions[PauseAct]
 
@@ -30,5 +31,7 @@ async function change(act: PauseAct, workflow: string, given: string | undefined
       throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)
     if (output.json) await output.document({ workflow, tenant, act })
     else await output.line(`${name} ${OUTCOMES[act]}`)
+    // After a mistyped tenant, this shows the one that was meant.
+    if (act === 'resume' && tenant !== null) notePauses(workflow, await readQueue(meshView, workflow), output)
   })
 }

@@ -47,7 +47,7 @@ test('a finished step never runs again, and a replay returns its value or its er
   })
   const { act, replicas, start } = await serve([order], { store: `sqlite:${newFile()}` })
   const run = order.get('17')
-  expect(await act(() => Promise.all([run.read(), run.start(5)]))).toEqual([{ status: 'new' }, true])
+  expect(await act(async () => [await run.read(), await run.start(5)])).toEqual([{ status: 'new' }, true])
   expect(await act(() => run.start(6))).toBe(false)
   expect(await act(() => until(run, 'waiting'))).toEqual({
     status: 'waiting',

@@ -121,3 +121,15 @@ test('a start without a worker or a shared store names the cure', async () => {
     message: expect.stringContaining('GREENROOM_STORE'),
   })
 })
+
+test('a stored start keeps its time, and waits for no duplicate before it', async () => {
+  const { job, begun, act, start } = await withoutWorker(`sqlite:${join(folder.path, 'jobs.db')}`)
+  for (const number of [1, 1, 2]) await act(() => job.get(`${number}`).start(number))
+  const storedBy = Date.now()
+  const worker = await start('a')
+  await act(() => job.get('1').result())
+  await worker.act(() => job.get('3').start(3))
+  await act(() => job.get('3').result())
+  expect(begun).toEqual([1, 2, 3])
+  expect((await act(() => job.get('2').read())).startedAt!.getTime()).toBeLessThanOrEqual(storedBy + 2)
+})
