@@ -12,7 +12,12 @@ test('a run that crashes its replica becomes stuck, and its neighbours begin thr
     }),
   )
   const { act, replicas, start, log } = await serve([job])
-  for (const key of Object.keys(begins)) await act(() => job.get(key).start())
+  for (const key of Object.keys(begins)) {
+    await act(() => job.get(key).start())
+    // Suspects are tried in the order of their starts, but within one millisecond in that of their keys.
+    const startedBy = Date.now()
+    await eventually('the clock has moved on', () => Date.now() > startedBy + 2)
+  }
   let replica = replicas[0]!
   for (let crash = 1; crash <= 5; crash++) {
     await eventually(
