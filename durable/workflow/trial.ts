@@ -4,10 +4,8 @@ import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { Kind } from '../kind/kind.ts'
-import { pathOf } from '../store/format.ts'
-import { type Effects, never } from './effects.ts'
-import { Execution } from './flow.ts'
-import { Journal, type LoadTimer, PageMissing } from './journal.ts'
+import { dryReplay } from './dry-replay.ts'
+import type { LoadTimer } from './journal.ts'
 import type { FoundRun, RunFinder } from './run-finder.ts'
 import { fieldsOf } from './show-run.ts'
 
@@ -32,7 +30,7 @@ export async function checkOpenRuns(runs: RunSource): Promise<void> {
     for (const kind of runs.finder.workflows)
       for await (const found of sample(runs.finder, kind)) {
         scope.throwIfCancelled()
-        const problem = await replay(runs, kind, found)
+        const problem = await dryReplay(runs.loadTimer, kind, found)
         if (problem !== undefined) misfits.set(problem, `the run ${JSON.stringify(found.key)} of ${kind.name}`)
       }
     return true
@@ -64,33 +62,4 @@ async function* sample(finder: RunFinder, kind: Kind): AsyncGenerator<FoundRun, 
     for await (const newest of finder.find(kind, { where: { group }, orderBy: { ticket: 'desc' }, limit: 1 }))
       if (newest.key !== oldest.key) yield newest
   }
-}
-
-/** Returns why this code does not fit a run, if it does not. */
-async function replay({ loadTimer }: RunSource, kind: Kind, { key, run }: FoundRun): Promise<string | undefined> {
-  const journal = new Journal(loadTimer, pathOf(kind.name, key))
-  try {
-    await journal.catchUp(run)
-  } catch (error) {
-    // It was deleted meanwhile.
-    if (error instanceof PageMissing) return undefined
-    throw error
-  }
-  const verdict = Promise.withResolvers<string | undefined>()
-  const stop = async (problem?: string): Promise<never> => {
-    verdict.resolve(problem)
-    return await never()
-  }
-  const fits = async (): Promise<never> => await stop()
-  const effects: Effects = {
-    perform: fits,
-    runSteps: fits,
-    finish: fits,
-    restart: fits,
-    misfit: stop,
-    show() {},
-    warn() {},
-  }
-  void new Execution(kind, key, run, journal, effects).run()
-  return await verdict.promise
 }

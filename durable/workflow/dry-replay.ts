@@ -1,0 +1,40 @@
+// Replays a run up to its first effect, which is not performed: no step runs, and nothing is stored.
+import type { Kind } from '../kind/kind.ts'
+import { pathOf } from '../store/format.ts'
+import { type Effects, never } from './effects.ts'
+import { Execution } from './flow.ts'
+import { Journal, type LoadTimer, PageMissing } from './journal.ts'
+import type { FoundRun } from './run-finder.ts'
+
+/** Returns why the code of `kind` does not fit a run, if it does not. */
+export async function dryReplay(
+  loadTimer: LoadTimer,
+  kind: Kind,
+  { key, run }: Pick<FoundRun, 'key' | 'run'>,
+): Promise<string | undefined> {
+  const journal = new Journal(loadTimer, pathOf(kind.name, key))
+  try {
+    await journal.catchUp(run)
+  } catch (error) {
+    // It was deleted meanwhile.
+    if (error instanceof PageMissing) return undefined
+    throw error
+  }
+  const verdict = Promise.withResolvers<string | undefined>()
+  const stop = async (problem?: string): Promise<never> => {
+    verdict.resolve(problem)
+    return await never()
+  }
+  const fits = async (): Promise<never> => await stop()
+  const effects: Effects = {
+    perform: fits,
+    runSteps: fits,
+    finish: fits,
+    restart: fits,
+    misfit: stop,
+    show() {},
+    warn() {},
+  }
+  void new Execution(kind, key, run, journal, effects).run()
+  return await verdict.promise
+}
