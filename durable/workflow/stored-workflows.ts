@@ -1,0 +1,49 @@
+// Finds the workflows of a store without their code, so also those that no actor serves.
+import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { readLayouts } from '../fields/declaration.ts'
+import { splitPath } from '../store/format.ts'
+import type { Store } from '../store/store.ts'
+import { prefixRange } from '../store/text-order.ts'
+import { isRunRow } from './run.ts'
+import { RUN_INDEXES } from './show-run.ts'
+import { countStoredRuns, type RunCounts } from './stored-runs.ts'
+
+const OPEN_STATUSES = ['queued', 'running', 'waiting', 'stuck'] as const
+
+/** The open runs of one workflow. */
+export interface OpenRuns extends RunCounts<(typeof OPEN_STATUSES)[number]> {
+  readonly workflow: string
+  /** The sum of `counts`. */
+  readonly open: number
+}
+
+/**
+ * Returns the workflows that have open runs, sorted. A stored start counts as a queued run.
+ *
+ * @param isWanted chooses the workflows whose runs are counted
+ * @throws StoreFailed
+ */
+export async function findOpenRuns(store: Store, isWanted: (workflow: string) => boolean): Promise<OpenRuns[]> {
+  const found: OpenRuns[] = []
+  for (const workflow of (await findStoredWorkflows(store)).filter(isWanted)) {
+    const counted = await countStoredRuns(store, workflow, OPEN_STATUSES)
+    const open = OPEN_STATUSES.reduce((sum, status) => sum + counted.counts[status], 0)
+    if (open > 0) found.push({ workflow, open, ...counted })
+  }
+  return found
+}
+
+/** Returns the workflows that have a row, or were ever served, sorted. It reads at most one page of each kind. @throws StoreFailed */
+export async function findStoredWorkflows(store: Store): Promise<string[]> {
+  const workflows = new Set<string>()
+  for (const { kind, indexes } of await readLayouts(store))
+    if (RUN_INDEXES.every((index, at) => index.join() === indexes[at]?.join())) workflows.add(kind)
+  for (let rows = await store.list(''); rows.length > 0;) {
+    await currentScope().checkpoint()
+    for (const [kind, own] of Map.groupBy(rows, ({ path }) => splitPath(path).kind))
+      if (own.some(({ state }) => isRunRow(state))) workflows.add(kind)
+    const lastKind = splitPath(rows.at(-1)!.path).kind
+    rows = await store.list('', prefixRange(`${lastKind}/`).to)
+  }
+  return [...workflows].toSorted()
+}
