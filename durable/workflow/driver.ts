@@ -28,6 +28,7 @@ import type { StepGroup } from './step-group.ts'
 import { type HeldStep, type RunnerHost, StepRunner } from './step-runner.ts'
 import type { StepAttempt } from './step.ts'
 import { isSuspect, type Suspects } from './suspects.ts'
+import type { TestHooks } from './test-hooks.ts'
 
 /** Starts of children that share a commit, and the size of their arguments. */
 const MAX_DEFERRED_STARTS = 256
@@ -57,6 +58,7 @@ export interface DriverContext {
   readonly onEnd: (kind: Kind, status: Finish['status']) => void
   /** Warns if nobody serves a child's workflow. */
   readonly checkServed: (workflow: string) => void
+  readonly testHooks: TestHooks | undefined
 }
 
 export class Driver implements Effects {
@@ -183,8 +185,11 @@ export class Driver implements Effects {
   async perform(operation: Operation, blocks: readonly string[]): Promise<Ending> {
     return await this.#guard(async () => {
       await this.#closeStrays(blocks)
+      if (this.#context.testHooks !== undefined) await this.#context.testHooks.beforeOperation(this.ref, operation)
       if (operation.type === 'start' && (await this.#defer(operation))) return {}
-      return await this.#complete(operation)
+      const ending = await this.#complete(operation)
+      if (operation.type !== 'nursery' && operation.type !== 'cancel') this.#replayInTest(operation.id)
+      return ending
     })
   }
 
@@ -244,8 +249,13 @@ export class Driver implements Effects {
     void new Execution(this.ref.kind, this.ref.key, this.#run, this.#journal, this).run()
   }
 
+  /** In a test mesh, it leaves the run to a new driver after a wait, as if that wait had been long. */
+  #replayInTest(id: string): void {
+    if (this.#problem === undefined && this.#context.testHooks?.replaysAfter(this.ref, this.#run, id)) this.#stop()
+  }
+
   #newRunnerHost(): RunnerHost {
-    const { now, heartbeat, isDraining, workerOf } = this.#context
+    const { now, heartbeat, isDraining, workerOf, testHooks } = this.#context
     const worker = workerOf(this.ref.kind)
     return {
       workflow: this.ref.kind.name,
@@ -264,6 +274,7 @@ export class Driver implements Effects {
       requeue: () => this.#requeue(),
       hold: (step) => this.#hold(step),
       commit: (operations, spentRecords) => this.#commitSteps(operations, [...spentRecords]),
+      wrapStep: testHooks?.wrapStep.bind(testHooks, this),
       takeEntry: (id) => this.#journal.take(id),
     }
   }
@@ -429,6 +440,7 @@ export class Driver implements Effects {
         )
         onIdle(this, false)
         if (this.#problem !== undefined) await this.#giveUp(this.#problem)
+        if (this.#run.wait?.type === 'step') this.#replayInTest(this.#run.wait.id)
       }
       heartbeat.start()
       await permitsOf(this.ref.kind).acquire(this.#scope)

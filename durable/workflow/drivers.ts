@@ -8,10 +8,12 @@ import { Semaphore } from '../../node/async/semaphore.ts'
 import { outsideScopes } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { isCrash } from '../../nursery/runtime/crash.ts'
+import { settingsOf } from '../../nursery/runtime/feature.ts'
 import { type Kind } from '../kind/kind.ts'
 import { hasEnded } from '../kind/run-state.ts'
 import type { Heartbeat } from '../routing/heartbeat.ts'
 import type { ReplicaId } from '../routing/replica-id.ts'
+import { entityStore } from '../store/feature.ts'
 import { RetryLog, storeTask } from '../store/retry-log.ts'
 import { Driver, type DriverContext } from './driver.ts'
 import { Emissions } from './emissions.ts'
@@ -19,6 +21,7 @@ import type { LocalCalls, RunRef } from './local-calls.ts'
 import type { Finish } from './operation-types.ts'
 import { isDrivenBy, type Run } from './run.ts'
 import { Suspects } from './suspects.ts'
+import { testHooks } from './test-hooks.ts'
 
 /** Waiting runs whose functions a replica keeps in memory, and for how long. @limit Internal, with IDLE_RUN_MS */
 const MAX_IDLE_RUNS = 1_000
@@ -82,6 +85,7 @@ export class Drivers {
       onIdle: (driver, isIdle) => this.#noteIdle(driver, isIdle),
       onEnd: (kind, status) => this.#countEnd(kind, status),
       checkServed: (workflow) => this.#checkServed(workflow),
+      testHooks: testHooks.get(settingsOf(runtime, entityStore).memoryStore),
     }
   }
 
@@ -118,6 +122,7 @@ export class Drivers {
 
   /** @param sentAt when the commit began, by `performance.now()` */
   noteCommit(ref: RunRef, run: Run, sentAt: number): void {
+    this.#context.testHooks?.noteCommit(ref, run, this.#options.calls)
     const driver = this.#drivers.get(ref.path)
     if (driver === undefined) {
       if (this.#isAssigned(run) && !this.#options.runtime.scope.cancelled) this.#start(ref, run, sentAt)

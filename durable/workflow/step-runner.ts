@@ -8,7 +8,7 @@ import type { StepOperation, StepResult } from './operation-types.ts'
 import { mayBegin } from './operations.ts'
 import { type Run, waitsOf } from './run.ts'
 import type { Member, StepGroup } from './step-group.ts'
-import { StepAttempt, type StepContext } from './step.ts'
+import { StepAttempt, type StepCode, type StepContext } from './step.ts'
 
 /** The steps of one run that run at once. The others wait for their turn. @limit Workflows */
 const MAX_STEPS_AT_ONCE = 100
@@ -41,6 +41,8 @@ export interface RunnerHost extends Omit<StepContext, 'run' | 'group'> {
   readonly hold: (step: HeldStep) => boolean
   /** Commits, and reads what is new in the journal. @param spentRecords those of the calls of steps that have succeeded */
   readonly commit: (operations: readonly StepOperation[], spentRecords: readonly string[]) => Promise<void>
+  /** Set in a test mesh. */
+  readonly wrapStep: ((operation: StepOperation, code: StepCode) => StepCode) | undefined
   readonly takeEntry: (id: string) => OperationEntry | undefined
 }
 
@@ -160,7 +162,8 @@ export class StepRunner {
   }
 
   async #attempt(member: Member): Promise<void> {
-    const { operation, code } = member
+    const { operation } = member
+    const code = this.#host.wrapStep?.(operation, member.code) ?? member.code
     const attempt = new StepAttempt(operation, code, { ...this.#host, run: this.#host.run(), group: this.#group })
     this.attempts.add(attempt)
     try {
