@@ -10,6 +10,7 @@ import { looksLikeTimestamp } from '../transaction/due-time.ts'
 import { Branches, type Surroundings } from './branches.ts'
 import { showCallSite } from './call-site.ts'
 import { type Effects, valueOf } from './effects.ts'
+import { ErrorPlaces } from './error-places.ts'
 import { encodeShown, readNurseryOptions, readReceiveOptions, readSignalNames, readWhen } from './flow-arguments.ts'
 import { logForUsers } from './for-users.ts'
 import { encodeValue, type Ending, type Journal } from './journal.ts'
@@ -33,6 +34,7 @@ export class Execution {
   readonly #replay: Replay
   readonly #effects: Effects
   readonly #sequencer: Sequencer
+  readonly #places: ErrorPlaces
   readonly #branches = new Branches(() => this.#warnOfOtherScope())
   /** By name. */
   readonly #counts = new Map<string, number>()
@@ -47,6 +49,7 @@ export class Execution {
     this.#journal = journal
     this.#replay = new Replay(kind.workflow!, journal, run)
     this.#effects = effects
+    this.#places = new ErrorPlaces(journal)
     this.#sequencer = new Sequencer(run, this.#replay, effects)
   }
 
@@ -67,14 +70,16 @@ export class Execution {
 
   /** Its methods need no `this`, so a function may take them apart. */
   #flow(): Flow {
+    const places = this.#places
     const flow = {
       key: this.#key,
       user: this.#user,
-      step: (name: string, fn: unknown, retry: unknown) => handled(this.#step(name, fn, retry)),
-      sleep: (name: string, when: unknown) => handled(this.#sleep(name, when)),
-      receive: (names: unknown, options = {}) => handled(this.#receive(names, options)),
-      nursery: (name: string, body: Block, options = {}) => handled(this.#nursery(name, body, options).then(valueOf)),
-      call: (...args: Parameters<FlowNursery['start']>) => handled(this.#call(...args)),
+      step: (name: string, fn: unknown, retry: unknown) => places.trace(() => this.#step(name, fn, retry)),
+      sleep: (name: string, when: unknown) => places.trace(() => this.#sleep(name, when)),
+      receive: (names: unknown, options = {}) => places.trace(() => this.#receive(names, options)),
+      nursery: (name: string, body: Block, options = {}) =>
+        places.trace(() => this.#nursery(name, body, options).then(valueOf)),
+      call: (...args: Parameters<FlowNursery['start']>) => places.trace(() => this.#call(...args)),
       shield: (body: () => unknown) => handled(this.#shield(body)),
       restart: (...args: unknown[]) => this.#restart(args),
       show: (value: unknown) => this.#effects.show(encodeShown(withGetterValues(value))),
@@ -85,11 +90,12 @@ export class Execution {
 
   async #step(name: string, fn: unknown, retry: unknown): Promise<unknown> {
     checkName(name, "a step's name")
-    const code = readStep(name, fn, retry)
+    const code = readStep(name, fn, retry, this.#places.site)
     const around = this.#around()
-    return valueOf(
-      await this.#sequencer.step({ type: 'step', id: this.#nextId(name), scopes: around.scopes }, code, around),
-    )
+    const operation = { type: 'step', id: this.#nextId(name), scopes: around.scopes } as const
+    const ending = await this.#sequencer.step(operation, code, around)
+    if (ending.place !== undefined) this.#places.note(ending.error, ending.place)
+    return valueOf(ending)
   }
 
   async #sleep(name: string, given: unknown): Promise<void> {
@@ -200,7 +206,8 @@ export class Execution {
     if ('error' in outcome) logForUsers(this.#kind, this.#key, outcome.error)
     try {
       const what = `the ${status === 'done' ? 'result' : 'error'} of ${this.#kind.name}`
-      return { type: 'finish', status, outcome: encodeValue(withGetterValues(outcome), what) }
+      const stored = 'error' in outcome ? { ...outcome, place: this.#places.find(outcome.error) } : outcome
+      return { type: 'finish', status, outcome: encodeValue(withGetterValues(stored), what) }
     } catch (error) {
       logForUsers(this.#kind, this.#key, error)
       return { type: 'finish', status: 'failed', outcome: encodeValue({ error }, 'an error') }

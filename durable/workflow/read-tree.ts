@@ -1,24 +1,26 @@
 // Reads a run's tree from the store. The children of all workflows are in the same store, so one replica can read them all.
-import { inspect } from 'node:util'
+import { truncate } from '../../node/actor/safe-text.ts'
 import { Cancelled, describeCauses, describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { baseNameOf, childNameOf, joinId, treePrefix } from '../kind/run-names.ts'
 import { hasEnded } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
+import { showPlace } from './call-site.ts'
 import { type Entry, type OperationEntry, PageMissing, readEntries } from './journal.ts'
 import type { LocalCalls } from './local-calls.ts'
 import { isOpen, type Run } from './run.ts'
-import { showRun } from './show-run.ts'
-import { MAX_TREE_ROWS, type TreeRow } from './tree-rows.ts'
+import { placeOfFailure, showRun } from './show-run.ts'
+import { MAX_TREE_ROWS, RUN_ROW_ID, type TreeRow, unreadRowId } from './tree-rows.ts'
+import { valueText } from './value-text.ts'
 
 /** A tree shows the last operations of each run, and this many children of each nursery. @limit Internal, with SHOWN_CHILDREN */
 const SHOWN_OPERATIONS = 200
 const SHOWN_CHILDREN = 20
 const MAX_TEXT_LENGTH = 2_000
-const NOT_SERVED = 'no actor serves its workflow: add that to the modules of one'
+const MAX_SHOWN_LENGTH = 500
+export const NOT_SERVED = 'no actor serves its workflow: add that to the modules of one'
 const NEEDS_LOGS = "reading its error needs the right 'logs'"
-const ONE_LINE = { breakLength: Infinity, compact: true, depth: 4, maxArrayLength: 20, maxStringLength: 200 }
 
 interface Child {
   readonly id: string
@@ -30,15 +32,21 @@ interface Child {
 interface History {
   readonly operations: OperationEntry[]
   omitted: number
+  /** The names that several operations have. */
+  readonly repeated: Set<string>
   /** By nursery. */
   readonly children: Map<string, Map<string, Child>>
   readonly joins: Map<string, OperationEntry>
 }
 
+export type RunLoads = Pick<LocalCalls, 'load' | 'loadTimer'>
+
 export interface TreeOptions {
-  readonly calls: LocalCalls
+  readonly calls: RunLoads
   readonly now: number
   readonly withErrors: boolean
+  /** Whether to leave out the operations of children that are done. */
+  readonly folds?: boolean
   readonly isServed: (workflow: string) => boolean
 }
 
@@ -72,18 +80,25 @@ class TreeReader {
     const row = { depth, type: 'run', name, workflow, key } as const
     const error = end === undefined && !this.#options.isServed(workflow) ? NOT_SERVED : undefined
     if (run.status === 'new') return void this.rows.push({ ...row, status: end ?? 'new', error })
-    this.rows.push({ ...row, ...this.#describeRun(run), ...(depth === 0 && { traceId: run.trace?.split('-')[1] }) })
+    const isFolded = this.#options.folds === true && depth > 0 && run.status === 'done' && run.entries > 1
+    this.rows.push({
+      ...row,
+      ...this.#describeRun(run, isOpen(run) ? error : undefined),
+      ...(depth === 0 && { traceId: run.trace?.split('-')[1] }),
+      ...(isFolded && { isFolded }),
+    })
+    if (isFolded) return
 
     const history = await this.#readHistory(path, run)
     if (history.omitted > 0)
       this.rows.push({ depth: depth + 1, type: 'omitted', name: `${history.omitted} earlier operations` })
     for (const entry of history.operations) {
-      if (entry.type !== 'nursery' || 'error' in entry) this.rows.push(this.#rowOf(depth + 1, entry))
+      if (entry.type !== 'nursery' || 'error' in entry) this.rows.push(this.#rowOf(depth + 1, entry, history))
       else await this.#addNursery(depth + 1, entry, history, { run, prefix: treePrefix(workflow, key) })
     }
-    this.rows.push(...this.#currentRows(depth + 1, run))
+    this.rows.push(...this.#currentRows(depth + 1, run, history))
     for (const signal of run.unread.keys())
-      this.rows.push({ depth: depth + 1, type: 'signal', name: signal, status: 'queued' })
+      this.rows.push({ depth: depth + 1, type: 'signal', name: signal, id: unreadRowId(signal), status: 'queued' })
   }
 
   async #addNursery(
@@ -95,7 +110,11 @@ class TreeReader {
     const children = [...(history.children.get(entry.id)?.values() ?? [])]
     const join = history.joins.get(joinId(entry.id))
     const endedAt = join === undefined ? this.#endOf(run) : join.at + join.ms
-    this.rows.push({ ...this.#rowOf(depth, entry), status: statusOfNursery(run, join), ms: endedAt - entry.at })
+    this.rows.push({
+      ...this.#rowOf(depth, entry, history),
+      status: statusOfNursery(run, join),
+      ms: endedAt - entry.at,
+    })
     const rank = ({ end }: Child): number => (end === 'failed' ? 0 : end === undefined ? 1 : 2)
     const shown = new Set(children.toSorted((a, b) => rank(a) - rank(b)).slice(0, SHOWN_CHILDREN))
     for (const { id, workflow, end } of children.filter((child) => shown.has(child)))
@@ -109,17 +128,23 @@ class TreeReader {
       this.rows.push({ depth: depth + 1, type: 'omitted', name: `more children: ${counts.join(', ')}` })
   }
 
-  #describeRun(run: Run): Partial<TreeRow> {
+  /** @param note stands in for an error */
+  #describeRun(run: Run, note: string | undefined): Partial<TreeRow> {
     const state = showRun(run)
     const at = state.startedAt!.getTime()
-    const error = 'error' in state ? this.#describeError(state.error) : state.problem && this.#text(state.problem)
+    const error =
+      'error' in state
+        ? this.#describeError(state.error, placeOfFailure(run))
+        : state.problem && this.#text(state.problem)
     return {
+      id: RUN_ROW_ID,
       status: run.status,
       at,
       ms: this.#endOf(run) - at,
-      error,
+      error: error ?? note,
       isCancelling: state.isCancelling,
-      shown: 'shown' in state ? shorten(inspect(state.shown, ONE_LINE)) : undefined,
+      shown:
+        'shown' in state ? valueText(state.shown, { maxLength: MAX_SHOWN_LENGTH, isOneLine: true }).text : undefined,
     }
   }
 
@@ -128,22 +153,30 @@ class TreeReader {
     return hasEnded(run) ? run.endedAt : this.#options.now
   }
 
-  #rowOf(depth: number, entry: OperationEntry): TreeRow {
+  #rowOf(depth: number, entry: OperationEntry, history: History): TreeRow {
     const { type, id, at, ms, attempt, place } = entry
-    const row = { depth, type: type as TreeRow['type'], name: baseNameOf(id), at, ms, attempt }
-    if (!('error' in entry)) return { ...row, status: 'done' }
+    const row = { depth, type: type as TreeRow['type'], ...namesOf(id, history), at, ms, attempt }
+    const hasValue = type === 'step' || type === 'receive'
+    if (!('error' in entry)) return { ...row, ...(hasValue && { id }), status: 'done' }
     if (entry.error instanceof Cancelled) return { ...row, status: 'cancelled' }
     return { ...row, status: 'failed', error: this.#describeError(entry.error, place) }
   }
 
   /** The operation that has begun, if the row tells of one. A wait for children shows as their nursery. */
-  #currentRows(depth: number, run: Run): TreeRow[] {
+  #currentRows(depth: number, run: Run, history: History): TreeRow[] {
     const { wait } = run
     const { now } = this.#options
-    const error = wait?.failed && this.#text(wait.failed.error)
+    const error = wait?.failed && this.#text(wait.failed.error, (wait.failed as { place?: string }).place)
     if (run.status === 'running' && run.longStep !== undefined) {
       const { id, since, attempt } = run.longStep
-      const row = { depth, type: 'step', name: baseNameOf(id), status: 'running', at: since, ms: now - since } as const
+      const row = {
+        depth,
+        type: 'step',
+        ...namesOf(id, history),
+        status: 'running',
+        at: since,
+        ms: now - since,
+      } as const
       return [{ ...row, attempt: attempt > 1 ? attempt : undefined, error }]
     }
     if (wait === undefined || wait.type === 'start' || wait.type === 'next' || wait.type === 'join') return []
@@ -151,7 +184,7 @@ class TreeReader {
     const row = {
       depth,
       type,
-      name: wait.names?.join(' or ') ?? baseNameOf(id),
+      ...(wait.names === undefined ? namesOf(id, history) : { name: wait.names.join(' or ') }),
       status: 'waiting',
       at: since,
       ms: now - since,
@@ -160,7 +193,9 @@ class TreeReader {
   }
 
   async #readHistory(path: string, run: Run): Promise<History> {
-    const history: History = { operations: [], omitted: 0, children: new Map(), joins: new Map() }
+    const history: History = { operations: [], omitted: 0, repeated: new Set(), children: new Map(), joins: new Map() }
+    const current = (run.status === 'running' && run.longStep) || run.wait
+    if (current !== undefined) noteRepeat(history, current.id)
     try {
       for await (const entry of readEntries(this.#options.calls.loadTimer, path, run)) addEntry(history, entry)
     } catch (error) {
@@ -171,16 +206,29 @@ class TreeReader {
   }
 
   #describeError(error: unknown, place?: string): string {
-    return this.#text(describeError(error) + describeCauses(error) + (place === undefined ? '' : ` (${place})`))
+    return this.#text(describeError(error) + describeCauses(error), place)
   }
 
-  #text(text: string): string {
-    return this.#options.withErrors ? shorten(text) : NEEDS_LOGS
+  #text(text: string, place?: string): string {
+    return this.#options.withErrors ? shorten(text) + showPlace(place) : NEEDS_LOGS
   }
 }
 
 function shorten(text: string): string {
-  return withoutHiddenValues(text).slice(0, MAX_TEXT_LENGTH).toWellFormed()
+  return truncate(withoutHiddenValues(text), MAX_TEXT_LENGTH).toWellFormed()
+}
+
+function namesOf(id: string, { repeated }: History): Pick<TreeRow, 'name' | 'occurrence'> {
+  const name = baseNameOf(id)
+  return repeated.has(name) ? { name, occurrence: occurrenceOf(id) } : { name }
+}
+
+function noteRepeat({ repeated }: History, id: string): void {
+  if (occurrenceOf(id) > 1) repeated.add(baseNameOf(id))
+}
+
+function occurrenceOf(id: string): number {
+  return Number.parseInt(id.slice(id.indexOf('#') + 1), 10)
 }
 
 function addEntry(history: History, entry: Entry): void {
@@ -207,6 +255,7 @@ function addEntry(history: History, entry: Entry): void {
     }
     default:
       if (entry.type === 'nursery') children.set(entry.id, new Map())
+      noteRepeat(history, entry.id)
       operations.push({ ...entry, value: undefined, extras: [] })
       if (operations.length <= SHOWN_OPERATIONS) return
       // A nursery that is still open stays, because its children may be what the run waits for.

@@ -80,7 +80,12 @@ export function showRun(state: unknown): RunState {
 
 function showOutcome(encoded: Uint8Array): Pick<RunState, 'result' | 'error'> {
   const outcome = decode(encoded) as Outcome
-  return 'error' in outcome ? outcome : { result: outcome.value }
+  return 'error' in outcome ? { error: outcome.error } : { result: outcome.value }
+}
+
+/** The user's line at which a run has failed. It is stored beside the error, and is only for operators. */
+export function placeOfFailure(run: Run): string | undefined {
+  return run.status === 'failed' ? (decode(run.outcome) as { place?: string }).place : undefined
 }
 
 function showDelay(until: number): NonNullable<RunState['waitingFor']> {

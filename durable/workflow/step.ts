@@ -3,8 +3,6 @@ import { hash } from 'node:crypto'
 import { areaLog } from '../../node/actor/log.ts'
 import { Cancelled, describeCauses, describeError, InvalidArgument } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
-import { isError } from '../../node/errors/is-error.ts'
-import { placeInProgram } from '../../node/errors/stack-place.ts'
 import { readOptions, showGiven } from '../../node/input/read-options.ts'
 import { CancelScope } from '../../node/scopes/cancel-scope.ts'
 import { startRealTimer, startTimer, stopTimer } from '../../node/scopes/clock.ts'
@@ -20,6 +18,7 @@ import type { Heartbeat } from '../routing/heartbeat.ts'
 import { retryDelayMs } from '../timers/retry-delay.ts'
 import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { Turn } from '../transaction/turn.ts'
+import { placeOfError, showPlace } from './call-site.ts'
 import type { Emissions } from './emissions.ts'
 import { encodeValue, type OperationEntry } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
@@ -40,6 +39,8 @@ const STEP_ENDED = new Cancelled('its workflow', 'the step has ended')
 export interface StepCode extends StepRetry {
   readonly name: string
   readonly fn: (step: FlowStep) => unknown
+  /** Where the code has called it. */
+  readonly site: Error | undefined
   /** The async context of the call, if it differs from that of its group. */
   readonly context?: SavedContext
 }
@@ -58,12 +59,13 @@ export interface StepContext {
 }
 
 /** @throws InvalidArgument */
-export function readStep(name: string, fn: unknown, retry: unknown): StepCode {
+export function readStep(name: string, fn: unknown, retry: unknown, site: Error | undefined): StepCode {
   if (typeof fn !== 'function')
     throw new InvalidArgument(`flow.step takes a name and a function, as in () => charge(cart), got ${showGiven(fn)}`)
   return {
     name,
     fn: fn as StepCode['fn'],
+    site,
     ...(retry !== undefined && readOptions<StepRetry>('flow.step', retry!, RETRY_TYPES)),
   }
 }
@@ -202,8 +204,9 @@ export class StepAttempt {
     const text = withoutHiddenValues(describeError(error) + describeCauses(error))
       .slice(0, MAX_ERROR_LENGTH)
       .toWellFormed()
-    this.#warn(`${event}, and is tried again in ${delayMs} ms: ${text}`)
-    const failed = { count, attempt: this.#number, error: text, isUnforeseen: hasUnforeseen(error) }
+    const place = this.#placeOf(error)
+    this.#warn(`${event}, and is tried again in ${delayMs} ms: ${text}${showPlace(place)}`)
+    const failed = { count, attempt: this.#number, error: text, place, isUnforeseen: hasUnforeseen(error) }
     return { failed, since: this.#since, delayMs, ...this.#groupField() }
   }
 
@@ -222,7 +225,7 @@ export class StepAttempt {
       at: this.#since,
       ms: this.#context.now() - this.#since,
       ...(this.#number > 1 && { attempt: this.#number }),
-      ...(hasFailed && isError(outcome.error) && { place: placeInProgram(outcome.error.stack) }),
+      ...(hasFailed && { place: this.#placeOf(outcome.error) }),
     }
     const what = `the ${hasFailed ? 'error' : 'result'} of the step '${this.#code.name}'`
     try {
@@ -231,6 +234,11 @@ export class StepAttempt {
       // Another attempt would repeat the step's effects, and end the same way.
       return this.#end({ error })
     }
+  }
+
+  /** An error from a socket, a timer or deep in a library has none of the user's lines. The step's own then stands in. */
+  #placeOf(error: unknown): string | undefined {
+    return placeOfError(error) ?? placeOfError(this.#code.site)
   }
 
   #groupField(): Pick<OperationEntry, 'group'> | undefined {
