@@ -216,3 +216,27 @@ export const SET_UP_DEPLOYED = defineBuiltin({
   ],
   result: returns<readonly string[]>(),
 })
+
+/** Returns the name of the deployed folder that this actor belongs to, or null. */
+export const DEPLOYMENT_NAME = defineBuiltin({
+  name: 'deploymentName',
+  needs: 'see',
+  args: [],
+  result: returns<string | null>(),
+})
+
+/** Returns why this replica's check of the open runs was incomplete when it started, or null. */
+export const TRIAL_WARNING = defineBuiltin({
+  name: 'trialWarning',
+  needs: 'see',
+  args: [],
+  result: returns<string | null>(),
+})
+
+/** Returns the highest version among the rows of a sample of a workflow's open runs. Release 0.5.0 reads only version 0. */
+export const RUN_FORMAT = defineBuiltin({
+  name: 'runFormat',
+  needs: 'see',
+  args: [['workflow', option.string(64)]],
+  result: returns<number>(),
+})

@@ -12,14 +12,17 @@ import {
   DEPLOY,
   DEPLOY_RELEASE,
   DEPLOY_WITH_COMMAND,
+  DEPLOYMENT_NAME,
   DEPLOYMENT_VARIABLES,
   DEPLOYMENTS,
   EXEC_IN_DEPLOYMENT,
   MERGE_PLANS,
   RESTART_DEPLOYMENT,
+  RUN_FORMAT,
   SEND_PLANS,
   SEND_RELEASE,
   SET_UP_DEPLOYED,
+  TRIAL_WARNING,
   UNDEPLOY,
   UNREADY_DEPLOYMENTS,
 } from './builtins.ts'
@@ -52,6 +55,15 @@ export const deploy: Feature = {
     serve(SET_UP_DEPLOYED, async (runtime: ActorRuntime, peer, _label, groups, start) => {
       const { setUpDeployed } = await import('./actor/set-up-deployed.ts')
       return await setUpDeployed(runtime, peer, groups, start)
+    }),
+    serve(DEPLOYMENT_NAME, (runtime: ActorRuntime) => deployedDefaults(runtime.options.mesh)?.name ?? null),
+    serve(TRIAL_WARNING, async (runtime: ActorRuntime) => {
+      const { trialWarning } = await import('./actor/describe-runs.ts')
+      return trialWarning(runtime)
+    }),
+    serve(RUN_FORMAT, async (runtime: ActorRuntime, _peer, workflow) => {
+      const { newestRunFormat } = await import('./actor/describe-runs.ts')
+      return await newestRunFormat(runtime, workflow)
     }),
   ],
   vitals: (runtime) => keepers.of(runtime)?.vitals(),

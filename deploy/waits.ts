@@ -16,6 +16,8 @@ export const TRIAL_LEASE_MS = 30_000
 /** A deployed instance that cannot say when it is ready must live this long before it takes over. @limit Internal */
 // A port in use or a missing variable shows within this time, but not during the import.
 export const SETTLE_MS = 1_000
+/** A deployed file that is ready has this long to serve a workflow that has open runs, as from a child. @limit Internal */
+export const LATE_WORKFLOW_MS = 5_000
 /** Default `--drain`. @limit Option */
 export const DEPLOYED_DRAIN_MS = 30_000
 /** In a drain, an HTTP connection without a request is closed after this much silence. @limit Internal */

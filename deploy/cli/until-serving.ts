@@ -7,7 +7,7 @@ import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
 import { UNREADY_DEPLOYMENTS } from '../builtins.ts'
 import { UNREADY, type Unready } from '../records/unready.ts'
-import { lacksBuiltin } from '../rollout/hosts.ts'
+import { lacksBuiltin } from '../records/lacks-builtin.ts'
 
 /** How long `health` and systemd wait for the deployments of a host that has just started. @limit Internal */
 export const HOST_READY_MS = 120_000

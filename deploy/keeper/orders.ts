@@ -1,6 +1,7 @@
 import type { Operator } from '../../node/actor/actor-events.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { requesterOf, showRequester } from '../../nursery/runtime/requester.ts'
 import type { Deployer } from '../runtime/deployer.ts'
 import type {
@@ -14,6 +15,7 @@ import type {
 import { acceptOrder, requireNewerSerial } from '../policy/accept-order.ts'
 import { assignChange } from '../policy/changes.ts'
 import { bringsCode, variablesIn, withoutReleases, withPlan } from '../policy/next-record.ts'
+import { isFor } from '../policy/next-step.ts'
 import { upgradeRelease, upgradeUndeploy, withRecordedSettings } from '../policy/older-release.ts'
 import { runReleaseCommand } from '../process/release-command.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
@@ -22,7 +24,7 @@ import { recordAct } from '../runtime/record-act.ts'
 import type { RunningRelease } from '../runtime/running-release.ts'
 import { readDeployOrder, readUndeployOrder } from '../records/shapes.ts'
 import { CommandProgress } from './command-progress.ts'
-import { ownHost, requireRight } from './peers.ts'
+import { otherHosts, ownHost, requireRight } from './peers.ts'
 import { recordChange } from './record-change.ts'
 import type { Trials } from './trials.ts'
 
@@ -140,9 +142,28 @@ export class Orders {
       await runReleaseCommand(context, caller, progress.write)
       progress.markRan()
     }
-    await deployer.run(name, { release, variables, stopFirst: release.stopFirst, caller, commit, beforeStart })
+    const runCheck = (order.checksRuns ?? hasTrial(release)) ? { hosts: hostsOf(runtime, release) } : undefined
+    await deployer.run(name, {
+      release,
+      variables,
+      stopFirst: release.stopFirst,
+      caller,
+      commit,
+      beforeStart,
+      runCheck,
+    })
     return isNew
   }
+}
+
+function hasTrial({ rollout }: Release): boolean {
+  return rollout?.outcome === 'on trial' && rollout.isProven !== true && rollout.trialMs !== 0
+}
+
+/** The peer ids of the hosts that a release's rollout is for. */
+function hostsOf(runtime: ActorRuntime, { rollout }: Release): string[] {
+  const others = otherHosts(runtime).filter((host) => isFor(rollout!, host))
+  return [runtime.self.id, ...others.map(({ id }) => id)]
 }
 
 function releaseOf(order: DeployOrder, by: Operator, before: StoredRecord): Release {

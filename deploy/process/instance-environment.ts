@@ -14,7 +14,7 @@ import type { ReleaseContext } from './release-context.ts'
 export function instanceVariables(context: ReleaseContext, index: number): NodeJS.ProcessEnv {
   return {
     ...releaseVariables(context),
-    ...(context.isStartingOnTrial() ? { [TRIAL_VARIABLE]: String(Date.now() + context.startMs) } : {}),
+    ...(context.mustCheckRuns() ? { [TRIAL_VARIABLE]: String(Date.now() + context.startMs) } : {}),
     GREENROOM_INSTANCE_INDEX: String(index),
   }
 }

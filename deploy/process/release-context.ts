@@ -21,8 +21,8 @@ export interface ReleaseContext {
   readonly hasServed: boolean
   /** What `--assets` has added to its working copy. It is filled before the first instance starts. */
   keptAssets: readonly KeptAsset[]
-  /** Whether it is making its first start, and has a trial to pass. */
-  readonly isStartingOnTrial: () => boolean
+  /** Whether it is making its first start, in which it must replay the open runs. */
+  readonly mustCheckRuns: () => boolean
   readonly output: KeptOutput
   readonly sockets: SharedSockets
   /** The keys of the sockets that any of its processes has used. */

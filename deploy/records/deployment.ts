@@ -105,6 +105,8 @@ export interface DeployOrder extends Change {
   readonly release: Omit<Release, 'by' | 'at'>
   /** The values for the release, unless the host has recorded them. */
   readonly variables?: Variables | undefined
+  /** Whether the host checks the open runs of workflows. Commands before 0.6.0 leave it out, and mean only in a trial. */
+  readonly checksRuns?: boolean | undefined
 }
 
 export interface DeployOutcome {

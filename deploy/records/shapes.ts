@@ -110,7 +110,12 @@ export const STORED_RECORD = shape.object({
   ...RECORD.fields,
   secrets: shape.optional(shape.list(shape.object({ id: word, variables }))),
 })
-const DEPLOY_ORDER = shape.object({ ...change, release: ordered, variables: shape.optional(variables) })
+const DEPLOY_ORDER = shape.object({
+  ...change,
+  release: ordered,
+  variables: shape.optional(variables),
+  checksRuns: shape.optional(shape.boolean),
+})
 const OUTCOME = shape.object({ hasStarted: shape.boolean, notes })
 const PROGRESS = shape.variant('type', [
   shape.object({ type: shape.oneOf('output'), lines: notes, skipped: shape.count }),

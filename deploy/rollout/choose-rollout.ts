@@ -18,6 +18,8 @@ interface Wishes {
   /** Milliseconds. */
   readonly trial?: number | undefined
   readonly revert?: boolean | undefined
+  /** It alone holds only for this rollout. */
+  readonly ignoreRuns?: boolean | undefined
 }
 
 /** A rollout before its release is known. */
@@ -26,6 +28,8 @@ type Draft = Omit<Rollout, 'release' | 'version'> & { readonly trialMs: number; 
 export interface ChosenRollout {
   readonly draft: Draft
   readonly placement: Placement
+  /** Whether a host refuses a release that does not fit the open runs of workflows. */
+  readonly checksRuns: boolean
 }
 
 /** @throws RolloutError `BAD_OPTION` if the wishes leave no host, InvalidArgument */
@@ -58,7 +62,7 @@ export function chooseRollout(options: Wishes, deployment: Deployment, hosts: Ho
     reverts,
     outcome: 'on trial',
   }
-  return { draft, placement }
+  return { draft, placement, checksRuns: options.ignoreRuns !== true }
 }
 
 /** Under grants, a command must not carry one host's rule to another that would refuse it from that host. */

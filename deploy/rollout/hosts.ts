@@ -1,7 +1,6 @@
 // Asks the hosts what they run, and says how to reach each.
 import type { MemberSnapshot } from '../../discovery/shell/snapshot.ts'
 import { showName } from '../../node/actor/show-name.ts'
-import { NotExposed, NotGranted, RemoteActorError } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
@@ -16,6 +15,7 @@ import { type DeploymentRow, deploymentRows } from '../status/deployment-rows.ts
 import type { HostDeployments } from '../status/merged-deployment.ts'
 import { distinctHosts, findHost, selects } from '../policy/placement.ts'
 import type { HostRef, Selector } from '../policy/plan.ts'
+import { lacksBuiltin } from '../records/lacks-builtin.ts'
 import { readDeployments, readVariables } from '../records/shapes.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
 
@@ -105,13 +105,6 @@ async function requireBuiltin(
   if (old.length === 0) return
   const names = old.map(({ actor }) => showName(actor)).join(', ')
   throw new RolloutError('DEPLOY_FAILED', `nothing was changed, because greenroom is too old on ${names}: ${cure}`)
-}
-
-/** Whether a call failed because the host's release is older than the built-in. */
-export function lacksBuiltin(error: unknown): boolean {
-  const cause = error instanceof RemoteActorError ? error.cause : undefined
-  // A host that requires grants knows no right for such a built-in, and refuses it as one for its own tree.
-  return cause instanceof NotExposed || (cause instanceof NotGranted && cause.right === undefined)
 }
 
 /** False also if the host does not say. */

@@ -9,7 +9,8 @@ import type { Release } from '../records/deployment.ts'
 import { type Deployment, deploymentOf, statusOn } from '../status/merged-deployment.ts'
 import type { ChosenRollout } from './choose-rollout.ts'
 import type { OnEvent, Ordered } from './events.ts'
-import { changeTimeout, type Hosts, lacksBuiltin, type MeshAccess, portalTo, readHosts } from './hosts.ts'
+import { lacksBuiltin } from '../records/lacks-builtin.ts'
+import { changeTimeout, type Hosts, type MeshAccess, portalTo, readHosts } from './hosts.ts'
 import { migrationWarning } from './migration-warning.ts'
 import type { RolloutRequest } from './roll-out.ts'
 import { earlierOn, hostsApart, isGoodRelease, originOf, type Rollback, rollbackOf, targetOn } from './rollback.ts'
@@ -49,7 +50,7 @@ export async function chooseRollback(request: RollbackRequest): Promise<ChosenRo
 
 /** Gets the release to the hosts, and returns the rollout to it. @throws RolloutError `NO_PREVIOUS_VERSION` */
 export async function prepareRollback(rollback: ChosenRollback, request: RollbackRequest): Promise<RolloutRequest> {
-  const { deployment, hosts, draft, placement, to, insistsOnTrial } = request
+  const { deployment, hosts, draft, placement, checksRuns, to, insistsOnTrial } = request
   const { target, variables } = rollback
   const apart = to === undefined ? hostsApart(deployment, rollback) : []
   const together = placement.targets.filter((host) => !includesHost(apart, host))
@@ -59,6 +60,7 @@ export async function prepareRollback(rollback: ChosenRollback, request: Rollbac
   return {
     draft: { ...draft, only, origin: originOf(target), isProven, variableStamps: variables.stampsAt(draft.stamp) },
     placement,
+    checksRuns,
     deployment,
     hosts,
     target: variables.apply(target),

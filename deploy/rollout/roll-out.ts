@@ -18,6 +18,7 @@ import { endRollout } from './end-rollout.ts'
 import type { OnEvent, Ordered } from './events.ts'
 import { changeTimeout, type Hosts, type MeshAccess, portalTo, reportsFullDisk, whyAbsent } from './hosts.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
+import { runCheckWarning } from './run-check-warning.ts'
 import { type Outcome, sendOrder, sendOrderWithCommand } from './send-order.ts'
 import { type SentOrder, SentOrders } from './sent-orders.ts'
 import { readStateVersions } from './state-versions.ts'
@@ -45,6 +46,8 @@ export interface RolloutRequest extends ChosenRollout {
  * @throws RolloutError `TRIAL_FAILED`, `DEPLOY_INCOMPLETE` if a host was skipped, or with the code of a host's error
  */
 export async function rollOut(request: RolloutRequest, mesh: MeshAccess, onEvent: OnEvent): Promise<void> {
+  const warning = await runCheckWarning(mesh, request.placement.targets)
+  if (warning !== undefined) onEvent({ type: 'warning', text: warning })
   await new RunningRollout(request, mesh, onEvent).run()
 }
 
@@ -212,7 +215,7 @@ class RunningRollout {
   }
 
   #orderOf(release: Ordered): DeployOrder {
-    const { deployment, placement, draft, variables } = this.#request
+    const { deployment, placement, draft, variables, checksRuns } = this.#request
     const { hosts } = placement.change.rule === undefined ? deployment : placement.change
     return {
       name: deployment.name,
@@ -221,6 +224,7 @@ class RunningRollout {
       plan: earlyChange(placement, draft),
       release: { ...release, rollout: this.#rollout },
       variables,
+      checksRuns,
     }
   }
 

@@ -5,7 +5,7 @@ import { ask, askStream } from '../../rpc/functions/define-builtin.ts'
 import { DEPLOY, DEPLOY_RELEASE, DEPLOY_WITH_COMMAND } from '../builtins.ts'
 import { type DeployOrder, type DeployOutcome, type DeployProgress, isPlain } from '../records/deployment.ts'
 import { readOutcome, readProgress } from '../records/shapes.ts'
-import { lacksBuiltin } from './hosts.ts'
+import { lacksBuiltin } from '../records/lacks-builtin.ts'
 
 /** `isOlder`: the host is of 0.3.0. */
 export type Outcome = DeployOutcome & { readonly isOlder: boolean }

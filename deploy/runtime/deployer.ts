@@ -31,6 +31,8 @@ interface Takeover extends SentRelease {
   readonly isRestart?: boolean
   /** Runs before any instance changes. */
   readonly beforeStart?: ((context: ReleaseContext) => Promise<void>) | undefined
+  /** Only a command's order sets it, so open runs never keep a host from reverting or catching up. */
+  readonly runCheck?: { readonly hosts: readonly string[] } | undefined
 }
 
 /** Starts and stops the deployments of one root. Commands and the root's own keeper decide which. */

@@ -13,6 +13,7 @@ import type { ReleaseContext } from '../process/release-context.ts'
 import { SharedSockets } from '../process/shared-sockets.ts'
 import { checkHost } from './check-host.ts'
 import type { ReleaseFiles } from './release-files.ts'
+import { RunCheck } from './run-check.ts'
 import { RunningRelease, whyNotShared } from './running-release.ts'
 
 /** A release that is to take over. */
@@ -28,6 +29,8 @@ interface Replacement {
   readonly commit: (next: RunningRelease) => Promise<void>
   /** Runs when the working copy is there, and before any instance changes. Its error ends the change. */
   readonly beforeStart?: ((context: ReleaseContext) => Promise<void>) | undefined
+  /** Set if it must fit the open runs, with the peer ids of the hosts that its rollout is for. */
+  readonly runCheck?: { readonly hosts: readonly string[] } | undefined
 }
 
 /** One deployment on this host: its running release, and the output and sockets that outlast a release. */
@@ -68,13 +71,14 @@ export class HostedDeployment {
   /** Starts a recorded release, and keeps trying. Resolves after the first attempt. */
   async restore(release: Release, variables: Variables): Promise<void> {
     if (this.#runtime.scope.cancelled || this.#runtime.drain.hasBegun) return
-    this.running = this.#newRelease(this.#contextOf(release, variables, false))
+    this.running = this.#newRelease(this.#contextOf(release, variables, { mustStartHealthy: false, checksRuns: false }))
     // Many sick instances must not hold up the deploy that cures them.
     await waitAtMost(this.running.context.startMs, this.running.startWithRetries())
   }
 
   /** Starts a release, commits it, and drains the one that ran before. */
-  async replace({ release, variables, recorded, stopFirst, caller, commit, beforeStart }: Replacement): Promise<void> {
+  async replace(replacement: Replacement): Promise<void> {
+    const { release, variables, recorded, stopFirst, caller, commit, beforeStart, runCheck } = replacement
     const old = this.running
     const why = release === recorded ? 'it is restarted' : `it is replaced by version ${shortVersion(release.version)}`
     const stopsFirst = old !== undefined && (stopFirst || !old.canOverlap(release))
@@ -82,13 +86,18 @@ export class HostedDeployment {
 
     await this.files.prepareTakeover(release, recorded)
     caller.throwIfCancelled()
-    const context = this.#contextOf(release, variables, needsHealth(release, old))
+    const context = this.#contextOf(release, variables, {
+      mustStartHealthy: needsHealth(release, old),
+      checksRuns: runCheck !== undefined,
+    })
     for (const note of checkHost(context)) this.#note(note)
     await beforeStart?.(context).catch((error: unknown) => this.#rethrowWithNotes(error))
+    const check = runCheck && new RunCheck(context, runCheck.hosts)
+    if (old !== undefined) await caller.run(async () => await check?.beforeStart(old.release, stopsFirst))
     const next = this.#newRelease(context)
     try {
       if (stopsFirst) await this.#stopRunning(why)
-      await untilCancelled(caller, next.startOnce())
+      await startChecked(next, check, caller)
       await commit(next)
     } catch (error) {
       await next.retire('its deployment has failed')
@@ -148,7 +157,11 @@ export class HostedDeployment {
     })
   }
 
-  #contextOf(release: Release, variables: Variables, mustStartHealthy: boolean): ReleaseContext {
+  #contextOf(
+    release: Release,
+    variables: Variables,
+    { mustStartHealthy, checksRuns }: { readonly mustStartHealthy: boolean; readonly checksRuns: boolean },
+  ): ReleaseContext {
     const shipped = this.files.shipped(release)
     const context: ReleaseContext = {
       runtime: this.#runtime,
@@ -160,7 +173,7 @@ export class HostedDeployment {
       mustStartHealthy,
       hasServed: this.files.isKept(release),
       keptAssets: [],
-      isStartingOnTrial: () => this.running?.context !== context && hasTrial(release),
+      mustCheckRuns: () => checksRuns && this.running?.context !== context,
       output: this.#output,
       sockets: this.#sockets,
       usedSockets: new Set(),
@@ -218,8 +231,12 @@ function needsHealth({ rollout }: Release, old: RunningRelease | undefined): boo
   return !isKnownGood || old?.hasHealthyInstance() === true
 }
 
-function hasTrial({ rollout }: Release): boolean {
-  return rollout?.outcome === 'on trial' && rollout.isProven !== true && rollout.trialMs !== 0
+/** @throws GreenroomError `DEPLOY_FAILED` */
+async function startChecked(next: RunningRelease, check: RunCheck | undefined, caller: CancelScope): Promise<void> {
+  const starting = untilCancelled(caller, next.startOnce())
+  if (check === undefined) return await starting
+  await starting.catch((error: unknown) => check.rethrowWithAdvice(error))
+  await caller.run(async () => await check.afterStart(next))
 }
 
 /** For the error of a release that started beside the old one. */

@@ -108,12 +108,19 @@ export class RunningRelease {
     await this.#startAll(async (instance) => {
       await instance.run(false)
       // An earlier instance may have crashed meanwhile.
-      if (instance.state !== 'running' || this.#problem !== undefined) throw this.#failure()
+      if (instance.state !== 'running' || this.#problem !== undefined) throw this.failure()
       if (this.ownsPort && this.#instances.length > 1)
         throw new GreenroomError('DEPLOY_FAILED', `${whyNotShared(this.release)}, or give --instances 1`)
     })
     const isHealthy = this.status().ready === this.#instances.length
-    if (this.state !== 'running' || (this.context.mustStartHealthy && !isHealthy)) throw this.#failure()
+    if (this.state !== 'running' || (this.context.mustStartHealthy && !isHealthy)) throw this.failure()
+  }
+
+  /** The error for a start that has failed. */
+  failure(): GreenroomError {
+    const stop = this.#stopping.signal.reason as Cancelled | undefined
+    const { text, isBootFailure = false } = this.#currentProblem() ?? { text: stop?.why ?? 'it was stopped' }
+    return new GreenroomError('DEPLOY_FAILED', isBootFailure ? text : `${this.context.name} did not start: ${text}`)
   }
 
   /** Runs before every start of an instance. The assets come last, because a build in the script may clear their folder. */
@@ -213,12 +220,6 @@ export class RunningRelease {
   #currentProblem(): Problem | undefined {
     const unhealthy = this.#instances.map((instance) => instance.status()).find(({ state }) => state === 'unhealthy')
     return unhealthy?.problem === undefined ? this.#problem : { text: unhealthy.problem }
-  }
-
-  #failure(): GreenroomError {
-    const stop = this.#stopping.signal.reason as Cancelled | undefined
-    const { text, isBootFailure = false } = this.#currentProblem() ?? { text: stop?.why ?? 'it was stopped' }
-    return new GreenroomError('DEPLOY_FAILED', isBootFailure ? text : `${this.context.name} did not start: ${text}`)
   }
 }
 

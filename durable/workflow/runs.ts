@@ -63,6 +63,8 @@ export class Runs implements RunHost {
   readonly drivers: Drivers
   readonly stats: RunStats
   readonly loadTimer: LoadTimer
+  /** Set if the check of the open runs at its start was incomplete. */
+  trialWarning: string | undefined
   readonly #options: RunsOptions
   readonly #log: RetryLog
   readonly #sweeper: Sweeper
@@ -113,7 +115,7 @@ export class Runs implements RunHost {
     await Promise.allSettled(this.#queues.values().map(async ({ pauses }) => await pauses.read()))
     if (!(Date.now() < Number(readEnv(TRIAL_VARIABLE)))) return
     const { checkOpenRuns } = await import('./trial.ts')
-    await checkOpenRuns(this)
+    this.trialWarning = await checkOpenRuns(this)
   }
 
   /** Runs until the actor is cancelled. */

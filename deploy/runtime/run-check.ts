@@ -1,0 +1,189 @@
+// A release replays the open runs of its own workflows. Only its host can see that it lacks a workflow, or is too old for one.
+import { targetOf } from '../../discovery/records/actor-info.ts'
+import { groupOfKind } from '../../discovery/records/overflow.ts'
+import type { ActorRecord } from '../../discovery/records/record.ts'
+import { LIST } from '../../durable/kind/protocol.ts'
+import { FOLLOW } from '../../durable/kind/run-state.ts'
+import { shortVersion } from '../../features/code/format/manifest.ts'
+import { pollUntil } from '../../node/async/poll-until.ts'
+import { GreenroomError } from '../../node/errors/errors.ts'
+import { askAll } from '../../nursery/inspect/ask-all.ts'
+import type { Portal } from '../../rpc/caller/portal.ts'
+import { ask } from '../../rpc/functions/define-builtin.ts'
+import { RUN_FORMAT, TRIAL_WARNING } from '../builtins.ts'
+import type { ReleaseContext } from '../process/release-context.ts'
+import type { Release } from '../records/deployment.ts'
+import { lacksBuiltin } from '../records/lacks-builtin.ts'
+import { isFailedStart } from '../records/leaving.ts'
+import { LATE_WORKFLOW_MS, scaled } from '../waits.ts'
+import { type DeployedReplica, findDeployedReplicas } from './deployed-replicas.ts'
+import type { RunningRelease } from './running-release.ts'
+
+/** How long a host waits for a replica's answer about its runs. It then warns, and goes on. @limit Internal */
+const RUN_ANSWER_MS = 5_000
+const SERVED_POLL_MS = 50
+const OPEN_STATUSES = ['queued', 'running', 'waiting', 'stuck']
+
+/** What the old release says of a kind. A kind of entity has no runs. */
+interface OpenRuns {
+  readonly count: number
+  /** Whether greenroom 0.5.0 would refuse one. */
+  readonly hasNewFormat: boolean
+  /** Set if the two are unknown. */
+  readonly problem?: string
+}
+
+const NO_RUNS: OpenRuns = { count: 0, hasNewFormat: false }
+
+/** Keeps one change from abandoning open runs. What it cannot find out becomes a note, and blocks nothing. */
+export class RunCheck {
+  readonly #context: ReleaseContext
+  readonly #hosts: readonly string[]
+  /** The old release's replicas, on all hosts of the rollout. */
+  #replaced: readonly DeployedReplica[] = []
+  #stopsFirst = false
+  /** One of those on this host, for each kind that they serve. */
+  readonly #oldReplicas = new Map<string, ActorRecord>()
+  /** By kind. */
+  readonly #openRuns = new Map<string, OpenRuns>()
+
+  /** @param context of the new release @param hosts the peer ids of all that the rollout is for */
+  constructor(context: ReleaseContext, hosts: readonly string[]) {
+    this.#context = context
+    this.#hosts = hosts
+  }
+
+  /** Notes what the old release serves. If that stops first, it is also asked for its runs now. */
+  async beforeStart(old: Release, stopsFirst: boolean): Promise<void> {
+    const { runtime, name, note } = this.#context
+    const { replicas, unknown } = await findDeployedReplicas(runtime, name, this.#hosts)
+    this.#replaced = replicas
+    this.#stopsFirst = stopsFirst
+    for (const { record, kinds } of replicas.filter(({ host }) => host === runtime.self.id))
+      for (const kind of kinds) this.#oldReplicas.set(kind, record)
+    const doubtful = unknown.find(({ meta }) => meta.version === shortVersion(old.version))
+    if (doubtful !== undefined && replicas.length === 0)
+      note(`lost workflows were not looked for, because ${doubtful.name} does not say whether it belongs to ${name}`)
+    if (stopsFirst) await this.#readOpenRuns([...this.#oldReplicas.keys()])
+  }
+
+  /** @throws GreenroomError `DEPLOY_FAILED` if the new release must not take over */
+  async afterStart(next: RunningRelease): Promise<void> {
+    await this.#requireServed(next)
+    const outdated = await this.#askNewReplicas()
+    await this.#requireReadable(outdated)
+  }
+
+  /** Names the flag in the error of a rollback's start. A replica of 0.5.0 that refuses the runs does not know it. */
+  rethrowWithAdvice(error: unknown): never {
+    const isRollback = this.#context.release.origin !== undefined
+    if (!isRollback || this.#oldReplicas.size === 0 || !isFailedStart(error)) throw error
+    const advice = 'if open runs are the cause, deploy a fix instead, or roll back with --ignore-runs'
+    throw new GreenroomError('DEPLOY_FAILED', `${(error as Error).message}\n${advice}`)
+  }
+
+  async #requireServed(next: RunningRelease): Promise<void> {
+    const isLost = (kind: string): boolean => this.#stayingReplicas(kind).length === 0
+    const missing = [...this.#oldReplicas.keys()].filter(isLost)
+    await this.#readOpenRuns(missing)
+    const needed = missing.filter((kind) => this.#openRuns.get(kind)!.count > 0)
+    await this.#waitForLateStart(next, () => !needed.some(isLost))
+    this.#noteUnread(missing.filter(isLost))
+    const lost = needed.filter(isLost)
+    if (lost.length === 0) return
+    const counted = lost.map((kind) => `${kind} (${this.#openRuns.get(kind)!.count})`).join(', ')
+    throw refusal(
+      `this release does not serve workflows that have open runs: ${counted}`,
+      "Keep each under its old name until its runs have ended, or end them with 'greenroom runs cancel'",
+    )
+  }
+
+  /** A folder counts as ready when it listens or has stayed up, which can be long before it joins the mesh. */
+  async #waitForLateStart(next: RunningRelease, isServed: () => boolean): Promise<void> {
+    const { release, startMs } = this.#context
+    const deadline = performance.now() + (release.start === undefined ? scaled(LATE_WORKFLOW_MS) : startMs)
+    await pollUntil(() => isServed() || next.state !== 'running' || performance.now() > deadline, SERVED_POLL_MS)
+    if (next.state !== 'running') this.rethrowWithAdvice(next.failure())
+  }
+
+  /** Passes on the warnings of their trials. Returns the peer ids of those that have greenroom 0.5.0. */
+  async #askNewReplicas(): Promise<string[]> {
+    const { runtime, name, note } = this.#context
+    const { replicas, unknown } = await findDeployedReplicas(runtime, name, [runtime.self.id])
+    const started = [...replicas.map(({ record }) => record), ...unknown].filter((one) => !this.#isReplaced(one))
+    const answers = await askAll(started, async (one) => await ask(this.#portal(one), TRIAL_WARNING), RUN_ANSWER_MS)
+    const outdated: string[] = []
+    for (const answer of answers) {
+      if (typeof answer.value === 'string') note(answer.value)
+      if (answer.silent === undefined) continue
+      if (lacksBuiltin(answer.error)) outdated.push(answer.actor.peerId)
+      else note(`${answer.actor.name} has not said whether it has checked all open runs: ${answer.silent}`)
+    }
+    return outdated
+  }
+
+  async #requireReadable(outdated: readonly string[]): Promise<void> {
+    const downgraded = [...this.#oldReplicas.keys()].filter((kind) => {
+      const staying = this.#stayingReplicas(kind)
+      return staying.length > 0 && staying.every(({ peerId }) => outdated.includes(peerId))
+    })
+    await this.#readOpenRuns(downgraded)
+    this.#noteUnread(downgraded)
+    const refused = downgraded.filter((kind) => this.#openRuns.get(kind)!.hasNewFormat)
+    if (refused.length === 0) return
+    throw refusal(
+      `this release has greenroom 0.5.0, which cannot go on with some open runs of ${refused.join(', ')}`,
+      'Let those end first, or deploy its code with a newer greenroom',
+    )
+  }
+
+  /** Those of the new release, of other deployments and programs, and of hosts that the rollout leaves out. */
+  #stayingReplicas(kind: string): ActorRecord[] {
+    const { registry } = this.#context.runtime.discovery.state
+    return registry.members(groupOfKind(kind)).filter((record) => !this.#isReplaced(record))
+  }
+
+  /** A program with a kept identity has the peer id of the one that has stopped for it. */
+  #isReplaced({ peerId, inc }: ActorRecord): boolean {
+    return this.#replaced.some(({ record }) => record.peerId === peerId && (record.inc === inc || !this.#stopsFirst))
+  }
+
+  async #readOpenRuns(kinds: readonly string[]): Promise<void> {
+    const unread = kinds.filter((kind) => !this.#openRuns.has(kind))
+    const read = async (kind: string): Promise<OpenRuns> =>
+      await askOpenRuns(this.#portal(this.#oldReplicas.get(kind)!), kind)
+    for (const { actor: kind, value, silent } of await askAll(unread, read, RUN_ANSWER_MS))
+      this.#openRuns.set(kind, value ?? { ...NO_RUNS, problem: silent })
+  }
+
+  #noteUnread(kinds: readonly string[]): void {
+    for (const kind of kinds) {
+      const { problem } = this.#openRuns.get(kind)!
+      if (problem !== undefined)
+        this.#context.note(
+          `this release may leave open runs of ${kind} unserved, and they could not be counted: ${problem}`,
+        )
+    }
+  }
+
+  #portal(record: ActorRecord): Portal {
+    return this.#context.runtime.rpc.portal(targetOf(record))
+  }
+}
+
+async function askOpenRuns(replica: Portal, kind: string): Promise<OpenRuns> {
+  const functions = await replica.describe()
+  if (!functions.some(({ id }) => id === `${kind}#${FOLLOW}`)) return NO_RUNS
+  const query = { where: { status: { in: OPEN_STATUSES } }, count: true }
+  const [count] = await Array.fromAsync(replica.stream(`${kind}#${LIST}`, query))
+  const format = await ask(replica, RUN_FORMAT, kind).catch((error: unknown) => {
+    if (lacksBuiltin(error)) return 0
+    throw error
+  })
+  return { count: Number(count), hasNewFormat: format > 0 }
+}
+
+function refusal(cause: string, cure: string): GreenroomError {
+  const override = 'With --ignore-runs, the release starts anyway, and the runs wait in the store'
+  return new GreenroomError('DEPLOY_FAILED', `${cause}. ${cure}. ${override}`)
+}
