@@ -19,6 +19,7 @@ import { MESSAGE_NAMES } from '../workflow/messages.ts'
 import { fieldsWith, lacksArguments, withArguments } from '../workflow/run-fields.ts'
 import { newRun, type Run, RUN_VERSION, versionOf } from '../workflow/run.ts'
 import { fieldsOf, RUN_INDEXES, showRun } from '../workflow/show-run.ts'
+import { offerToCheck } from '../workflow/trial-channel.ts'
 import { checkKindName, exposeKind, handleOf } from './expose-kind.ts'
 import { follow, RunHandle } from './run-handle.ts'
 
@@ -65,6 +66,7 @@ export function workflow<
     throw new InvalidArgument(`workflow takes a function such as async (flow, input) => {}, got ${showGiven(fn)}`)
   const kind = kindOf(meta, name, define(fn as Definition['fn'], options as WorkflowOptions))
   const { module, list, count, erase } = exposeKind(kind, { [FOLLOW]: servedFollow(kind) })
+  offerToCheck(kind)
   // The methods are not enumerable, because a module is copied to the actors that serve it.
   return Object.defineProperties(module, {
     [KIND]: { value: kind },

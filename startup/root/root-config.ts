@@ -5,6 +5,7 @@ import { setLogLevel } from '../../node/actor/log.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { isExternalAddress } from '../../node/network/connections/multiaddrs.ts'
 import { deployedDefaults } from '../../deploy/actor/deployed-defaults.ts'
+import { haltForCheck, isBeingChecked } from '../../durable/workflow/trial-channel.ts'
 import { guestInvitationOf, type JoinTarget, readJoinTarget } from '../../features/joining/find-seeds.ts'
 import type { TreeSettings } from '../../nursery/process/boot-message.ts'
 import { WARM_ACTORS } from '../../nursery/process/warm-pool.ts'
@@ -50,6 +51,7 @@ export async function loadRootConfig(
   isResident = false,
   taker = 'run() or joinMesh()',
 ): Promise<RootConfig> {
+  if (isBeingChecked()) await haltForCheck()
   const options = withDeployedDefaults(given)
   const {
     name = 'root',

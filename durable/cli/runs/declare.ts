@@ -1,5 +1,6 @@
 import { Option } from 'commander'
-import { readCount } from '../../../cli/kit/input/read-option.ts'
+import { readCount, readWords } from '../../../cli/kit/input/read-option.ts'
+import { readDuration } from '../../../cli/kit/input/read-time.ts'
 import {
   commandGroup,
   type Declaration,
@@ -20,6 +21,7 @@ export const runCommands = commandGroup('Manage runs and stored entities:', decl
   kill: async () => (await import('./steer.ts')).kill,
   pause: async () => (await import('./pause.ts')).pause,
   resume: async () => (await import('./pause.ts')).resume,
+  check: async () => (await import('./check.ts')).checkRuns,
 })
 
 export type RunsOptions = OptionsOf<typeof declare>
@@ -69,5 +71,21 @@ function declare(declaration: Declaration) {
     kill: ofRun('kill', 'ends a run and its children at once, without their clean-up', 'greenroom runs kill order 17'),
     pause: ofTenant('pause', 'lets the running steps of a workflow or tenant finish, and begins no others'),
     resume: ofTenant('resume', "ends a tenant's pause, or all pauses of a workflow"),
+    check: sub(
+      'check',
+      'replays open runs with the code of a file, and fails if they do not fit; it only reads the store, and runs no step',
+      'greenroom runs check src/workflows.ts --mesh shop',
+      'greenroom runs check dist/main.js --store sqlite:shop.db --except encode',
+    )
+      .argument(
+        '<file>',
+        'a module that declares or imports the workflows; it runs until run(), joinMesh() or listen()',
+      )
+      .option(
+        '--store <url>',
+        "sqlite:PATH, or postgres://… without a password; default GREENROOM_STORE, else the mesh's file",
+      )
+      .option('--except <workflows>', 'workflows to leave out, such as those that another program serves', readWords)
+      .option('--timeout <time>', 'for loading the file and replaying; default 60s', readDuration),
   }
 }
