@@ -1,4 +1,4 @@
-import { type Tenant, tenantOf } from './cancel-scope.ts'
+import { type CancelScope, currentScope, type Tenant, tenantOf } from './cancel-scope.ts'
 import { noteInterrupted } from './cancellation-errors.ts'
 
 /** A wait in progress, for display in actor trees. Pending calls are tracked by their lanes instead. */
@@ -7,6 +7,7 @@ export interface NamedWait {
   readonly what: string
   /** On the clock of `performance.now()`. */
   readonly since: number
+  readonly scope: CancelScope
 }
 
 /** For actors that share this process. */
@@ -15,7 +16,7 @@ const waitsOfProcess = new Set<NamedWait>()
 
 /** Registers a wait until {@link endWait}. */
 export function beginWait(what: string): NamedWait {
-  const wait = { what, since: performance.now() }
+  const wait = { what, since: performance.now(), scope: currentScope() }
   waitsHere().add(wait)
   return wait
 }
