@@ -134,6 +134,7 @@ export type {
   ReceiveOptions,
   StepRetry,
 } from './durable/kind/flow-types.ts'
+export type { SqlTransaction } from './durable/kind/sql-transaction.ts'
 export type {
   RunRequest,
   RunStartOptions,

@@ -6,6 +6,7 @@ import { startRealTimer } from '../../node/scopes/clock.ts'
 import { ENTITY_POLL_MS } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
 import { ERASED_RESULT, pathOf, STORE_PAGE } from '../store/format.ts'
+import { isRequest } from '../store/inbox.ts'
 import type { TextRange } from '../store/store-queries.ts'
 import { type Store, type StoredRow, type StoredTimer, StoreFailed, type StoreWrite } from '../store/store.ts'
 import { isInRange, prefixRange, textAfter } from '../store/text-order.ts'
@@ -88,7 +89,7 @@ async function* eraseTimers(
     const timers = await store.eraseTimers!(paths)
     outcome.hadAny ||= timers.length > 0
     outcome.wasRunning ||= timers.some((timer) => readTimer(timer).type === 'running')
-    yield { ...NOTHING_ERASED, timers: timers.filter(isWork).length }
+    yield { ...NOTHING_ERASED, timers: timers.filter((timer) => isWork(timer) || isRequest(timer)).length }
     // Waiting for an empty answer would never end while sends keep arriving.
     if (timers.length < STORE_PAGE) return outcome
   }

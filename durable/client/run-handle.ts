@@ -1,17 +1,24 @@
 import { NotExposed, RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
+import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Drain } from '../../nursery/runtime/drain.ts'
+import { LazyState } from '../../nursery/runtime/runtime-state.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
 import { throughOutages } from '../kind/outages.ts'
-import { START_MODE, type StartMode } from '../kind/run-requests.ts'
+import { HAS_TRANSACTION, type SqlRequest, START_MODE, type StartMode } from '../kind/run-requests.ts'
 import { type Emitted, type RunState, untilEnded } from '../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../kind/start-options.ts'
 import type { RunStartOptions, WorkflowRun } from '../kind/workflow-types.ts'
+import type { RequestWriter } from '../sql/request-writer.ts'
 import { awaitResult } from './await-result.ts'
 import { Handle, loadClient } from './handle.ts'
+
+const requestWriters = new LazyState<RequestWriter>(
+  async () => (await import('../sql/request-writer.ts')).RequestWriter,
+)
 
 /** Yields what a run emits. It loads the code for that on first use. */
 export async function* follow(
@@ -43,12 +50,17 @@ export class RunHandle implements WorkflowRun {
     return modeOf(this.#options)
   }
 
+  get [HAS_TRANSACTION](): boolean {
+    return this.#options.transaction !== undefined
+  }
+
   get [UNSENDABLE](): string {
     return "a run's handle (send its key, and call get(key) there)"
   }
 
   async start(...args: unknown[]): Promise<boolean> {
     const mode = this[START_MODE]
+    if (this[HAS_TRANSACTION]) return await this.#request({ type: 'start', args, mode })
     if (mode === undefined) return (await this.#row.call('start', args)) as boolean
     try {
       return (await this.#row.call('startWith', [mode, ...args])) as boolean
@@ -62,10 +74,12 @@ export class RunHandle implements WorkflowRun {
   }
 
   async signal(name: string, value?: unknown): Promise<boolean> {
+    if (this[HAS_TRANSACTION]) return await this.#request({ type: 'signal', name, value })
     return (await this.#row.call('signal', [name, value])) as boolean
   }
 
   async cancel(): Promise<boolean> {
+    if (this[HAS_TRANSACTION]) return await this.#request({ type: 'cancel' })
     return (await this.#row.call('cancel', [])) as boolean
   }
 
@@ -83,6 +97,12 @@ export class RunHandle implements WorkflowRun {
 
   async *follow(): AsyncGenerator<Emitted, void> {
     for await (const emitted of follow(this)) if (emitted !== null) yield emitted
+  }
+
+  async #request(request: SqlRequest): Promise<true> {
+    const writer = await requestWriters.load(currentRuntime())
+    await writer.write(this.#options.transaction!, this[KIND], this.key, request)
+    return true
   }
 }
 

@@ -1,5 +1,6 @@
 // The public types of what a workflow's function gets.
 import type { AnySignals, SignalValue } from './page-types.ts'
+import type { SqlTransaction } from './sql-transaction.ts'
 import type { Workflow } from './workflow-types.ts'
 
 // oxlint-disable typescript/no-explicit-any
@@ -166,6 +167,20 @@ export interface FlowStep {
   readonly attempt: number
   /** Shows a value, such as a token, to those who `follow` the run. Nothing is stored. */
   readonly emit: (value: unknown) => void
+  /**
+   * Runs a function, and stores its result of up to 1 MB in your transaction. If an earlier attempt has committed one, it
+   * returns that and runs nothing. So the function's writes in that transaction happen once. If it throws, they are rolled back.
+   *
+   * A step has one such result. It may repeat the same call after a rollback. Any other second call fails the attempt, also if
+   * that error is caught. While another attempt's transaction is open, the call waits for it.
+   *
+   * @throws the errors of the option `transaction` of a run's `with`, before the function runs
+   * @example
+   * ```ts
+   * await flow.step('save', ({ once }) => db.transaction((tx) => once(tx, () => tx.insert(pages).values(page))))
+   * ```
+   */
+  readonly once: <Result>(transaction: SqlTransaction, fn: () => Result) => Promise<Awaited<Result>>
 }
 
 /** How a step is retried. */

@@ -36,6 +36,16 @@ export interface StartMode {
 /** The key under which a run's handle has its {@link StartMode}. It is undefined for a plain start. */
 export const START_MODE: unique symbol = Symbol('start mode')
 
+/** The key under which a run's handle says whether it has an application's transaction. */
+export const HAS_TRANSACTION: unique symbol = Symbol('has a transaction')
+
+/** What an application's transaction asks of a run. It is stored, so it is a format. */
+export type SqlRequest = { readonly origin?: Origin } & (
+  | { readonly type: 'start'; readonly args: readonly unknown[]; readonly mode?: StartMode | undefined }
+  | { readonly type: 'signal'; readonly name: string; readonly value: unknown }
+  | { readonly type: 'cancel' }
+)
+
 /** After a cancel a run cleans up. After a kill none of its code runs. */
 export type StopMode = 'cancel' | 'kill'
 

@@ -3,11 +3,14 @@ import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
 import type { StoredCall } from '../store/stored-call.ts'
 import { MAX_DELAY_MS } from './protocol.ts'
 import type { Origin, StartMode } from './run-requests.ts'
+import type { SqlTransaction } from './sql-transaction.ts'
 import type { RunStartOptions } from './workflow-types.ts'
 
 const START_OPTIONS: OptionTypes<RunStartOptions> = {
   delayMs: option.number('milliseconds, up to 100 years', (value) => value <= MAX_DELAY_MS),
   replace: option.boolean,
+  // The code that knows the clients checks it at its first use.
+  transaction: (given) => given as SqlTransaction,
 }
 
 /** @throws InvalidArgument */

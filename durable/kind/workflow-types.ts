@@ -4,6 +4,7 @@ import type { SchemasOf } from '../../rpc/functions/standard-schema.ts'
 import type { AnySignals, SignalArguments, SignalSchemas } from './page-types.ts'
 import type { AnyFields, EntityFilter, EntityQuery, Erased, EraseOptions, FoundEntity } from './query-types.ts'
 import type { Emitted, RunFields, RunState } from './run-state.ts'
+import type { SqlTransaction } from './sql-transaction.ts'
 
 // oxlint-disable typescript/no-explicit-any
 
@@ -117,7 +118,7 @@ export interface RunRequest<Result = unknown> {
   readonly args: readonly unknown[]
 }
 
-/** Options for a run's `with`. They apply to `start`, and to `self.start`. */
+/** Options for a run's `with`. `delayMs` and `replace` apply to `start`, and to `self.start`. */
 export interface RunStartOptions {
   /**
    * Milliseconds from the start until the run may begin, up to 100 years. A negative number counts as 0. Default: 0.
@@ -138,6 +139,18 @@ export interface RunStartOptions {
    * the successor. A `self.start` that is delivered after a later replacement or cancel is dropped, going by the hosts' clocks.
    */
   readonly replace?: boolean | undefined
+  /**
+   * An open transaction in the store's PostgreSQL database. `start`, `signal` and `cancel` then take effect if and only if it
+   * commits, and need no replica. They always return true, because they do not look at the run. Default: none, so they
+   * take effect at once.
+   *
+   * They write nothing if they throw: `InvalidArgument` for refused arguments, a pool, a client without `begin` or a store
+   * that is not PostgreSQL, `STORE_MISMATCH` for another database, and `StoreFailed` for a missing right or migration.
+   *
+   * `delayMs` counts from the call. The run's `user` is `currentUser()`, and `allow` is not asked. A signal for which the run
+   * has no room is dropped, with an error in the replica's log.
+   */
+  readonly transaction?: SqlTransaction | undefined
 }
 
 /**

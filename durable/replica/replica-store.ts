@@ -28,13 +28,13 @@ const STORE_REVIEW_MS = 60_000
 /** A replica's store, with the work that keeps it in order. It shows the store's condition in the replica's groups. */
 export class ReplicaStore {
   readonly store: Store
+  readonly schema: StoreSchema | undefined
   readonly purger: Purger
   readonly clock: StoreClock
   /** Set while another replica has a copy of this store. */
   copyMismatch: CopyMismatch | undefined
   standby: EntityStats['standby']
   readonly #runtime: ActorRuntime
-  readonly #schema: StoreSchema | undefined
   readonly #health: StoreHealth
   readonly #copies: CopyCheck
   readonly #copyChecks: BackgroundTask
@@ -61,7 +61,7 @@ export class ReplicaStore {
 
   private constructor(runtime: ActorRuntime, store: Store) {
     this.#runtime = runtime
-    this.#schema = schemaOf(store)
+    this.schema = schemaOf(store)
     this.#health = new StoreHealth(store, runtime.self.id)
     this.store = this.#health.store
     this.purger = new Purger(this.store, runtime.self.id)
@@ -97,12 +97,12 @@ export class ReplicaStore {
     this.clock.start(scope, () => this.#updateGroup())
     this.purger.start(scope)
     this.#copyChecks.wake()
-    if (this.#schema !== undefined) this.#reviews.runAfter(STORE_REVIEW_MS)
+    if (this.schema !== undefined) this.#reviews.runAfter(STORE_REVIEW_MS)
   }
 
   async #checkAtStart(): Promise<void> {
     try {
-      if (this.#schema !== undefined) await refuseForeignFallback(this.#schema, this.#meshName())
+      if (this.schema !== undefined) await refuseForeignFallback(this.schema, this.#meshName())
       await this.clock.compare()
       await this.purger.read()
       await this.#checkCopies()
@@ -149,13 +149,13 @@ export class ReplicaStore {
   }
 
   async #review(): Promise<void> {
-    if (this.#schema === undefined) return
+    if (this.schema === undefined) return
     // The connection logs its own warnings.
-    const logged = [...this.#reviewed, ...this.#schema.connectionWarnings()]
-    this.#reviewed = await reviewStore(this.#schema, this.#meshName())
+    const logged = [...this.#reviewed, ...this.schema.connectionWarnings()]
+    this.#reviewed = await reviewStore(this.schema, this.#meshName())
     for (const warning of this.#reviewed) if (!logged.includes(warning)) areaLog('store').warn(warning)
     // A hosted database may hide that view. `doctor` then says nothing about standbys.
-    this.standby = await this.#schema.standby?.().catch(() => undefined)
+    this.standby = await this.schema.standby?.().catch(() => undefined)
   }
 
   #updateGroup(): void {

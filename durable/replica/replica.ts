@@ -34,6 +34,7 @@ import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { hasStore, storeGroupOf, storeIdOf } from '../routing/store-group.ts'
 import { escapeText, pathOf, splitPath, storedText } from '../store/format.ts'
 import { isMarked } from '../store/holds.ts'
+import type { StoreSchema } from '../store/migrations.ts'
 import type { Store, StoredRow, StoreWrite } from '../store/store.ts'
 import { readNews } from '../timers/notices.ts'
 import type { Scheduler } from '../timers/scheduler.ts'
@@ -46,6 +47,7 @@ import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { KindCounts } from '../transaction/kind-counts.ts'
 import { refuseNewer, shownStateOf } from '../transaction/transaction.ts'
 import { readAsUser, refuseClosed } from '../transaction/user-access.ts'
+import type { Inbox } from '../workflow/inbox/inbox.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
@@ -90,6 +92,8 @@ export class Replica {
   readonly #upkeeps = new Map<string, FieldUpkeep>()
   /** Set if it serves a workflow. */
   #runs: Runs | undefined
+  /** Set if it does so from PostgreSQL. */
+  #inbox: Inbox | undefined
   #queries: typeof Queries | undefined
   #presence: Presence | undefined
 
@@ -168,6 +172,10 @@ export class Replica {
     return this.#store
   }
 
+  get schema(): StoreSchema | undefined {
+    return this.#replicaStore.schema
+  }
+
   /** Only for a replica of a workflow. */
   get runs(): Runs {
     return this.#runs!
@@ -197,6 +205,7 @@ export class Replica {
     this.#liveness.mesh.start()
     this.#timers.start()
     this.#runs?.start()
+    this.#inbox?.start(names.filter((name) => kinds.get(name)!.workflow !== undefined))
     for (const upkeep of this.#upkeeps.values()) upkeep.noteJoined()
     for (const scheduler of this.#schedulers) scheduler.start({ scope, store: this.#store, timers: this.#timers })
   }
@@ -213,10 +222,12 @@ export class Replica {
     const { counts, mismatch } = this.#served.get(kind.name)!
     counts.called(key)
     try {
-      const refusal =
+      let refusal =
         this.#refuse(kind, user) ??
         this.#refuseForClock() ??
         (isRepeat ? undefined : purger.refuseEarly(receipt!.expires))
+      // A plain start spares the look-up: of two, only one counts in either order.
+      if (name !== 'start' && this.#hasInbox(kind)) refusal ??= await this.#catchUp(kind, key)
       const checked = refusal === undefined ? withCheckedArguments(call) : call
       const reply = refusal ?? (await this.#calls.serve(checked instanceof Promise ? await checked : checked))
       // An earlier attempt may have committed unnoticed, if the store's answer was lost.
@@ -237,7 +248,7 @@ export class Replica {
   async read(kind: Kind, key: unknown): Promise<Reply> {
     noteServedKey(key)
     const user = currentUser()
-    const refusal = this.#refuse(kind, user)
+    const refusal = this.#refuse(kind, user) ?? (await this.#catchUp(kind, key))
     if (refusal !== undefined) return refusal
     const path = pathOf(kind.name, key)
     const row = await untilCancelled(currentScope(), this.#calls.loads.load({ path }).then(rowOf, storeRefusal))
@@ -251,7 +262,7 @@ export class Replica {
 
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
     noteServedKey(key)
-    const refusal = this.#refuse(kind)
+    const refusal = this.#refuse(kind) ?? (await this.#catchUp(kind, key))
     if (refusal !== undefined) yield refusal
     else if (!this.#runtime.drain.hasBegun) yield* this.#watches.watch(kind, pathOf(kind.name, key))
   }
@@ -260,7 +271,7 @@ export class Replica {
   async *follow(kind: Kind, key: unknown, user: string | undefined, isForwarded: boolean): AsyncGenerator<Reply, void> {
     noteServedKey(key)
     const ref = { kind, key: key as string, path: pathOf(kind.name, key) }
-    const refusal = this.#refuse(kind, user)
+    const refusal = this.#refuse(kind, user) ?? (await this.#catchUp(kind, key))
     if (refusal !== undefined) yield refusal
     else if (isForwarded || !this.#runtime.drain.hasBegun) yield* this.runs.follow(ref, user, isForwarded)
   }
@@ -360,7 +371,7 @@ export class Replica {
   async vitals(): Promise<{ entities: EntityStats[] }> {
     const failing = (await this.#failing.read()).filter((timer) => this.#timers.owners.isOwn(timer))
     await this.#runs?.stats.refresh()
-    const ofStore = this.#replicaStore.warnings()
+    const ofStore = [...this.#replicaStore.warnings(), ...(this.#inbox?.warnings() ?? [])]
     const { standby } = this.#replicaStore
     const entities = [...this.#served].map(([kind, { stateVersion, counts, mismatch }]): EntityStats => {
       const isOfKind = (path: string): boolean => path.startsWith(`${kind}/`)
@@ -424,6 +435,25 @@ export class Replica {
       clock: this.#replicaStore.clock,
     })
     await this.#runs.open()
+    await this.#openInbox()
+  }
+
+  async #openInbox(): Promise<void> {
+    const stored = await this.schema?.inbox?.(this.#store.id)
+    if (stored === undefined) return
+    const { Inbox } = await import('../workflow/inbox/inbox.ts')
+    const { scope } = this.#runtime
+    const { clock } = this.#replicaStore
+    this.#inbox = new Inbox({ scope, stored, calls: this.#calls, clock, owners: this.#timers.owners })
+  }
+
+  #hasInbox(kind: Kind): boolean {
+    return this.#inbox !== undefined && kind.workflow !== undefined
+  }
+
+  /** Applies what transactions have asked of a run. */
+  async #catchUp(kind: Kind, key: unknown): Promise<Refusal | undefined> {
+    return this.#hasInbox(kind) ? await this.#inbox!.catchUp(pathOf(kind.name, key)) : undefined
   }
 
   async #endHeartbeat(): Promise<void> {

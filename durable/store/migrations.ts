@@ -1,5 +1,6 @@
 // How the tables of a built-in store change. docs/internals/store-format.md has the rules.
 import type { EntityStats } from '../../telemetry/entity-stats.ts'
+import type { StoredInbox } from './inbox.ts'
 import type { FieldLayout } from './store-queries.ts'
 import type { Store } from './store.ts'
 
@@ -19,6 +20,8 @@ export interface Migration {
 /** The tables of one store, which may not exist yet. */
 export interface StoreSchema extends AsyncDisposable {
   readonly location: string
+  /** The name of PostgreSQL's schema, quoted for SQL. */
+  readonly name?: string
   /** All that this build knows, in order. */
   readonly migrations: readonly Migration[]
   /** Whether the URL names a schema, but this is the store that release 0.3.0 used in its place. */
@@ -38,6 +41,8 @@ export interface StoreSchema extends AsyncDisposable {
   recordMesh(name: string, time: number): Promise<void>
   /** How the server is replicated. SQLite has no standbys. */
   standby?(): Promise<EntityStats['standby']>
+  /** What applications' transactions have inserted. Only PostgreSQL lets them. */
+  inbox?(storeId: string): Promise<StoredInbox>
   /** What is wrong with the connection, each with its cure. They have been logged. */
   connectionWarnings(): readonly string[]
 }

@@ -6,7 +6,14 @@ import type { Entity, Self } from '../kind/entity-types.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
 import { MAX_ENTITY_ID_BYTES, type Refusal } from '../kind/protocol.ts'
 import { checkRootKey } from '../kind/run-names.ts'
-import { type Origin, type RunRequests, START_MODE, type StartMode, type StartOrder } from '../kind/run-requests.ts'
+import {
+  HAS_TRANSACTION,
+  type Origin,
+  type RunRequests,
+  START_MODE,
+  type StartMode,
+  type StartOrder,
+} from '../kind/run-requests.ts'
 import { startCall } from '../kind/start-options.ts'
 import { nextTicket } from '../kind/start-order.ts'
 import type { WorkflowRun } from '../kind/workflow-types.ts'
@@ -312,6 +319,8 @@ function callOf(kind: Kind, fn: unknown, args: readonly unknown[]): StoredCall {
 }
 
 function checkRun(method: string, run: WorkflowRun): WorkflowRun {
+  if ((run as { [HAS_TRANSACTION]?: boolean } | undefined)?.[HAS_TRANSACTION] === true)
+    throw new InvalidArgument(`self.${method} commits with its entity: leave out 'transaction', or use run.${method}()`)
   if ((run as { [KIND]?: Kind } | undefined)?.[KIND]?.workflow !== undefined && 'key' in run) return run
   throw new InvalidArgument(`${method} takes the result of a workflow's get(key) first, got ${showGiven(run)}`)
 }

@@ -4,6 +4,7 @@ import type { Self } from '../kind/entity-types.ts'
 import type { Kind } from '../kind/kind.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import { passDeadlines } from './deadlines.ts'
+import { applyRequest } from './inbox/apply-request.ts'
 import type { MessageName, QueueMessages, RunMessages } from './messages.ts'
 import { advance, requeue, showLongStep } from './operations.ts'
 import { RunRow } from './run-row.ts'
@@ -28,6 +29,7 @@ const OF_RUNS: Handlers<RunRow, RunMessages> = {
   cancel: requests.cancel,
   $begin: starts.begin,
   $beginWith: starts.begin,
+  $request: applyRequest,
   $succeed: starts.succeed,
   $stop: requests.stop,
   $tell: requests.tell,

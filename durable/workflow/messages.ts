@@ -1,8 +1,9 @@
 // The messages to the rows of a workflow. Each is a function of the workflow's kind, and functions.ts has their handlers.
 // Sends and timers store the names and arguments, so those are a format. Callers reach only the names without a `$`.
-import type { Cancel, Parent, RunRequests, StopMode } from '../kind/run-requests.ts'
+import type { Cancel, Parent, RunRequests, StartOrder, StopMode } from '../kind/run-requests.ts'
 import type { EndedStatus } from '../kind/run-state.ts'
 import type { RunStartOptions } from '../kind/workflow-types.ts'
+import type { InboxRequest } from './inbox/read-request.ts'
 import type { Advance, Assignment, Fence } from './operation-types.ts'
 import type { TokenGrant } from './queue/hints.ts'
 import type { Placement } from './queue/placement.ts'
@@ -15,6 +16,8 @@ export interface RunMessages extends RunRequests {
   startWith: (options: RunStartOptions, ...args: unknown[]) => boolean
   signal: (name: unknown, value: unknown) => boolean
   cancel: () => boolean
+  /** From a replica's inbox: applies what an application's transaction has asked for. */
+  $request: (request: InboxRequest, order: StartOrder) => Promise<void>
   /** From the run itself: stops the children of a nursery, after the first `skipped`. */
   $tell: (runId: string, nursery: OpenNursery, how: StopMode, reason: Cancel, skipped: number) => Promise<void>
   /** From the run itself, at its end: starts its successor. */
@@ -82,6 +85,7 @@ export const MESSAGE_NAMES = [
   'cancel',
   '$begin',
   '$beginWith',
+  '$request',
   '$succeed',
   '$stop',
   '$tell',

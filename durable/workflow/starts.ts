@@ -52,6 +52,13 @@ export function begin(row: RunRow, args: readonly unknown[], origin: Origin, mod
   passUnlessQueued(row, order)
 }
 
+/** Records a start whose arguments were refused as a failed run, unless it is a duplicate. Nobody could catch the error. */
+export function refuseStart(row: RunRow, error: unknown): void {
+  if (isStarted(row.run)) return
+  open(row, {})
+  fail(row, error)
+}
+
 /** Starts the successor of a run that has ended. */
 export async function succeed(row: RunRow): Promise<void> {
   const { successor } = row.run
@@ -90,7 +97,7 @@ function orderOfSend([ticket, after]: StartOrder, now: number): StartOrder {
 }
 
 /** Lets the caller's next start go on if this one has not joined the queue. */
-function passUnlessQueued(row: RunRow, order: StartOrder | undefined): void {
+export function passUnlessQueued(row: RunRow, order: StartOrder | undefined): void {
   if (order === undefined || row.definition.limits === undefined) return
   if (row.run.status !== 'queued' || row.run.order !== order) row.queue.report(['passed', order])
 }
@@ -149,11 +156,15 @@ function launch(row: RunRow, { args, origin, hasCaller, dueAt }: Start): void {
     else replaceArguments(row, args)
   } catch (error) {
     if (hasCaller) throw error
-    logForUsers(kind, row.self.key, error)
-    return row.end('failed', encodeValue({ error }, 'an error'))
+    return fail(row, error)
   }
   if (dueAt === undefined || dueAt <= now) row.wake()
   if (storedTicket !== undefined) backdate(run, storedTicket)
+}
+
+function fail(row: RunRow, error: unknown): void {
+  logForUsers(row.kind, row.self.key, error)
+  row.end('failed', encodeValue({ error }, 'an error'))
 }
 
 /** Counts the time for which a stored start has waited for a replica, so that the queue's age shows an outage. */

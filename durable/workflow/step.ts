@@ -15,6 +15,7 @@ import { RETRY_TYPES } from '../kind/option-types.ts'
 import { OUTAGE_PAUSE_MS } from '../kind/outages.ts'
 import { IDEMPOTENT_MS } from '../kind/protocol.ts'
 import type { Heartbeat } from '../routing/heartbeat.ts'
+import { pathOf } from '../store/format.ts'
 import { retryDelayMs } from '../timers/retry-delay.ts'
 import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { Turn } from '../transaction/turn.ts'
@@ -24,6 +25,7 @@ import { encodeValue, type OperationEntry } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
 import { type GroupMark, type LongStep, type Outcome, type Run, waitsOf } from './run.ts'
 import { StepCalls } from './step-calls.ts'
+import { StepOnce } from './step-once.ts'
 import { encodeOutcome } from './step-result.ts'
 
 /** The default `attempts` and `timeoutMs` of a step. @limit Option, with STEP_TIMEOUT_MS */
@@ -89,6 +91,7 @@ export class StepAttempt {
   #cancel: Cancelled | undefined
   #isAborted = false
   #emitted = 0
+  #once: StepOnce | undefined
 
   constructor(operation: StepOperation, code: StepCode, context: StepContext) {
     const { run, scope, workflow, key, now, heartbeat } = context
@@ -159,7 +162,9 @@ export class StepAttempt {
       const { fn } = this.#code
       // A lazy thenable, such as a query, then begins in the step's scope too.
       const returned = inContextCopy(() => turn.run(() => Promise.resolve(fn(this.#step()))))
-      return { value: await Promise.race([returned, abandoned.promise]) }
+      const value = await Promise.race([returned, abandoned.promise])
+      this.#once?.checkUse()
+      return { value }
     } catch (error) {
       return { error: this.#limit.explain(error) }
     } finally {
@@ -189,7 +194,14 @@ export class StepAttempt {
       if (!turn.hasEnded)
         this.#context.emissions.add({ step: this.#code.name, id, attempt, index: this.#emitted++, value })
     }
-    return { id, attempt, emit }
+    return { id, attempt, emit, once: (transaction, fn) => this.#callOnce(transaction, fn) as never }
+  }
+
+  #callOnce(transaction: unknown, fn: () => unknown): Promise<unknown> {
+    const { workflow, key, run } = this.#context
+    const attempt = { name: this.#code.name, id: this.#id, path: pathOf(workflow, key), run, scope: this.#turn }
+    this.#once ??= new StepOnce(attempt, this.calls.records)
+    return this.#once.call(transaction, fn)
   }
 
   #afterFailure(error: unknown): StepResult {

@@ -1,4 +1,5 @@
 import type { Migration } from '../migrations.ts'
+import { applicationFunctions } from './application-functions.ts'
 
 /** Only ever append to this list, and never change the SQL that its functions return. @param schema the quoted name of the store's schema */
 export function postgresMigrations(schema: string): readonly Migration[] {
@@ -29,6 +30,12 @@ alter table ${schema}.meta
       sql: `
 alter table ${schema}.entities add column fields_version integer, add column fields jsonb;
 ${fasterApply(schema, WITH_FIELDS)}`,
+    },
+    {
+      number: 5,
+      isBreaking: false,
+      summary: "lets an application's transactions reach runs",
+      sql: applicationFunctions(schema),
     },
   ]
 }

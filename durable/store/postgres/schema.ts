@@ -1,5 +1,6 @@
 // Finds, creates and migrates the schema that holds a store in PostgreSQL.
 import type { EntityStats } from '../../../telemetry/entity-stats.ts'
+import type { StoredInbox } from '../inbox.ts'
 import { type Migration, recordedSql, type StoreSchema } from '../migrations.ts'
 import type { FieldLayout } from '../store-queries.ts'
 import { showStore, storeSchema } from '../store-url.ts'
@@ -82,13 +83,14 @@ export class PostgresSchema implements StoreSchema {
     const [user] = await this.pool.query<{ role: string }>('select quote_ident(current_user) "role"')
     const { role } = user!
     const tables = ['meta', 'entities', 'receipts', 'timers'].map((table) => `${this.name}.${table}`)
+    const functions = ['is_store', 'apply', 'start', 'request', 'once'].map((name) => `${this.name}.${name}`)
     return [
       'begin;',
       this.#statements(pending),
       '',
       `grant usage on schema ${this.name} to ${role};`,
       `grant select, insert, update, delete on ${tables.join(', ')} to ${role};`,
-      `grant execute on function ${this.name}.is_store, ${this.name}.apply to ${role};`,
+      `grant execute on function ${functions.join(', ')} to ${role};`,
       'commit;',
     ].join('\n')
   }
@@ -96,6 +98,11 @@ export class PostgresSchema implements StoreSchema {
   async layoutScript(layout: FieldLayout): Promise<string[]> {
     const { layoutStatements } = await import('./layout.ts')
     return await layoutStatements(this.pool, this.name, layout)
+  }
+
+  async inbox(storeId: string): Promise<StoredInbox> {
+    const { postgresInbox } = await import('./inbox.ts')
+    return postgresInbox(this.pool, this.name, storeId)
   }
 
   async meshes(): Promise<Readonly<Record<string, number>>> {

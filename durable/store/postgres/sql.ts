@@ -201,7 +201,7 @@ function eraseResults(schema: string): string {
 }
 
 /** The first rows of a query up to the one that passes the size of a page. */
-function page(query: string, columns: string, bytes: string, order: string, guard: string): string {
+export function page(query: string, columns: string, bytes: string, order: string, guard: string): string {
   return `
     select ${columns} from (
       select *, sum(octet_length(${bytes})) over (order by ${order}) - octet_length(${bytes}) as before

@@ -1,5 +1,6 @@
 // The SQLite store.
 import { type BulkStore, existsAlready } from '../format.ts'
+import { refuseRequests } from '../inbox.ts'
 import { lazyFields } from '../lazy-fields.ts'
 import { recordedSql, SCHEMA, type StoreSchema } from '../migrations.ts'
 import { SQLITE_MIGRATIONS } from './migrations.ts'
@@ -49,6 +50,7 @@ export async function openSqlite(file: string, create: boolean = true): Promise<
       try {
         await writer.run('beginRestore')
         for await (const page of pages) {
+          refuseRequests(page)
           const clash = await writer.run('restorePage', page)
           if (clash !== undefined) throw existsAlready(clash, location)
         }

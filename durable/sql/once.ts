@@ -1,0 +1,112 @@
+// Runs a function in an application's transaction, unless an earlier attempt of its step has committed a result.
+// docs/internals/transactions.md explains why two attempts cannot both write.
+import { areaLog } from '../../node/actor/log.ts'
+import { Cancelled, describeError, InvalidArgument } from '../../node/errors/errors.ts'
+import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
+import { decode } from '../../rpc/codec/codec.ts'
+import { replicaHere } from '../replica/replica-state.ts'
+import { fromBytes, toBytes } from '../store/format.ts'
+import { packCall, unpackCall } from '../store/stored-call.ts'
+import { encodeValue } from '../workflow/journal.ts'
+import { decodeRun } from '../workflow/local-calls.ts'
+import type { Extra } from '../workflow/result-copier.ts'
+import { driverOf, isDrivenBy, type Run } from '../workflow/run.ts'
+import { encodeOutcome, restoreExtras } from '../workflow/step-result.ts'
+import { type RunSql, sqlRunnerOf } from './clients.ts'
+import { bindFunction } from './store-function.ts'
+import { placeOf } from './store-place.ts'
+
+const SAVEPOINT = 'savepoint greenroom_once'
+
+/** The attempt that calls `once`. */
+export interface OnceAttempt {
+  readonly name: string
+  readonly id: string
+  readonly path: string
+  /** As it was when the attempt began. */
+  readonly run: Run
+  /** Cancelled at the attempt's end. */
+  readonly scope: CancelScope
+}
+
+export interface OnceOutcome {
+  readonly value: unknown
+  /** Whether the value was stored already, so that the function has not run. */
+  readonly wasStored: boolean
+}
+
+type Act = (act: 'claim' | 'store' | 'release', ...result: Uint8Array[]) => Promise<string>
+
+export async function runOnce(attempt: OnceAttempt, transaction: unknown, fn: () => unknown): Promise<OnceOutcome> {
+  const run = sqlRunnerOf(transaction)
+  const act = await bindActs(attempt, run)
+  const [verdict, base64] = (await act('claim')).split(' ')
+  const bytes = base64 ? Buffer.from(base64, 'base64') : undefined
+  if (verdict === 'found') return { value: valueOf(attempt, storedResult(attempt, bytes)), wasStored: true }
+
+  await run(SAVEPOINT)
+  try {
+    await checkStillAssigned(attempt, bytes)
+    const result = encodeResult(attempt, await fn())
+    await act('store', result)
+    await run(`release ${SAVEPOINT}`)
+    return { value: valueOf(attempt, result), wasStored: false }
+  } catch (error) {
+    await undo(run, act)
+    throw error
+  }
+}
+
+async function bindActs({ scope, path, id }: OnceAttempt, run: RunSql): Promise<Act> {
+  scope.throwIfCancelled()
+  const { store, schema } = scope.run(replicaHere)
+  const once = await bindFunction(run, placeOf(store, schema), 'once')
+  return async (act, ...args) => await once(act, path, id, toBytes(packCall({ name: '$page', args, version: 0 })))
+}
+
+/**
+ * A claim also succeeds after a later attempt has ended the step, which deletes the result. The run's row shows that.
+ *
+ * @param state the row, if the transaction could read it after the claim
+ */
+async function checkStillAssigned({ scope, path, run }: OnceAttempt, state: Uint8Array | undefined): Promise<void> {
+  const stored = state === undefined ? await scope.run(replicaHere).runs.calls.load(path) : decodeRun(state)
+  scope.throwIfCancelled()
+  if (stored.id !== run.id || stored.wokenAt !== run.wokenAt || !isDrivenBy(stored, driverOf(run)!)) throw overtaken()
+}
+
+/** Takes back the function's writes and the claim, in case the caller catches the error and commits. */
+async function undo(run: RunSql, act: Act): Promise<void> {
+  try {
+    await run(`rollback to ${SAVEPOINT}`)
+    await run(`release ${SAVEPOINT}`)
+    await act('release')
+  } catch (error) {
+    // The transaction has ended or cannot commit, and the first error says why.
+    areaLog('store').debug(`once could not roll back: ${describeError(error)}`)
+  }
+}
+
+function encodeResult({ name }: OnceAttempt, value: unknown): Uint8Array {
+  return encodeOutcome({ value }, (stored) => encodeValue(stored, `the result of once in the step '${name}'`))
+}
+
+/** @param page undefined if it was deleted just after the claim had met it */
+function storedResult({ name }: OnceAttempt, page: Uint8Array | undefined): Uint8Array {
+  if (page === undefined) throw overtaken()
+  const [result] = unpackCall(fromBytes(page)).args
+  if (result !== undefined) return result as Uint8Array
+  throw new InvalidArgument(
+    `a transaction of the step '${name}' has committed before its once had ended, so its writes may be incomplete: await once before the commit`,
+  )
+}
+
+function valueOf({ name }: OnceAttempt, result: Uint8Array): unknown {
+  const { value, extras = [] } = decode(result) as { value: unknown; extras?: Extra[] }
+  restoreExtras(extras, name)
+  return value
+}
+
+function overtaken(): Cancelled {
+  return new Cancelled('its workflow', 'the run has gone on without this attempt')
+}

@@ -1,0 +1,38 @@
+// The message `$request`. Its commit also deletes the request, and is refused if that is gone.
+import { isClockFaked } from '../../../node/scopes/clock.ts'
+import type { Origin, SqlRequest, StartOrder } from '../../kind/run-requests.ts'
+import { nextTicket } from '../../kind/start-order.ts'
+import { cancel, signal } from '../requests.ts'
+import type { RunRow } from '../run-row.ts'
+import { begin, passUnlessQueued, refuseStart } from '../starts.ts'
+import type { InboxRequest } from './read-request.ts'
+
+/** It is async so that it is the first change of its commit. The store checks only that one's timer. */
+export async function applyRequest(row: RunRow, request: InboxRequest, stored: StartOrder): Promise<void> {
+  // A test's clock is not the database's.
+  const order: StartOrder = isClockFaked() ? [nextTicket(row.now)] : stored
+  if (request.type === 'start') return start(row, request, { ...request.origin, order })
+  if (request.type === 'signal') signal(row, request.name, request.value)
+  else if (request.type === 'cancel') cancel(row)
+  else {
+    clearRefused(row)
+    refuseStart(row, request.error)
+  }
+  passUnlessQueued(row, order)
+}
+
+function start(row: RunRow, { args, mode }: Extract<SqlRequest, { type: 'start' }>, origin: Origin): void {
+  clearRefused(row)
+  // It counts from its commit, so nothing that has happened since its call makes it outdated.
+  if (mode?.replace === true) delete row.run.decidedAt
+  begin(row, args, origin, mode)
+}
+
+/** A refused start must not make the corrected one a duplicate. */
+function clearRefused(row: RunRow): void {
+  const { status, begunAt, workflows } = row.run
+  if (status !== 'failed' || begunAt !== undefined) return
+  row.delete()
+  // An erase must still find the children of a run that was replaced.
+  row.run.workflows = workflows
+}

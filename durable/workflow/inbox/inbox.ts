@@ -1,0 +1,136 @@
+// Finds the requests that applications' transactions have committed. It keeps no cursor, because they commit in any order.
+import { areaLog } from '../../../node/actor/log.ts'
+import type { BackgroundTask } from '../../../node/async/background-task.ts'
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { currentScope, untilCancelled } from '../../../node/scopes/cancel-scope.ts'
+import type { Refusal } from '../../kind/protocol.ts'
+import { RetryLog, storeTask } from '../../store/retry-log.ts'
+import type { Owners } from '../../timers/owners.ts'
+import { Batcher, storeRefusal } from '../../transaction/batches.ts'
+import { Deliveries, type Delivery, type DeliveryOptions } from './deliveries.ts'
+
+/** How often a replica looks for requests, with one query for all workflows. @limit Internal */
+const INBOX_POLL_MS = 250
+/** A request that a replica has seen for so long is no longer left to its key's owner, which may be frozen or too old. @limit Internal */
+const INBOX_TAKE_OVER_MS = 400
+/** A workflow whose oldest request stays for so long is named in a warning. @limit Internal */
+const INBOX_WARNING_MS = 30_000
+/** How often a replica deletes the results of `once` that have no run. @limit Internal */
+const ORPHAN_SWEEP_MS = 60_000
+
+export interface InboxOptions extends DeliveryOptions {
+  readonly owners: Owners
+}
+
+interface Head {
+  readonly id: string
+  /** When it was first seen, by `performance.now()`. */
+  readonly since: number
+  warning?: string
+}
+
+export class Inbox {
+  readonly #options: InboxOptions
+  readonly #deliveries: Deliveries
+  readonly #lookUps: Batcher<string, boolean>
+  readonly #log: RetryLog
+  /** By workflow, so that one's backlog delays no other. */
+  readonly #drains = new Map<string, BackgroundTask>()
+  /** By workflow, when each request of its last page was first seen. */
+  readonly #seen = new Map<string, ReadonlyMap<string, number>>()
+  /** By workflow. */
+  #heads = new Map<string, Head>()
+
+  constructor(options: InboxOptions) {
+    this.#options = options
+    this.#deliveries = new Deliveries(options)
+    this.#lookUps = new Batcher((paths) => options.stored.hasRequests(paths))
+    this.#log = new RetryLog(options.scope)
+  }
+
+  /** Runs until the actor is cancelled. */
+  start(workflows: readonly string[]): void {
+    const { scope } = this.#options
+    for (const workflow of workflows) {
+      const drain = storeTask(scope, "reading transactions' requests", INBOX_POLL_MS, () => this.#drain(workflow))
+      this.#drains.set(workflow, drain)
+    }
+    storeTask(scope, "polling for transactions' requests", INBOX_POLL_MS, () => this.#poll()).wake()
+    storeTask(scope, 'deleting old results of once', ORPHAN_SWEEP_MS, () => this.#sweep()).wake()
+  }
+
+  /** Applies a run's committed requests now, so that the caller who has committed them sees their effect. */
+  async catchUp(path: string): Promise<Refusal | undefined> {
+    return await untilCancelled(currentScope(), this.#catchUp(path).catch(storeRefusal))
+  }
+
+  warnings(): string[] {
+    return [...this.#heads.values()].flatMap(({ warning }) => warning ?? [])
+  }
+
+  async #catchUp(path: string): Promise<undefined> {
+    if (!(await this.#lookUps.ask(path))) return
+    const requests = await this.#options.stored.ofRun(path)
+    const deliveries = requests.map((request) => ({ request }))
+    await this.#deliveries.deliver(path, deliveries)
+  }
+
+  async #poll(): Promise<number> {
+    const heads = await this.#options.stored.heads()
+    this.#heads = new Map(heads.map(({ workflow, id }) => [workflow, this.#followHead(workflow, id)]))
+    for (const { workflow } of heads) this.#drains.get(workflow)?.wake()
+    return INBOX_POLL_MS
+  }
+
+  #followHead(workflow: string, id: string): Head {
+    const head = this.#heads.get(workflow)
+    if (head?.id !== id) return { id, since: performance.now() }
+    if (head.warning !== undefined || performance.now() - head.since < INBOX_WARNING_MS) return head
+    head.warning =
+      `transactions have made requests to the workflow ${JSON.stringify(workflow)}, which no replica takes: ` +
+      "serve it with release 0.6.0 or later. If the name is wrong, remove them with 'greenroom entities erase'"
+    areaLog('store').warn(head.warning)
+    return head
+  }
+
+  /** Takes pages for as long as that gets anywhere. The next poll finds the rest. */
+  async #drain(workflow: string): Promise<void> {
+    const { owners, scope } = this.#options
+    while (owners.isActive(workflow)) {
+      const runs = await this.#nextRuns(workflow)
+      const delivering = Promise.all(runs.map(([path, deliveries]) => this.#tryDelivering(path, deliveries)))
+      // A slow schema or a busy run goes on meanwhile.
+      const outcomes = await waitAtMost(INBOX_POLL_MS, delivering, { scopes: [scope] })
+      if (outcomes?.includes(true) === false) return
+    }
+  }
+
+  /** Reads a workflow's first page, and returns this replica's share by path. */
+  async #nextRuns(workflow: string): Promise<[string, Delivery[]][]> {
+    const { stored, owners } = this.#options
+    const page = await stored.ofWorkflow(workflow)
+    const now = performance.now()
+    const seen = new Map(page.map(({ id }) => [id, this.#seen.get(workflow)?.get(id) ?? now]))
+    this.#seen.set(workflow, seen)
+    const isDue = ({ request }: Delivery): boolean =>
+      owners.isOwn(request) || now - seen.get(request.id)! >= INBOX_TAKE_OVER_MS
+    const deliveries = page.map((request, at) => ({ request, previous: page[at - 1] }))
+    const runs = Map.groupBy(deliveries, ({ request }) => request.path)
+    return [...runs].filter(([path, [first]]) => !this.#deliveries.isBusy(path) && isDue(first!))
+  }
+
+  async #tryDelivering(path: string, deliveries: readonly Delivery[]): Promise<boolean> {
+    try {
+      await this.#deliveries.deliver(path, deliveries)
+      return true
+    } catch (error) {
+      this.#log.note("applying a transaction's request", error)
+      return false
+    }
+  }
+
+  async #sweep(): Promise<number> {
+    await this.#options.stored.deleteOrphans()
+    return ORPHAN_SWEEP_MS
+  }
+}
