@@ -4,7 +4,7 @@ import { judgeBoot, judgeMachine, readMachine } from '../doctor/machine.ts'
 import { judgeIdentity, readIdentities, readRestarts } from '../doctor/clones.ts'
 import { judgeMesh } from '../doctor/mesh.ts'
 import { readMesh } from '../doctor/read-mesh.ts'
-import { withMesh } from '../kit/mesh/with-mesh.ts'
+import { withMesh, withMeshName } from '../kit/mesh/with-mesh.ts'
 import { openOutput, type Output } from '../kit/output/output.ts'
 import type { InspectOptions } from '../declare/inspect.ts'
 import type { MeshView } from '../kit/mesh/mesh-view.ts'
@@ -29,6 +29,7 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
   const mesh = tryChooseMesh(options)
   const machine = await readMachine(mesh, options.port)
   const findings: Finding[] = [...judgeMachine(machine), await judgeBoot()]
+  const { timeout = EXAMINE_MS } = options
   let code = 0
   if (mesh !== undefined)
     try {
@@ -38,7 +39,6 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
           findings.push(ok('gateway', 'the gateway admits this guest'))
           return
         }
-        const { timeout = EXAMINE_MS } = options
         const [facts, restarts, ofFeatures] = await Promise.all([
           readMesh(meshView, timeout),
           readRestarts(meshView, timeout),
@@ -50,6 +50,10 @@ export async function doctor(options: InspectOptions['doctor']): Promise<number>
       })
     } catch (error) {
       findings.push(problem('mesh', `mesh '${mesh}' cannot be inspected`, describeFailure(error)))
+      code = await withMeshName(options, async () => {
+        for (const { doctor: checks } of FEATURE_VIEWS)
+          findings.push(...((await checks?.withoutMesh?.(mesh, timeout)) ?? []))
+      })
     }
   // Interrupted by a signal.
   if (code !== 0) return code

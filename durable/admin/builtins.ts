@@ -6,7 +6,8 @@ import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/fu
 import type { Reply } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
 import type { BlockedStep } from '../workflow/self-waits.ts'
-import { RUN_ACTS, type TreeRow } from '../workflow/tree-rows.ts'
+import type { WorkflowCounts } from '../workflow/stored-workflows.ts'
+import { MAX_TREE_ROWS, RUN_ACTS, type RunValue, type TreeRow } from '../workflow/tree-rows.ts'
 import { WORK_ACTS, type WorkList, type WorkOutcome } from './work.ts'
 
 /**
@@ -82,7 +83,8 @@ export const ENTITY_ERASE = defineBuiltin({
 
 /**
  * Returns a run with its operations and descendants, as the rows of a tree. A row is `{ depth, type, name, status, at, ms }`,
- * and may have `until`, `attempt`, `error`, `workflow`, `key`, `isCancelling`, `shown` and `traceId`.
+ * and may have `id`, `occurrence`, `until`, `attempt`, `error`, `workflow`, `key`, `isCancelling`, `shown` and `traceId`.
+ * With `folds`, a child that is done has `isFolded` in place of its operations.
  *
  * @needs `call WORKFLOW#$read`, `see`; with errors also `logs`
  */
@@ -93,8 +95,34 @@ export const RUN_TREE = defineBuiltin({
     ['workflow', option.string(64)],
     ['key', option.string()],
     ['withErrors', isTrue],
+    ['folds?', isTrue],
   ],
   result: returns<TreeRow[]>(),
+})
+
+// `$read` has never shown arguments or the results of steps, so it is not enough. Nor is `call WORKFLOW#*`, which users get.
+/**
+ * Returns `{ id, label, text, isCut }` for each value of the rows of one run that have these ids. Secrets are hidden.
+ *
+ * @needs `call WORKFLOW#$read`, `call WORKFLOW#$values`, `see`, `logs`
+ */
+export const RUN_VALUES = defineBuiltin({
+  name: 'runValues',
+  needs: ([workflow]) => [rightOfKind(workflow, 'read'), rightOfKind(workflow, 'values'), 'see', 'logs'],
+  args: [
+    ['workflow', option.string(64)],
+    ['key', option.string()],
+    ['ids', option.list(option.string(), MAX_TREE_ROWS)],
+  ],
+  result: returns<RunValue[]>(),
+})
+
+/** Returns `{ workflow, counts, isPartial }` for each workflow that has open runs in this actor's store, and no replica. */
+export const RUN_UNSERVED = defineBuiltin({
+  name: 'runUnserved',
+  needs: 'see',
+  args: [],
+  result: returns<WorkflowCounts[]>(),
 })
 
 /**

@@ -77,6 +77,18 @@ export interface RunSummary {
   readonly note: string
 }
 
+/** Asks for the values of one row of a run's tree. */
+export interface ValueQuery {
+  readonly workflow: string
+  readonly key: string
+  readonly id: string
+}
+
+/** The failed and stuck runs of a workflow, or why they were not counted. */
+export type TroubleCounts =
+  | { readonly workflow: string; readonly failed: number; readonly stuck: number }
+  | { readonly workflow: string; readonly error: string }
+
 export interface SteerRequest {
   readonly act: 'cancel' | 'retry' | 'kill'
   readonly workflow: string

@@ -18,5 +18,12 @@ export const entityView: FeatureView = {
   dashboard: { reading: entityReading },
   routes: [...ENTITY_ROUTES, ...RUN_ROUTES],
   describe: describeEntities,
-  doctor: { mesh: checkStores },
+  doctor: {
+    async mesh(meshView, timeoutMs) {
+      const { checkUnserved } = await import('./check-unserved.ts')
+      return (await Promise.all([checkStores(meshView, timeoutMs), checkUnserved(meshView, timeoutMs)])).flat()
+    },
+    withoutMesh: async (mesh, timeoutMs) =>
+      await (await import('./check-unserved.ts')).checkStoredRuns(mesh, timeoutMs),
+  },
 }

@@ -12,6 +12,8 @@ import {
   RUN_QUEUE,
   RUN_REPAIR,
   RUN_TREE,
+  RUN_UNSERVED,
+  RUN_VALUES,
 } from '../admin/builtins.ts'
 
 /** Lets an operator who cannot open the store, as in the dashboard, see and repair timers, sends and runs, and erase. */
@@ -33,9 +35,17 @@ export const entityAdmin: Feature = {
       const { serveErase } = await import('./serve-work.ts')
       yield* serveErase(runtime, peer, kind, keys)
     }),
-    serve(RUN_TREE, async (runtime: ActorRuntime, _peer, workflow, key, withErrors) => {
+    serve(RUN_TREE, async (runtime: ActorRuntime, _peer, workflow, key, withErrors, folds) => {
       const { serveTree } = await import('./serve-runs.ts')
-      return await serveTree(runtime, workflow, key, withErrors)
+      return await serveTree(runtime, workflow, key, withErrors, folds)
+    }),
+    serve(RUN_VALUES, async (runtime: ActorRuntime, _peer, workflow, key, ids) => {
+      const { serveValues } = await import('./serve-runs.ts')
+      return await serveValues(runtime, workflow, key, ids)
+    }),
+    serve(RUN_UNSERVED, async (runtime: ActorRuntime) => {
+      const { serveUnserved } = await import('./serve-unserved.ts')
+      return await serveUnserved(runtime)
     }),
     serve(RUN_REPAIR, async (runtime: ActorRuntime, peer, act, workflow, key, as) => {
       const { repairRun } = await import('./serve-runs.ts')

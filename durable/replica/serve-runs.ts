@@ -8,6 +8,7 @@ import { requesterOf } from '../../nursery/runtime/requester.ts'
 import { type PauseAct, type QueueReport, whyNoPauses } from '../admin/builtins.ts'
 import { kinds } from '../kind/kind.ts'
 import type { Reply } from '../kind/protocol.ts'
+import { pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
 import { storeRefusal } from '../transaction/batches.ts'
 import { readArguments } from '../workflow/journal.ts'
@@ -15,10 +16,11 @@ import { refOf } from '../workflow/local-calls.ts'
 import { findBlockedSteps } from '../workflow/queue/blocked-steps.ts'
 import { readOldestWait } from '../workflow/queue/oldest-wait.ts'
 import { readTree } from '../workflow/read-tree.ts'
+import { readValues } from '../workflow/read-values.ts'
 import { isOpen } from '../workflow/run.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { type BlockedStep, selfWaits } from '../workflow/self-waits.ts'
-import type { RunAct, TreeRow } from '../workflow/tree-rows.ts'
+import type { RunAct, RunValue, TreeRow } from '../workflow/tree-rows.ts'
 import { recordAct, replicaOf } from './serve-work.ts'
 
 interface RepairRequest {
@@ -39,11 +41,21 @@ export async function serveTree(
   workflow: string,
   key: string,
   withErrors: boolean,
+  folds: boolean = false,
 ): Promise<TreeRow[]> {
   const isServed = (name: string): boolean =>
     name === workflow || runtime.discovery.directory.members(groupOfKind(name)).length > 0
-  const options = { calls: runsOf(runtime, workflow).calls, now: Math.floor(wallTime()), withErrors, isServed }
+  const options = { calls: runsOf(runtime, workflow).calls, now: Math.floor(wallTime()), withErrors, folds, isServed }
   return await untilCancelled(currentScope(), readTree(options, workflow, key))
+}
+
+export async function serveValues(
+  runtime: ActorRuntime,
+  workflow: string,
+  key: string,
+  ids: readonly string[],
+): Promise<RunValue[]> {
+  return await untilCancelled(currentScope(), readValues(runsOf(runtime, workflow).calls, pathOf(workflow, key), ids))
 }
 
 /** Returns null, or why nothing was done. */

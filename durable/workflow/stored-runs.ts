@@ -6,20 +6,26 @@ import { readQuery } from '../fields/read-query.ts'
 import { loadRows } from '../fields/stale-rows.ts'
 import { canQuery } from '../fields/upkeep.ts'
 import type { Origin, StartMode } from '../kind/run-requests.ts'
-import { hasEnded, type RunStatus } from '../kind/run-state.ts'
+import { hasEnded, type RunStatus, type STARTED_STATUSES } from '../kind/run-state.ts'
 import { duePages } from '../store/due-pages.ts'
-import { fromBytes, SEND_PREFIX, STORE_PAGE } from '../store/format.ts'
+import { fromBytes, SEND_PREFIX, splitPath, STORE_PAGE } from '../store/format.ts'
 import { loadEach } from '../store/load-each.ts'
+import { isFullPage } from '../store/match-rows.ts'
 import type { StoreQuery } from '../store/store-queries.ts'
-import type { Store, StoredRow, StoreResult } from '../store/store.ts'
+import type { Store, StoredRow, StoredTimer } from '../store/store.ts'
 import { tryUnpackCall } from '../store/stored-call.ts'
 import { decodeRun } from './local-calls.ts'
+import { queuedAt } from './queue/slot-request.ts'
+import type { FoundRun } from './run-finder.ts'
+import type { Run } from './run.ts'
 import { RUN_INDEXES } from './show-run.ts'
 
 /** Where no index helps, this many rows of a workflow are read, and as many of its due timers. @limit Internal */
 const MAX_SCANNED = 100_000
 /** The clock of a start's sender may be ahead by this much. */
 const CLOCK_MARGIN_MS = 3_600_000
+
+export type StartedStatus = (typeof STARTED_STATUSES)[number]
 
 export interface RunCounts<Status extends RunStatus> {
   readonly counts: Record<Status, number>
@@ -28,36 +34,34 @@ export interface RunCounts<Status extends RunStatus> {
 }
 
 /** A start that no replica has taken yet. */
-interface StoredStart {
-  readonly path: string
-  /** The name of its send. */
-  readonly name: string
+export interface StoredStart {
   readonly at: number
+  readonly args: readonly unknown[]
+  readonly replaces: boolean
 }
 
-/** @throws StoreFailed */
-export async function countStoredRuns<Status extends RunStatus>(
-  store: Store,
-  workflow: string,
-  statuses: readonly Status[],
-): Promise<RunCounts<Status>> {
-  const runs = new StoredRuns(store, workflow)
-  const counts = await runs.count(statuses)
-  return { counts, isPartial: runs.isPartial }
+interface Search {
+  readonly statuses: readonly RunStatus[]
+  readonly prefix?: string
+  /** By the time of the start. */
+  readonly order: 'asc' | 'desc'
+  readonly limit: number
 }
 
 /** One reading of a workflow's runs. Each method throws StoreFailed. */
-class StoredRuns {
-  isPartial = false
+export class StoredRuns {
+  /** Set once there was too much to read. */
+  isPartial: boolean = false
   readonly #store: Store
   readonly #workflow: string
+  #starts: Promise<Map<string, number>> | undefined
 
   constructor(store: Store, workflow: string) {
     this.#store = store
     this.#workflow = workflow
   }
 
-  async count<Status extends RunStatus>(statuses: readonly Status[]): Promise<Record<Status, number>> {
+  async count<Status extends RunStatus>(statuses: readonly Status[]): Promise<RunCounts<Status>> {
     const { version, stale } = await this.#readIndex()
     const read = new Map<RunStatus, number>()
     for await (const { state } of this.#unindexed(stale)) {
@@ -72,20 +76,46 @@ class StoredRuns {
       // A scan has also met the rows of the index.
       counts[status] = starts + (stale === undefined ? Math.max(indexed, others) : indexed + others)
     }
-    return counts
+    return { counts, isPartial: this.isPartial }
   }
 
-  /** By path. */
-  async starts(): Promise<Map<string, StoredStart>> {
-    const starts = new Map<string, StoredStart>()
+  /** Yields matching runs in no order, among them the first `limit`. A run may come twice. */
+  async *candidates(search: Search): AsyncGenerator<FoundRun> {
+    const { statuses, prefix = '' } = search
+    const { version, stale } = await this.#readIndex()
+    const indexed = version === undefined ? [] : statuses.map((status) => this.#indexed(version, status, search))
+    for (const rows of [...indexed, this.#unindexed(stale)]) {
+      for await (const { path, state } of rows) {
+        const found = { key: splitPath(path).key, run: decodeRun(state) }
+        if (statuses.includes(found.run.status) && found.key.startsWith(prefix)) yield found
+      }
+    }
+  }
+
+  /** Since when the oldest queued run has waited, or Infinity. */
+  async firstQueuedAt(): Promise<number> {
+    let first = (await this.starts()).values().reduce((a, b) => Math.min(a, b), Infinity)
+    for await (const { run } of this.candidates({ statuses: ['queued'], order: 'asc', limit: STORE_PAGE }))
+      first = Math.min(first, queuedAt(run))
+    return first
+  }
+
+  /** The times of the stored starts, by path. */
+  async starts(): Promise<ReadonlyMap<string, number>> {
+    this.#starts ??= this.#readStarts()
+    return await this.#starts
+  }
+
+  async #readStarts(): Promise<Map<string, number>> {
+    const starts = new Map<string, number>()
     let scanned = 0
     for await (const page of duePages(this.#store, [this.#workflow], Date.now() + CLOCK_MARGIN_MS)) {
       if (this.#isOverLimit(scanned)) break
       scanned += page.length
       const sends = page.flatMap(({ path, name }) => (name.startsWith(SEND_PREFIX) ? { path, timer: name } : []))
-      for await (const result of loadEach(this.#store, sends)) {
-        const start = startOf(result)
-        if (start !== undefined) starts.set(start.path, start)
+      for await (const { timer, state } of loadEach(this.#store, sends)) {
+        const start = timer && startOf(timer, decodeRun(state))
+        if (start !== undefined) starts.set(timer!.path, start.at)
       }
     }
     return starts
@@ -98,6 +128,18 @@ class StoredRuns {
     const { version } = declaration
     const { stale } = await this.#store.queryByFields!(this.#query(version, 'stuck'))
     return stale.length < STORE_PAGE ? { version, stale } : { version }
+  }
+
+  async *#indexed(version: number, status: RunStatus, search: Search): AsyncGenerator<StoredRow> {
+    let query = this.#query(version, status, search)
+    for (let left = search.limit; left > 0;) {
+      await currentScope().checkpoint()
+      const limit = Math.min(left, STORE_PAGE)
+      const { rows } = await this.#store.queryByFields!({ ...query, limit })
+      yield* rows
+      left = isFullPage(rows, limit) ? left - rows.length : 0
+      query = { ...query, after: rows.at(-1) }
+    }
   }
 
   /** Yields the stale rows, or all if it is not known which those are. */
@@ -118,18 +160,18 @@ class StoredRuns {
     return scanned >= MAX_SCANNED
   }
 
-  #query(version: number, status: RunStatus): StoreQuery {
-    const query = readQuery(this.#workflow, { where: { status }, orderBy: { startedAt: 'desc' } })
+  #query(version: number, status: RunStatus, { prefix = '', order = 'asc' }: Partial<Search> = {}): StoreQuery {
+    const query = readQuery(this.#workflow, { prefix, where: { status }, orderBy: { startedAt: order } })
     return { ...query, version, acceptsAnyVersion: true, index: RUN_INDEXES[0], limit: 0 }
   }
 }
 
-/** Returns undefined unless the loaded send will start a run that its row does not show yet. */
-function startOf({ state, timer }: StoreResult): StoredStart | undefined {
-  const call = timer && tryUnpackCall(fromBytes(timer.body))
-  if (timer === undefined || (call?.name !== '$begin' && call?.name !== '$beginWith')) return undefined
-  const [, { order }, mode] = call.args as [unknown[], Origin, StartMode?]
-  const run = decodeRun(state)
-  if (run.status !== 'new' && !(hasEnded(run) && mode?.replace === true)) return undefined
-  return { path: timer.path, name: timer.name, at: order === undefined ? timer.due : Math.floor(order[0] / 1_000) }
+/** Returns undefined unless a timer is the send that starts a run which its row does not show yet. */
+export function startOf({ name, body, due }: StoredTimer, run: Run): StoredStart | undefined {
+  const call = name.startsWith(SEND_PREFIX) ? tryUnpackCall(fromBytes(body)) : undefined
+  if (call?.name !== '$begin' && call?.name !== '$beginWith') return undefined
+  const [args, { order }, mode] = call.args as [unknown[], Origin, StartMode?]
+  const replaces = mode?.replace === true
+  if (run.status !== 'new' && !(hasEnded(run) && replaces)) return undefined
+  return { args, replaces, at: order === undefined ? due : Math.floor(order[0] / 1_000) }
 }

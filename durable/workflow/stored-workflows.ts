@@ -6,7 +6,7 @@ import type { Store } from '../store/store.ts'
 import { prefixRange } from '../store/text-order.ts'
 import { isRunRow } from './run.ts'
 import { RUN_INDEXES } from './show-run.ts'
-import { countStoredRuns, type RunCounts } from './stored-runs.ts'
+import { type RunCounts, type StartedStatus, StoredRuns } from './stored-runs.ts'
 
 const OPEN_STATUSES = ['queued', 'running', 'waiting', 'stuck'] as const
 
@@ -15,6 +15,10 @@ export interface OpenRuns extends RunCounts<(typeof OPEN_STATUSES)[number]> {
   readonly workflow: string
   /** The sum of `counts`. */
   readonly open: number
+}
+
+export interface WorkflowCounts extends RunCounts<StartedStatus> {
+  readonly workflow: string
 }
 
 /**
@@ -26,11 +30,28 @@ export interface OpenRuns extends RunCounts<(typeof OPEN_STATUSES)[number]> {
 export async function findOpenRuns(store: Store, isWanted: (workflow: string) => boolean): Promise<OpenRuns[]> {
   const found: OpenRuns[] = []
   for (const workflow of (await findStoredWorkflows(store)).filter(isWanted)) {
-    const counted = await countStoredRuns(store, workflow, OPEN_STATUSES)
-    const open = OPEN_STATUSES.reduce((sum, status) => sum + counted.counts[status], 0)
+    const counted = await new StoredRuns(store, workflow).count(OPEN_STATUSES)
+    const open = countOpen(counted.counts)
     if (open > 0) found.push({ workflow, open, ...counted })
   }
   return found
+}
+
+/** Counts all runs of those workflows that have an open one. @throws StoreFailed */
+export async function countIfOpen(store: Store, workflows: Iterable<string>): Promise<WorkflowCounts[]> {
+  const found: WorkflowCounts[] = []
+  for (const workflow of workflows) {
+    const runs = new StoredRuns(store, workflow)
+    const open = await runs.count(OPEN_STATUSES)
+    if (countOpen(open.counts) === 0) continue
+    const { counts, isPartial } = await runs.count(['done', 'failed', 'cancelled'])
+    found.push({ workflow, counts: { ...open.counts, ...counts }, isPartial })
+  }
+  return found
+}
+
+export function countOpen(counts: OpenRuns['counts']): number {
+  return OPEN_STATUSES.reduce((sum, status) => sum + counts[status], 0)
 }
 
 /** Returns the workflows that have a row, or were ever served, sorted. It reads at most one page of each kind. @throws StoreFailed */

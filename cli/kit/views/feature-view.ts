@@ -87,4 +87,6 @@ interface DoctorChecks {
   readonly root?: (root: MemberSnapshot, vitals: ActorVitals) => Finding[]
   /** Asks the mesh itself, while the other checks run. @param timeoutMs for each request */
   readonly mesh?: (meshView: MeshView, timeoutMs: number) => Promise<Finding[]>
+  /** Runs in place of `mesh` if the mesh cannot be inspected. */
+  readonly withoutMesh?: (mesh: string, timeoutMs: number) => Promise<Finding[]>
 }

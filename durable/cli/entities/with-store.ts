@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -27,6 +28,13 @@ export async function chooseStore(options: StoreChoice, create: boolean): Promis
     throw badOption(`the command cannot open the store ${showStore(url)}: give --store sqlite:PATH or postgres://…`)
   // A command that is installed globally finds `pg` in the current project.
   return { url, from: [pathToFileURL(join(process.cwd(), 'package.json')).href] }
+}
+
+/** Whether a store is named, or this machine has the mesh's file. */
+export function hasChosenStore(options: StoreChoice): boolean {
+  return (
+    givenStore(options.store) !== undefined || existsSync(defaultStore(chooseMesh(options)).slice('sqlite:'.length))
+  )
 }
 
 /** For a command that names no store, checks that the mesh has no other than this machine's file. Returns warnings. */

@@ -1,4 +1,4 @@
-import type { VNode } from 'preact'
+import type { RenderableProps, VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { clock, duration } from '../../../cli/kit/page/format.ts'
 import { postAct } from '../../../cli/kit/page/parts/acts.tsx'
@@ -8,27 +8,28 @@ import { useQuery } from '../../../cli/kit/page/request.ts'
 import { hrefWith } from '../../../cli/kit/page/route.ts'
 import { hello, isLive } from '../../../cli/kit/page/state.ts'
 import { hasEnded, type RunStatus } from '../../kind/run-state.ts'
-import type { TreeRow } from '../../workflow/tree-rows.ts'
+import { nameOfRow, runsOfRows, type TreeRow } from '../../workflow/tree-rows.ts'
 import type { SteerRequest } from '../messages.ts'
 import { Key } from './key.tsx'
+import { RunValues } from './run-values.tsx'
 
 const TICK_MS = 1_000
 
 type Target = Omit<SteerRequest, 'act'>
 
 const ACTS: Readonly<Record<SteerRequest['act'], { readonly label: string; readonly effect: string }>> = {
-  retry: { label: 'Retry', effect: 'is tried again now, from its failed step or where it is stuck.' },
+  retry: { label: 'Retry', effect: 'is tried again now, from where it has failed or is stuck.' },
   cancel: { label: 'Cancel', effect: 'is cancelled with its children, which then clean up.' },
   kill: { label: 'Kill', effect: 'ends at once with its children. No clean-up runs.' },
 }
 
-/** Changes each second. Runs make no events, so their queries are repeated by time. */
-export function useTicks(): string {
+/** Changes after each interval. Runs make no events, so their queries are repeated by time. */
+export function useTicks(intervalMs: number = TICK_MS): string {
   const [ticks, setTicks] = useState(0)
   useEffect(() => {
-    const timer = setInterval(() => setTicks((before) => before + 1), TICK_MS)
+    const timer = setInterval(() => setTicks((before) => before + 1), intervalMs)
     return () => clearInterval(timer)
-  }, [])
+  }, [intervalMs])
   return String(ticks)
 }
 
@@ -58,38 +59,107 @@ export function RunTree({ run }: { run: Target }): VNode {
       {error !== undefined && <p class="aside bad toned">No tree: {error}</p>}
       {top?.status === 'new' && <p class="aside">This run was never started, or has been deleted.</p>}
       <ul aria-label="Steps and children">
-        {top?.status !== 'new' && rows?.map((row) => <Row row={row} top={top!} />)}
+        {top !== undefined && top.status !== 'new' && <Rows rows={rows!} top={top} />}
       </ul>
     </section>
   )
 }
 
-function Row({ row, top }: { row: TreeRow; top: TreeRow }): VNode {
-  const { depth, type, name, status, at, ms = 0, until, attempt, error, workflow, key, isCancelling } = row
+interface RowsProps {
+  readonly rows: readonly TreeRow[]
+  /** The run whose time the bars divide. */
+  readonly top: TreeRow
+  /** The folded row whose tree these rows are. It is drawn already. */
+  readonly parent?: TreeRow
+}
+
+/** A row keeps its key while others come and go, so that what is open stays open. */
+function Rows({ rows, top, parent }: RowsProps): VNode {
+  const runs = runsOfRows(rows)
+  const drawn = rows.map((row, at) => {
+    const run = { workflow: runs[at]!.workflow!, key: runs[at]!.key! }
+    const key = JSON.stringify([run, row.id ?? at])
+    return <Row key={key} row={{ ...row, depth: row.depth + (parent?.depth ?? 0) }} run={run} top={top} />
+  })
+  return <>{parent === undefined ? drawn : drawn.slice(1)}</>
+}
+
+interface RowProps {
+  readonly row: TreeRow
+  /** The run to which the row belongs. */
+  readonly run: Target
+  readonly top: TreeRow
+}
+
+function Row({ row, run, top }: RowProps): VNode {
+  const [showsValues, setShowsValues] = useState(false)
+  const [isUnfolded, setUnfolded] = useState(false)
+  const { depth, id, status, isFolded, shown, error } = row
+  return (
+    <>
+      <li style={{ '--depth': depth }}>
+        <Heading row={row} top={top}>
+          {isFolded && <Toggle label="steps" isOpen={isUnfolded} onChange={setUnfolded} />}
+          {id !== undefined && <Toggle label="values" isOpen={showsValues} onChange={setShowsValues} />}
+        </Heading>
+        {shown !== undefined && <p class="muted">shows {shown}</p>}
+        {error !== undefined && <p class={status === 'cancelled' ? 'muted' : 'bad toned'}>{error}</p>}
+        {id !== undefined && showsValues && <RunValues query={{ ...run, id }} revision={`${status} ${row.at}`} />}
+      </li>
+      {isFolded && isUnfolded && <Unfolded row={row} run={run} top={top} />}
+    </>
+  )
+}
+
+function Unfolded({ row, run, top }: RowProps): VNode {
+  const { value: rows, error } = useQuery<TreeRow[]>('/runs/tree', run)
+  if (rows !== undefined) return <Rows rows={rows} top={top} parent={row} />
+  return (
+    <li style={{ '--depth': row.depth + 1 }}>
+      {error === undefined ? <p class="muted">Reading…</p> : <p class="bad toned">No steps: {error}</p>}
+    </li>
+  )
+}
+
+function Toggle({
+  label,
+  isOpen,
+  onChange,
+}: {
+  label: string
+  isOpen: boolean
+  onChange: (isOpen: boolean) => void
+}): VNode {
+  return (
+    <button class="toggle" aria-expanded={isOpen} onClick={() => onChange(!isOpen)}>
+      {label}
+    </button>
+  )
+}
+
+function Heading({ row, top, children }: RenderableProps<Omit<RowProps, 'run'>>): VNode {
+  const { depth, type, status, at, ms = 0, until, attempt, workflow, key, isCancelling } = row
   const percent = (part: number): string => `${Math.min(100, Math.max(0, (100 * part) / Math.max(1, top.ms ?? 1)))}%`
   const facts = [isCancelling && 'cancelling', attempt && `attempt ${attempt}`, until && `until ${clock(until)}`]
-  const label = <bdi class="clip">{name}</bdi>
+  const label = <bdi class="clip">{nameOfRow(row)}</bdi>
   return (
-    <li style={{ '--depth': depth }}>
-      <div>
-        <span class="label">
-          <small>{type === 'run' ? workflow : type === 'omitted' ? '…' : type}</small>
-          {type === 'run' && depth > 0 ? <a href={hrefWith({ run: `${workflow}/${key}` })}>{label}</a> : label}
-          {status !== undefined && <Status status={status} />}
-          <small>{facts.filter(Boolean).join(', ')}</small>
-        </span>
-        {at !== undefined && (
-          <>
-            <span class="span" title={`began ${clock(at)}`}>
-              <i class={status} style={{ left: percent(at - top.at!), width: percent(ms) }} />
-            </span>
-            <small class="time">{duration(ms)}</small>
-          </>
-        )}
-      </div>
-      {row.shown !== undefined && <p class="muted">shows {row.shown}</p>}
-      {error !== undefined && <p class={status === 'cancelled' ? 'muted' : 'bad toned'}>{error}</p>}
-    </li>
+    <div>
+      <span class="label">
+        <small>{type === 'run' ? workflow : type === 'omitted' ? '…' : type}</small>
+        {type === 'run' && depth > 0 ? <a href={hrefWith({ run: `${workflow}/${key}` })}>{label}</a> : label}
+        {status !== undefined && <Status status={status} />}
+        {facts.some(Boolean) && <small>{facts.filter(Boolean).join(', ')}</small>}
+        {children}
+      </span>
+      {at !== undefined && (
+        <>
+          <span class="span" title={`began ${clock(at)}`}>
+            <i class={status} style={{ left: percent(at - top.at!), width: percent(ms) }} />
+          </span>
+          <small class="time">{duration(ms)}</small>
+        </>
+      )}
+    </div>
   )
 }
 

@@ -12,6 +12,7 @@ import { type EntityReading, RUN_PAGE, type RunSummary } from '../messages.ts'
 import { Key } from './key.tsx'
 import { Queues } from './queues.tsx'
 import { RunTree, Status, useTicks } from './run-tree.tsx'
+import { RunTroubles } from './run-troubles.tsx'
 
 const ROWS_A_PAGE = 20
 
@@ -32,6 +33,7 @@ export const runPage: FeaturePage = {
     Page: Runs,
     isUsed: () => workflows.value.size > 0,
   },
+  MapNotes: () => (workflows.value.size === 0 ? null : <RunTroubles workflows={[...workflows.value.keys()]} />),
 }
 
 function Runs(): VNode {

@@ -4,7 +4,7 @@ import type { MeshView } from '../../../cli/kit/mesh/mesh-view.ts'
 import { visible } from '../../../cli/kit/output/text.ts'
 import type { Portal } from '../../../index.ts'
 import { operatorName } from '../../../node/actor/operator-name.ts'
-import { describeError } from '../../../node/errors/errors.ts'
+import { describeError, showActor } from '../../../node/errors/errors.ts'
 import * as shape from '../../../node/input/shapes.ts'
 import { ask, askStream } from '../../../rpc/functions/define-builtin.ts'
 import {
@@ -14,11 +14,19 @@ import {
   RUN_QUEUE,
   RUN_REPAIR,
   RUN_TREE,
+  RUN_VALUES,
   whyNoPauses,
 } from '../../admin/builtins.ts'
 import { isAnswer, LIST } from '../../kind/protocol.ts'
 import { FOLLOW, type RunStatus, STARTED_STATUSES } from '../../kind/run-state.ts'
-import { MAX_TREE_ROWS, ROW_TYPES, type RunAct, type TreeRow } from '../../workflow/tree-rows.ts'
+import {
+  MAX_TREE_ROWS,
+  ROW_TYPES,
+  type RunAct,
+  type RunValue,
+  type TreeRow,
+  VALUE_LABELS,
+} from '../../workflow/tree-rows.ts'
 import { askReplica, isTooOld, missingRight } from '../ask-replica.ts'
 import type { RunQuery, RunSummary } from '../messages.ts'
 import { entityReplicas } from '../store-faults.ts'
@@ -34,6 +42,8 @@ const TREE: shape.Shape<TreeRow[]> = shape.list(
     depth: shape.integer(0, MAX_TREE_ROWS),
     type: shape.oneOf(...ROW_TYPES),
     name: shape.string,
+    id: text,
+    occurrence: number,
     status: shape.lenient(STATUS),
     at: number,
     ms: number,
@@ -43,11 +53,16 @@ const TREE: shape.Shape<TreeRow[]> = shape.list(
     workflow: text,
     key: text,
     isCancelling: shape.lenient(shape.boolean),
+    isFolded: shape.lenient(shape.boolean),
     shown: text,
     traceId: text,
   }),
   MAX_TREE_ROWS,
   1,
+)
+const VALUES: shape.Shape<RunValue[]> = shape.list(
+  shape.object({ id: shape.string, label: shape.oneOf(...VALUE_LABELS), text: shape.string, isCut: shape.boolean }),
+  MAX_TREE_ROWS + 1,
 )
 const QUEUE = shape.object({
   oldestQueuedMs: shape.nullable(shape.count),
@@ -93,12 +108,12 @@ export async function requireWorkflow(meshView: MeshView, workflow: string): Pro
   throw noSuchWorkflow(workflow, await servedWorkflows(meshView))
 }
 
-export function noSuchWorkflow(workflow: string, served: readonly string[]): Error {
+export function noSuchWorkflow(workflow: string, served: readonly string[], more?: string): Error {
   const cure = served.length === 0 ? 'start one that has it in its modules' : `use ${served.map(visible).join(', ')}`
   return new CommandError(
     'NO_SUCH_WORKFLOW',
     EXIT.noActor,
-    `no actor serves the workflow '${visible(workflow)}': ${cure}`,
+    `no actor serves the workflow '${visible(workflow)}': ${cure}${more === undefined ? '' : `; ${more}`}`,
   )
 }
 
@@ -139,14 +154,39 @@ export function newestFirst(runs: readonly RunSummary[]): RunSummary[] {
   return runs.toSorted((a, b) => b.startedAt - a.startedAt)
 }
 
-export async function readRunTree(meshView: MeshView, workflow: string, key: string): Promise<TreeRow[]> {
+export async function readRunTree(
+  meshView: MeshView,
+  workflow: string,
+  key: string,
+  folds: boolean,
+): Promise<TreeRow[]> {
   return await askReplica(meshView, workflow, async (portal) => {
-    const rows = await ask(portal, RUN_TREE, workflow, key, true).catch(async (error: unknown) => {
+    const rows = await ask(portal, RUN_TREE, workflow, key, true, folds).catch(async (error: unknown) => {
       if (missingRight(error) !== 'logs') throw error
-      return await ask(portal, RUN_TREE, workflow, key, false)
+      return await ask(portal, RUN_TREE, workflow, key, false, folds)
     })
     return read(TREE, rows, portal)
   })
+}
+
+/** Returns the values of one run's rows. @throws CommandError `NOT_EXPOSED` if the replicas are too old */
+export async function readRunValues(
+  meshView: MeshView,
+  workflow: string,
+  key: string,
+  ids: readonly string[],
+): Promise<RunValue[]> {
+  let asked: Portal | undefined
+  try {
+    return await askReplica(meshView, workflow, async (portal) => {
+      asked = portal
+      return read(VALUES, await ask(portal, RUN_VALUES, workflow, key, ids), portal)
+    })
+  } catch (error) {
+    if (!isTooOld(error)) throw error
+    const why = `${showActor(asked!)}, or the gateway to it, runs a release before 0.6.0, which shows no values: upgrade it`
+    throw new CommandError('NOT_EXPOSED', EXIT.failed, why)
+  }
 }
 
 /** Returns null, or why nothing was done. @param args the name and value of a signal */
@@ -209,7 +249,7 @@ export async function isUnstarted(meshView: MeshView, workflow: string, key: str
   }
 }
 
-function summaryOf(workflow: string, { key, state }: shape.Infer<typeof FOUND>): RunSummary {
+export function summaryOf(workflow: string, { key, state }: shape.Infer<typeof FOUND>): RunSummary {
   const { status, startedAt, endedAt } = state
   return {
     workflow,

@@ -11,6 +11,11 @@ import {
 } from '../../../cli/kit/subcommands/declaration.ts'
 import { STARTED_STATUSES } from '../../kind/run-state.ts'
 
+const STORE = [
+  '--store <url>',
+  "read for a workflow that no actor serves; default GREENROOM_STORE, else the mesh's file",
+] as const
+
 /** The subcommands that show and steer the runs of workflows. */
 export const runCommands = commandGroup('Manage runs and stored entities:', declare, {
   list: async () => (await import('./list.ts')).listRuns,
@@ -52,12 +57,17 @@ function declare(declaration: Declaration) {
       .argument('[workflow]', 'the name given to workflow(); default all')
       .addOption(new Option('-s, --status <status>', 'only runs with this status').choices(STARTED_STATUSES))
       .option('--prefix <text>', 'only keys that begin with this')
-      .option('-n, --limit <number>', 'maximum number of rows', readCount, 100),
+      .option('-n, --limit <number>', 'maximum number of rows', readCount, 100)
+      .option(...STORE),
     show: ofRun(
       'show',
       'prints a run as a tree, with its steps, children, times and errors',
       'greenroom runs show order 17',
-    ),
+      'greenroom runs show order 17 --values',
+    )
+      .option('--values', 'also prints arguments, results and signals, without secrets')
+      .option('--all', 'also prints the steps of children that are done, as --json does')
+      .option(...STORE),
     signal: ofRun('signal', 'sends a signal to a run', `greenroom runs signal order 17 approval '{"by":"ada"}'`)
       .argument('<name>', 'the name given to flow.receive')
       .argument('[value]', 'JSON; - reads standard input'),

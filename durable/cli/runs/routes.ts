@@ -6,13 +6,26 @@ import { visible } from '../../../cli/kit/output/text.ts'
 import { HttpError } from '../../../cli/kit/routes/guard.ts'
 import { readBody } from '../../../cli/kit/routes/read-request.ts'
 import type { DashboardRoute } from '../../../cli/kit/views/feature-view.ts'
+import { mapConcurrently } from '../../../node/async/map-concurrently.ts'
 import * as option from '../../../node/input/option-types.ts'
+import { currentScope } from '../../../node/scopes/cancel-scope.ts'
 import { STARTED_STATUSES } from '../../kind/run-state.ts'
-import type { TreeRow } from '../../workflow/tree-rows.ts'
-import { RUN_PAGE, type RunQuery, type RunSummary, STEERED, type SteerRequest } from '../messages.ts'
+import type { RunValue, TreeRow } from '../../workflow/tree-rows.ts'
+import { whyUnanswered } from '../ask-replica.ts'
+import {
+  RUN_PAGE,
+  type RunQuery,
+  type RunSummary,
+  STEERED,
+  type SteerRequest,
+  type TroubleCounts,
+  type ValueQuery,
+} from '../messages.ts'
 import { refuse, visibleLines } from '../routes.ts'
 import { showKey } from '../show-stored.ts'
-import { findRuns, readRunTree, steerRun } from './ask-runs.ts'
+import { countRuns, findRuns, readRunTree, readRunValues, steerRun } from './ask-runs.ts'
+
+const COUNTED_AT_ONCE = 4
 
 const text = option.string()
 const RUN = { workflow: text, key: text }
@@ -20,6 +33,8 @@ const RUN = { workflow: text, key: text }
 export const RUN_ROUTES: readonly DashboardRoute[] = [
   { path: '/runs/list', isAct: false, answer: list },
   { path: '/runs/tree', isAct: false, answer: tree },
+  { path: '/runs/values', isAct: false, answer: values },
+  { path: '/runs/troubles', isAct: false, answer: troubles },
   { path: '/runs/steer', isAct: true, answer: steer },
 ]
 
@@ -35,7 +50,7 @@ async function list(meshView: MeshView, request: IncomingMessage): Promise<RunSu
 
 async function tree(meshView: MeshView, request: IncomingMessage): Promise<TreeRow[]> {
   const { workflow, key } = await readBody<Omit<SteerRequest, 'act'>>(request, RUN, 'workflow', 'key')
-  const rows = await readRunTree(meshView, workflow, readKey(key, 'the key')).catch(refuse)
+  const rows = await readRunTree(meshView, workflow, readKey(key, 'the key'), true).catch(refuse)
   return rows.map((row) => ({
     ...row,
     name: visible(row.name),
@@ -45,6 +60,29 @@ async function tree(meshView: MeshView, request: IncomingMessage): Promise<TreeR
     shown: row.shown && visible(row.shown),
     traceId: row.traceId && visible(row.traceId),
   }))
+}
+
+async function values(meshView: MeshView, request: IncomingMessage): Promise<RunValue[]> {
+  const { workflow, key, id } = await readBody<ValueQuery>(request, { ...RUN, id: text }, 'workflow', 'key', 'id')
+  const found = await readRunValues(meshView, workflow, readKey(key, 'the key'), [id]).catch(refuse)
+  return found.map((value) => ({ ...value, text: visibleLines(value.text) }))
+}
+
+async function troubles(meshView: MeshView, request: IncomingMessage): Promise<TroubleCounts[]> {
+  const { workflows } = await readBody<{ workflows: readonly string[] }>(
+    request,
+    { workflows: option.list(text) },
+    'workflows',
+  )
+  return await mapConcurrently(workflows, COUNTED_AT_ONCE, async (workflow) => {
+    try {
+      const failed = await countRuns(meshView, workflow, 'failed')
+      return { workflow, failed, stuck: await countRuns(meshView, workflow, 'stuck') }
+    } catch (error) {
+      currentScope().throwIfCancelled()
+      return { workflow, error: whyUnanswered(error) }
+    }
+  })
 }
 
 async function steer(meshView: MeshView, request: IncomingMessage): Promise<{ message: string }> {

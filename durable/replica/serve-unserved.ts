@@ -1,0 +1,19 @@
+// A replica of entities alone serves this too, so it is apart from the code that runs workflows.
+import { groupOfKind } from '../../discovery/records/overflow.ts'
+import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import { kinds } from '../kind/kind.ts'
+import { countIfOpen, findStoredWorkflows, type WorkflowCounts } from '../workflow/stored-workflows.ts'
+import { replicaState } from './replica-state.ts'
+
+/** Counts the runs of each workflow that has open ones in this actor's store, and no replica. @throws StoreFailed */
+export async function serveUnserved(runtime: ActorRuntime): Promise<WorkflowCounts[]> {
+  const store = replicaState.of(runtime)?.store
+  if (store === undefined) return []
+  const stored = await untilCancelled(currentScope(), findStoredWorkflows(store))
+  // A child's workflow that was never served has no row, but its parent's code has declared it.
+  const declared = [...kinds.values()].flatMap(({ name, workflow }) => (workflow === undefined ? [] : name))
+  const isUnserved = (name: string): boolean => runtime.discovery.directory.members(groupOfKind(name)).length === 0
+  const unserved = new Set([...stored, ...declared].filter(isUnserved))
+  return await untilCancelled(currentScope(), countIfOpen(store, unserved))
+}
