@@ -5,6 +5,7 @@ import { currentUser } from '../../rpc/callee/current-user.ts'
 import { noteServedKey } from '../../rpc/callee/task.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { type AnyFunction, expose, type ExposedModule } from '../../rpc/functions/exposed.ts'
+import { installCopy, keepsServedCopy, noteCopy } from '../../rpc/functions/module-copies.ts'
 import { COUNT_OPTIONS, LIST_OPTIONS, readAddress, readEraseOptions, REQUEST_OPTIONS } from '../kind/address.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
 import { LIST, PRESENCE, type QueryRequest, READ, WATCH } from '../kind/protocol.ts'
@@ -29,14 +30,23 @@ export function checkKindName(meta: Kind['meta'], name: string, what: 'kind' | '
 
 /** Declares a kind in this process. @param more further functions for its replicas to serve */
 export function exposeKind(kind: Kind, more: Readonly<Record<string, AnyFunction>> = {}): ExposedKind {
-  const module = expose(kind.meta, { ...servedFunctions(kind), ...more }, kind.name)
-  kinds.set(kind.name, kind)
+  const exposed = expose(kind.meta, { ...servedFunctions(kind), ...more }, kind.name)
+  const module = { ...exposed }
+  installKind(kind)
+  noteCopy(module, () => {
+    installCopy(exposed)
+    installKind(kind)
+  })
   return {
-    module: { ...module },
+    module,
     list: (query = {}) => list(kind, readOptions('list', query, LIST_OPTIONS)),
     count: async (filter = {}) => await count(kind, filter),
     erase: async (selection) => await erase(kind, selection),
   }
+}
+
+function installKind(kind: Kind): void {
+  if (!kinds.has(kind.name) || !keepsServedCopy(kind.name)) kinds.set(kind.name, kind)
 }
 
 async function* list(kind: Kind, request: QueryRequest): AsyncGenerator<unknown, void> {

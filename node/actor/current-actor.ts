@@ -89,7 +89,7 @@ export function becomeActor(actor: Actor, scope: CancelScope): () => void {
   if (current !== undefined)
     throw new GreenroomError(
       'ALREADY_RUNNING',
-      `this process already is the actor '${current.name}': wait for that run() to end, or leave() the mesh first. In a module that actors import, guard run() with 'if (import.meta.main)'`,
+      `this process already is the actor '${current.name}': wait for that run() to end, or leave() the mesh first. In a module that actors import, guard run() with 'if (import.meta.main)'. In one that a development server reloads, write 'await (globalThis.joining ??= joinMesh(…))'`,
     )
   return actors.set(actor, scope)
 }

@@ -1,5 +1,6 @@
 import { inspect, types } from 'node:util'
 import { InvalidArgument, NotExposed } from '../../node/errors/errors.ts'
+import { keepsServedCopy, logReplacement, noteCopy } from './module-copies.ts'
 import { readSchemas, withSchemas } from './module-schemas.ts'
 import type { SchemasOf } from './standard-schema.ts'
 import { packagePath } from './package-path.ts'
@@ -86,6 +87,9 @@ const byNamespace = new Map<string, { module: ExposedModule; functions: Map<stri
  * If you pass the same iterator to two calls, or as two arguments, each item goes to only one of them. If the iterator
  * throws, every call receives the error. The iterator is closed when the last call ends.
  *
+ * If a module is loaded again, as by a development server, its new copy replaces the served one, and that is logged. With
+ * `NODE_ENV=production`, the copy in `modules` stays. The same holds for entities and workflows.
+ *
  * @param meta the module's own `import.meta`
  * @param functions the functions by name
  * @param namespace default: the package name plus the module's path in the package, without extension
@@ -122,8 +126,9 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
       `${url} and ${known.module.url} both expose '${namespace}': give one of them a namespace of its own`,
     )
   const schemas = readSchemas(functions, options)
-  const module = known?.module ?? { namespace, url }
+  const module = { namespace, url: known?.module.url ?? url }
   const exposed = known?.functions ?? new Map<string, KnownFunction>()
+  const entries = new Map<string, KnownFunction>()
   for (const [name, call] of Object.entries(functions)) {
     if (typeof call !== 'function') throw new InvalidArgument(`'${name}' exposed by ${url} is not a function`)
     if (name === '' || name.includes('#'))
@@ -132,7 +137,7 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
     if (id.length > MAX_FUNCTION_ID)
       throw new InvalidArgument(`'${id.slice(0, 64)}…' has more than ${MAX_FUNCTION_ID} characters`)
     const former = exposed.get(name)
-    // A new copy of the module, from a test or a reload, replaces the old one.
+    // Only another copy of the module may use a name again.
     if (former !== undefined && former.meta === meta && former.declared !== call)
       throw new InvalidArgument(
         `${id} is exposed as both ${nameOf(former.declared)} and ${nameOf(call)}: give one of them another name`,
@@ -141,12 +146,27 @@ export function expose<Functions extends Readonly<Record<string, AnyFunction>>>(
     const returnsValues = kind === 'value' && types.isAsyncFunction(call)
     const checked = withSchemas(id, kind, call, schemas.get(call))
     const entry: KnownFunction = { id, kind, namespace, module, call: checked, declared: call, returnsValues, meta }
-    exposed.set(name, entry)
-    byFunction.set(call, entry)
-    byId.set(id, entry)
+    entries.set(name, entry)
   }
   byNamespace.set(namespace, { module, functions: exposed })
+  for (const entry of entries.values()) byFunction.set(entry.declared, entry)
+  noteCopy(module, () => install(module, entries))
+  install(module, entries)
   return module
+}
+
+/** Makes calls run the functions of one copy of a module, except those that a served copy keeps. */
+function install({ namespace, url }: ExposedModule, entries: ReadonlyMap<string, KnownFunction>): void {
+  const { functions } = byNamespace.get(namespace)!
+  let hasReplaced = false
+  for (const [name, entry] of entries) {
+    const former = functions.get(name)
+    if (former !== undefined && keepsServedCopy(namespace)) continue
+    if (former !== undefined && former.declared !== entry.declared) hasReplaced = true
+    functions.set(name, entry)
+    byId.set(entry.id, entry)
+  }
+  if (hasReplaced) logReplacement(namespace, url)
 }
 
 /**

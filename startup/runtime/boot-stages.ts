@@ -16,6 +16,7 @@ import { type Network, startNetwork } from '../../node/network/network.ts'
 import { type CancelScope, setProcessScope, shareProcess } from '../../node/scopes/cancel-scope.ts'
 import type { Target } from '../../rpc/caller/target.ts'
 import { type Rpc, startRpc } from '../../rpc/rpc.ts'
+import { serveCopies } from '../../rpc/functions/module-copies.ts'
 import { Stats } from '../../rpc/stats/stats.ts'
 import { Observation } from '../../nursery/events/observation.ts'
 import { type ActorRuntime, setCurrentRuntime } from '../../nursery/runtime/actor-runtime.ts'
@@ -133,6 +134,7 @@ export async function serveCalls(boot: Boot, local: LocalActor): Promise<Calls> 
   const { network, self, stats, events, observation } = local
   const { treeKey, stacks } = options
   const namespaces = options.modules.flatMap(({ namespace }) => namespace ?? [])
+  teardown.add(serveCopies(options.modules))
   const cancels = new CancelRequests({ options, scope, self, events, observation })
   const rpc: Rpc = await startRpc({
     guard: await hooks.find((hook) => hook.openGuard !== undefined)?.openGuard?.(),
@@ -161,9 +163,14 @@ export function dialParent({ options: { early, parent, owner } }: Boot, network:
 }
 
 /** Imports a child's modules. Returns the namespaces that the actor serves. */
-export async function loadModules({ options }: Boot, { self }: LocalActor, calls: Calls): Promise<readonly string[]> {
+export async function loadModules(
+  { options, teardown }: Boot,
+  { self }: LocalActor,
+  calls: Calls,
+): Promise<readonly string[]> {
   if (options.load === undefined) return calls.namespaces
   const namespaces = await options.load(self)
+  teardown.add(serveCopies(namespaces.map((namespace) => ({ namespace }))))
   for (const namespace of namespaces) calls.rpc.allow(namespace)
   // A module may have registered a tracing SDK.
   await findTracing()

@@ -10,6 +10,8 @@ export function areaLog(): Console {
   return console
 }
 
+export function logProgress(): void {}
+
 export function describeSource(): object {
   return {}
 }

@@ -47,7 +47,7 @@ test('modules must be results of expose()', () => {
 test('a module may call expose() several times, also when reimported with a query', () => {
   const first = expose(url('twice'), { a: () => 1 }, 'twice')
   const second = expose({ url: `${url('twice').url}?again` }, { b: () => 2 }, 'twice')
-  expect(second).toBe(first)
+  expect(second).toEqual(first)
   expect([...(exposedNamespace('twice')?.keys() ?? [])]).toEqual(['a', 'b'])
 })
 

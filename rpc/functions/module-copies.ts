@@ -1,0 +1,55 @@
+// Decides which copy of a module is served. A development server loads a new copy after each edit, which should take over.
+// Next.js also loads a copy for its routes in production, which must not: nobody has set up that copy's variables.
+import { logProgress } from '../../node/actor/log.ts'
+
+/** Makes this process serve the declarations of one copy. */
+type Install = () => void
+
+/** For each result of `expose`, `entity` and `workflow`. */
+const installsByModule = new WeakMap<object, Install>()
+/** By namespace, the number of this process's actors that serve it. */
+const servingActors = new Map<string, number>()
+
+/** Whether a later copy of a module must leave its served declarations as they are. */
+export function keepsServedCopy(namespace: string): boolean {
+  return servingActors.has(namespace) && isProduction()
+}
+
+/** Lets {@link serveCopies} return to this copy. */
+export function noteCopy(module: object, install: Install): void {
+  installsByModule.set(module, install)
+}
+
+export function installCopy(module: object): void {
+  installsByModule.get(module)?.()
+}
+
+/** Logs that a new copy has taken over from one that an actor serves. Tests do that on purpose. */
+export function logReplacement(namespace: string, url: string): void {
+  if (!servingActors.has(namespace) || process.env['NODE_ENV'] === 'test') return
+  logProgress(
+    'rpc',
+    `a new copy of ${url} has replaced the served '${namespace}', and has variables of its own. With NODE_ENV=production, the copy in 'modules' stays`,
+  )
+}
+
+/** Notes that an actor serves these copies, until the returned function is called. */
+export function serveCopies(modules: readonly { readonly namespace?: string | undefined }[]): () => void {
+  // A route's copy may have loaded between the server's import and its start.
+  if (isProduction()) for (const module of modules) installCopy(module)
+  const namespaces = modules.flatMap(({ namespace }) => namespace ?? [])
+  countActors(namespaces, 1)
+  return () => countActors(namespaces, -1)
+}
+
+function countActors(namespaces: readonly string[], change: 1 | -1): void {
+  for (const namespace of namespaces) {
+    const actors = (servingActors.get(namespace) ?? 0) + change
+    if (actors === 0) servingActors.delete(namespace)
+    else servingActors.set(namespace, actors)
+  }
+}
+
+function isProduction(): boolean {
+  return process.env['NODE_ENV'] === 'production'
+}
