@@ -69,6 +69,7 @@ export { share, type SharedStream } from './patterns/operators/share.ts'
 // # Pools
 // See docs/guides/pools.md.
 export { openPool } from './patterns/pool/open-pool.ts'
+export { startPool } from './patterns/pool/start-pool.ts'
 export type {
   Pool,
   PoolMapOptions,

@@ -28,5 +28,5 @@ export async function openPool<T, Args extends unknown[] = AnyArguments>(
 ): Promise<T> {
   checkBody('openPool', body)
   const { runPool } = await import('./run-pool.ts')
-  return await runPool(options, body)
+  return await runPool('openPool', options, body)
 }

@@ -18,6 +18,7 @@ const POOL_WAIT_MS = 30_000
 
 /** Checked pool options with their defaults. */
 export interface PoolSettings {
+  readonly opener: PoolOpener
   readonly name: string
   /** `undefined` in `min` or `max` stands for the number of cores, which changes as hosting roots come and go. */
   readonly min: number | undefined
@@ -46,8 +47,11 @@ const POOL_OPTIONS: OptionTypes<Partial<PoolOptions>> = {
   ...WORKER_OPTIONS,
 }
 
+/** The public function that makes a pool. Its errors name it. */
+export type PoolOpener = 'openPool' | 'startPool'
+
 /** @throws InvalidArgument naming the invalid option */
-export function poolSettings(given: Partial<PoolOptions>, runtime: ActorRuntime): PoolSettings {
+export function poolSettings(opener: PoolOpener, given: Partial<PoolOptions>, runtime: ActorRuntime): PoolSettings {
   const own = runtime.options
   const {
     name = 'pool',
@@ -55,9 +59,9 @@ export function poolSettings(given: Partial<PoolOptions>, runtime: ActorRuntime)
     concurrency = 1,
     waitMs = POOL_WAIT_MS,
     ...actor
-  } = readOptions('openPool', given, POOL_OPTIONS)
+  } = readOptions(opener, given, POOL_OPTIONS)
   if (actor.modules === undefined || actor.modules.length === 0)
-    throw new InvalidArgument('openPool needs the modules that its workers serve, such as { modules: [images] }')
+    throw new InvalidArgument(`${opener} needs the modules that its workers serve, such as { modules: [images] }`)
   const {
     min,
     max,
@@ -69,5 +73,5 @@ export function poolSettings(given: Partial<PoolOptions>, runtime: ActorRuntime)
   // Throws now, and not when the first worker starts.
   childSettings(runtime, actor)
   const on = spec.on && hostsFor(runtime, spec.on, spec.modules)
-  return { name, min, max, idleMs, concurrency, waitMs, graceMs: spec.graceMs, on, actor }
+  return { opener, name, min, max, idleMs, concurrency, waitMs, graceMs: spec.graceMs, on, actor }
 }

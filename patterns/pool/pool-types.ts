@@ -14,7 +14,7 @@ export interface PoolSize {
   readonly idleMs?: number
 }
 
-/** Options for `openPool`. Those of `startActor` apply to each worker. */
+/** Options for `openPool` and `startPool`. Those of `startActor` apply to each worker. */
 export interface PoolOptions<Args extends unknown[] = AnyArguments> extends Omit<
   ActorOptions<Args>,
   'restart' | 'spread'

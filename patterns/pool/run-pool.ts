@@ -1,5 +1,6 @@
+import { areaLog } from '../../node/actor/log.ts'
 import { readOptions } from '../../node/input/read-options.ts'
-import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { CancelScope, currentScope, outsideScopes, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { markAsPool, openNursery } from '../../nursery/nursery.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { loadPlacement } from '../../nursery/spawn/spawn.ts'
@@ -7,15 +8,19 @@ import { CALL_OPTIONS, type Layered, layerOptions, NO_OPTIONS } from '../../rpc/
 import { DeferredStream } from '../../rpc/caller/deferred-stream.ts'
 import { type AnyFunction, exposedFunction } from '../../rpc/functions/exposed.ts'
 import { poolMap } from './pool-map.ts'
-import { poolSettings } from './pool-settings.ts'
+import { type PoolOpener, poolSettings } from './pool-settings.ts'
 import { PoolTask } from './pool-task.ts'
 import type { Pool, PoolOptions, PoolResult, PoolTaskOptions } from './pool-types.ts'
 import { Scheduler } from './scheduler.ts'
 
 /** Implements `openPool`. */
-export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T | Promise<T>): Promise<T> {
+export async function runPool<T>(
+  opener: PoolOpener,
+  options: PoolOptions,
+  body: (pool: Pool) => T | Promise<T>,
+): Promise<T> {
   const runtime = currentRuntime()
-  const settings = poolSettings(options, runtime)
+  const settings = poolSettings(opener, options, runtime)
   // The nursery ties the pool to its actor, whatever scope the caller is in.
   return await openNursery(async function pool(nursery) {
     markAsPool(nursery, settings.name)
@@ -36,6 +41,29 @@ export async function runPool<T>(options: PoolOptions, body: (pool: Pool) => T |
       unregister()
     }
   })
+}
+
+/** Implements `startPool`, with a block that only the actor's stop ends. */
+export async function keepPoolOpen(options: PoolOptions): Promise<Pool> {
+  const lifetime = new CancelScope(currentRuntime().scope)
+  const started = Promise.withResolvers<Pool>()
+  const unlinkCaller = currentScope().onCancel((reason) => lifetime.cancel(reason))
+  let hasStarted = false
+  const stayOpen = async (pool: Pool): Promise<void> => {
+    lifetime.throwIfCancelled()
+    unlinkCaller()
+    hasStarted = true
+    started.resolve(pool)
+    await untilCancelled(currentScope(), new Promise(() => {}))
+  }
+  const onEnd = (error: unknown): void => {
+    unlinkCaller()
+    lifetime.close()
+    if (!hasStarted) started.reject(error)
+    else if (error !== lifetime.reason) areaLog('nursery').warn('a pool has ended with an error', error)
+  }
+  void outsideScopes(() => lifetime.run(() => runPool('startPool', options, stayOpen).catch(onEnd)))
+  return await started.promise
 }
 
 function poolView(scheduler: Scheduler, options: Layered<PoolTaskOptions>): Pool {

@@ -83,8 +83,10 @@ export class Scheduler implements Demand, TaskHolder, TaskSink {
 
   /** @throws InvalidArgument after the pool's block has ended */
   assertOpen(): void {
-    if (this.#drained !== undefined)
-      throw new InvalidArgument(`pool '${this.#settings.name}' has ended: use it inside the block of openPool`)
+    if (this.#drained === undefined) return
+    const { name, opener } = this.#settings
+    const cure = opener === 'openPool' ? 'inside the block of openPool' : 'before its actor leaves the mesh'
+    throw new InvalidArgument(`pool '${name}' has ended: use it ${cure}`)
   }
 
   /** Queues a task in the current scope, and returns its outcome. */

@@ -45,7 +45,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     ],
     sources: ['patterns/'],
     words:
-      /openPool|\bservice\b|\btopic|mapConcurrent|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
+      /openPool|startPool|\bservice\b|\btopic|mapConcurrent|(?<!\.)\b(batch|merge|share)\(|('|greenroom )(publish|subscribe|nng)\b/,
   },
   calls: { tests: ['test/rpc/', 'test/node/', 'package/mixed-'] },
   nursery: { tests: ['test/nursery/', 'test/startup/', 'hosts/placement'] },
