@@ -39,6 +39,7 @@ import { StoreFailed } from '../store/store.ts'
 import { newId, Turn } from '../transaction/turn.ts'
 import { noteSelfWait } from '../workflow/self-waits.ts'
 import { Attempts, purposeOf } from './attempts.ts'
+import { routed } from './choose-view.ts'
 import { CallWindow } from './call-window.ts'
 import type * as Queries from './queries.ts'
 import { streamFromReplicas } from './replica-stream.ts'
@@ -333,7 +334,7 @@ export class EntityClient {
     try {
       for (;;) {
         const replica = await attempts.next()
-        const sent = this.#send(replicas, replica, functionId, [[key]], scope)
+        const sent = this.#send(replicas, replica, functionId, [routed(key, scope)], scope)
         const reply = await sent.catch((error: unknown) => attempts.failed(replica, error))
         if (reply === undefined) continue
         if (isAnswer(reply)) return reply[0]
@@ -367,7 +368,8 @@ export class EntityClient {
     argument: () => unknown,
   ): AsyncGenerator<unknown, never> {
     const functionId = `${kind}#${name}`
-    const open = (portal: Member['portal']): AsyncIterable<unknown> => portal.stream(functionId, [argument()])
+    const open = (portal: Member['portal']): AsyncIterable<unknown> =>
+      portal.stream(functionId, routed(argument(), scope))
     return streamFromReplicas(this.directory.replicasOf(kind), { functionId, key, open }, scope)
   }
 }

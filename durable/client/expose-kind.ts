@@ -78,7 +78,7 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
   return {
     ...Object.fromEntries(served),
     async [READ](to: unknown) {
-      return await (Array.isArray(to) ? replicaHere().read(kind, to[0]) : handleOf(kind, to).read())
+      return await (Array.isArray(to) ? replicaHere().read(kind, to[0], to[1]) : handleOf(kind, to).read())
     },
     async *[WATCH](to: unknown) {
       refuseUser()
@@ -90,17 +90,18 @@ function servedFunctions(kind: Kind): Record<string, AnyFunction> {
         yield isRouted ? [users] : users
     },
     async *[LIST](request: unknown = {}) {
-      if (Array.isArray(request)) return yield* serveList(kind, request[0])
+      if (Array.isArray(request)) return yield* serveList(kind, request[0], request[1])
       refuseUser()
       yield* list(kind, readOptions('list', request as QueryRequest, REQUEST_OPTIONS))
     },
   }
 }
 
-async function* serveList(kind: Kind, routed: unknown): AsyncGenerator<unknown, void> {
+async function* serveList(kind: Kind, routed: unknown, choicesTag?: string): AsyncGenerator<unknown, void> {
   const { query } = (routed ?? {}) as { query?: QueryRequest }
-  if (query === undefined) yield* replicaHere().list(kind, readOptions('list', routed as EntityQuery, LIST_OPTIONS))
-  else yield await replicaHere().query(kind, readOptions('list', query, REQUEST_OPTIONS))
+  if (query === undefined)
+    yield* replicaHere().list(kind, readOptions('list', routed as EntityQuery, LIST_OPTIONS), choicesTag)
+  else yield await replicaHere().query(kind, readOptions('list', query, REQUEST_OPTIONS), choicesTag)
 }
 
 /** @param to a key, or `{ key, id }` */

@@ -13,6 +13,7 @@ const CHANGES_AT_ONCE = 500
 export interface FeedWatcher {
   readonly key: string
   readonly user: string | undefined
+  readonly choicesTag: string | undefined
   /** Receives an encoded value. Watchers with equal values get the same bytes. */
   readonly onValue: (bytes: Uint8Array) => void
   /** Asked at each heartbeat. */
@@ -58,7 +59,7 @@ export class Feed {
     const ended = Promise.withResolvers<Refusal | null>()
     const unlink = scope.onCancel(ended.reject)
     this.#entries.set(id, { watcher, ended })
-    this.#send([id, watcher.key, watcher.user])
+    this.#send([id, watcher.key, watcher.user, watcher.choicesTag])
     try {
       return await ended.promise
     } finally {

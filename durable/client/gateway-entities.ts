@@ -15,14 +15,16 @@ import {
 import { readOptions } from '../../node/input/read-options.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
-import { actingUser } from '../../rpc/access/users.ts'
+import { actingUser, errorScreenOf } from '../../rpc/access/users.ts'
 import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import { isStream } from '../../rpc/streams/stream-sources.ts'
 import { readAddress, REQUEST_OPTIONS } from '../kind/address.ts'
 import { type CallOrder, isCallOrder, PRESENCE, type QueryRequest, READ, WATCH } from '../kind/protocol.ts'
+import type { FoundEntity } from '../kind/query-types.ts'
 import { pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
+import { chooseView, choosingViews } from './choose-view.ts'
 import type { EntityClient } from './client.ts'
 
 /** The messages of these errors name the database, or keys and counts that the user may not know. */
@@ -63,7 +65,8 @@ export class GatewayEntities implements GuestEntities {
       const { kind, name } = this.#requireServed(functionId)
       const { key, ...options } = readAddress(to)
       const path = pathOf(kind, key)
-      if (name === READ) return await this.#client.read(kind, key, NO_OPTIONS)
+      if (name === READ)
+        return chooseView(errorScreenOf(currentScope()), { kind, key }, await this.#client.read(kind, key, NO_OPTIONS))
       if (name.startsWith('$')) throw new InvalidArgument(`${functionId} does not return a value`)
       if (args.some(isStream)) throw new InvalidArgument('a function of an entity takes no streams: pass a value')
       return await this.#client.run({ kind, key, path }, name, args, {
@@ -79,7 +82,12 @@ export class GatewayEntities implements GuestEntities {
   async *list(functionId: string, [range]: readonly unknown[]): AsyncGenerator<unknown, void> {
     try {
       const { kind } = this.#requireServed(functionId)
-      yield* this.#client.list(kind, readOptions<QueryRequest>('list', range ?? {}, REQUEST_OPTIONS))
+      const screen = errorScreenOf(currentScope())
+      const items = this.#client.list(kind, readOptions<QueryRequest>('list', range ?? {}, REQUEST_OPTIONS))
+      for await (const item of items as AsyncIterable<FoundEntity<unknown> | number>)
+        yield typeof item === 'number'
+          ? item
+          : { ...item, state: chooseView(screen, { kind, key: item.key }, item.state) }
     } catch (error) {
       throw this.#explain(error)
     }
@@ -104,7 +112,8 @@ export class GatewayEntities implements GuestEntities {
   ): Promise<never> {
     try {
       const { kind, name } = this.#requireServed(functionId)
-      return await this.#client.followShared({ kind, name: name === PRESENCE ? PRESENCE : WATCH, key }, scope, onValue)
+      const onView = choosingViews(errorScreenOf(scope), { kind, key }, onValue)
+      return await this.#client.followShared({ kind, name: name === PRESENCE ? PRESENCE : WATCH, key }, scope, onView)
     } catch (error) {
       throw this.#explainEndOfWatch(error)
     }

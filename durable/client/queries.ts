@@ -10,6 +10,7 @@ import { readQuery } from '../fields/read-query.ts'
 import { LIST, type QueryPage, type QueryRequest } from '../kind/protocol.ts'
 import type { Erased, EraseOptions, FoundEntity } from '../kind/query-types.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
+import { routed } from './choose-view.ts'
 import { streamFromReplicas } from './replica-stream.ts'
 
 /** Yields the entities that a query finds, or else only its count. */
@@ -23,7 +24,8 @@ export async function* query(
   if (request.limit === 0) return
   const functionId = `${kind}#${LIST}`
   let rest = request
-  const open = (portal: Member['portal']): AsyncIterable<unknown> => portal.stream(functionId, [{ query: rest }])
+  const open = (portal: Member['portal']): AsyncIterable<unknown> =>
+    portal.stream(functionId, routed({ query: rest }, scope))
   // The query is valid, so a replica that finds fault with it does not know queries.
   const explainOld = (error: unknown, replica: Member): Error | undefined =>
     causeOf(error) instanceof InvalidArgument ? tooOld(functionId, replica, 'run queries') : undefined

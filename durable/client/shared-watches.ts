@@ -1,7 +1,7 @@
 import { pause } from '../../node/async/wait-at-most.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Member } from '../../patterns/service/member.ts'
-import { actingUser } from '../../rpc/access/users.ts'
+import { actingUser, errorScreenOf } from '../../rpc/access/users.ts'
 import type { CallScope } from '../../rpc/caller/call-scope.ts'
 import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
@@ -37,6 +37,7 @@ export class SharedWatches {
     const watcher: FeedWatcher = {
       key,
       user: actingUser(scope),
+      choicesTag: errorScreenOf(scope)?.tag,
       onValue: (bytes) => {
         attempts.succeeded()
         failures = 0

@@ -14,7 +14,7 @@ import { define, type Definition } from '../kind/workflow-definition.ts'
 import type { RunRequest, Workflow, WorkflowOptions } from '../kind/workflow-types.ts'
 import { replicaHere } from '../replica/replica-state.ts'
 import { packTree } from '../store/format.ts'
-import { runForUser } from '../workflow/for-users.ts'
+import { runForUser, viewChoices } from '../workflow/for-users.ts'
 import { MESSAGE_NAMES } from '../workflow/messages.ts'
 import { fieldsWith, lacksArguments, withArguments } from '../workflow/run-fields.ts'
 import { newRun, type Run, RUN_VERSION, versionOf } from '../workflow/run.ts'
@@ -110,6 +110,7 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
     args: { start: schemas },
   }
   const runRows: Kind['runRows'] = {
+    viewChoices: (shown, user, tag) => viewChoices(kind, shown as RunState, user, tag),
     packedInitial: packTree(newRun()),
     newestVersion: RUN_VERSION,
     versionOf: (state) => versionOf(state as Run),

@@ -48,6 +48,7 @@ interface Watcher {
   readonly key: string
   readonly path: string
   readonly user: string | undefined
+  readonly choicesTag: string | undefined
   row?: Row
   /** Of the last value sent. An equal one is not sent, because that would reveal a change that `view` hides. */
   digest?: string
@@ -94,9 +95,9 @@ export class ServedFeed {
       for await (const batch of changes) {
         if (this.#closed !== undefined) return
         this.#silentBeats = 0
-        for (const [id, key, user] of batch) {
+        for (const [id, key, user, choicesTag] of batch) {
           this.#remove(id)
-          if (key !== undefined) this.#add(id, key, user === undefined ? undefined : userType(user, 'user'))
+          if (key !== undefined) this.#add(id, key, user === undefined ? undefined : userType(user, 'user'), choicesTag)
         }
       }
       this.#close({})
@@ -117,14 +118,14 @@ export class ServedFeed {
     this.#changed.notify()
   }
 
-  #add(id: number, key: string, user: string | undefined): void {
+  #add(id: number, key: string, user: string | undefined, choicesTag: string | undefined): void {
     const { kind, name, counter, watches, presence, refuse } = this.#options
     if (!Number.isSafeInteger(id)) throw new ProtocolError("a watch's id must be an integer")
     if (this.#watchers.size + this.#ends.size >= MAX_FEED_WATCHES)
       throw new LimitExceeded('MAX_FEED_WATCHES', 'one gateway has too many watches here: start more replicas')
     const refusal = refuse(user)
     if (refusal !== undefined) return this.#end(id, refusal)
-    const watcher: Watcher = { id, key, path: pathOf(kind.name, key), user }
+    const watcher: Watcher = { id, key, path: pathOf(kind.name, key), user, choicesTag }
     this.#watchers.set(id, watcher)
     counter.begin()
     watcher.stopListening = watches.listen(watcher.path, {
@@ -199,11 +200,11 @@ export class ServedFeed {
     return replies
   }
 
-  #replyTo({ key, path, user, row }: Watcher, state: SharedState): Reply<string> {
+  #replyTo({ key, path, user, choicesTag, row }: Watcher, state: SharedState): Reply<string> {
     const { kind, name, presence } = this.#options
     const tooNew = refuseNewer(kind, path, row!.version)
     if (tooNew !== undefined) return tooNew
-    const request = user === undefined ? undefined : { kind, key, name, user }
+    const request = user === undefined ? undefined : { kind, key, name, user, choicesTag }
     if (name === PRESENCE) return (request && refuseUser(request, state.read)) ?? [presence.packedUsers(path)]
     if (request !== undefined) return showUser(request, state.read, state.pack)
     try {

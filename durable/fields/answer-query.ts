@@ -16,11 +16,12 @@ export async function answerQuery(
   finder: Finder,
   request: QueryRequest,
   user: string | undefined,
+  choicesTag?: string,
 ): Promise<Reply<QueryPage | number>> {
   const query = readQuery(finder.kind.name, request)
   const refusal = refuseUnknownField(finder, query, user)
   if (refusal !== undefined) return refusal
-  const forUser = user === undefined ? undefined : new UserFinder(finder, user, query)
+  const forUser = user === undefined ? undefined : new UserFinder(finder, user, query, choicesTag)
   try {
     if (request.count === true) return [await (forUser?.count() ?? finder.count(query))]
     const limit = Math.max(1, Math.min(request.limit ?? STORE_PAGE, STORE_PAGE))

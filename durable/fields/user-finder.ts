@@ -20,14 +20,16 @@ const READ_GROWTH = 4
 export class UserFinder {
   readonly #finder: Finder
   readonly #user: string
+  readonly #choicesTag: string | undefined
   readonly #query: Query
   /** The fields of the query that the view could hide. */
   readonly #private: readonly string[]
 
-  constructor(finder: Finder, user: string, query: Query) {
+  constructor(finder: Finder, user: string, query: Query, choicesTag: string | undefined) {
     const { view, publicFields } = finder.kind
     this.#finder = finder
     this.#user = user
+    this.#choicesTag = choicesTag
     this.#query = query
     this.#private = view === undefined ? [] : usedFields(query).filter((name) => !publicFields.includes(name))
   }
@@ -74,11 +76,11 @@ export class UserFinder {
   #show(row: FoundRow): FoundRow | undefined {
     const { kind } = this.#finder
     const { path, version } = row
-    const request = { kind, key: splitPath(path).key, name: LIST, user: this.#user }
+    const request = { kind, key: splitPath(path).key, name: LIST, user: this.#user, choicesTag: this.#choicesTag }
     const readState = (): unknown => shownStateOf(kind, { version, state: fromBytes(row.state) })
     const reply =
       refuseNewer(kind, `${kind.name}/…`, version) ??
-      showUser(request, readState, (view) => ({ view, state: toBytes(pack(view, 'view')) }))
+      showUser(request, readState, (sent, view) => ({ view, state: toBytes(pack(sent, 'view')) }))
     if (isAnswer(reply)) return { ...row, state: reply[0].state, values: this.#valuesOf(row, reply[0].view) }
     if (reply.code === 'NOT_ALLOWED') return undefined
     throw new QueryRefused(reply)

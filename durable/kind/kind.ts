@@ -7,6 +7,7 @@ import type { EntityMigration, EntityOptions, EntityRetryOptions, EntitySchedule
 import type { EntityFunction } from './entity-types.ts'
 import { ENTITY_CALL_MS } from './protocol.ts'
 import type { Definition } from './workflow-definition.ts'
+import type { ViewChoices } from './view-choices.ts'
 
 /** A function's `retries`, with the defaults. */
 export interface Retry {
@@ -38,6 +39,8 @@ interface Migration {
 
 /** How the rows of runs differ from those of entities. */
 interface RunRows {
+  /** For a gateway with a `showError`. It takes a state as callers see it, and returns undefined if that has no error. */
+  readonly viewChoices: (shown: unknown, user: string, tag: string) => ViewChoices | undefined
   /** It spares each start an encoding and a copy, because `initial` always returns a new object. */
   readonly packedInitial: string
   /** A row's version follows from its state, and not from migrations. */

@@ -121,7 +121,7 @@ export interface QueryPage {
 }
 
 /** Opens a watch of a feed. Without a key, it closes one. */
-export type FeedChange = readonly [id: number, key?: string, user?: string | undefined]
+export type FeedChange = readonly [id: number, key?: string, user?: string | undefined, choicesTag?: string | undefined]
 
 /** An item of a feed. */
 export interface FeedNews {

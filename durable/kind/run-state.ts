@@ -44,7 +44,7 @@ export interface RunState<Result = unknown> {
     readonly started?: number
     readonly until?: Date
     readonly error?: string
-    /** Set if that error is from a package or from Node. A user then does not get its text. */
+    /** Set if that error is from a package or from Node. A user then gets its text only if `showError` allows it. */
     readonly isUnforeseen?: true
   }
   /** Set from a cancel until the end of its clean-up. */

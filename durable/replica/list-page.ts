@@ -34,14 +34,20 @@ export function listPage(kind: Kind, rows: readonly StoredRow[]): Reply {
  * Like {@link listPage}, with the views of the keys that a user may list. Returns undefined if there are none. The views
  * are encoded, so that those which a page has not read take none of its gateway's heap.
  */
-export function listPageFor(user: string, kind: Kind, rows: readonly StoredRow[]): Reply | undefined {
+export function listPageFor(
+  user: string,
+  kind: Kind,
+  rows: readonly StoredRow[],
+  choicesTag?: string,
+): Reply | undefined {
   const page: { key: string; state: unknown }[] = []
   for (const { path, version, state } of rows) {
     const { key } = splitPath(path)
     // The user may not know this key.
     const tooNew = refuseNewer(kind, `${kind.name}/…`, version)
     const readState = (): unknown => shownStateOf(kind, { version, state: fromBytes(state) })
-    const reply = tooNew ?? showUser({ kind, key, name: LIST, user }, readState, (view) => toBytes(pack(view, 'view')))
+    const reply =
+      tooNew ?? showUser({ kind, key, name: LIST, user, choicesTag }, readState, (view) => toBytes(pack(view, 'view')))
     if (isAnswer(reply)) page.push({ key, state: reply[0] })
     else if (reply.code !== 'NOT_ALLOWED') return page.length > 0 ? [page] : reply
   }

@@ -245,7 +245,7 @@ export class Replica {
   }
 
   /** Returns the committed state. It does not wait for the key's running call. */
-  async read(kind: Kind, key: unknown): Promise<Reply> {
+  async read(kind: Kind, key: unknown, choicesTag?: string): Promise<Reply> {
     noteServedKey(key)
     const user = currentUser()
     const refusal = this.#refuse(kind, user) ?? (await this.#catchUp(kind, key))
@@ -257,7 +257,7 @@ export class Replica {
     if (tooNew !== undefined) return tooNew
     return user === undefined
       ? [shownStateOf(kind, row)]
-      : readAsUser({ kind, key: key as string, name: READ, user }, row)
+      : readAsUser({ kind, key: key as string, name: READ, user, choicesTag }, row)
   }
 
   async *watch(kind: Kind, key: unknown): AsyncGenerator<Reply, void> {
@@ -296,7 +296,7 @@ export class Replica {
   }
 
   /** Yields one page, which is empty at the end. The caller asks for the next, so a slow reader holds nothing here. */
-  async *list(kind: Kind, { prefix = '', after }: QueryRequest): AsyncGenerator<Reply, void> {
+  async *list(kind: Kind, { prefix = '', after }: QueryRequest, choicesTag?: string): AsyncGenerator<Reply, void> {
     const user = currentUser()
     const start = pathOf(kind.name, prefix)
     let last = after === undefined ? undefined : `${kind.name}/${escapeText(after)}`
@@ -306,7 +306,7 @@ export class Replica {
       const listing = this.#store.list(start, last).catch(storeRefusal)
       const rows: StoredRow[] | Refusal = await untilCancelled(currentScope(), listing)
       if (!Array.isArray(rows)) return yield rows
-      page = user === undefined || rows.length === 0 ? listPage(kind, rows) : listPageFor(user, kind, rows)
+      page = user === undefined || rows.length === 0 ? listPage(kind, rows) : listPageFor(user, kind, rows, choicesTag)
       last = rows.at(-1)?.path
       if (page === undefined) await nextTurn()
     }
@@ -314,13 +314,13 @@ export class Replica {
   }
 
   /** Returns one page of a query, or its count. */
-  async query(kind: Kind, request: QueryRequest): Promise<Reply> {
+  async query(kind: Kind, request: QueryRequest, choicesTag?: string): Promise<Reply> {
     const user = currentUser()
     const refusal = this.#refuse(kind, user)
     if (refusal !== undefined) return refusal
     this.#queries ??= await import('../fields/answer-query.ts')
     const { answerQuery, Finder } = this.#queries
-    return await answerQuery(new Finder(kind, this.#store, this.#upkeeps.get(kind.name)), request, user)
+    return await answerQuery(new Finder(kind, this.#store, this.#upkeeps.get(kind.name)), request, user, choicesTag)
   }
 
   /** Why this replica must not write a kind's rows now. */

@@ -14,6 +14,8 @@ export interface UserRequest {
   readonly name: string
   readonly user: string
   readonly args?: readonly unknown[]
+  /** Set if the gateway has a `showError`, and wants to choose among the views of a run. */
+  readonly choicesTag?: string | undefined
 }
 
 /** Refuses every user if the kind has no `allow`. */
@@ -49,15 +51,21 @@ export function refuseUser(
   }
 }
 
-/** What a user may see of a state. @param encode checks that the view can be sent, and returns the form to send */
-export function showUser<T>(request: UserRequest, readState: () => unknown, encode: (view: unknown) => T): Reply<T> {
-  const { kind, key, user } = request
+/** What a user may see of a state. @param encode checks that the view or its choices can be sent, and returns the form to send */
+export function showUser<T>(
+  request: UserRequest,
+  readState: () => unknown,
+  encode: (sent: unknown, view: unknown) => T,
+): Reply<T> {
+  const { kind, key, user, choicesTag } = request
   const refusal = refuseUser(request, readState)
   if (refusal !== undefined) return refusal
   try {
     const view = kind.view === undefined ? readState() : kind.view(readState(), user)
     requireSynchronous(view)
-    return [encode(view)]
+    const choices =
+      typeof choicesTag === 'string' ? kind.runRows?.viewChoices(readState(), user, choicesTag) : undefined
+    return [encode(choices ?? view, view)]
   } catch (error) {
     logFailure('view', kind, key, error)
     return { code: 'UNREADABLE', message: `'view' of ${showKind(kind)} has failed: the service's log says why` }

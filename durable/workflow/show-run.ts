@@ -3,6 +3,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import type { FieldValue } from '../kind/query-types.ts'
 import { baseNameOf } from '../kind/run-names.ts'
 import { hasEnded, type RunState } from '../kind/run-state.ts'
+import { withRetryError } from './for-users.ts'
 import { groupOfQueued, ticketOf } from './queue/slot-request.ts'
 import {
   asRun,
@@ -70,7 +71,7 @@ export function showRun(state: unknown): RunState {
     ...(run.shown && { shown: decode(run.shown) }),
     ...(lastStep !== undefined && { lastStep }),
     ...(status === 'running' && run.longStep && { runningStep: baseNameOf(run.longStep.id) }),
-    ...(status === 'waiting' && { waitingFor: showWait(run, run.wait) }),
+    ...(status === 'waiting' && { waitingFor: withRetryError(showWait(run, run.wait), run.wait.failed) }),
     ...(cancel !== undefined && isOpen(run) && { isCancelling: true }),
     ...(run.successor && { hasSuccessor: true }),
     ...(status === 'stuck' && { problem: run.problem }),

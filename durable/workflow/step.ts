@@ -9,7 +9,6 @@ import { startRealTimer, startTimer, stopTimer } from '../../node/scopes/clock.t
 import { inContextCopy, type SavedContext } from '../../node/scopes/saved-context.ts'
 import { currentTracing } from '../../node/scopes/tracing.ts'
 import { CallScope } from '../../rpc/caller/call-scope.ts'
-import { hasUnforeseen } from '../../rpc/codec/hide-errors.ts'
 import type { FlowStep, StepRetry } from '../kind/flow-types.ts'
 import { RETRY_TYPES } from '../kind/option-types.ts'
 import { OUTAGE_PAUSE_MS } from '../kind/outages.ts'
@@ -21,6 +20,7 @@ import { ABANDON_AT_STOP_MS } from '../transaction/function-run.ts'
 import { Turn } from '../transaction/turn.ts'
 import { placeOfError, showPlace } from './call-site.ts'
 import type { Emissions } from './emissions.ts'
+import { describeRetryError } from './for-users.ts'
 import { encodeValue, type OperationEntry } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
 import { type GroupMark, type LongStep, type Outcome, type Run, waitsOf } from './run.ts'
@@ -218,7 +218,13 @@ export class StepAttempt {
       .toWellFormed()
     const place = this.#placeOf(error)
     this.#warn(`${event}, and is tried again in ${delayMs} ms: ${text}${showPlace(place)}`)
-    const failed = { count, attempt: this.#number, error: text, place, isUnforeseen: hasUnforeseen(error) }
+    const failed = {
+      count,
+      attempt: this.#number,
+      error: text,
+      place,
+      ...describeRetryError(this.#context.workflow, error),
+    }
     return { failed, since: this.#since, delayMs, ...this.#groupField() }
   }
 

@@ -52,7 +52,7 @@ export interface AcceptPagesOptions {
     request: IncomingMessage,
   ) => PageLogin | undefined | null | Promise<PageLogin | undefined | null>
   /**
-   * Decides whether a page gets an error that a function has thrown. It is asked about each `cause` too, and must be
+   * Decides whether a page gets an error that a function or a run has thrown. It is asked about each `cause` too, and must be
    * synchronous. It gets a thrown value that is no `Error` as the `cause` of one.
    * `false` replaces the error with one of the code `INTERNAL_ERROR`, and logs it under that one's `id`.
    * `undefined` keeps the default. **A bundled server needs it,** because its packages look like your own code. Default: an
@@ -66,6 +66,9 @@ export interface AcceptPagesOptions {
    * - If your error has a hidden `cause` and quotes its message, it is hidden too. Without that `cause`, greenroom
    *   cannot know.
    * - greenroom's errors about the request, such as `NotGranted`, a timeout or an invalid argument, are always shown.
+   * - For a run, it decides the state's `error` and `waitingFor.error`, also as `view` gets them. If it hides one cause, the
+   *   others may be hidden too. `waitingFor.error` is hidden if any cause is, or if the error has over 2 KB. It is not
+   *   asked about errors that a run returns or shows.
    * - Invited guests get every error whole.
    */
   readonly showError?: ((error: Error) => boolean | undefined) | undefined
@@ -98,12 +101,15 @@ export interface AcceptedPages extends AsyncDisposable {
 
 export type PageSettings = { readonly [Name in keyof AcceptPagesOptions]-?: NonNullable<AcceptPagesOptions[Name]> }
 
+/** The `showError` of a service that has none. */
+export function keepDefault(): undefined {}
+
 /** @throws InvalidArgument */
 export function readPageOptions(given: AcceptPagesOptions): PageSettings {
   const {
     path = '/mesh',
     authenticate,
-    showError = () => undefined,
+    showError = keepDefault,
     origins = [],
     maxConnections = USER_CONNECTIONS,
     maxCalls = USER_CALLS,

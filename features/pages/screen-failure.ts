@@ -1,12 +1,17 @@
+import { randomUUID } from 'node:crypto'
 import { warnRarely, warnWhole } from '../../node/actor/warn-rarely.ts'
-import { sourceOf } from '../../node/errors/error-source.ts'
+import { idOfError, sourceOf } from '../../node/errors/error-source.ts'
 import { RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { isError } from '../../node/errors/is-error.ts'
+import type { ErrorScreen } from '../../rpc/access/users.ts'
 import { wasRefused } from '../../rpc/caller/refusals.ts'
 import { hideErrors, logHidden } from '../../rpc/codec/hide-errors.ts'
-import type { PageSettings } from './page-options.ts'
+import { keepDefault, type PageSettings } from './page-options.ts'
 
 type ShowError = PageSettings['showError']
+
+/** One for all users, so that a replica sends their equal views once. */
+const CHOICES_TAG = randomUUID()
 
 export interface FailedRequest {
   readonly functionId: string
@@ -30,6 +35,16 @@ export function screenFailure(error: unknown, request: FailedRequest, showError:
   }
   logHidden(request.source, what, hidden.id, cause)
   return new RemoteActorError(origin, path, hidden.shown, '')
+}
+
+/** Undefined without a `showError`, because replicas apply the default. @param source the user's quota */
+export function errorScreen(showError: ShowError, source: object): ErrorScreen | undefined {
+  if (showError === keepDefault) return undefined
+  return {
+    tag: CHOICES_TAG,
+    isShown: (part) => isShown(part, showError),
+    logHidden: (what, error, part) => logHidden(source, what, idOfError(part), error),
+  }
 }
 
 function isShown(thrown: unknown, showError: ShowError): boolean {

@@ -15,6 +15,7 @@ import { Upstreams } from '../gateway/upstream.ts'
 import { InputTurns } from './input-turns.ts'
 import { type Login, LoginAccess } from './login.ts'
 import type { PageSettings } from './page-options.ts'
+import { errorScreen } from './screen-failure.ts'
 import { PageSocket } from './page-socket.ts'
 import { UserPage } from './user-page.ts'
 
@@ -96,7 +97,7 @@ export class UserPages {
     return {
       runtime,
       // All that the page asks for runs in this scope, so no call can leave without its user.
-      scope: new UserScope(runtime.scope, login.user),
+      scope: new UserScope(runtime.scope, login.user, errorScreen(this.#settings.showError, quota)),
       gateway: USERS_GATEWAY,
       guest: { name: quota.id, id: quota.id },
       account,

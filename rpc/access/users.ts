@@ -12,20 +12,40 @@ const USER_PART = '#user='
 /** Spares the calls of other programs a look-up. */
 let hasUserScopes = false
 
+/** A gateway's `showError`, for the errors that come in the states of runs. */
+export interface ErrorScreen {
+  /** A random text that no user knows. Replicas mark the views to choose from with it. */
+  readonly tag: string
+  isShown(part: unknown): boolean
+  /** Logs an error under the id of its hidden part. */
+  logHidden(what: string, error: unknown, part: unknown): void
+}
+
 /** Every call of an exposed function or an entity that is made in this scope, or below it, is this user's. */
 export class UserScope extends CancelScope {
   readonly user: string
+  readonly screen: ErrorScreen | undefined
 
-  constructor(parent: CancelScope, user: string) {
+  constructor(parent: CancelScope, user: string, screen?: ErrorScreen) {
     super(parent)
     this.user = user
+    this.screen = screen
     hasUserScopes = true
   }
 }
 
 /** The user for whom the calls of a scope are made. */
 export function actingUser(scope: CancelScope | undefined): string | undefined {
-  return hasUserScopes ? scope?.lineage().find((one) => one instanceof UserScope)?.user : undefined
+  return userScopeOf(scope)?.user
+}
+
+/** Undefined unless the scope is a user's, at a gateway that has a `showError`. */
+export function errorScreenOf(scope: CancelScope): ErrorScreen | undefined {
+  return userScopeOf(scope)?.screen
+}
+
+function userScopeOf(scope: CancelScope | undefined): UserScope | undefined {
+  return hasUserScopes ? scope?.lineage().find((one) => one instanceof UserScope) : undefined
 }
 
 /** The function id to send for a call that is made in a scope. */

@@ -58,7 +58,7 @@ function messageOf(thrown: unknown): string {
 }
 
 /** The value itself, and all causes and errors that would be sent with it. */
-function errorsIn(thrown: unknown): unknown[] {
+export function errorsIn(thrown: unknown): unknown[] {
   const errors = new Set<unknown>()
   mapErrors(thrown, (error) => {
     errors.add(error)
