@@ -8,6 +8,9 @@ const JEST = 'greenroom is an ES module: run jest with NODE_OPTIONS=--experiment
 const COMPILER =
   'greenroom is an ES module, and a loader such as tsx has compiled it to CommonJS: set "type": "module" in package.json, or give the files that import greenroom the extension .mts'
 
+const NOT_EXTERNAL =
+  "greenroom cannot run from inside this bundle: add serverExternalPackages: ['greenroom'] to next.config, and import it only in the Node.js runtime. With another framework, mark it as external"
+
 const entry = (module: string): string => `try {
   module.exports = require('${module}')
 } catch (cause) {
@@ -23,6 +26,12 @@ if (typeof jest !== 'object' && !require('node:util').types.isModuleNamespaceObj
 
 /** @param dist the folder of the compiled package */
 export function writeRequireEntries(dist: string): void {
+  // Next.js resolves to this file if it bundles greenroom. It cannot compile the real modules, so their check would never run.
+  // As CommonJS, it may be imported by any name.
+  writeFileSync(
+    join(dist, 'not-external.cjs'),
+    `module.exports = refuse()\nfunction refuse() { throw new Error(${JSON.stringify(NOT_EXTERNAL)}) }\n`,
+  )
   for (const name of NODE_ENTRIES) {
     const bundled = posix.relative(posix.dirname(name), `boot/${name}.mjs`)
     writeFileSync(join(dist, `${name}.cjs`), entry(`./${bundled}`))

@@ -245,7 +245,10 @@ function withoutQuery(url: string): string {
 function urlOf(meta: ModuleMeta): string {
   if (typeof meta?.url === 'string') return meta.url
   const given = showGiven(meta)
-  const advice = given === '{}' ? '. A CommonJS build has none: build ES modules (esbuild: --format=esm)' : ''
+  const advice =
+    given === '{}'
+      ? '. A CommonJS build has none: build ES modules (esbuild: --format=esm). Under webpack, pass { url: import.meta.url }'
+      : ''
   throw new InvalidArgument(`expose takes import.meta first, got ${given}${advice}`)
 }
 
