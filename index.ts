@@ -146,6 +146,7 @@ export type {
   WorkflowRun,
   WorkflowTotals,
 } from './durable/kind/workflow-types.ts'
+export type { BulkOptions, BulkReport, RunRetryOptions } from './durable/kind/retry-options.ts'
 export type { Emitted, RunFields, RunState, RunStatus } from './durable/kind/run-state.ts'
 
 // # Users

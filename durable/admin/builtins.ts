@@ -5,6 +5,7 @@ import type { Need } from '../../rpc/access/needs.ts'
 import { defineBuiltin, isTrue, returns, rightTo, unchecked } from '../../rpc/functions/define-builtin.ts'
 import type { Reply } from '../kind/protocol.ts'
 import type { Erased, EraseOptions } from '../kind/query-types.ts'
+import type { RetryAnswer } from '../workflow/retry/retry-types.ts'
 import type { BlockedStep } from '../workflow/self-waits.ts'
 import type { WorkflowCounts } from '../workflow/stored-workflows.ts'
 import { MAX_TREE_ROWS, RUN_ACTS, type RunValue, type TreeRow } from '../workflow/tree-rows.ts'
@@ -141,6 +142,35 @@ export const RUN_REPAIR = defineBuiltin({
   ],
   result: returns<string | null>(),
 })
+
+/**
+ * Retries a run, from an operation unless that is null. A repeat with the same `id` changes nothing. Streams `[true]`,
+ * `[false]` if nothing has failed, `[reason]` if it cannot go on, or [a refusal](#entities).
+ *
+ * @needs `end`, and `call WORKFLOW#$retry`; with `from` also `call WORKFLOW#$restart`
+ */
+export const RUN_RETRY = defineBuiltin({
+  name: 'runRetry',
+  kind: 'stream',
+  needs: ([workflow, _key, _id, from]) => [
+    'end',
+    rightOfKind(workflow, 'retry'),
+    ...(from === null ? [] : [rightOfKind(workflow, 'restart')]),
+  ],
+  args: [
+    ['workflow', option.string(64)],
+    ['key', option.string()],
+    ['id', option.string(64)],
+    ['from', unchecked<string | null>()],
+    ['as?', unchecked<string>()],
+  ],
+  result: returns<Reply<RetryAnswer>>(),
+})
+
+/** Names a replica that lacks `runRetry`. */
+export function whyNoRetry({ name, id }: { readonly name: string; readonly id: string }): string {
+  return `${showActor({ name, id })} runs a release before 0.6.0, which lacks this retry: upgrade it`
+}
 
 export type PauseAct = 'pause' | 'resume'
 

@@ -8,6 +8,7 @@ import { refusesFunction } from '../../rpc/caller/refusals.ts'
 import { UNSENDABLE } from '../../rpc/codec/unsupported-values.ts'
 import { type Kind, KIND } from '../kind/kind.ts'
 import { throughOutages } from '../kind/outages.ts'
+import type { RunRetryOptions } from '../kind/retry-options.ts'
 import { HAS_TRANSACTION, type SqlRequest, START_MODE, type StartMode } from '../kind/run-requests.ts'
 import { type Emitted, type RunState, untilEnded } from '../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../kind/start-options.ts'
@@ -81,6 +82,10 @@ export class RunHandle implements WorkflowRun {
   async cancel(): Promise<boolean> {
     if (this[HAS_TRANSACTION]) return await this.#request({ type: 'cancel' })
     return (await this.#row.call('cancel', [])) as boolean
+  }
+
+  async retry(options: RunRetryOptions = {}): Promise<boolean> {
+    return await (await import('./retry-runs.ts')).retryRun(this, options)
   }
 
   async result(): Promise<unknown> {

@@ -2,12 +2,14 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
+import type { BulkAct } from '../admin/change-runs.ts'
 import type { EntityRequest } from '../kind/entity-options.ts'
 import type { Self } from '../kind/entity-types.ts'
 import type { Flow } from '../kind/flow-types.ts'
 import { Kind, KIND } from '../kind/kind.ts'
 import type { ReceivedValues, SentValues, SignalSchemas, TypedWorkflow } from '../kind/page-types.ts'
 import type { AnyFields, EntityFilter, EntityQuery, FieldValue } from '../kind/query-types.ts'
+import type { BulkOptions, BulkReport } from '../kind/retry-options.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import { FOLLOW, type RunState, STARTED_STATUSES } from '../kind/run-state.ts'
 import { define, type Definition } from '../kind/workflow-definition.ts'
@@ -67,6 +69,10 @@ export function workflow<
   const kind = kindOf(meta, name, define(fn as Definition['fn'], options as WorkflowOptions))
   const { module, list, count, erase } = exposeKind(kind, { [FOLLOW]: servedFollow(kind) })
   offerToCheck(kind)
+  const changeMany =
+    (act: BulkAct) =>
+    async (filter: BulkOptions): Promise<BulkReport> =>
+      await (await import('./retry-runs.ts')).changeMany(act, module as Workflow, filter)
   // The methods are not enumerable, because a module is copied to the actors that serve it.
   return Object.defineProperties(module, {
     [KIND]: { value: kind },
@@ -74,6 +80,8 @@ export function workflow<
     list: { value: (query: EntityQuery = {}) => list(ofStarted(query)) },
     count: { value: async (filter: EntityFilter = {}) => await count(ofStarted(filter)) },
     erase: { value: erase },
+    retry: { value: changeMany('retry') },
+    cancel: { value: changeMany('cancel') },
     pause: {
       value: async (...args: unknown[]) => await (await import('./change-pause.ts')).changePause('pause', name, args),
     },

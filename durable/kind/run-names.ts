@@ -1,6 +1,7 @@
 // The ids of operations, and the keys of children and queues. All are part of the stored format.
 //
 //   charge#1                 the first operation named 'charge'
+//   charge#1+2               the same step after its second retry, if it has failed beside others
 //   ship#1/p7                the start of the child 'p7' in that nursery
 //   ship#1//2                its second next(); and ship#1//cancel, its cancel()
 //   ship#1/                  the end of that nursery
@@ -23,6 +24,15 @@ export function checkName(name: unknown, what: string): string {
 
 export function operationId(name: string, count: number): string {
   return `${escapeName(name)}#${count}`
+}
+
+export function retriedId(id: string, retries: number): string {
+  return `${id}+${retries}`
+}
+
+/** The id of a step before any retry. Any other id stays as it is. */
+export function firstTryOf(id: string): string {
+  return id.replace(/(#\d+)\+\d+$/, '$1')
 }
 
 export function startId(nursery: string, child: string): string {
@@ -52,6 +62,26 @@ export function nameOf(id: string): string {
   return child === '' ? baseNameOf(id) : `${baseNameOf(id)}/${child}`
 }
 
+/** Tells the operations of one name apart. It counts from 1. */
+export function numberOf(id: string): number {
+  return Number.parseInt(id.slice(id.indexOf('#') + 1), 10)
+}
+
+/** An id as people read and type it. */
+export function showId(id: string): string {
+  return decodeURIComponent(firstTryOf(id))
+}
+
+/** An operation's name as a string literal. */
+export function quoteName(id: string): string {
+  return `'${nameOf(id).replace(/['\\]/g, '\\$&')}'`
+}
+
+/** The nursery of a start, a next, a cancel or a join. */
+export function nurseryIdOf(id: string): string {
+  return id.split('/')[0]!
+}
+
 /** It is empty unless the id is that of a start. */
 export function childNameOf(id: string): string {
   return decodeURIComponent(id.split('/')[1] ?? '')
@@ -60,6 +90,12 @@ export function childNameOf(id: string): string {
 /** The keys of all descendants of a run begin with this, whatever their workflows. */
 export function treePrefix(workflow: string, key: string): string {
   return `${key}/${workflow}::`
+}
+
+/** The topmost run above a child. */
+export function topmostOf(childKey: string): { readonly workflow: string; readonly key: string } {
+  const { 0: part, index } = CHILD_PART.exec(childKey)!
+  return { workflow: part.slice(1, -2), key: childKey.slice(0, index) }
 }
 
 export function isQueueKey(key: string): boolean {

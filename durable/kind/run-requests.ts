@@ -13,6 +13,8 @@ export interface Parent {
   readonly id: string
   readonly nursery: string
   readonly child: string
+  /** Set if the parent was retried. */
+  readonly generation?: number
 }
 
 /** A start's place among those of its caller. Tickets are microseconds since 1970. `after` is that of the previous start. */

@@ -9,7 +9,8 @@ import type { StandardSchema } from '../../rpc/functions/standard-schema.ts'
 import type { Flow } from './flow-types.ts'
 import { count, FIELD_TYPES, synchronous } from './option-types.ts'
 import { MAX_DELAY_MS } from './protocol.ts'
-import type { WorkflowChanges, WorkflowLimits, WorkflowOptions, WorkflowTotals } from './workflow-types.ts'
+import { type Changes, CHANGES, changesOf } from './workflow-changes.ts'
+import type { WorkflowLimits, WorkflowOptions, WorkflowTotals } from './workflow-types.ts'
 
 /** The default `keepMs`. @limit Option */
 const KEEP_MS = 7 * 24 * 60 * 60 * 1_000
@@ -18,14 +19,12 @@ export const MAX_SLOTS = 10_000
 /** The default `limits.perReplica`. @limit Option */
 const RUNS_PER_REPLICA = 1_000
 
-export interface Definition extends Omit<WorkflowOptions, 'keepMs' | 'changes'> {
+export interface Definition extends Omit<WorkflowOptions, 'keepMs' | 'changes'>, Changes {
   readonly fn: (flow: Flow, ...args: unknown[]) => unknown
   readonly keepMs: number
   readonly perReplica: number
   /** A hash of the texts of `limits.by` and `limits.priority`, if it has either. */
   readonly placementCode: string | undefined
-  readonly added: ReadonlyMap<string, unknown>
-  readonly removed: ReadonlySet<string>
 }
 
 const TOTALS: OptionTypes<WorkflowTotals> = {
@@ -40,7 +39,6 @@ const LIMITS = option.nested<WorkflowLimits>({
   perReplica: option.integer(1, MAX_SLOTS),
   priority: synchronous("compute it from the run's arguments"),
 })
-const CHANGES = option.nested<WorkflowChanges>({ added: option.record, removed: option.list(option.string()) })
 const SIGNALS: OptionType<Record<string, StandardSchema>> = (given, path) => {
   const named = Object.entries(option.record(given, path)!)
   return Object.fromEntries(named.map(([name, schema]) => [name, schemaType(schema, `${path}.${name}`)]))
@@ -71,10 +69,9 @@ export function define(fn: Definition['fn'], given: WorkflowOptions): Definition
     allow: forUsers,
     view: forUsers,
   })
-  const { limits, keepMs = KEEP_MS, changes: { added = {}, removed = [] } = {} } = options
+  const { limits, keepMs = KEEP_MS, changes } = options
   if (limits !== undefined) checkLimits(limits)
-  const changes = { added: new Map(Object.entries(added)), removed: new Set(removed) }
-  return { ...options, fn, keepMs, ...changes, ...queueSettingsOf(limits) }
+  return { ...options, fn, keepMs, ...changesOf(changes), ...queueSettingsOf(limits) }
 }
 
 function checkLimits({ total, ...others }: WorkflowLimits): void {

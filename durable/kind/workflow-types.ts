@@ -3,6 +3,7 @@ import type { ExposedModule } from '../../rpc/functions/exposed.ts'
 import type { SchemasOf } from '../../rpc/functions/standard-schema.ts'
 import type { AnySignals, SignalArguments, SignalSchemas } from './page-types.ts'
 import type { AnyFields, EntityFilter, EntityQuery, Erased, EraseOptions, FoundEntity } from './query-types.ts'
+import type { BulkOptions, BulkReport, RunRetryOptions } from './retry-options.ts'
 import type { Emitted, RunFields, RunState } from './run-state.ts'
 import type { SqlTransaction } from './sql-transaction.ts'
 
@@ -103,8 +104,18 @@ export interface WorkflowLimits<Args extends unknown[] = any[]> extends Workflow
 export interface WorkflowChanges {
   /** New operations by name, each with the value that it returns in runs that have passed its place. Default: none. */
   readonly added?: Readonly<Record<string, unknown>> | undefined
-  /** The names of operations that have left the code. Default: none. */
+  /**
+   * The names of operations that have left the code. Runs that wait for one of them go on at once. Default: none.
+   *
+   * An added operation right after a removed one may be the same under a new name. So it does not run if a run has just
+   * finished the removed one. If that has only begun, the run is stuck until you retry it.
+   */
   readonly removed?: readonly string[] | undefined
+  /**
+   * The new names of operations, by their old ones. Results, waits, attempts and idempotency keys stay, and older runs go on
+   * showing the old name. A renamed `receive` takes signals of both names. Default: none.
+   */
+  readonly renamed?: Readonly<Record<string, string>> | undefined
 }
 
 /** What a workflow's `allow` decides on. */
@@ -198,6 +209,25 @@ export interface WorkflowRun<Args extends unknown[] = any[], Result = any, Signa
    */
   cancel(): Promise<boolean>
   /**
+   * Lets a failed or cancelled run go on in the present code, or tries a stuck run or a failing step at once. It resolves when
+   * that is durable. Returns false and changes nothing if nothing has failed.
+   *
+   * Finished steps and children stay finished, idempotency keys stay, and unread signals keep their order. Attempts and
+   * timeouts begin anew. Unfinished children go on, with the arguments that the code now gives them. One that has cleaned up,
+   * or was deleted after its `keepMs`, begins again with new keys. If a clean-up itself has failed, a retry only finishes that.
+   *
+   * Where grants are required, it needs the rights `end` and `call WORKFLOW#$retry`, and with `from` also `call WORKFLOW#$restart`.
+   *
+   * @throws GreenroomError `RETRY_REFUSED` with the reason and the cure, as when the run has cleaned up, its code still throws, or it is a child
+   * @throws NotExposed if all replicas have a release before 0.6.0
+   * @example
+   * ```ts
+   * await importing.get('17').retry()
+   * await importing.get('18').retry({ from: 'extract' })
+   * ```
+   */
+  retry(options?: RunRetryOptions): Promise<boolean>
+  /**
    * Waits for the run's end, also through an outage of the store, and returns its result. A cancel point.
    *
    * @throws the run's error, or `Cancelled`
@@ -244,6 +274,31 @@ export interface Workflow<
   list(options?: EntityQuery<RunFields & Fields>): AsyncGenerator<FoundEntity<RunState<Result>>, void>
   /** Returns the number of runs that match. */
   count(options?: EntityFilter<RunFields & Fields>): Promise<number>
+  /**
+   * Retries the runs that match, the oldest first, and does not wait for their ends. Without a `status`, it takes the failed
+   * ones. They keep to the workflow's `limits`. A run that is refused stops no other, and is in the report.
+   *
+   * After an interruption, call it again for the runs that then match. It needs the rights for `list` and for a run's `retry`.
+   *
+   * @throws InvalidArgument without a filter, or if `prefix` is empty or undefined
+   * @example
+   * ```ts
+   * const { changed, refusals } = await importing.retry({ where: { status: 'failed' } })
+   * ```
+   */
+  retry(options: BulkOptions<RunFields & Fields> & RunRetryOptions): Promise<BulkReport>
+  /**
+   * Cancels the runs that match, as {@link retry} retries them. Without a `status`, it takes all open ones.
+   *
+   * It reads up to 1,000 runs ahead, so one that was `queued` may have begun when its cancel comes. `pause` prevents that.
+   *
+   * @throws InvalidArgument without a filter, or if `prefix` is empty or undefined
+   * @example
+   * ```ts
+   * await importing.cancel({ prefix: 'acme/' })
+   * ```
+   */
+  cancel(options: BulkOptions<RunFields & Fields>): Promise<BulkReport>
   /** Removes runs with all their descendants, as the `erase` of a kind of entity does. Open ones get no clean-up. */
   erase(options: EraseOptions): Promise<Erased>
   /**

@@ -11,6 +11,7 @@ import {
   RUN_PAUSE,
   RUN_QUEUE,
   RUN_REPAIR,
+  RUN_RETRY,
   RUN_TREE,
   RUN_UNSERVED,
   RUN_VALUES,
@@ -50,6 +51,10 @@ export const entityAdmin: Feature = {
     serve(RUN_REPAIR, async (runtime: ActorRuntime, peer, act, workflow, key, as) => {
       const { repairRun } = await import('./serve-runs.ts')
       return await repairRun(runtime, peer, { act, workflow, key, as })
+    }),
+    serve(RUN_RETRY, async function* (runtime: ActorRuntime, peer, workflow, key, id, from, as) {
+      const { serveRetry } = await import('./serve-runs.ts')
+      yield await serveRetry(runtime, peer, { workflow, key, id, from, as })
     }),
     serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as) {
       const { servePause } = await import('./serve-runs.ts')

@@ -11,12 +11,13 @@ import type { Reply } from '../kind/protocol.ts'
 import { pathOf } from '../store/format.ts'
 import { StoreFailed } from '../store/store.ts'
 import { storeRefusal } from '../transaction/batches.ts'
-import { readArguments } from '../workflow/journal.ts'
+import { newId } from '../transaction/turn.ts'
 import { refOf } from '../workflow/local-calls.ts'
 import { findBlockedSteps } from '../workflow/queue/blocked-steps.ts'
 import { readOldestWait } from '../workflow/queue/oldest-wait.ts'
 import { readTree } from '../workflow/read-tree.ts'
 import { readValues } from '../workflow/read-values.ts'
+import { refusalIn, type RetryAnswer } from '../workflow/retry/retry-types.ts'
 import { isOpen } from '../workflow/run.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { type BlockedStep, selfWaits } from '../workflow/self-waits.ts'
@@ -29,6 +30,11 @@ interface RepairRequest {
   readonly key: string
   /** The name that an observer gives itself. */
   readonly as: unknown
+}
+
+interface RetryCall extends Omit<RepairRequest, 'act'> {
+  readonly id: string
+  readonly from: unknown
 }
 
 interface PauseRequest extends Pick<RepairRequest, 'workflow' | 'as'> {
@@ -72,9 +78,29 @@ export async function repairRun(runtime: ActorRuntime, peer: string, request: Re
     await calls.callOnce(ref, '$stop', 'kill', { by, why: `the run ${JSON.stringify(key)} of ${workflow} was killed` })
     return null
   }
-  const args = act === 'restart' ? await readArguments(calls.loadTimer, ref.path, run) : undefined
-  if (act === 'restart' && args === undefined) return 'it has ended before its arguments were stored'
-  return (await calls.callOnce(ref, '$retry', args)) ?? null
+  const answer = await calls.callOnce(ref, '$retry', { id: newId(), isFromStart: act === 'restart' })
+  return refusalIn(answer)
+}
+
+export async function serveRetry(runtime: ActorRuntime, peer: string, request: RetryCall): Promise<Reply<RetryAnswer>> {
+  const { workflow, key, id, from, as } = request
+  if (from !== null && typeof from !== 'string') throw new InvalidArgument("'from' is an operation's name, or null")
+  const { calls } = runsOf(runtime, workflow)
+  const ref = refOf(kinds.get(workflow)!, key)
+  const refusal = replicaOf(runtime, workflow).refusalOf(ref.kind)
+  if (refusal !== undefined) return refusal
+  recordAct(
+    runtime,
+    peer,
+    as,
+    `${workflow}#$retry ${JSON.stringify(key)}${from === null ? '' : ` from ${JSON.stringify(from)}`}`,
+  )
+  try {
+    return [await untilCancelled(currentScope(), calls.callOnce(ref, '$retry', { id, from: from ?? undefined }))]
+  } catch (error) {
+    if (!(error instanceof StoreFailed)) throw error
+    return storeRefusal(error)
+  }
 }
 
 /** Answers with null, or why nothing was done. */

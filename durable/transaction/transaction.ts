@@ -296,7 +296,8 @@ export class Transaction implements Self<unknown> {
   #schedule(path: string, name: string | undefined, due: number, call: StoredCall): StoredTimer {
     this.#checkOpen()
     const body = checkSize(packCall(call), `the arguments for ${call.name}`, 'pass a key to them instead')
-    this.#count += 1
+    // A retry rewrites many pages, which their size bounds.
+    if (call.name !== '$page') this.#count += 1
     if (this.#count > MAX_CALL_TIMERS)
       throw new LimitExceeded('MAX_CALL_TIMERS', `a call sets over ${MAX_CALL_TIMERS} timers and sends: split it`)
     this.#bytes += body.length

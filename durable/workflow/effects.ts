@@ -1,13 +1,24 @@
 // What an execution asks of its driver, or of a trial.
 import type { Ending } from './journal.ts'
 import type { Finish, Operation } from './operation-types.ts'
+import type { Outcome } from './run.ts'
 import type { StepGroup } from './step-group.ts'
+
+/** Follows an execution, also through its stored operations. */
+export interface Observer {
+  noteAsked(operation: Operation): void
+  noteAnswered(operation: Operation, ending: Ending): void
+  /** The block of a nursery has returned or thrown. */
+  noteBlockEnded(outcome: Outcome): void
+  noteEnded(outcome: Outcome): void
+}
 
 /**
  * Does what the journal lacks. If the run cannot go on here, as after an outage of the store, the promises never settle. So
  * that triggers no `catch` or `finally` in the workflow.
  */
 export interface Effects {
+  readonly observer?: Observer
   /** @param blocks the nurseries that the code is in. Any other is cancelled and awaited first. */
   perform(operation: Operation, blocks: readonly string[]): Promise<Ending>
   /** Gives each member an ending, unless the group is abandoned. */

@@ -4,7 +4,7 @@ import { isAnyCancellationError } from '../../node/scopes/cancellation-errors.ts
 import { checkBody } from '../../node/scopes/timeouts.ts'
 import type { Flow, FlowNursery, FlowNurseryOptions, ReceiveOptions } from '../kind/flow-types.ts'
 import type { Kind } from '../kind/kind.ts'
-import { checkName, joinId, operationId } from '../kind/run-names.ts'
+import { checkName, joinId, retriedId } from '../kind/run-names.ts'
 import { describeUnknownSignal } from '../kind/workflow-definition.ts'
 import { looksLikeTimestamp } from '../transaction/due-time.ts'
 import { Branches, type Surroundings } from './branches.ts'
@@ -15,6 +15,7 @@ import { encodeShown, readNurseryOptions, readReceiveOptions, readSignalNames, r
 import { logForUsers } from './for-users.ts'
 import { encodeValue, type Ending, type Journal } from './journal.ts'
 import { NurseryBlock } from './nursery-block.ts'
+import { OperationNames } from './operation-names.ts'
 import type { Finish } from './operation-types.ts'
 import { Replay } from './replay.ts'
 import { type Outcome, type Run, RUN_SCOPE } from './run.ts'
@@ -36,8 +37,7 @@ export class Execution {
   readonly #sequencer: Sequencer
   readonly #places: ErrorPlaces
   readonly #branches = new Branches(() => this.#warnOfOtherScope())
-  /** By name. */
-  readonly #counts = new Map<string, number>()
+  readonly #names: OperationNames
   /** The encoded arguments of `flow.restart`. */
   #nextArguments: Uint8Array | undefined
   #hasWarned = false
@@ -48,6 +48,7 @@ export class Execution {
     this.#user = run.user
     this.#journal = journal
     this.#replay = new Replay(kind.workflow!, journal, run)
+    this.#names = new OperationNames(kind.workflow!, journal, run)
     this.#effects = effects
     this.#places = new ErrorPlaces(journal)
     this.#sequencer = new Sequencer(run, this.#replay, effects)
@@ -59,6 +60,7 @@ export class Execution {
     // Branches can outlast the function, so they need its scope until they are closed.
     const outcome = await this.#branches.run(WHOLE_RUN, async () => {
       const returned = await outcomeOf(new Promise((resolve) => resolve(call())))
+      this.#effects.observer?.noteEnded(returned)
       await this.#sequencer.close('error' in returned)
       return returned
     })
@@ -92,8 +94,17 @@ export class Execution {
     checkName(name, "a step's name")
     const code = readStep(name, fn, retry, this.#places.site)
     const around = this.#around()
-    const operation = { type: 'step', id: this.#nextId(name), scopes: around.scopes } as const
-    const ending = await this.#sequencer.step(operation, code, around)
+    const id = this.#names.nextId(name)
+    const undone = this.#journal.undone.get(id)
+    const operation = {
+      type: 'step',
+      id,
+      scopes: around.scopes,
+      keyId: undone === undefined ? id : `${id}~${undone}`,
+    } as const
+    let ending = await this.#sequencer.step(operation, code, around)
+    for (let retries = 1; ending.isRetried === true; retries++)
+      ending = await this.#sequencer.step({ ...operation, id: retriedId(id, retries) }, code, around)
     if (ending.place !== undefined) this.#places.note(ending.error, ending.place)
     return valueOf(ending)
   }
@@ -106,7 +117,9 @@ export class Execution {
         `sleeps for decades in '${name}', whose milliseconds look like a timestamp: pass new Date(time)`,
       )
     const around = this.#around()
-    valueOf(await this.#sequencer.alone({ type: 'sleep', id: this.#nextId(name), scopes: around.scopes, when }, around))
+    valueOf(
+      await this.#sequencer.alone({ type: 'sleep', id: this.#names.nextId(name), scopes: around.scopes, when }, around),
+    )
   }
 
   /** A list is stored under its first name, so that a release can add further ones. */
@@ -116,19 +129,23 @@ export class Execution {
     const unknown = names.map((name) => describeUnknownSignal(this.#kind, name)).find(Boolean)
     if (unknown !== undefined) return await this.#sequencer.misfit(unknown)
     const around = this.#around()
-    const choice = names.length > 1 && { names, oldest: this.#journal.oldestSignal(names) }
+    const accepted = this.#names.ofSignals(names)
+    const awaited = [...accepted.keys()]
+    const choice = awaited.length > 1 && { names: awaited, oldest: this.#journal.oldestSignal(awaited) }
     const operation = {
       type: 'receive',
-      id: this.#nextId(names[0]!),
+      id: this.#names.nextId(names[0]!),
       scopes: around.scopes,
       ...limits,
       ...choice,
     } as const
     const ending = await this.#sequencer.alone(operation, around)
-    if (ending.signal !== undefined && !names.includes(ending.signal))
+    if (ending.signal !== undefined && !accepted.has(ending.signal))
       return await this.#sequencer.misfit(`'${operation.id}' has received '${ending.signal}': keep that in its list`)
     const value = valueOf(ending)
-    return Array.isArray(given) && ending.isAdded !== true ? { name: ending.signal ?? names[0], value } : value
+    return Array.isArray(given) && ending.isAdded !== true
+      ? { name: accepted.get(ending.signal ?? names[0]!), value }
+      : value
   }
 
   async #nursery(name: string, body: Block, given: FlowNurseryOptions): Promise<Ending> {
@@ -138,7 +155,7 @@ export class Execution {
     const sequencer = this.#sequencer
     const around = this.#around()
     const { scopes } = around
-    const id = this.#nextId(name)
+    const id = this.#names.nextId(name)
     const opened = await sequencer.alone({ type: 'nursery', id, scopes, ...settings }, around)
     if ('error' in opened || opened.isAdded === true) return opened
 
@@ -147,9 +164,12 @@ export class Execution {
       sequencer,
       around: () => this.#around(),
       ended: () => this.#journal.childrenOf(id),
+      storedName: (child) => this.#names.ofChild(name, child),
+      undone: this.#journal.undone,
     })
     sequencer.blocks = inside.blocks
     const outcome = await outcomeOf(this.#branches.run(inside, () => body(handleOf(block))))
+    this.#effects.observer?.noteBlockEnded(outcome)
     await sequencer.untilQuiet()
     const hasFailed = block.close(outcome)
     const joined = await sequencer.alone({ type: 'join', id: joinId(id), scopes, nursery: id, hasFailed }, inside)
@@ -177,12 +197,6 @@ export class Execution {
 
   #around(): Surroundings {
     return this.#branches.current() ?? WHOLE_RUN
-  }
-
-  #nextId(name: string): string {
-    const number = (this.#counts.get(name) ?? 0) + 1
-    this.#counts.set(name, number)
-    return operationId(name, number)
   }
 
   #warnOfOtherScope(): void {

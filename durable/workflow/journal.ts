@@ -1,7 +1,8 @@
-// A run's journal: all that has happened to it, in order. Entries are only appended, until a restart drops them.
+// A run's journal: all that has happened to it, in order. Entries are only appended, until a restart drops them
+// or a retry edits them.
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { decode } from '../../rpc/codec/codec.ts'
-import { baseNameOf } from '../kind/run-names.ts'
+import { baseNameOf, firstTryOf } from '../kind/run-names.ts'
 import type { Cancel } from '../kind/run-requests.ts'
 import { fromBytes, pack, toBytes } from '../store/format.ts'
 import type { StoredTimer } from '../store/store.ts'
@@ -9,7 +10,7 @@ import { unpackCall } from '../store/stored-call.ts'
 import { pageName } from '../store/timer-names.ts'
 import type { Restart } from './operation-types.ts'
 import type { Extra } from './result-copier.ts'
-import type { GroupMark, OpenNursery, Run } from './run.ts'
+import { type GroupMark, type OpenNursery, type Run, RUN_SCOPE } from './run.ts'
 import { restoreExtras } from './step-result.ts'
 
 /** The encoded arguments or result of a run, result of a step, or value of a signal. @limit Workflows */
@@ -36,6 +37,10 @@ export interface OperationEntry {
   readonly place?: string | undefined
   /** For a step that has run together with others. */
   readonly group?: GroupMark
+  /** Set inside `flow.shield`. */
+  readonly isShielded?: true
+  /** For a failed step: set if the code does not get the error, but runs the step again at that point. */
+  readonly isRetried?: true
   /** For a receive: the signal's name, unless that is the operation's. */
   readonly signal?: string
   /** For a step: what its value or error has beside plain data. */
@@ -66,7 +71,9 @@ export type Entry =
   /** Begins a round. Of the signals in the kept pages, the last `unread` of each name are still unread. */
   | { readonly type: 'restart'; readonly unread: Run['unread'] }
   | { readonly type: 'signal'; readonly name: string; readonly value: unknown; readonly at: number }
-  /** An operator has had a failed step run again. */
+  /** Stands for an operation that a retry has undone, and for the signal that it had received. */
+  | { readonly type: 'undone'; readonly id: string; readonly signal?: string }
+  /** Release 0.5.0 has retried a failed step. */
   | { readonly type: 'retry'; readonly id: string }
 
 interface Page {
@@ -87,6 +94,11 @@ export function encodeValue(value: unknown, what: string): Uint8Array {
     'MAX_RUN_VALUE_BYTES',
     `${what}: ${packed.length} bytes are over ${MAX_RUN_VALUE_BYTES}; store it elsewhere, and pass its name`,
   )
+}
+
+/** Marks an entry if its operation is in a shield, and so lacks the run's scope. */
+export function shieldField(scopes: readonly string[]): Pick<OperationEntry, 'isShielded'> | undefined {
+  return scopes[0] === RUN_SCOPE ? undefined : { isShielded: true }
 }
 
 /** Appends an encoded entry. A small one stays in the tail, where the driver finds it without a load. */
@@ -116,6 +128,12 @@ function pagesFrom({ pages, round }: Run, first = round?.firstPage ?? 0): number
   return Array.from({ length: pages + 1 - first }, (_, at) => first + at)
 }
 
+/** Yields the pages of the current round. @throws PageMissing, StoreFailed */
+export function readRound(load: LoadTimer, path: string, run: Run): AsyncGenerator<Page> {
+  return readPages(load, path, run, pagesFrom(run))
+}
+
+/** @throws PageMissing, StoreFailed */
 export async function* readEntries(load: LoadTimer, path: string, run: Run, first?: number): AsyncGenerator<Entry> {
   for await (const { entries } of readPages(load, path, run, pagesFrom(run, first)))
     for (const entry of entries) yield decode(entry) as Entry
@@ -136,6 +154,8 @@ export class Journal {
   args: readonly unknown[] = []
   /** By id, in the order of their ends. */
   readonly operations = new Map<string, OperationEntry>()
+  /** How often a retry has undone each step or start, by id. */
+  readonly undone = new Map<string, number>()
   readonly #load: LoadTimer
   readonly #path: string
   /** By name, those that have not been received. `number` gives their order. */
@@ -175,6 +195,10 @@ export class Journal {
     return { entries: this.#position, page: this.#page.index, signalPages: [...pages] }
   }
 
+  countUnread(): Run['unread'] {
+    return new Map(this.#signals.entries().map(([name, { length }]) => [name, length]))
+  }
+
   /** The name of the oldest unread signal with one of these names. */
   oldestSignal(names: readonly string[]): string | undefined {
     const numberOf = (name: string): number => this.#signals.get(name)![0]!.number
@@ -207,6 +231,7 @@ export class Journal {
           if (entry.type === 'signal') this.#add(entry, index)
     }
     this.operations.clear()
+    this.undone.clear()
     this.#children.clear()
     this.#position = firstEntry
     this.#page = { index: firstPage, position: firstEntry }
@@ -218,6 +243,11 @@ export class Journal {
     const [first] = signals.splice(0, count)
     if (signals.length === 0) this.#signals.delete(name)
     return first?.value
+  }
+
+  #noteUndone(id: string, signal: string | undefined): void {
+    if (signal === undefined) this.undone.set(id, (this.undone.get(id) ?? 0) + 1)
+    else this.#takeSignals(signal, 1)
   }
 
   #readPage({ index, entries }: Page, position: number): void {
@@ -239,6 +269,8 @@ export class Journal {
         return pushTo(this.#signals, entry.name, { value: entry.value, page, number: this.#signalsRead++ })
       case 'child':
         return pushTo(this.#children, entry.nursery, entry)
+      case 'undone':
+        return this.#noteUndone(firstTryOf(entry.id), entry.signal)
       case 'retry':
         return void this.operations.delete(entry.id)
       default:

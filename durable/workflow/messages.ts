@@ -1,6 +1,6 @@
 // The messages to the rows of a workflow. Each is a function of the workflow's kind, and functions.ts has their handlers.
 // Sends and timers store the names and arguments, so those are a format. Callers reach only the names without a `$`.
-import type { Cancel, Parent, RunRequests, StartOrder, StopMode } from '../kind/run-requests.ts'
+import type { Cancel, Origin, Parent, RunRequests, StartOrder, StopMode } from '../kind/run-requests.ts'
 import type { EndedStatus } from '../kind/run-state.ts'
 import type { RunStartOptions } from '../kind/workflow-types.ts'
 import type { InboxRequest } from './inbox/read-request.ts'
@@ -8,6 +8,7 @@ import type { Advance, Assignment, Fence } from './operation-types.ts'
 import type { TokenGrant } from './queue/hints.ts'
 import type { Placement } from './queue/placement.ts'
 import type { OldQueue, OldRequest, SpentToken, StoredWindow } from './queue/queue-state.ts'
+import type { ChildRetry, RetryAnswer, RetryRequest } from './retry/retry-types.ts'
 import type { LongStep, OpenNursery } from './run.ts'
 
 export interface RunMessages extends RunRequests {
@@ -30,8 +31,14 @@ export interface RunMessages extends RunRequests {
     workflows: readonly string[],
     endedAt?: number,
   ) => void
-  /** From an operator: tries the run again, from the start if `args` are given. Returns why it cannot, if so. */
-  $retry: (args: readonly unknown[] | undefined) => string | undefined
+  /** From an operator or a caller. */
+  $retry: (request: RetryRequest) => Promise<RetryAnswer>
+  /** From a parent that was retried, in place of `$begin`. */
+  $retryChild: (
+    args: readonly unknown[],
+    origin: Origin & { readonly parent: Parent },
+    retry: ChildRetry,
+  ) => Promise<void>
   /** From the driver: commits operations. Returns false if it is fenced out. */
   $advance: (fence: Fence, advance: Advance) => boolean
   /** From the driver: says that it is at work. Returns false if it is fenced out. */
@@ -91,6 +98,7 @@ export const MESSAGE_NAMES = [
   '$tell',
   '$childEnded',
   '$retry',
+  '$retryChild',
   '$advance',
   '$longStep',
   '$check',

@@ -32,6 +32,10 @@ interface BlockHost {
   readonly around: () => Surroundings
   /** The children that the journal knows to have ended, in order. */
   readonly ended: () => readonly ChildEntry[]
+  /** The name under which the run stores a child. It differs if the child was renamed. */
+  readonly storedName: (child: string) => string
+  /** How often a retry has undone each start. */
+  readonly undone: ReadonlyMap<string, number>
 }
 
 export class NurseryBlock {
@@ -40,6 +44,8 @@ export class NurseryBlock {
   readonly #host: BlockHost
   /** In the order of the starts. A child has an outcome here only if `changes` has added it. */
   readonly #children = new Map<string, Outcome | undefined>()
+  /** The names of renamed children, by their stored ones. */
+  readonly #newNames = new Map<string, string>()
   /** The first error of the body or of a start. */
   #failure: { readonly error: unknown } | undefined
   #isClosed = false
@@ -79,7 +85,7 @@ export class NurseryBlock {
     // A cancel has kept the others from starting.
     if (entry === undefined) return undefined
     const outcome = this.#outcomeOf(entry)
-    return { name: entry.child, ...(this.#settings.settle ? outcome : { value: valueOf(outcome) }) }
+    return { name: this.#withNewName(entry).child, ...(this.#settings.settle ? outcome : { value: valueOf(outcome) }) }
   }
 
   cancel(): void {
@@ -101,7 +107,8 @@ export class NurseryBlock {
   }
 
   /** Returns the results, or throws, as `openNursery` does. */
-  conclude({ cause, cancel }: Ending, ended: readonly ChildEntry[]): Record<string, unknown> {
+  conclude({ cause, cancel }: Ending, stored: readonly ChildEntry[]): Record<string, unknown> {
+    const ended = stored.map((entry) => this.#withNewName(entry))
     const { timeoutMs, settle } = this.#settings
     const failure = this.#joinFailures(cause, settle ? [] : ended)
     if (cause === 'timeout' && cancel === undefined)
@@ -139,6 +146,11 @@ export class NurseryBlock {
     }
   }
 
+  #withNewName(entry: ChildEntry): ChildEntry {
+    const child = this.#newNames.get(entry.child)
+    return child === undefined ? entry : { ...entry, child }
+  }
+
   get #name(): string {
     return baseNameOf(this.#place.id)
   }
@@ -155,13 +167,16 @@ export class NurseryBlock {
       )
     if (this.#children.has(name))
       throw new InvalidArgument(`the nursery '${this.#name}' has two children named '${name}': give each its own name`)
-    const id = startId(nursery, name)
+    const stored = this.#host.storedName(name)
+    if (stored !== name) this.#newNames.set(stored, name)
+    const id = startId(nursery, stored)
     checkChildKey(kind.name, treePrefix(this.#place.workflow, this.#place.key) + id)
     // The code may change its arguments before they are committed.
     const encoded = encodeValue(withGetterValues(args), `the arguments of the child '${name}'`)
     this.#children.set(name, undefined)
     const copies = decode(encoded) as unknown[]
-    return { type: 'start', id, scopes, nursery, workflow: kind.name, args: copies, bytes: encoded.length }
+    const undone = this.#host.undone.get(id)
+    return { type: 'start', id, scopes, nursery, workflow: kind.name, args: copies, bytes: encoded.length, undone }
   }
 
   /** The failures of the body and the children as one error, with the one that came first in front. */

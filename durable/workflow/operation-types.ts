@@ -24,6 +24,8 @@ export type StepOperation = Named & {
   readonly type: 'step'
   readonly result?: StepResult | undefined
   readonly isInGroup?: boolean
+  /** What its idempotency key is made of. That is its id, except after some retries. */
+  readonly keyId: string
 }
 
 export type StartOperation = Named & {
@@ -34,6 +36,10 @@ export type StartOperation = Named & {
   readonly bytes: number
   /** Set if the code has gone on already. A cancel then only keeps the child from starting. */
   readonly isDeferred?: true
+  /** Set if it starts an unfinished child again, while the code is still replaying. */
+  readonly isRetried?: true
+  /** How often a retry has undone it. */
+  readonly undone?: number | undefined
 }
 
 export type Operation =

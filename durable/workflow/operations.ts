@@ -5,10 +5,10 @@ import { baseNameOf, childNameOf, treePrefix } from '../kind/run-names.ts'
 import type { Parent } from '../kind/run-requests.ts'
 import { isSameReplica } from '../routing/replica-id.ts'
 import { Transaction } from '../transaction/transaction.ts'
-import { cancelOf, isCancelled } from './cancels.ts'
+import { cancelOf, cancelOfChildren, isCancelled } from './cancels.ts'
 import { slowCaughtCancels } from './caught-cancels.ts'
 import { isReady, overdueAround } from './deadlines.ts'
-import type { OperationEntry } from './journal.ts'
+import { type OperationEntry, shieldField } from './journal.ts'
 import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from './operation-types.ts'
 import { needsToken } from './queue/slot-request.ts'
 import { restartRun } from './restart.ts'
@@ -88,6 +88,23 @@ export function mayBegin(run: Run, { scopes }: Operation): boolean {
   return fullJournal(run, roomIn(scopes)) === undefined
 }
 
+export function newNursery(
+  operation: Extract<Operation, { type: 'nursery' }>,
+  firstPage: number,
+  now: number,
+): OpenNursery {
+  const { id, scopes, atOnce, timeoutMs, first: isRace, settle } = operation
+  const deadline = now + Math.ceil(timeoutMs)
+  const nursery: OpenNursery = { id, scopes: [...scopes, id], firstPage, atOnce, deadline, isRace, open: 0 }
+  return settle ? { ...nursery, isSettling: true } : nursery
+}
+
+/** How a run names itself to one of its children. */
+export function parentOf({ kind, self, run }: RunRow, { id, generation }: OpenNursery, child: string): Parent {
+  const parent = { workflow: kind.name, key: self.key, id: run.id, nursery: id, child }
+  return generation === undefined ? parent : { ...parent, generation }
+}
+
 /** The error of an operation that may not begin. */
 function refusalOf(run: Run, { scopes }: Operation, workflow: string): Error | undefined {
   const cancel = cancelOf(run, scopes, workflow)
@@ -125,7 +142,9 @@ function apply(row: RunRow, operation: Advance['operations'][number]): void {
   if (operation.type === 'step' && operation.result !== undefined) return endAttempt(row, operation, operation.result)
   if (operation.type === 'start' && operation.isDeferred === true) return startChild(row, operation)
   if (row.run.wait?.id !== operation.id && operation.type !== 'next') timeOutAround(row.run, operation)
-  const refusal = refusalOf(row.run, operation, row.kind.name)
+  // A start during a replay must not throw, because the code has yet to reach the rest of its journal.
+  const isInReplay = operation.type === 'start' && operation.isRetried === true
+  const refusal = isInReplay ? undefined : refusalOf(row.run, operation, row.kind.name)
   if (refusal !== undefined) return refuse(row, operation, refusal)
   switch (operation.type) {
     case 'step':
@@ -218,28 +237,31 @@ function receive(row: RunRow, operation: Extract<Operation, { type: 'receive' }>
   const count = unread.get(name)!
   if (count === 1) unread.delete(name)
   else unread.set(name, count - 1)
-  record(row, operation, name === names[0] ? {} : { signal: name })
+  record(row, operation, name === baseNameOf(operation.id) ? {} : { signal: name })
 }
 
 function openNursery(row: RunRow, operation: Extract<Operation, { type: 'nursery' }>): void {
   const { run, now } = row
-  const { id, scopes, atOnce, timeoutMs, first: isRace, settle } = operation
-  const deadline = now + Math.ceil(timeoutMs)
-  const nursery: OpenNursery = { id, scopes: [...scopes, id], firstPage: run.pages, atOnce, deadline, isRace, open: 0 }
-  run.nurseries.push(settle ? { ...nursery, isSettling: true } : nursery)
-  if (settle) row.requireVersion()
+  const nursery = newNursery(operation, run.pages, now)
+  run.nurseries.push(run.generation === undefined ? nursery : { ...nursery, generation: run.generation })
+  if (operation.settle) row.requireVersion()
   delete run.cancelsThrown
   record(row, operation)
 }
 
 function startChild(row: RunRow, operation: StartOperation): void {
   const { run, kind, self } = row
-  const { id, workflow, args } = operation
+  const { id, workflow, args, undone = 0 } = operation
   const nursery = nurseryOf(run, operation.nursery)!
-  if (isCancelled(run, nursery.scopes)) return record(row, operation)
-  const parent: Parent = { workflow: kind.name, key: self.key, id: run.id, nursery: nursery.id, child: childNameOf(id) }
+  if (cancelOfChildren(run, nursery, kind.name) !== undefined) return record(row, operation)
+  const origin = { user: run.user, trace: run.trace, parent: parentOf(row, nursery, childNameOf(id)) }
   const key = treePrefix(kind.name, self.key) + id
-  Transaction.startRun(self, { workflow, key }, args, { user: run.user, trace: run.trace, parent })
+  if (nursery.generation === undefined) Transaction.startRun(self, { workflow, key }, args, origin)
+  else
+    row.send(workflow, key, '$retryChild', args, origin, {
+      undone,
+      isNamed: nursery.namedChild === origin.parent.child,
+    })
   nursery.started = countEnded(nursery) + nursery.open + 1
   nursery.open += 1
   delete run.isCounted
@@ -302,9 +324,9 @@ function beginWait(
 
 function record(row: RunRow, operation: Operation, fields: Partial<OperationEntry> = {}): void {
   const { run, now } = row
-  const { type, id } = operation
+  const { type, id, scopes } = operation
   const at = run.wait?.id === id ? run.wait.since : now
-  row.append({ type, id, at, ms: now - at, ...fields })
+  row.append({ type, id, at, ms: now - at, ...shieldField(scopes), ...fields })
   noteEnd(run, operation)
 }
 

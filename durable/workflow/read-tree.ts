@@ -3,7 +3,7 @@ import { truncate } from '../../node/actor/safe-text.ts'
 import { Cancelled, describeCauses, describeError } from '../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
-import { baseNameOf, childNameOf, joinId, treePrefix } from '../kind/run-names.ts'
+import { baseNameOf, childNameOf, joinId, numberOf, treePrefix } from '../kind/run-names.ts'
 import { hasEnded } from '../kind/run-state.ts'
 import { pathOf } from '../store/format.ts'
 import { showPlace } from './call-site.ts'
@@ -166,7 +166,7 @@ class TreeReader {
   #currentRows(depth: number, run: Run, history: History): TreeRow[] {
     const { wait } = run
     const { now } = this.#options
-    const error = wait?.failed && this.#text(wait.failed.error, (wait.failed as { place?: string }).place)
+    const error = wait?.failed && this.#text(wait.failed.error, wait.failed.place)
     if (run.status === 'running' && run.longStep !== undefined) {
       const { id, since, attempt } = run.longStep
       const row = {
@@ -220,15 +220,11 @@ function shorten(text: string): string {
 
 function namesOf(id: string, { repeated }: History): Pick<TreeRow, 'name' | 'occurrence'> {
   const name = baseNameOf(id)
-  return repeated.has(name) ? { name, occurrence: occurrenceOf(id) } : { name }
+  return repeated.has(name) ? { name, occurrence: numberOf(id) } : { name }
 }
 
 function noteRepeat({ repeated }: History, id: string): void {
-  if (occurrenceOf(id) > 1) repeated.add(baseNameOf(id))
-}
-
-function occurrenceOf(id: string): number {
-  return Number.parseInt(id.slice(id.indexOf('#') + 1), 10)
+  if (numberOf(id) > 1) repeated.add(baseNameOf(id))
 }
 
 function addEntry(history: History, entry: Entry): void {
@@ -237,6 +233,7 @@ function addEntry(history: History, entry: Entry): void {
     case 'args':
     case 'signal':
     case 'retry':
+    case 'undone':
     case 'restart':
     case 'next':
     case 'cancel':

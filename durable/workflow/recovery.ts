@@ -1,6 +1,7 @@
 // Finds another driver for a run whose own is gone, silent, stopping, or has code that does not fit.
 import { DRIVER_SILENCE_MS } from '../routing/liveness.ts'
 import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
+import { waitsInVain } from './changes.ts'
 import type { Assignment, Fence } from './operation-types.ts'
 import { drivenRun } from './operations.ts'
 import { retryStuck } from './requests.ts'
@@ -24,6 +25,7 @@ export function onTimer(row: RunRow): void {
 export function check(row: RunRow): void {
   const { run, host, kind, self } = row
   if (run.status === 'stuck' && run.misfits.length > 0 && host.chooseDriver(kind, self.key, run, false)) row.wake()
+  else if (waitsInVain(row.definition, run)) row.wake()
   else if (run.status === 'running') checkDriver(row, run)
 }
 

@@ -1,8 +1,10 @@
 // Matches the operations that the code asks for with those that a run has done.
-import { baseNameOf, nameOf } from '../kind/run-names.ts'
+import { nameOf, quoteName } from '../kind/run-names.ts'
 import type { Definition } from '../kind/workflow-definition.ts'
+import { isRemoved } from './changes.ts'
 import type { Ending, Journal, OperationEntry } from './journal.ts'
-import { type GroupMark, type Run, waitsOf } from './run.ts'
+import { Replacements } from './replacements.ts'
+import { type GroupMark, nurseryOf, type Run, waitsOf } from './run.ts'
 
 type Type = OperationEntry['type']
 
@@ -18,6 +20,10 @@ interface StoredGroup {
 
 /** A run does new work only once the code has used its whole journal. A wait that has begun counts as part of that. */
 export class Replay {
+  /** The ids of the nurseries that were open when it began. */
+  readonly openNurseries: readonly string[]
+  readonly replacements: Replacements | undefined
+  readonly #run: Run
   readonly #journal: Journal
   readonly #definition: Definition
   readonly #begun: ReadonlySet<string>
@@ -34,6 +40,10 @@ export class Replay {
     this.#journal = journal
     this.#definition = definition
     this.#begun = new Set(waits.map(({ id }) => id))
+    this.#run = run
+    this.openNurseries = run.nurseries.map(({ id }) => id)
+    const mayReplace = definition.added.size > 0 && definition.removed.size > 0
+    this.replacements = mayReplace ? new Replacements(definition, journal, run) : undefined
     for (const { id, group } of [...journal.operations.values(), ...waits]) this.#note(id, group)
   }
 
@@ -53,6 +63,10 @@ export class Replay {
 
   hasEnded(id: string): boolean {
     return this.#journal.operations.has(id)
+  }
+
+  isReopened(nursery: string): boolean {
+    return nurseryOf(this.#run, nursery)?.isReopened === true
   }
 
   /** Notes that the code asks for an operation, and returns its entry if it has ended. */
@@ -88,7 +102,10 @@ export class Replay {
 
   /** Says why an operation must not begin yet. */
   describeMisfit(type: Type, id: string): string {
-    const adding = `If '${nameOf(id)}' is new, declare changes: { added: { ${quote(id)}: valueForOldRuns } }. `
+    const [unused = ''] = this.#unused
+    const renaming = `If it was renamed, declare changes: { renamed: { ${quoteName(unused)}: ${quoteName(id)} } }. `
+    const mayBeRenamed = this.#typeOf(unused) === type && nameOf(unused) !== nameOf(id)
+    const adding = `${mayBeRenamed ? renaming : ''}If '${nameOf(id)}' is new, declare changes: { added: { ${quoteName(id)}: valueForOldRuns } }. `
     return this.#describe(`asks for '${id}'`, this.#mayBeNew(type, id) ? adding : '')
   }
 
@@ -98,17 +115,20 @@ export class Replay {
   }
 
   #note(id: string, mark: GroupMark | undefined): void {
-    const { removed } = this.#definition
-    const isRemoved = removed.size > 0 && (removed.has(baseNameOf(id)) || removed.has(nameOf(id)))
-    if (!isRemoved) this.#unused.add(id)
+    const hasLeft = isRemoved(this.#definition, id)
+    if (!hasLeft) this.#unused.add(id)
     if (mark === undefined) return
     const [firstId, size, spanMs] = mark
     const group = this.#groups.get(firstId) ?? { missing: new Set(), size, removed: 0, spanMs }
     group.size = Math.max(group.size, size)
     group.spanMs = Math.max(group.spanMs, spanMs)
-    if (isRemoved) group.removed += 1
+    if (hasLeft) group.removed += 1
     else group.missing.add(id)
     this.#groups.set(firstId, group).set(id, group)
+  }
+
+  #typeOf(id: string): Type | undefined {
+    return (this.#journal.operations.get(id) ?? waitsOf(this.#run).find((wait) => wait.id === id))?.type
   }
 
   #mayBeNew(type: Type, id: string): boolean {
@@ -117,15 +137,11 @@ export class Replay {
 
   #describe(what: string, adding: string): string {
     const [unused = ''] = this.#unused
-    const removing = `If '${nameOf(unused)}' has left the code, declare changes: { removed: [${quote(unused)}] }`
+    const removing = `If '${nameOf(unused)}' has left the code, declare changes: { removed: [${quoteName(unused)}] }`
     return `the code ${what}, but has not reached '${unused}' of this run. ${adding}${removing}`
   }
 }
 
 function isWhole({ missing, size, removed }: StoredGroup, asked: number): boolean {
   return missing.size === 0 && asked >= size - removed
-}
-
-function quote(id: string): string {
-  return `'${nameOf(id).replace(/['\\]/g, '\\$&')}'`
 }

@@ -9,12 +9,13 @@ import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { nextTicket } from '../kind/start-order.ts'
 import { pathOf } from '../store/format.ts'
 import { cancelOfChildren } from './cancels.ts'
+import { awaitNewName } from './changes.ts'
 import { noteEndInTime } from './deadlines.ts'
 import { type ChildEntry, readEntries } from './journal.ts'
-import { checkJournalRoom } from './operations.ts'
+import { checkJournalRoom, parentOf } from './operations.ts'
 import type { RunRow } from './run-row.ts'
-import { awaitedNames, isOpen, isStarted, nurseryOf, type OpenNursery, type Outcome, type Run, waitsOf } from './run.ts'
-import { adopt, begin } from './starts.ts'
+import { awaitedNames, isOpen, isStarted, nurseryOf, type OpenNursery, type Outcome, type Run } from './run.ts'
+import { adopt } from './starts.ts'
 import { dropSuccessor } from './successor.ts'
 
 /** The signals of one run that it has not received, and their different names in UTF-8. The one that it waits for is always taken. @limit Workflows, with MAX_SIGNAL_NAME_BYTES */
@@ -29,6 +30,7 @@ export function signal(row: RunRow, name: unknown, value: unknown): boolean {
   const { run } = row
   const checked = checkSignalName(name)
   if (hasEnded(run)) return false
+  if (awaitNewName(row.definition, run, checked)) row.requireVersion()
   if (!isAwaited(run, checked)) checkSignalRoom(run, checked)
   row.append({ type: 'signal', name: checked, value, at: row.now }, `the signal '${checked}'`)
   run.unread.set(checked, (run.unread.get(checked) ?? 0) + 1)
@@ -53,7 +55,7 @@ export function stop(
   parent?: Parent,
   ticket: number = nextTicket(row.now),
 ): void {
-  if (parent !== undefined && !adopt(row, parent)) return
+  if (parent !== undefined && (isOutdated(row.run, parent) || !adopt(row, parent))) return
   const { run } = row
   dropSuccessor(row)
   if (hasEnded(run)) return
@@ -77,7 +79,7 @@ export async function tell(
   skipped: number,
 ): Promise<void> {
   const { run, kind, self } = row
-  if (run.id !== runId) return
+  if (run.id !== runId || nurseryOf(run, nursery.id)?.generation !== nursery.generation) return
   const children = new Map<string, { id: string; workflow: string; hasEnded: boolean }>()
   for await (const entry of readEntries(row.host.loadTimer, pathOf(kind.name, self.key), run, nursery.firstPage)) {
     if (entry.type === 'start' && entry.workflow !== undefined && entry.id.startsWith(`${nursery.id}/`))
@@ -85,7 +87,7 @@ export async function tell(
     if (entry.type === 'child' && entry.nursery === nursery.id) children.get(entry.child)!.hasEnded = true
   }
   for (const [child, { id, workflow, hasEnded: isOver }] of children.entries().drop(skipped).take(TOLD_AT_ONCE)) {
-    const parent: Parent = { workflow: kind.name, key: self.key, id: runId, nursery: nursery.id, child }
+    const parent = parentOf(row, nursery, child)
     if (!isOver) row.send(workflow, treePrefix(kind.name, self.key) + id, '$stop', how, reason, parent)
   }
   const told = skipped + TOLD_AT_ONCE
@@ -121,42 +123,14 @@ export function childEnded(
   if (nursery.cause !== undefined) row.doubtDriver()
 }
 
-/**
- * An operator's retry. Returns why it cannot be done, if so.
- *
- * @param args given to begin again from the start
- */
-export function retry(row: RunRow, args: readonly unknown[] | undefined): string | undefined {
-  const { run } = row
-  if (hasEnded(run) && run.parent !== undefined) return 'its parent has been told of its end: retry the topmost run'
-  if (args !== undefined) return hasEnded(run) ? beginAgain(row, args) : 'it has not ended: cancel or kill it first'
-  if (run.status === 'failed' && run.failedStep !== undefined) return repeatFailedStep(row, run.failedStep)
-  if (hasEnded(run))
-    return 'it has not ended with the failure of its last step: use --from-start, which runs all steps again, but does not undo a clean-up that has run'
-  if (run.status === 'stuck') return retryStuck(row)
-  if (run.status !== 'waiting' || run.wait.type !== 'step') return `it is ${run.status}, and nothing has failed`
-  for (const wait of waitsOf(run)) wait.until = row.now
-  return undefined
-}
-
-export function retryStuck(row: RunRow): undefined {
+export function retryStuck(row: RunRow): void {
   row.run.misfits = []
   row.wake()
 }
 
-function beginAgain(row: RunRow, args: readonly unknown[]): undefined {
-  const { user, trace } = row.run
-  row.delete()
-  begin(row, args, { user, trace })
-}
-
-function repeatFailedStep(row: RunRow, id: string): undefined {
-  const { run } = row
-  row.append({ type: 'retry', id })
-  run.failedStep = undefined
-  run.isCounted = false
-  run.progress += 1
-  row.wake()
+/** Whether a parent has been retried since it sent a cancel. */
+function isOutdated(run: Run, { id, generation = 0 }: Parent): boolean {
+  return run.parent?.id === id && generation < (run.parent.generation ?? 0)
 }
 
 function kill(row: RunRow, reason: Cancel): void {

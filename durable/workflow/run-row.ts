@@ -6,6 +6,7 @@ import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
 import { Transaction } from '../transaction/transaction.ts'
 import { newId } from '../transaction/turn.ts'
 import { cancelOfChildren } from './cancels.ts'
+import { noteOldNames } from './changes.ts'
 import { deadlineOf, isReady, passDeadlines } from './deadlines.ts'
 import { append, encodeValue, type Entry, MAX_RUN_VALUE_BYTES } from './journal.ts'
 import { place, type Placement, SHARED_PLACEMENT } from './queue/placement.ts'
@@ -50,8 +51,14 @@ export class RunRow extends WorkflowRow {
     append(this.run, bytes, () => this.closePage())
   }
 
-  /** Adds the arguments to the journal, and to the row if its fields need them. @throws as {@link append} does, or what `fields` throws */
+  /** Begins the journal of a run or a round. @throws as {@link storeArguments} does */
   appendArguments(args: readonly unknown[]): void {
+    noteOldNames(this.definition, this.run)
+    this.storeArguments(args)
+  }
+
+  /** Adds the arguments to the journal, and to the row if its fields need them. @throws as {@link append} does, or what `fields` throws */
+  storeArguments(args: readonly unknown[]): void {
     const { run, kind, definition } = this
     this.append({ type: 'args', args }, `the arguments of ${kind.name}`)
     delete run.args

@@ -39,6 +39,12 @@ export interface OpenNursery {
   unreported?: number
   /** Whether a cancel is on its way to the children. */
   isTold?: true
+  /** Its run's, when it was opened. */
+  readonly generation?: number | undefined
+  /** Set if a retry has opened it again. Its unfinished children then start during the replay. */
+  readonly isReopened?: true
+  /** The child that the retry's `from` has named. */
+  readonly namedChild?: string
 }
 
 /** Says of a step's group: the id of its first step, its size so far, and the milliseconds from its first call to its last. */
@@ -64,6 +70,7 @@ export interface Wait {
     readonly count: number
     readonly attempt: number
     readonly error: string
+    readonly place?: string | undefined
     readonly isUnforeseen?: boolean
   }
 }
@@ -109,6 +116,20 @@ interface Identity {
   user?: string | undefined
   trace?: string | undefined
   parent?: Parent | undefined
+  /** The names that `changes` had removed or renamed by then, if any. */
+  oldNames?: readonly string[]
+}
+
+/** What retries have left. */
+interface Retries {
+  /** The id of the last request, which may arrive twice. */
+  retryId?: string
+  /** Counts the retries that have touched children or left marks. Cancels from an earlier generation are outdated. */
+  generation?: number
+  /** For a child: how often its parent had undone its start when it began. */
+  undone?: number
+  /** Its `progress` when an operator last retried it while it was stuck. */
+  confirmedProgress?: number
 }
 
 /** The run that `replace` has asked for after the present one. Its arguments are in a page of their own. */
@@ -162,7 +183,7 @@ interface JournalSummary {
   /** A hash of the names of its operations, without their repeats. */
   shape: number
   lastStep?: string | undefined
-  /** The id of its last operation, if that was a step that failed. */
+  /** The id of its last operation, if that was a step that failed. Only release 0.5.0 reads it. */
   failedStep?: string | undefined
   /** The workflows of its descendants, as far as it knows. */
   workflows: string[]
@@ -205,7 +226,7 @@ interface Supervision {
 }
 
 /** A run's row. It is stored as one flat object. */
-export type Run = Phase & Identity & Starts & Queueing & JournalSummary & Position & Supervision
+export type Run = Phase & Identity & Starts & Retries & Queueing & JournalSummary & Position & Supervision
 
 export type RunningRun = Extract<Run, { status: 'running' }>
 

@@ -49,7 +49,8 @@ export class Sequencer {
       run: (group) => effects.runSteps(group, this.blocks),
       misfit: (problem) => this.misfit(problem),
       warn: (text) => effects.warn(text),
-      onEnding: (ending) => this.#noteTime(ending),
+      onEnding: (ending) => this.#notePassed(ending),
+      skipReplacement: (operation) => this.#skipReplacement(operation),
     })
   }
 
@@ -62,7 +63,10 @@ export class Sequencer {
     if (isFirst) this.#site = ending === undefined ? new Error('a step') : undefined
     // The group runs in the async context of its first step.
     const code = isFirst || ending !== undefined ? given : { ...given, context: new SavedContext() }
-    return new Promise((answer) => this.#steps.add({ operation, code, answer, ending }))
+    return new Promise((resolve) => {
+      const answer = (final: Ending): void => resolve(this.#answer(operation, final))
+      this.#steps.add({ operation, code, answer, ending })
+    })
   }
 
   /** Runs an operation that nothing may overlap. */
@@ -75,8 +79,8 @@ export class Sequencer {
     this.#site = this.#replay.hasEnded(operation.id) ? undefined : new Error('a wait')
     const ending = await ended
     this.#wait = undefined
-    this.#noteTime(ending)
-    return this.#isHalted ? await never() : ending
+    this.#notePassed(ending)
+    return this.#isHalted ? await never() : this.#answer(operation, ending)
   }
 
   /** Runs a start or cancel of children after those before it. */
@@ -85,7 +89,7 @@ export class Sequencer {
     const ended = this.#queue.then(async () => await this.#match(operation))
     this.#queue = ended
     const ending = await ended
-    return this.#isHalted ? await never() : ending
+    return this.#isHalted ? await never() : this.#answer(operation, ending)
   }
 
   /** Runs the body of a shield. */
@@ -174,14 +178,35 @@ export class Sequencer {
 
   async #match(operation: Operation): Promise<Ending> {
     const { type, id } = operation
-    const entry = this.#take(operation)
+    const entry = this.#take(operation) ?? (this.#replay.isOver ? this.#skipReplacement(operation) : undefined)
     if (this.#isHalted) return await never()
     if (entry !== undefined) return entry
     if (this.#replay.isOver) return await this.#effects.perform(operation, this.blocks)
-    return this.#replay.added(type, id) ?? (await this.misfit(this.#replay.describeMisfit(type, id)))
+    const added = this.#replay.added(type, id)
+    if (added !== undefined) return added
+    if (operation.type === 'start' && this.#replay.isReopened(operation.nursery))
+      return await this.#effects.perform({ ...operation, isRetried: true }, this.#replay.openNurseries)
+    return await this.misfit(this.#replay.describeMisfit(type, id))
   }
 
-  #take({ type, id }: Operation): OperationEntry | undefined {
+  /** Gives an added operation its declared value if it may repeat a removed one. If that has only begun, an operator decides. */
+  #skipReplacement({ type, id }: Operation): Ending | undefined {
+    const replaced = this.#replay.replacements?.find({ type, id })
+    const added = replaced && this.#replay.added(type, id)
+    if (replaced === undefined || added === undefined || this.#isHalted) return undefined
+    if (replaced.isFinished) this.#effects.warn(`uses a declared value, because it has finished ${replaced.advice}`)
+    else void this.misfit(`it may have begun ${replaced.advice}. If not, use 'greenroom runs retry'`)
+    return added
+  }
+
+  #answer(operation: Operation, ending: Ending): Ending {
+    this.#effects.observer?.noteAnswered(operation, ending)
+    return ending
+  }
+
+  #take(operation: Operation): OperationEntry | undefined {
+    const { type, id } = operation
+    this.#effects.observer?.noteAsked(operation)
     const entry = this.#replay.take(id)
     if (entry === undefined) return undefined
     if (entry.type !== type)
@@ -193,7 +218,8 @@ export class Sequencer {
     return entry
   }
 
-  #noteTime({ at = 0, ms = 0 }: Ending): void {
+  #notePassed({ id, at = 0, ms = 0 }: Ending): void {
+    if (id !== undefined) this.#replay.replacements?.notePassed(id)
     this.time = Math.max(this.time, at + ms)
   }
 }

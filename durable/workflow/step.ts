@@ -21,7 +21,7 @@ import { Turn } from '../transaction/turn.ts'
 import { placeOfError, showPlace } from './call-site.ts'
 import type { Emissions } from './emissions.ts'
 import { describeRetryError } from './for-users.ts'
-import { encodeValue, type OperationEntry } from './journal.ts'
+import { encodeValue, type OperationEntry, shieldField } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
 import { type GroupMark, type LongStep, type Outcome, type Run, waitsOf } from './run.ts'
 import { StepCalls } from './step-calls.ts'
@@ -99,7 +99,7 @@ export class StepAttempt {
     this.operation = operation
     this.#code = code
     this.#context = context
-    this.#id = idempotencyKey(run.id, operation.id)
+    this.#id = idempotencyKey(run.id, operation.keyId)
     this.#number = (wait?.failed?.attempt ?? 0) + run.crashes + run.stops + 1
     this.#failures = wait?.failed?.count ?? 0
     this.#since = wait?.since ?? now()
@@ -240,6 +240,7 @@ export class StepAttempt {
       type: 'step',
       id: this.operation.id,
       ...this.#groupField(),
+      ...shieldField(this.operation.scopes),
       at: this.#since,
       ms: this.#context.now() - this.#since,
       ...(this.#number > 1 && { attempt: this.#number }),

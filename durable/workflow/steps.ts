@@ -16,6 +16,7 @@ interface StepsHost {
   readonly misfit: (problem: string) => Promise<never>
   readonly warn: (text: string) => void
   readonly onEnding: (ending: Ending) => void
+  readonly skipReplacement: (operation: Member['operation']) => Ending | undefined
 }
 
 export class Steps {
@@ -32,6 +33,8 @@ export class Steps {
   #gatherMs = GATHER_MS
   /** Whether the last group had several steps. */
   #hadBranches = false
+  /** Whether the code has got a failure since the last group began. */
+  #hasThrown = false
   #holdsShields = false
   readonly #heldShields: (() => void)[] = []
   /** Counts the waits for a quiet turn, of which only the last acts. */
@@ -88,13 +91,25 @@ export class Steps {
 
   async #complete(group: StepGroup): Promise<void> {
     await this.#host.untilFree()
+    if (this.#hasThrown) await this.#letFailureSpread(group)
     // Other branches get as far as they did while the steps ran. Changed code may ask for a new step before the stored ones.
     if (group.hasEnded ? this.#hadBranches : this.#replay.blocksSteps) await nextTurn()
     if (!this.#replay.isGathered(group.members.length)) await this.#gather(group)
     this.#replay.closeGroup(group.members.length)
+    if (this.#replay.replacements !== undefined && !this.#replay.blocksSteps)
+      for (const member of group.members) member.ending ??= this.#host.skipReplacement(member.operation)
     if (!this.#replay.blocksSteps) while (!group.hasEnded && !group.isAbandoned) await this.#run(group)
     else if (!group.hasEnded && !group.isAbandoned) await this.#matchChanges(group)
     if (!group.isAbandoned) this.#answer(group)
+  }
+
+  /** A limiter calls its next steps while a failure is ending the function. They must not begin, or a retry could not place them. */
+  async #letFailureSpread(group: StepGroup): Promise<void> {
+    this.#hasThrown = false
+    if (group.hasEnded) return
+    await nextTurn()
+    // The function's end waits for a turn too.
+    await nextTurn()
   }
 
   async #run(group: StepGroup): Promise<void> {
@@ -169,6 +184,7 @@ export class Steps {
   }
 
   #throwHeldFailures(): void {
+    this.#hasThrown ||= this.heldFailures.length > 0
     for (const { answer, ending } of this.heldFailures.splice(0)) answer(ending!)
   }
 }

@@ -12,7 +12,8 @@ import type { Drivers } from './drivers.ts'
 import { describeRun, type LocalCalls, refOf, type RunRef } from './local-calls.ts'
 import type { Assignment } from './operation-types.ts'
 import { assignmentOf } from './recovery.ts'
-import type { RunFinder } from './run-finder.ts'
+import { findRemovedWaits } from './removed-waits.ts'
+import type { FoundRun, RunFinder } from './run-finder.ts'
 import { driverOf, type Run } from './run.ts'
 import type { RunHost } from './workflow-row.ts'
 
@@ -35,6 +36,8 @@ export interface SweeperOptions {
 export class Sweeper {
   readonly #options: SweeperOptions
   readonly #sweeps: BackgroundTask
+  /** Apart from the sweeps, because millions of runs may wait. */
+  readonly #wakeUps: BackgroundTask
   /** The workflows that wait for a search. */
   readonly #unswept = new Set<string>()
   /** By workflow, a text that names its fit and its lost replicas. */
@@ -47,6 +50,7 @@ export class Sweeper {
     const { scope } = options.runtime
     this.#options = options
     this.#sweeps = storeTask(scope, 'looking for runs without a replica', ENTITY_POLL_MS, () => this.#sweep())
+    this.#wakeUps = storeTask(scope, 'waking the runs whose wait was removed', ENTITY_POLL_MS, () => this.#wakeUp())
   }
 
   /** Runs until the actor is cancelled. */
@@ -97,7 +101,17 @@ export class Sweeper {
 
   #sweepSoon(modules: readonly string[]): void {
     for (const name of modules) if (this.#options.workflows.includes(name)) this.#unswept.add(name)
-    if (this.#unswept.size > 0) this.#sweeps.wake()
+    if (this.#unswept.size === 0) return
+    this.#sweeps.wake()
+    this.#wakeUps.wake()
+  }
+
+  /** Nothing else would wake such a run. Replicas with older code can add more of them until they have gone. */
+  async #wakeUp(): Promise<void> {
+    const { owners, finder } = this.#options
+    for (const kind of finder.canFind ? finder.workflows : [])
+      if (kind.workflow!.removed.size > 0 && owners.isActive(kind.name))
+        await this.#repairAll(kind, findRemovedWaits(finder, kind), (ref) => owners.isOwn(ref))
   }
 
   async #sweep(): Promise<void> {
@@ -116,19 +130,27 @@ export class Sweeper {
   }
 
   async #sweepWorkflow(kind: Kind): Promise<void> {
+    for (const status of ['running', 'stuck']) {
+      const runs = this.#options.finder.find(kind, { where: { status }, orderBy: { startedAt: 'asc' } })
+      await this.#repairAll(kind, runs, (ref, run) => this.#needsRepair(ref, run))
+    }
+  }
+
+  async #repairAll(
+    kind: Kind,
+    runs: AsyncIterable<FoundRun>,
+    isWanted: (ref: RunRef, run: Run) => boolean,
+  ): Promise<void> {
     const found: [RunRef, Run][] = []
-    const repairAll = async (): Promise<void> => {
+    const repairFound = async (): Promise<void> => {
       await Promise.all(found.splice(0).map(async ([ref, run]) => await this.#repair(ref, run)))
     }
-    for (const status of ['running', 'stuck']) {
-      const query = { where: { status }, orderBy: { startedAt: 'asc' } } as const
-      for await (const { key, run } of this.#options.finder.find(kind, query)) {
-        const ref = refOf(kind, key)
-        if (this.#needsRepair(ref, run)) found.push([ref, run])
-        if (found.length === REPAIRS_AT_ONCE) await repairAll()
-      }
+    for await (const { key, run } of runs) {
+      const ref = refOf(kind, key)
+      if (isWanted(ref, run)) found.push([ref, run])
+      if (found.length === REPAIRS_AT_ONCE) await repairFound()
     }
-    await repairAll()
+    await repairFound()
   }
 
   /** Only a key's usual replica looks after a lost driver, so that the runs spread over all. */

@@ -6,6 +6,12 @@
 import { hasEnded, type RunStatus } from '../kind/run-state.ts'
 import type { Phase, Run } from './run.ts'
 
+const AFTER_END = {
+  queued: 'it is retried, and has limits',
+  running: 'it is retried',
+  new: 'it expires, or begins again',
+}
+
 /** For each status, the statuses that can follow it, and when. A deleted run is `new` again. */
 const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>>> = {
   new: {
@@ -44,13 +50,9 @@ const TRANSITIONS: Readonly<Record<RunStatus, Partial<Record<RunStatus, string>>
     running: 'it is tried again',
     cancelled: 'it is killed',
   },
-  done: { new: 'it expires, or begins again' },
-  failed: {
-    queued: 'its last step is retried, and it has limits',
-    running: 'its last step is retried',
-    new: 'it expires, or begins again',
-  },
-  cancelled: { new: 'it expires, or begins again' },
+  done: AFTER_END,
+  failed: AFTER_END,
+  cancelled: AFTER_END,
 }
 
 /** Refuses a transition that is not in the table. The error rolls the transaction back, so the row stays as it was. */

@@ -43,6 +43,16 @@ function declare(declaration: Declaration) {
     sub(name, description, ...examples)
       .argument('<workflow>', 'the name given to workflow()')
       .argument('<key>', 'the text as typed, or a JSON string in double quotes')
+  const ofRuns = (name: string, description: string, ...examples: string[]) =>
+    sub(name, description, ...examples)
+      .argument('<workflow>', 'the name given to workflow()')
+      .argument('[key]', 'the text as typed, or a JSON string in double quotes')
+      .option('-s, --status <statuses>', 'in place of a key: all runs with one of these statuses', readWords)
+      .option(
+        '--prefix <text>',
+        `in place of a key: the ${name === 'retry' ? 'failed' : 'open'} runs whose keys begin with this`,
+      )
+      .option('--dry-run', 'only says how many runs match')
   const ofTenant = (name: string, description: string) =>
     sub(name, description, `greenroom runs ${name} encode`, `greenroom runs ${name} encode acme`)
       .argument('<workflow>', 'the name given to workflow()')
@@ -71,13 +81,28 @@ function declare(declaration: Declaration) {
     signal: ofRun('signal', 'sends a signal to a run', `greenroom runs signal order 17 approval '{"by":"ada"}'`)
       .argument('<name>', 'the name given to flow.receive')
       .argument('[value]', 'JSON; - reads standard input'),
-    cancel: ofRun('cancel', 'cancels a run and its children, which then clean up', 'greenroom runs cancel order 17'),
-    retry: ofRun(
+    cancel: ofRuns(
+      'cancel',
+      'cancels runs and their children, which then clean up',
+      'greenroom runs cancel order 17',
+      'greenroom runs cancel encode --status queued --prefix acme/',
+    ),
+    retry: ofRuns(
       'retry',
-      'tries a stuck run or a failing step now, or lets a failed run go on from its failed last step',
+      'lets failed runs go on after a fix, or tries a stuck run or a failing step now',
       'greenroom runs retry order 17',
-      'greenroom runs retry order 17 --from-start',
-    ).option('--from-start', 'runs all of an ended run again, with its arguments and new step ids'),
+      'greenroom runs retry order 17 --from charge',
+      'greenroom runs retry order --status failed',
+    )
+      .option(
+        '--from <operation>',
+        'goes back to NAME, NAME#2 or NURSERY/CHILD; finished work from there runs again, with new step ids',
+      )
+      .addOption(
+        new Option('--from-start', 'runs all of an ended run again, with its arguments and new step ids').conflicts(
+          'from',
+        ),
+      ),
     kill: ofRun('kill', 'ends a run and its children at once, without their clean-up', 'greenroom runs kill order 17'),
     pause: ofTenant('pause', 'lets the running steps of a workflow or tenant finish, and begins no others'),
     resume: ofTenant('resume', "ends a tenant's pause, or all pauses of a workflow"),

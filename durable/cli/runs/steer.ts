@@ -1,13 +1,17 @@
 // The subcommands that change a run. Each returns the exit code.
-import { CommandError, EXIT } from '../../../cli/kit/command-error.ts'
+import { badOption, CommandError, EXIT } from '../../../cli/kit/command-error.ts'
 import { readTexts, readValue } from '../../../cli/kit/input/read-input.ts'
 import { readKey } from '../../../cli/kit/input/read-key.ts'
 import { type MeshCommandOptions, withMesh } from '../../../cli/kit/mesh/with-mesh.ts'
 import { visible } from '../../../cli/kit/output/text.ts'
+import type { RunRetryOptions } from '../../kind/retry-options.ts'
+import { refusalIn } from '../../workflow/retry/retry-types.ts'
 import { STEERED } from '../messages.ts'
 import { showKey } from '../show-stored.ts'
+import { askRetry } from './ask-retry.ts'
 import { isUnstarted, requireWorkflow, steerRun } from './ask-runs.ts'
 import type { RunsOptions } from './declare.ts'
+import { steerMany } from './steer-many.ts'
 
 const KEPT_FOR_START = 'has not been started: the signal is kept for a run that starts with this key'
 
@@ -29,11 +33,19 @@ export async function signal(
   )
 }
 
-export async function cancel(workflow: string, key: string, options: RunsOptions['cancel']): Promise<number> {
+export async function cancel(
+  workflow: string,
+  key: string | undefined,
+  options: RunsOptions['cancel'],
+): Promise<number> {
+  if (key === undefined) return await steerMany('cancel', workflow, options)
+  refuseFilter(options)
   return await steer('cancel', workflow, key, options)
 }
 
-export async function retry(workflow: string, key: string, options: RunsOptions['retry']): Promise<number> {
+export async function retry(workflow: string, key: string | undefined, options: RunsOptions['retry']): Promise<number> {
+  if (key === undefined) return await steerMany('retry', workflow, options)
+  refuseFilter(options)
   return await steer(options.fromStart === true ? 'restart' : 'retry', workflow, key, options)
 }
 
@@ -41,11 +53,16 @@ export async function kill(workflow: string, key: string, options: RunsOptions['
   return await steer('kill', workflow, key, options)
 }
 
+function refuseFilter({ status, prefix, dryRun }: RunsOptions['cancel']): void {
+  if ((status ?? prefix ?? dryRun) !== undefined)
+    throw badOption('--status, --prefix and --dry-run are for many runs: leave them out, or the key')
+}
+
 async function steer(
   act: keyof typeof STEERED,
   workflow: string,
   given: string,
-  options: MeshCommandOptions,
+  options: MeshCommandOptions & RunRetryOptions,
   ...args: unknown[]
 ): Promise<number> {
   const key = readKey(given, 'the key')
@@ -53,7 +70,10 @@ async function steer(
   return await withMesh(options, async (meshView, output) => {
     await requireWorkflow(meshView, workflow)
     const isEarly = act === 'signal' && (await isUnstarted(meshView, workflow, key))
-    const refusal = await steerRun(meshView, act, { workflow, key }, ...args)
+    const refusal =
+      act === 'retry'
+        ? refusalIn(await askRetry(meshView, workflow, key, options.from))
+        : await steerRun(meshView, act, { workflow, key }, ...args)
     if (refusal !== null)
       throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)
     if (output.json) await output.document({ workflow, key, act, ...(isEarly && { isEarly }) })

@@ -16,7 +16,7 @@ test('a wrong transition is refused, and changes nothing', () => {
   moveTo(run, running)
   moveTo(run, { status: 'done', ...ending })
   const before = structuredClone(run)
-  expect(() => moveTo(run, running)).toThrow(/done.*running/)
+  expect(() => moveTo(run, { status: 'failed', ...ending })).toThrow(/done.*failed/)
   expect(run).toEqual(before)
 })
 

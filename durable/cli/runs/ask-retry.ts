@@ -1,0 +1,33 @@
+import type { MeshView } from '../../../cli/kit/mesh/mesh-view.ts'
+import type { Portal } from '../../../index.ts'
+import { operatorName } from '../../../node/actor/operator-name.ts'
+import { askStream } from '../../../rpc/functions/define-builtin.ts'
+import { RUN_RETRY, whyNoRetry } from '../../admin/builtins.ts'
+import { ENTITY_CALL_MS, isAnswer } from '../../kind/protocol.ts'
+import { newId } from '../../transaction/turn.ts'
+import type { RetryAnswer } from '../../workflow/retry/retry-types.ts'
+import { askReplica, isTooOld } from '../ask-replica.ts'
+import { steerRun } from './ask-runs.ts'
+
+/** Asks any replica to retry a run. A reason is not escaped yet. */
+export async function askRetry(
+  meshView: MeshView,
+  workflow: string,
+  key: string,
+  from: string | undefined,
+): Promise<RetryAnswer> {
+  const id = newId()
+  let asked: Portal | undefined
+  const retry = async (portal: Portal): Promise<RetryAnswer> => {
+    asked = portal
+    const [reply] = await Array.fromAsync(askStream(portal, RUN_RETRY, workflow, key, id, from ?? null, operatorName()))
+    if (reply === undefined || !isAnswer(reply)) throw new Error(reply?.message ?? `${portal.name} has not answered`)
+    return reply[0]
+  }
+  try {
+    return await askReplica(meshView, workflow, retry, undefined, ENTITY_CALL_MS)
+  } catch (error) {
+    if (!isTooOld(error)) throw error
+    return from === undefined ? ((await steerRun(meshView, 'retry', { workflow, key })) ?? true) : whyNoRetry(asked!)
+  }
+}

@@ -1,0 +1,38 @@
+// The public types for retrying runs, and for changing many at once.
+import type { AnyFields, EntityFilter } from './query-types.ts'
+
+/** Options for a run's `retry`. */
+export interface RunRetryOptions {
+  /**
+   * The operation to go back to, as `extract`, as `extract#2` for the second of that name, or as `pages/17` for a child. The
+   * run must have ended, but need not have failed. Default: the run goes on from its failure.
+   *
+   * That operation and all later ones are done again, with new idempotency keys. Steps that ran together with it, and the other
+   * children of its nursery, stay finished. Signals that were received since then must be sent again.
+   *
+   * Naming the failed step or child makes a run go on in spite of its clean-up, and the failed work keeps its keys.
+   */
+  readonly from?: string | undefined
+}
+
+/** Options for a workflow's `retry` and `cancel`. One of `where` and `prefix` is required. */
+export interface BulkOptions<Fields = AnyFields> extends EntityFilter<Fields> {
+  /** Called before the first run is changed, and after each. Default: none. */
+  readonly onProgress?: ((progress: BulkReport) => void) | undefined
+  /** Interrupts it, as a cancel does. Default: none. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** What a workflow's `retry` or `cancel` has done. */
+export interface BulkReport {
+  /** The runs that matched at the start. It touches no more than that. */
+  readonly total: number
+  /** The runs that it has retried or cancelled. */
+  readonly changed: number
+  /** The runs that needed nothing, or no longer matched when their turn came. */
+  readonly skipped: number
+  /** The runs that cannot be retried. */
+  readonly refused: number
+  /** The first 100 of those. */
+  readonly refusals: readonly { readonly key: string; readonly reason: string }[]
+}

@@ -1,0 +1,134 @@
+// The journal of an ended run while a retry edits it. Nothing is stored until `save`.
+import { decode } from '../../../rpc/codec/codec.ts'
+import { baseNameOf, childNameOf, startId } from '../../kind/run-names.ts'
+import { Transaction } from '../../transaction/transaction.ts'
+import { type ChildEntry, encodeValue, type Entry, Journal, type OperationEntry, readRound } from '../journal.ts'
+import type { RunRow } from '../run-row.ts'
+
+interface Line<Stored extends Entry = Entry> {
+  readonly page: number
+  entry: Stored
+  /** Undefined once it is removed. */
+  bytes: Uint8Array | undefined
+}
+
+export class Draft {
+  /** Set if it has marks that release 0.5.0 would misread. */
+  hasMarks = false
+  /** Set to replace the stored arguments. */
+  args: readonly unknown[] | undefined
+  readonly #row: RunRow
+  readonly #lines: Line[] = []
+  /** By id, in the order of their ends. */
+  readonly #operations = new Map<string, Line<OperationEntry>>()
+  /** By the ids of their starts. */
+  readonly #children = new Map<string, Line<ChildEntry>>()
+  readonly #changedPages = new Set<number>()
+
+  private constructor(row: RunRow) {
+    this.#row = row
+  }
+
+  /** @throws PageMissing, StoreFailed */
+  static async load(row: RunRow): Promise<Draft> {
+    const draft = new Draft(row)
+    for await (const { index, entries } of readRound(row.host.loadTimer, row.path, row.run))
+      for (const bytes of entries) draft.#add({ page: index, entry: decode(bytes) as Entry, bytes })
+    return draft
+  }
+
+  get hasArguments(): boolean {
+    return this.#lines.some(({ entry }) => entry.type === 'args')
+  }
+
+  get operations(): OperationEntry[] {
+    return Array.from(this.#operations.values(), ({ entry }) => entry)
+  }
+
+  /** By nursery, in the order of their ends. */
+  get children(): Map<string, ChildEntry[]> {
+    const entries = this.#children.values().map(({ entry }) => entry)
+    return Map.groupBy(entries, ({ nursery }) => nursery)
+  }
+
+  get(id: string): OperationEntry | undefined {
+    return this.#operations.get(id)?.entry
+  }
+
+  /** Whether the child of a start has returned a result. */
+  hasResult(start: string): boolean {
+    return 'value' in (this.#children.get(start)?.entry ?? {})
+  }
+
+  /** Removes an operation, which then runs again under the same idempotency key. A start takes its child's report along. */
+  remove(id: string): void {
+    this.#write(this.#operations.get(id), undefined)
+    this.#operations.delete(id)
+    if (childNameOf(id) === '') return
+    this.#write(this.#children.get(id), undefined)
+    this.#children.delete(id)
+  }
+
+  /** Removes an operation so that it is done anew: a step or child gets new keys, and a receive takes another signal. */
+  undo(entry: OperationEntry): void {
+    const { type, id } = entry
+    const line = this.#operations.get(id)
+    this.remove(id)
+    if (type === 'step' || type === 'start') this.#write(line, { type: 'undone', id })
+    if (type === 'receive' && !('error' in entry))
+      this.#write(line, { type: 'undone', id, signal: entry.signal ?? baseNameOf(id) })
+  }
+
+  markRetried(entry: OperationEntry): void {
+    this.#write(this.#operations.get(entry.id), { ...entry, isRetried: true })
+  }
+
+  /** Returns the journal that a driver would read now. @throws PageMissing, StoreFailed */
+  async read(): Promise<Journal> {
+    const { run, host, path } = this.#row
+    const { firstPage = 0, firstEntry = 0 } = run.round ?? {}
+    const tail = bytesOf(this.#lines)
+    const journal = new Journal(host.loadTimer, path)
+    await journal.catchUp({ ...run, pages: firstPage, entries: firstEntry + tail.length, tail })
+    // The code may change its arguments.
+    if (this.args !== undefined) journal.args = decode(encodeValue(this.args, 'the arguments')) as unknown[]
+    return journal
+  }
+
+  /** Writes the pages that have changed. */
+  save(): void {
+    const { run, self } = this.#row
+    const oldArguments = this.args && this.#lines.find(({ entry }) => entry.type === 'args')
+    this.#write(oldArguments, undefined)
+    for (const [page, lines] of Map.groupBy(this.#lines, (line) => line.page)) {
+      if (page === run.pages) run.tail = bytesOf(lines)
+      else if (this.#changedPages.has(page)) Transaction.setPage(self, page, bytesOf(lines))
+    }
+    const kept = bytesOf(this.#lines)
+    run.entries = (run.round?.firstEntry ?? 0) + kept.length
+    run.bytes = kept.reduce((sum, { length }) => sum + length, 0)
+    if (this.args !== undefined) this.#row.storeArguments(this.args)
+  }
+
+  #add(line: Line): void {
+    const { entry } = line
+    this.#lines.push(line)
+    if (entry.type === 'child') this.#children.set(startId(entry.nursery, entry.child), line as Line<ChildEntry>)
+    if ('ms' in entry) this.#operations.set(entry.id, line as Line<OperationEntry>)
+    if (entry.type !== 'retry') return
+    this.remove(entry.id)
+    this.#write(line, undefined)
+  }
+
+  #write(line: Line | undefined, entry: Entry | undefined): void {
+    if (line === undefined) return
+    line.entry = entry ?? line.entry
+    line.bytes = entry && encodeValue(entry, 'an entry of the journal')
+    this.#changedPages.add(line.page)
+    this.hasMarks ||= entry !== undefined
+  }
+}
+
+function bytesOf(lines: readonly Line[]): Uint8Array[] {
+  return lines.map(({ bytes }) => bytes).filter((bytes) => bytes !== undefined)
+}

@@ -1,0 +1,150 @@
+// The messages that retry a run: from an operator or a caller, and from a retried parent.
+import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
+import { withoutHiddenValues } from '../../../node/errors/hidden-values.ts'
+import { decode } from '../../../rpc/codec/codec.ts'
+import { showId, startId, topmostOf } from '../../kind/run-names.ts'
+import type { Origin, Parent } from '../../kind/run-requests.ts'
+import { type EndedStatus, hasEnded } from '../../kind/run-state.ts'
+import { checkStart } from '../check-start.ts'
+import { encodeValue } from '../journal.ts'
+import { place, placementOf } from '../queue/placement.ts'
+import { retryStuck } from '../requests.ts'
+import type { RunRow } from '../run-row.ts'
+import { waitsOf } from '../run.ts'
+import { begin } from '../starts.ts'
+import { Draft } from './draft.ts'
+import { applyPlan, type Plan, planNewBeginning, planRetry } from './plan.ts'
+import { CleanedUp, RetryRefusal } from './refusal.ts'
+import type { ChildRetry, RetryAnswer, RetryRequest } from './retry-types.ts'
+
+const MAX_REFUSAL_LENGTH = 2_000
+
+export async function retry(row: RunRow, request: RetryRequest): Promise<RetryAnswer> {
+  if (row.run.retryId === request.id) return true
+  try {
+    const isRetried = hasEnded(row.run) ? await retryEnded(row, request) : retryOpen(row, request)
+    if (isRetried) row.run.retryId = request.id
+    return isRetried
+  } catch (error) {
+    if (!(error instanceof RetryRefusal)) throw error
+    return textOf(error)
+  }
+}
+
+/** Starts a child for a parent that was retried. It goes on if it can. */
+export async function retryChild(
+  row: RunRow,
+  args: readonly unknown[],
+  origin: Origin & { readonly parent: Parent },
+  { undone, isNamed }: ChildRetry,
+): Promise<void> {
+  const { run } = row
+  const { parent } = origin
+  const isOwn = run.parent?.id === parent.id
+  // Only a cancel that has overtaken this message can have brought its generation.
+  const isCancelled = isOwn && run.parent?.generation === parent.generation
+  if (isOwn && hasEnded(run)) {
+    const mayGoOn = run.begunAt !== undefined && undone === (run.undone ?? 0)
+    if (isCancelled) report(row, parent, 'cancelled', run.outcome)
+    if (isCancelled || (mayGoOn && (await resumeChild(row, args, parent, isNamed)))) return
+    row.delete()
+  } else if (isOwn && !isCancelled) delete run.cancel
+  begin(row, args, origin)
+  if (undone > 0) row.run.undone = undone
+}
+
+function retryOpen(row: RunRow, { from, isFromStart }: RetryRequest): boolean {
+  const { run } = row
+  if (run.status === 'new') throw new RetryRefusal('it was never started, or has been deleted')
+  if (from !== undefined || isFromStart === true) throw new RetryRefusal('it has not ended: cancel or kill it first')
+  if (run.status === 'stuck') {
+    run.confirmedProgress = run.progress
+    retryStuck(row)
+    return true
+  }
+  if (run.status !== 'waiting' || run.wait.type !== 'step') return false
+  for (const wait of waitsOf(run)) wait.until = row.now
+  return true
+}
+
+async function retryEnded(row: RunRow, { from, isFromStart }: RetryRequest): Promise<boolean> {
+  const { status, parent, successor, user, trace } = row.run
+  if (status === 'done' && from === undefined && isFromStart !== true) return false
+  if (parent !== undefined) {
+    const { workflow, key } = topmostOf(row.self.key)
+    throw new RetryRefusal(
+      `its parent has been told of its end: retry the topmost run, ${workflow} ${JSON.stringify(key)}`,
+    )
+  }
+  if (successor !== undefined) throw new RetryRefusal('a newer run is taking its place')
+  const draft = await Draft.load(row)
+  if (!draft.hasArguments)
+    throw new RetryRefusal('it has ended before its arguments were stored: start it again with { replace: true }')
+  if (isFromStart === true) {
+    const { args } = await draft.read()
+    row.delete()
+    begin(row, args, { user, trace })
+  } else await applyPlan(row, draft, await planRetry(row, draft, from))
+  return true
+}
+
+/** Lets a child go on, or tells its parent why it cannot. Returns false if it must be started as a new run. */
+async function resumeChild(row: RunRow, args: readonly unknown[], parent: Parent, isNamed: boolean): Promise<boolean> {
+  const { run, kind } = row
+  const draft = await Draft.load(row)
+  run.parent = parent
+  try {
+    // After a restart it has arguments of its own.
+    if (run.round === undefined) draft.args = checkedArguments(row, args)
+    const plan = await planChild(row, draft)
+    if (draft.args !== undefined && row.definition.limits !== undefined) place(run, kind, placementOf(kind, args))
+    await applyPlan(row, ...plan)
+    return true
+  } catch (error) {
+    if (!(error instanceof RetryRefusal)) throw error
+    if (!isNamed) reportRefusal(row, parent, error)
+    return !isNamed
+  }
+}
+
+async function planChild(row: RunRow, draft: Draft): Promise<[Draft, Plan]> {
+  try {
+    return [draft, await planRetry(row, draft, undefined)]
+  } catch (error) {
+    if (!(error instanceof CleanedUp)) throw error
+    // The first draft has lost the failures, which need new keys too.
+    const whole = await Draft.load(row)
+    whole.args = draft.args
+    return [whole, planNewBeginning(whole)]
+  }
+}
+
+function checkedArguments({ kind }: RunRow, args: readonly unknown[]): readonly unknown[] {
+  try {
+    checkStart(kind, args)
+    return args
+  } catch (error) {
+    throw new RetryRefusal(`its new arguments are refused (${describeError(error)})`)
+  }
+}
+
+function reportRefusal(row: RunRow, parent: Parent, refusal: RetryRefusal): void {
+  const { run } = row
+  const name = showId(startId(parent.nursery, parent.child))
+  const cause = hasEnded(run) ? (decode(run.outcome) as { error?: unknown }).error : undefined
+  const message = `the child '${name}' was not retried, because ${textOf(refusal)}. To begin it again, give the topmost run --from with this child, or with a nursery around it`
+  report(
+    row,
+    parent,
+    'failed',
+    encodeValue({ error: new GreenroomError('RETRY_REFUSED', message, { cause }) }, 'an error'),
+  )
+}
+
+function report(row: RunRow, parent: Parent, status: EndedStatus, outcome: Uint8Array): void {
+  row.send(parent.workflow, parent.key, '$childEnded', parent, status, outcome, row.run.workflows, row.now)
+}
+
+function textOf({ message }: RetryRefusal): string {
+  return withoutHiddenValues(message).slice(0, MAX_REFUSAL_LENGTH).toWellFormed()
+}

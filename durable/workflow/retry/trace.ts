@@ -1,0 +1,139 @@
+// Replays a journal without effects, and records in which order the code asks for operations and gets their answers.
+// An operation can depend only on those that were answered before the code asked for it.
+import { waitAtMost } from '../../../node/async/wait-at-most.ts'
+import { CancelScope, currentScope } from '../../../node/scopes/cancel-scope.ts'
+import { decode } from '../../../rpc/codec/codec.ts'
+import { baseNameOf } from '../../kind/run-names.ts'
+import { type Effects, never, type Observer } from '../effects.ts'
+import { Execution } from '../flow.ts'
+import type { Ending, Journal } from '../journal.ts'
+import type { Finish, Operation } from '../operation-types.ts'
+import type { RunRow } from '../run-row.ts'
+import type { OpenNursery, Outcome } from '../run.ts'
+import { RetryRefusal } from './refusal.ts'
+
+/** The time for each replay by which a retry finds out what to repeat. @limit Internal */
+const RETRY_REPLAY_MS = 20_000
+
+/** The times count events. */
+interface Call {
+  readonly operation: Operation
+  readonly askedAt: number
+  answeredAt: number
+  /** The very errors that the code has got from it. */
+  errors: unknown[]
+}
+
+export class Trace implements Effects, Observer {
+  readonly observer: Observer = this
+  /** By id. */
+  readonly calls = new Map<string, Call>()
+  /** Set if the function or a nursery's block throws, and does no new work before that. */
+  failure: { readonly error: unknown } | undefined
+  /** Set if the code does not fit the journal. */
+  problem: string | undefined
+  /** The name of a step whose stored results may now go to other branches. */
+  shiftedStep: string | undefined
+  readonly #journal: Journal
+  readonly #stopped = Promise.withResolvers<true>()
+  #time = 0
+  #blockFailure: Trace['failure']
+  /** The steps since the last answer, with the sizes of their stored groups. It is undefined unless they follow a group. */
+  #wave: { readonly name: string; readonly size: number | undefined }[] | undefined
+
+  private constructor(journal: Journal) {
+    this.#journal = journal
+  }
+
+  /** @param nurseries those that the retry opens again @throws RetryRefusal */
+  static async of({ kind, self, run }: RunRow, journal: Journal, nurseries: OpenNursery[]): Promise<Trace> {
+    const trace = new Trace(journal)
+    // Within the row's transaction, each operation would seem to be inside a step.
+    const scope = new CancelScope(currentScope().top)
+    try {
+      void scope.run(() => new Execution(kind, self.key, { ...run, nurseries }, journal, trace).run())
+      const hasStopped = await waitAtMost(RETRY_REPLAY_MS, trace.#stopped.promise, { scopes: [currentScope()] })
+      if (hasStopped === true) return trace
+      throw new RetryRefusal(`its replay takes over ${RETRY_REPLAY_MS} ms: move slow code into steps`)
+    } finally {
+      scope.cancel('the replay is over')
+      scope.close()
+    }
+  }
+
+  askedAt(id: string): number {
+    return this.calls.get(id)?.askedAt ?? Infinity
+  }
+
+  answeredAt(id: string): number {
+    return this.calls.get(id)?.answeredAt ?? Infinity
+  }
+
+  noteAsked(operation: Operation): void {
+    const { type, id } = operation
+    const entry = this.#journal.operations.get(id)
+    this.calls.set(id, { operation, askedAt: ++this.#time, answeredAt: Infinity, errors: [] })
+    if (type === 'step') this.#wave?.push({ name: baseNameOf(id), size: entry && (entry.group?.[1] ?? 1) })
+  }
+
+  noteAnswered(operation: Operation, ending: Ending): void {
+    const call = this.calls.get(operation.id)!
+    const sources = operation.type === 'join' ? this.#journal.childrenOf(operation.nursery) : [ending]
+    call.answeredAt = ++this.#time
+    call.errors = sources.filter((source) => 'error' in source).map(({ error }) => error)
+    this.#checkWave()
+    this.#wave = ending.group && []
+  }
+
+  noteBlockEnded(outcome: Outcome): void {
+    this.#blockFailure = 'error' in outcome ? outcome : undefined
+  }
+
+  noteEnded(outcome: Outcome): void {
+    if ('error' in outcome) this.failure = outcome
+  }
+
+  async perform(operation: Operation): Promise<Ending> {
+    if (operation.type === 'start' && operation.isRetried === true) return {}
+    if (operation.type === 'join') this.failure = this.#blockFailure
+    return await this.#stop()
+  }
+
+  async runSteps(): Promise<never> {
+    return await this.#stop()
+  }
+
+  async finish({ status, outcome }: Finish): Promise<never> {
+    // Its result may be one that cannot be stored.
+    if (status !== 'done') this.failure ??= decode(outcome) as Trace['failure']
+    return await this.#stop()
+  }
+
+  async restart(): Promise<never> {
+    return await this.#stop()
+  }
+
+  async misfit(problem: string): Promise<never> {
+    this.problem = problem
+    return await this.#stop()
+  }
+
+  show(): void {}
+
+  warn(): void {}
+
+  /** A branch that had thrown between two steps now calls its next one, and may take the number of another branch's. */
+  #checkWave(): void {
+    const wave = this.#wave ?? []
+    const stored = wave.filter(({ size }) => size !== undefined)
+    if (stored.some(({ size }) => size! >= wave.length)) return
+    const names = new Set(stored.map(({ name }) => name))
+    this.shiftedStep ??= wave.find(({ name, size }) => size === undefined && names.has(name))?.name
+  }
+
+  #stop(): Promise<never> {
+    this.#checkWave()
+    this.#stopped.resolve(true)
+    return never()
+  }
+}

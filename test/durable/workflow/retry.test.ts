@@ -1,0 +1,261 @@
+import { expect, test } from 'vitest'
+import { type Flow, type WorkflowRun } from '../../../index.ts'
+import { refusalOf, startAndFail, world } from './retry-support.ts'
+import { DAY, declare, range, serve, until } from './support.ts'
+
+/** Starts a run of this code, and plays the rest once it has failed. */
+async function afterFailure(code: (flow: Flow) => Promise<unknown>, play: (run: WorkflowRun) => Promise<void>) {
+  const job = declare('job', code)
+  const { act } = await serve([job])
+  await act(async () => {
+    await startAndFail(job.get('1'))
+    await play(job.get('1'))
+  })
+}
+
+/** Like p-limit, it goes on with its queue after a failure. */
+function limiter(free: number) {
+  const queue: (() => void)[] = []
+  return async <T>(task: () => Promise<T>) => {
+    if (free-- <= 0) await new Promise<void>((resolve) => queue.push(resolve))
+    try {
+      return await task()
+    } finally {
+      free++
+      queue.shift()?.()
+    }
+  }
+}
+
+test('a failed step runs again under its key, however often it is retried, and no finished one does', async () => {
+  const { step, broken, done, countKeys } = world('b')
+  await afterFailure(
+    async (flow) => [await step(flow, 'a'), await step(flow, 'b'), await step(flow, 'c')],
+    async (run) => {
+      expect(await run.retry()).toBe(true)
+      await until(run, 'failed')
+      broken.clear()
+      await run.retry()
+      expect(await run.result()).toEqual(['a', 'b', 'c'])
+      expect(await run.retry()).toBe(false)
+    },
+  )
+  expect([done, countKeys('b')]).toEqual([['a', 'b', 'c'], 1])
+})
+
+test('a bug between steps is refused until it is fixed, and earlier failures and timeouts stay as they were', async () => {
+  const { step, bug, broken, done } = world('optional', 'bug')
+  let timeoutMs = 1
+  await afterFailure(
+    async (flow) => {
+      await step(flow, 'optional').catch(() => {})
+      await step(flow, 'a')
+      await flow.receive('reply', { timeoutMs }).catch(() => {})
+      await flow.shield(() => step(flow, 'critical'))
+      await step(flow, 'b')
+      bug()
+      await flow.receive('reply', { timeoutMs }).catch(() => {})
+      bug('second')
+      await step(flow, 'c')
+    },
+    async (run) => {
+      expect(await refusalOf(run)).toContain('still throws (TypeError: bug)')
+      broken.clear()
+      broken.add('second')
+      await run.retry()
+      await until(run, 'failed')
+      broken.clear()
+      timeoutMs = DAY
+      await run.retry()
+      await until(run, 'done')
+    },
+  )
+  expect(done).toEqual(['a', 'critical', 'b', 'c'])
+})
+
+test('a wait that has timed out begins anew', async () => {
+  let timeoutMs = 1
+  await afterFailure(
+    (flow) => flow.receive('approval', { timeoutMs }),
+    async (run) => {
+      timeoutMs = DAY
+      await run.retry()
+      await run.signal('approval', 'yes')
+      expect(await run.result()).toBe('yes')
+    },
+  )
+})
+
+test('unread signals stay in their order, also those from before a restart', async () => {
+  const { step, broken } = world('look up')
+  const job = declare('job', async (flow, round: number): Promise<unknown> => {
+    const first = await flow.receive('a')
+    if (round === 0) return flow.restart(1)
+    await step(flow, 'look up')
+    const next = async () => (await flow.receive(['a', 'b'])).value
+    return [first, await next(), await next(), await next()]
+  })
+  const { act } = await serve([job])
+  await act(async () => {
+    const run = job.get('1')
+    for (const [at, name] of ['a', 'a', 'b', 'a'].entries()) await run.signal(name, at)
+    await startAndFail(run, 0)
+    broken.clear()
+    await run.retry()
+    await run.signal('a', 4)
+    expect(await run.result()).toEqual([1, 2, 3, 4])
+  })
+})
+
+test.each([
+  ['no limiter', Infinity, [0, 3]],
+  ['a limiter', 3, [1]],
+  ['a limiter whose slots have all failed', 2, [0, 1]],
+  ['a limiter of one', 1, [2]],
+])('branches with %s keep their own results through retries and replays', async (_, width, failing) => {
+  const { step, broken, done, countKeys } = world(...failing.map((at) => `fetch ${at}`))
+  const expected = range(6).map((at) => [`fetch ${at}`, `save ${at}`])
+  await afterFailure(
+    async (flow) => {
+      const limit = limiter(width)
+      const branch = async (at: number) => [
+        await step(flow, 'fetch', `fetch ${at}`),
+        await step(flow, 'save', `save ${at}`),
+      ]
+      const results = await Promise.all(range(6).map((at) => limit(() => branch(at))))
+      await flow.sleep('replay', 1)
+      return results
+    },
+    async (run) => {
+      await run.retry()
+      await until(run, 'failed')
+      broken.clear()
+      await run.retry()
+      expect(await until(run, 'done')).toMatchObject({ result: expected })
+    },
+  )
+  expect(done.toSorted()).toEqual(expected.flat().toSorted())
+  expect(countKeys(`fetch ${failing[0]}`)).toBe(1)
+})
+
+test('a fix that would give a branch the result of another is refused', async () => {
+  const { step, bug, broken } = world('parse 0')
+  await afterFailure(
+    async (flow) => {
+      const results = await Promise.allSettled(
+        range(3).map(async (at) => {
+          await step(flow, 'fetch')
+          bug(`parse ${at}`)
+          return await step(flow, 'save', `save ${at}`)
+        }),
+      )
+      if (results.some(({ status }) => status === 'rejected')) throw new Error('some have failed')
+      return results
+    },
+    async (run) => {
+      broken.clear()
+      expect(await refusalOf(run)).toContain("use --from 'save'")
+      await run.retry({ from: 'save' })
+      expect(await run.result()).toMatchObject(range(3).map((at) => ({ value: `save ${at}` })))
+    },
+  )
+})
+
+test.each([
+  ['a step, and a shield', 'ship', true],
+  ['a step, and no shield', 'ship', false],
+  ['a bug, and a shield', 'bug', true],
+  ['a bug, and no shield', 'bug', false],
+])(
+  'a run that has cleaned up (%s) is refused, and `from` charges again with a new key',
+  async (_, fault, isShielded) => {
+    const { step, bug, broken, done, countKeys } = world(fault)
+    await afterFailure(
+      async (flow) => {
+        await step(flow, 'check')
+        await step(flow, 'charge')
+        try {
+          bug()
+          await step(flow, 'ship')
+        } catch (error) {
+          await (isShielded ? flow.shield(() => step(flow, 'refund')) : step(flow, 'refund'))
+          throw error
+        }
+      },
+      async (run) => {
+        broken.clear()
+        expect(await refusalOf(run)).toMatch(/cleaned up with 'refund#1'|'refund#1'.* If it was a clean-up/)
+        expect(await run.read()).toMatchObject({ status: 'failed' })
+        await run.retry({ from: 'charge' })
+        await until(run, 'done')
+      },
+    )
+    expect([done, countKeys('charge')]).toEqual([['check', 'charge', 'refund', 'charge', 'ship'], 2])
+  },
+)
+
+test('a failed clean-up is finished first, and naming the failed step then goes on under its key', async () => {
+  const { step, broken, done, countKeys } = world('ship', 'report')
+  await afterFailure(
+    async (flow) => {
+      try {
+        await step(flow, 'ship')
+      } finally {
+        await flow.shield(() => step(flow, 'report'))
+      }
+    },
+    async (run) => {
+      broken.clear()
+      await run.retry()
+      expect(await until(run, 'failed')).toMatchObject({ error: { message: 'ship is broken' } })
+      expect(await refusalOf(run)).toContain("use --from 'ship#1'")
+      await run.retry({ from: 'ship#1' })
+      await until(run, 'done')
+    },
+  )
+  expect([done, countKeys('ship'), countKeys('report')]).toEqual([['report', 'ship', 'report'], 1, 2])
+})
+
+test('`from` replaces a bad result, keeps the steps beside it, and gives no old answer to a new question', async () => {
+  const { step, done } = world()
+  let text = 'bad'
+  const job = declare('job', async (flow) => {
+    for (const at of range(60)) await step(flow, 'page', `page ${at}`)
+    const [extracted] = await Promise.all([flow.step('extract', () => text), step(flow, 'beside')])
+    return [extracted, await flow.receive('approval'), await step(flow, 'save')]
+  })
+  const { act } = await serve([job], { count: 2 })
+  await act(async () => {
+    const run = job.get('1')
+    await run.start()
+    expect(await refusalOf(run, 'extract')).toContain('has not ended')
+    await run.signal('approval', 'old')
+    await run.result()
+    expect(await refusalOf(run, 'extrakt')).toContain("use one of 'page',")
+    text = 'good'
+    for (const from of ['extract', 'page#59']) {
+      done.length = 0
+      await run.retry({ from })
+      await run.signal('approval', from)
+      expect(await run.result()).toEqual(['good', from, 'save'])
+      expect(done).toEqual(from === 'extract' ? ['save'] : ['page 58', 'page 59', 'beside', 'save'])
+    }
+  })
+})
+
+test('a run that was cancelled by mistake goes on', async () => {
+  const { step, done } = world()
+  const job = declare('job', async (flow) => [await step(flow, 'a'), await flow.receive('ok')])
+  const { act } = await serve([job])
+  await act(async () => {
+    const run = job.get('1')
+    expect(await refusalOf(run)).toContain('never started')
+    await run.start()
+    await until(run, 'waiting')
+    await run.cancel()
+    await until(run, 'cancelled')
+    await run.retry()
+    await run.signal('ok', 1)
+    expect([await run.result(), done]).toEqual([['a', 1], ['a']])
+  })
+})
