@@ -17,6 +17,7 @@ export type RunStatus = 'new' | 'queued' | 'running' | 'waiting' | 'stuck' | 'do
 
 export type EndedStatus = 'done' | 'failed' | 'cancelled'
 
+export const OPEN_STATUSES = ['queued', 'running', 'waiting', 'stuck'] as const
 export const STARTED_STATUSES = ['queued', 'running', 'waiting', 'stuck', 'done', 'failed', 'cancelled'] as const
 
 /** The state of a run. Fields that do not apply are left out. */

@@ -1,14 +1,13 @@
 // Finds the workflows of a store without their code, so also those that no actor serves.
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { readLayouts } from '../fields/declaration.ts'
+import { OPEN_STATUSES } from '../kind/run-state.ts'
 import { splitPath } from '../store/format.ts'
 import type { Store } from '../store/store.ts'
 import { prefixRange } from '../store/text-order.ts'
 import { isRunRow } from './run.ts'
 import { RUN_INDEXES } from './show-run.ts'
 import { type RunCounts, type StartedStatus, StoredRuns } from './stored-runs.ts'
-
-const OPEN_STATUSES = ['queued', 'running', 'waiting', 'stuck'] as const
 
 /** The open runs of one workflow. */
 export interface OpenRuns extends RunCounts<(typeof OPEN_STATUSES)[number]> {
