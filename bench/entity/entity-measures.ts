@@ -67,6 +67,13 @@ export const ENTITY_MEASURES: readonly Measure[] = [
     ['graphile', '  graphile-worker', 'ms'],
     ['times', '    workflows over that', '×', atMost(1.5)],
   ]),
+  measureJobs('transaction', () => undefined, [
+    ['ours', 'a start in a transaction', 'ms'],
+    ['graphile', "  graphile-worker's add_job", 'ms'],
+    ['times', '    workflows over that', '×', atMost(1.5)],
+    ['sqlTimes', '    the SQL function over that', '×', atMost(1.5)],
+    ['wholeTimes', '    the whole transaction over its', '×', atMost(1.5)],
+  ]),
   measureJobs('replicas', whyNoCpuTime, jobCost('cpu', 'three replicas', 'one replica', 2)),
   measureJobs('remote', whyNoCpuTime, jobCost('cpu', 'a caller and three', 'a caller and one replica', 2)),
   measureJobs('waiting', whyNoCpuTime, [

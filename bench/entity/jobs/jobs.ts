@@ -13,6 +13,7 @@ const COMPARISONS = {
   together: compareWithDeletion,
   backlog: () => compareRates('backlog'),
   idle: compareIdle,
+  transaction: () => takeTurn('transaction-turn.ts'),
   replicas: () => compareSizes('replicas', 1, 3),
   remote: () => compareSizes('remote', 1, 3),
   waiting: () => compareSizes('waiting', 10_000, 100_000),
