@@ -36,6 +36,7 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
   patterns: ['operators', 'service'],
   durable: [
     'store',
+    'sql',
     'kind',
     'routing',
     'transaction',

@@ -13,13 +13,11 @@ import { HAS_TRANSACTION, type SqlRequest, START_MODE, type StartMode } from '..
 import { type Emitted, type RunState, untilEnded } from '../kind/run-state.ts'
 import { modeOf, readStartOptions } from '../kind/start-options.ts'
 import type { RunStartOptions, WorkflowRun } from '../kind/workflow-types.ts'
-import type { RequestWriter } from '../sql/request-writer.ts'
+import type { RequestWriter } from './request-writer.ts'
 import { awaitResult } from './await-result.ts'
 import { Handle, loadClient } from './handle.ts'
 
-const requestWriters = new LazyState<RequestWriter>(
-  async () => (await import('../sql/request-writer.ts')).RequestWriter,
-)
+const requestWriters = new LazyState<RequestWriter>(async () => (await import('./request-writer.ts')).RequestWriter)
 
 /** Yields what a run emits. It loads the code for that on first use. */
 export async function* follow(

@@ -48,6 +48,7 @@ import { KindCounts } from '../transaction/kind-counts.ts'
 import { refuseNewer, shownStateOf } from '../transaction/transaction.ts'
 import { readAsUser, refuseClosed } from '../transaction/user-access.ts'
 import type { Inbox } from '../workflow/inbox/inbox.ts'
+import { onceHost } from '../workflow/once/once-host.ts'
 import type { Runs } from '../workflow/runs.ts'
 import { findCycle } from './cycles.ts'
 import { FailingTimers, failureStats } from './failing-timers.ts'
@@ -434,6 +435,7 @@ export class Replica {
       upkeeps: new Map(workflows.map(({ name }) => [name, this.#upkeeps.get(name)!])),
       clock: this.#replicaStore.clock,
     })
+    onceHost.set(this.#runtime, { store: this.#store, schema: this.schema, calls: this.#runs.calls })
     await this.#runs.open()
     await this.#openInbox()
   }

@@ -2,15 +2,7 @@
 import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { StoreFailed } from '../store/store.ts'
 import type { RunSql } from './clients.ts'
-
-/** What an actor knows of the store that a transaction must reach. */
-export interface StorePlace {
-  /** Quoted. */
-  readonly schema: string
-  readonly id: string | undefined
-  /** Names it in messages. */
-  readonly description: string
-}
+import type { StorePlace } from './store-place.ts'
 
 /** Calls the function with its arguments after the first two, and returns its answer. */
 export type StoreFunction = (...args: (string | Uint8Array)[]) => Promise<string>

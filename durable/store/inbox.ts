@@ -24,7 +24,7 @@ export interface StoredInbox {
   /** For each path, whether it has a request. */
   hasRequests(paths: readonly string[]): Promise<boolean[]>
   drop(request: StoredTimer): Promise<void>
-  /** Deletes the results of `once` that were committed after their run's deletion. */
+  /** Deletes the results of `once` that have committed after their run's deletion, or that its restart has left. */
   deleteOrphans(): Promise<void>
 }
 

@@ -40,9 +40,13 @@ export function signal(row: RunRow, name: unknown, value: unknown): boolean {
 
 /** Cancels a run for a caller. Returns false unless it is open, or about to be. */
 export function cancel(row: RunRow): boolean {
+  return cancelAs(row, row.self.user)
+}
+
+export function cancelAs(row: RunRow, user: string | undefined): boolean {
   const { run } = row
   if (!isStarted(run) || (hasEnded(run) && run.successor === undefined)) return false
-  const by = row.self.user === undefined ? 'a caller' : `the user ${row.self.user}`
+  const by = user === undefined ? 'a caller' : `the user ${user}`
   stop(row, 'cancel', { by, why: `the run ${JSON.stringify(row.self.key)} of ${row.kind.name} was cancelled` })
   return true
 }

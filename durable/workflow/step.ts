@@ -25,7 +25,7 @@ import { encodeValue, type OperationEntry, shieldField } from './journal.ts'
 import type { StepOperation, StepResult } from './operation-types.ts'
 import { type GroupMark, type LongStep, type Outcome, type Run, waitsOf } from './run.ts'
 import { StepCalls } from './step-calls.ts'
-import { StepOnce } from './step-once.ts'
+import { StepOnce } from './once/step-once.ts'
 import { encodeOutcome } from './step-result.ts'
 
 /** The default `attempts` and `timeoutMs` of a step. @limit Option, with STEP_TIMEOUT_MS */

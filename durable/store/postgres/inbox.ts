@@ -6,6 +6,8 @@ import type { Pool } from './pool.ts'
 import { isStoreIn, page } from './sql.ts'
 
 const COLUMNS = 'path, name, id, due, attempts, error, body'
+/** A step's id begins with that of its run. */
+const RUN_ID_LENGTH = 23
 // No character of a workflow's name or of a number comes after a tilde.
 const HAS_REQUEST_NAME = `name > '${REQUEST_NAME}' and name < '${REQUEST_NAME}~'`
 
@@ -32,6 +34,7 @@ function statementsFor(schema: string): Record<keyof StoredInbox, string> {
   const isStore = isStoreIn(schema)
   const timers = `${schema}.timers`
   const pages = `${timers} where due = ${DUE_BOUNDS.pages}`
+  const runId = `convert_to(substr(timers.id, ${ONCE_ID.length + 1}, ${RUN_ID_LENGTH}), 'UTF8')`
   const firstAfter = (id: string): string =>
     `(select id from ${pages} and id > ${id} and id < '${REQUEST_ID}~' order by id limit 1)`
   const firstPage = (rows: string, order: string): string =>
@@ -49,7 +52,8 @@ function statementsFor(schema: string): Record<keyof StoredInbox, string> {
     hasRequests: `select path from unnest($2::text[]) w(path)
       where ${isStore} and (select true from ${timers} where path = w.path and ${HAS_REQUEST_NAME} order by name limit 1)`,
     drop: `delete from ${timers} where ${isStore} and path = $2 and name = $3`,
+    // A run's encoded row has its id as plain text. A restart changes that id.
     deleteOrphans: `delete from ${pages} and id > '${ONCE_ID}' and id < '${ONCE_ID}~' and ${isStore}
-      and (select rev from ${schema}.entities where path = timers.path) is null`,
+      and (select position(${runId} in state) > 0 from ${schema}.entities where path = timers.path) is not true`,
   }
 }

@@ -2,7 +2,7 @@
 import { isClockFaked } from '../../../node/scopes/clock.ts'
 import type { Origin, SqlRequest, StartOrder } from '../../kind/run-requests.ts'
 import { nextTicket } from '../../kind/start-order.ts'
-import { cancel, signal } from '../requests.ts'
+import { cancelAs, signal } from '../requests.ts'
 import type { RunRow } from '../run-row.ts'
 import { begin, passUnlessQueued, refuseStart } from '../starts.ts'
 import type { InboxRequest } from './read-request.ts'
@@ -13,7 +13,7 @@ export async function applyRequest(row: RunRow, request: InboxRequest, stored: S
   const order: StartOrder = isClockFaked() ? [nextTicket(row.now)] : stored
   if (request.type === 'start') return start(row, request, { ...request.origin, order })
   if (request.type === 'signal') signal(row, request.name, request.value)
-  else if (request.type === 'cancel') cancel(row)
+  else if (request.type === 'cancel') cancelAs(row, request.origin?.user)
   else {
     clearRefused(row)
     refuseStart(row, request.error)

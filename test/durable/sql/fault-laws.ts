@@ -1,6 +1,6 @@
 // Plays an import service under faults. The seed fixes the faults and the rollbacks, not the scheduling.
 import { setTimeout as pause } from 'node:timers/promises'
-import { seeded, wholeBetween } from '../../simulator/rng.ts'
+import { seeded, shuffled, wholeBetween } from '../../simulator/rng.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Postgres, startPostgres } from '../../support/postgres.ts'
 import { type Program, startProgram } from '../../support/program.ts'
@@ -40,11 +40,10 @@ export async function importUnderFaults(seed: number, rounds: number): Promise<R
 
   for (const place of ROLES.keys()) await restart(place)
   for (let round = 0; round < rounds || !all.some(({ stdout }) => stdout.includes('spared')); round++)
-    for (const left = [...faults]; left.length > 0; ) {
+    for (const fault of shuffled(random, faults)) {
       await untilProgress(postgres)
       await pause(wholeBetween(random, 0, 300))
-      const [fault] = left.splice(Math.floor(random() * left.length), 1)
-      await fault!()
+      await fault()
     }
   await current.at(-1)![Symbol.asyncDispose]()
   await untilNothingIsLeft(postgres)

@@ -3,7 +3,7 @@ import type pg from 'pg'
 import { expect, test } from 'vitest'
 import type { FlowStep } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { declare, until } from '../workflow/support.ts'
+import { DAY, declare, until } from '../workflow/support.ts'
 import { connect, serveApplication, transact, usePostgres } from './support.ts'
 
 const postgres = usePostgres()
@@ -127,6 +127,27 @@ test("a failed step's result goes with a restart, a replacement and an erase", a
   }
   await act(() => job.erase({ key: '1' }))
   expect(await results()).toBe(0)
+})
+
+test('a sweep deletes what a restart with unread signals has left, and keeps the result for a retry', async () => {
+  const job = declare('job', async (flow, isLast: boolean) => {
+    const save = async ({ once }: FlowStep) => {
+      await transact(client, () => once(client, () => insert(client)))
+      throw new Error('after the commit')
+    }
+    await Promise.allSettled([flow.step('save', save, { attempts: isLast ? 2 : 1, delayMs: DAY })])
+    return flow.restart(true)
+  })
+  const site = await serveApplication(postgres(), [job])
+  const client: pg.Client = site.client
+  await site.act(async () => {
+    await job.get('1').signal('unread', 'x'.repeat(5_000))
+    await job.get('1').start(false)
+    await until(job.get('1'), 'waiting')
+  })
+  expect(await site.results()).toBe(2)
+  await site.start('b')
+  await eventually('one is left', async () => (await site.results()) === 1)
 })
 
 test('a result that commits after its run was erased is swept away', async () => {

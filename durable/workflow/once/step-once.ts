@@ -1,8 +1,8 @@
 // The calls of `once` in one attempt. A step has one stored result, because a count of calls could not tell a second write
 // from a repeat of the first after a rollback.
-import { InvalidArgument } from '../../node/errors/errors.ts'
-import type * as Once from '../sql/once.ts'
-import { ONCE_NAME } from '../store/inbox.ts'
+import { InvalidArgument } from '../../../node/errors/errors.ts'
+import type * as Once from './run-once.ts'
+import { ONCE_NAME } from '../../store/inbox.ts'
 
 let loaded: typeof Once | undefined
 
@@ -26,7 +26,7 @@ export class StepOnce {
     if (this.#isRunning || this.#source !== String(fn)) this.#refuseSecondCall()
     this.#isRunning = true
     try {
-      loaded ??= await import('../sql/once.ts')
+      loaded ??= await import('./run-once.ts')
       const { value, wasStored } = await loaded.runOnce(this.#attempt, transaction, fn)
       if (wasStored && this.#hasReturned) this.#refuseSecondCall()
       this.#hasReturned = true

@@ -14,9 +14,9 @@ import { signalSchemas } from '../kind/workflow-definition.ts'
 import { pathOf } from '../store/format.ts'
 import { checkStart } from '../workflow/check-start.ts'
 import { encodeValue } from '../workflow/journal.ts'
-import { sqlRunnerOf } from './clients.ts'
-import { bindFunction } from './store-function.ts'
-import { findPlace } from './store-place.ts'
+import { sqlRunnerOf } from '../sql/clients.ts'
+import { bindFunction } from '../sql/store-function.ts'
+import { findPlace } from './find-place.ts'
 
 export class RequestWriter {
   readonly #runtime: ActorRuntime

@@ -1,20 +1,21 @@
 // Runs a function in an application's transaction, unless an earlier attempt of its step has committed a result.
 // docs/internals/transactions.md explains why two attempts cannot both write.
-import { areaLog } from '../../node/actor/log.ts'
-import { Cancelled, describeError, InvalidArgument } from '../../node/errors/errors.ts'
-import type { CancelScope } from '../../node/scopes/cancel-scope.ts'
-import { decode } from '../../rpc/codec/codec.ts'
-import { replicaHere } from '../replica/replica-state.ts'
-import { fromBytes, toBytes } from '../store/format.ts'
-import { packCall, unpackCall } from '../store/stored-call.ts'
-import { encodeValue } from '../workflow/journal.ts'
-import { decodeRun } from '../workflow/local-calls.ts'
-import type { Extra } from '../workflow/result-copier.ts'
-import { driverOf, isDrivenBy, type Run } from '../workflow/run.ts'
-import { encodeOutcome, restoreExtras } from '../workflow/step-result.ts'
-import { type RunSql, sqlRunnerOf } from './clients.ts'
-import { bindFunction } from './store-function.ts'
-import { placeOf } from './store-place.ts'
+import { areaLog } from '../../../node/actor/log.ts'
+import { Cancelled, describeError, InvalidArgument } from '../../../node/errors/errors.ts'
+import type { CancelScope } from '../../../node/scopes/cancel-scope.ts'
+import { currentRuntime } from '../../../nursery/runtime/actor-runtime.ts'
+import { decode } from '../../../rpc/codec/codec.ts'
+import { fromBytes, toBytes } from '../../store/format.ts'
+import { packCall, unpackCall } from '../../store/stored-call.ts'
+import { encodeValue } from '../journal.ts'
+import { decodeRun } from '../local-calls.ts'
+import type { Extra } from '../result-copier.ts'
+import { driverOf, isDrivenBy, type Run } from '../run.ts'
+import { encodeOutcome, restoreExtras } from '../step-result.ts'
+import { type RunSql, sqlRunnerOf } from '../../sql/clients.ts'
+import { bindFunction } from '../../sql/store-function.ts'
+import { placeOf } from '../../sql/store-place.ts'
+import { type OnceHost, onceHost } from './once-host.ts'
 
 const SAVEPOINT = 'savepoint greenroom_once'
 
@@ -59,7 +60,7 @@ export async function runOnce(attempt: OnceAttempt, transaction: unknown, fn: ()
 
 async function bindActs({ scope, path, id }: OnceAttempt, run: RunSql): Promise<Act> {
   scope.throwIfCancelled()
-  const { store, schema } = scope.run(replicaHere)
+  const { store, schema } = hostOf(scope)
   const once = await bindFunction(run, placeOf(store, schema), 'once')
   return async (act, ...args) => await once(act, path, id, toBytes(packCall({ name: '$page', args, version: 0 })))
 }
@@ -70,7 +71,7 @@ async function bindActs({ scope, path, id }: OnceAttempt, run: RunSql): Promise<
  * @param state the row, if the transaction could read it after the claim
  */
 async function checkStillAssigned({ scope, path, run }: OnceAttempt, state: Uint8Array | undefined): Promise<void> {
-  const stored = state === undefined ? await scope.run(replicaHere).runs.calls.load(path) : decodeRun(state)
+  const stored = state === undefined ? await hostOf(scope).calls.load(path) : decodeRun(state)
   scope.throwIfCancelled()
   if (stored.id !== run.id || stored.wokenAt !== run.wokenAt || !isDrivenBy(stored, driverOf(run)!)) throw overtaken()
 }
@@ -105,6 +106,10 @@ function valueOf({ name }: OnceAttempt, result: Uint8Array): unknown {
   const { value, extras = [] } = decode(result) as { value: unknown; extras?: Extra[] }
   restoreExtras(extras, name)
   return value
+}
+
+function hostOf(scope: CancelScope): OnceHost {
+  return onceHost.of(scope.run(currentRuntime))!
 }
 
 function overtaken(): Cancelled {
