@@ -3,13 +3,16 @@ import { groupOfKind } from '../../discovery/records/overflow.ts'
 import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { kinds } from '../kind/kind.ts'
+import { SCHEMA } from '../store/migrations.ts'
 import { countIfOpen, findStoredWorkflows, type WorkflowCounts } from '../workflow/stored-workflows.ts'
 import { replicaState } from './replica-state.ts'
 
 /** Counts the runs of each workflow that has open ones in this actor's store, and no replica. @throws StoreFailed */
 export async function serveUnserved(runtime: ActorRuntime): Promise<WorkflowCounts[]> {
-  const store = replicaState.of(runtime)?.store
-  if (store === undefined) return []
+  const replica = replicaState.of(runtime)
+  if (replica === undefined) return []
+  // The schema leads to the starts of applications' transactions.
+  const store = { ...replica.store, [SCHEMA]: replica.schema }
   const stored = await untilCancelled(currentScope(), findStoredWorkflows(store))
   // A child's workflow that was never served has no row, but its parent's code has declared it.
   const declared = [...kinds.values()].flatMap(({ name, workflow }) => (workflow === undefined ? [] : name))

@@ -1,29 +1,24 @@
 // Counts and lists the runs of a workflow without its code. It uses the fields that every run has, and reads the rows that
-// lack them. A start that is stored as a send counts as a queued run.
+// lack them. A stored start counts as a queued run.
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { readDeclaration } from '../fields/declaration.ts'
 import { readQuery } from '../fields/read-query.ts'
 import { loadRows } from '../fields/stale-rows.ts'
 import { canQuery } from '../fields/upkeep.ts'
-import type { Origin, StartMode } from '../kind/run-requests.ts'
-import { hasEnded, type RunStatus, type STARTED_STATUSES } from '../kind/run-state.ts'
-import { duePages } from '../store/due-pages.ts'
-import { fromBytes, SEND_PREFIX, splitPath, STORE_PAGE } from '../store/format.ts'
+import type { RunStatus, STARTED_STATUSES } from '../kind/run-state.ts'
+import { SEND_PREFIX, splitPath, STORE_PAGE } from '../store/format.ts'
 import { loadEach } from '../store/load-each.ts'
 import { isFullPage } from '../store/match-rows.ts'
 import type { StoreQuery } from '../store/store-queries.ts'
-import type { Store, StoredRow, StoredTimer } from '../store/store.ts'
-import { tryUnpackCall } from '../store/stored-call.ts'
+import type { Store, StoredRow } from '../store/store.ts'
 import { decodeRun } from './local-calls.ts'
 import { queuedAt } from './queue/slot-request.ts'
 import type { FoundRun } from './run-finder.ts'
-import type { Run } from './run.ts'
 import { RUN_INDEXES } from './show-run.ts'
+import { pagesWithStarts, startOf } from './stored-start.ts'
 
 /** Where no index helps, this many rows of a workflow are read, and as many of its due timers. @limit Internal */
 const MAX_SCANNED = 100_000
-/** The clock of a start's sender may be ahead by this much. */
-const CLOCK_MARGIN_MS = 3_600_000
 
 export type StartedStatus = (typeof STARTED_STATUSES)[number]
 
@@ -31,13 +26,6 @@ export interface RunCounts<Status extends RunStatus> {
   readonly counts: Record<Status, number>
   /** Set if there was too much to read, so that the counts may be too low. */
   readonly isPartial: boolean
-}
-
-/** A start that no replica has taken yet. */
-export interface StoredStart {
-  readonly at: number
-  readonly args: readonly unknown[]
-  readonly replaces: boolean
 }
 
 interface Search {
@@ -109,7 +97,7 @@ export class StoredRuns {
   async #readStarts(): Promise<Map<string, number>> {
     const starts = new Map<string, number>()
     let scanned = 0
-    for await (const page of duePages(this.#store, [this.#workflow], Date.now() + CLOCK_MARGIN_MS)) {
+    for await (const page of pagesWithStarts(this.#store, this.#workflow)) {
       if (this.#isOverLimit(scanned)) break
       scanned += page.length
       const sends = page.flatMap(({ path, name }) => (name.startsWith(SEND_PREFIX) ? { path, timer: name } : []))
@@ -164,14 +152,4 @@ export class StoredRuns {
     const query = readQuery(this.#workflow, { prefix, where: { status }, orderBy: { startedAt: order } })
     return { ...query, version, acceptsAnyVersion: true, index: RUN_INDEXES[0], limit: 0 }
   }
-}
-
-/** Returns undefined unless a timer is the send that starts a run which its row does not show yet. */
-export function startOf({ name, body, due }: StoredTimer, run: Run): StoredStart | undefined {
-  const call = name.startsWith(SEND_PREFIX) ? tryUnpackCall(fromBytes(body)) : undefined
-  if (call?.name !== '$begin' && call?.name !== '$beginWith') return undefined
-  const [args, { order }, mode] = call.args as [unknown[], Origin, StartMode?]
-  const replaces = mode?.replace === true
-  if (run.status !== 'new' && !(hasEnded(run) && replaces)) return undefined
-  return { args, replaces, at: order === undefined ? due : Math.floor(order[0] / 1_000) }
 }

@@ -8,6 +8,7 @@ import { prefixRange } from '../store/text-order.ts'
 import { isRunRow } from './run.ts'
 import { RUN_INDEXES } from './show-run.ts'
 import { type RunCounts, type StartedStatus, StoredRuns } from './stored-runs.ts'
+import { workflowsWithRequests } from './stored-start.ts'
 
 /** The open runs of one workflow. */
 export interface OpenRuns extends RunCounts<(typeof OPEN_STATUSES)[number]> {
@@ -53,9 +54,9 @@ export function countOpen(counts: OpenRuns['counts']): number {
   return OPEN_STATUSES.reduce((sum, status) => sum + counts[status], 0)
 }
 
-/** Returns the workflows that have a row, or were ever served, sorted. It reads at most one page of each kind. @throws StoreFailed */
+/** Returns the workflows that have a row or a request, or were ever served, sorted. It reads at most one page of each kind. @throws StoreFailed */
 export async function findStoredWorkflows(store: Store): Promise<string[]> {
-  const workflows = new Set<string>()
+  const workflows = new Set(await workflowsWithRequests(store))
   for (const { kind, indexes } of await readLayouts(store))
     if (RUN_INDEXES.every((index, at) => index.join() === indexes[at]?.join())) workflows.add(kind)
   for (let rows = await store.list(''); rows.length > 0;) {

@@ -9,13 +9,8 @@ import type { QueueState } from '../../workflow/queue/queue-state.ts'
 import { NOT_SERVED, readTree, type RunLoads } from '../../workflow/read-tree.ts'
 import { readValues, valuesOfStart } from '../../workflow/read-values.ts'
 import { showRun } from '../../workflow/show-run.ts'
-import {
-  type RunCounts,
-  type StartedStatus,
-  startOf,
-  StoredRuns,
-  type StoredStart,
-} from '../../workflow/stored-runs.ts'
+import { type RunCounts, type StartedStatus, StoredRuns } from '../../workflow/stored-runs.ts'
+import { startOf, type StoredStart } from '../../workflow/stored-start.ts'
 import { RUN_ROW_ID, type RunValue, type TreeRow } from '../../workflow/tree-rows.ts'
 import type { RunQuery, RunSummary } from '../messages.ts'
 import { newestFirst, summaryOf } from './ask-runs.ts'

@@ -33,6 +33,13 @@ export async function readRequest(kind: Kind, stored: StoredTimer): Promise<Inbo
   }
 }
 
+/** Reads a request without its workflow's code, and so without checking its arguments. @throws InvalidArgument if it is damaged */
+export function readUncheckedRequest(stored: StoredTimer): SqlRequest {
+  const [, payload] = itemsOf(stored)
+  if (typeof payload !== 'string') return decodeRequest(payload as Uint8Array)
+  return { type: 'start', args: JSON.parse(payload) as unknown[] }
+}
+
 function itemsOf({ body }: StoredTimer): readonly unknown[] {
   return tryUnpackCall(fromBytes(body))?.args ?? []
 }

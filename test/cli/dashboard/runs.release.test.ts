@@ -65,3 +65,37 @@ test.skipIf(!hasChromium)(
     expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
   },
 )
+
+test.skipIf(!hasChromium)(
+  'counts failed and stuck runs on the first tab, and opens values and finished children with a click',
+  { timeout: deadline(120_000) },
+  async () => {
+    const ship = declare('ship', async (flow) => void (await flow.step('drive', () => ({ driver: MARKUP }))))
+    const order = declare('order', async (flow, _cart: object) => {
+      if (flow.key === 'overlap') await Promise.all([flow.receive('a'), flow.receive('b')])
+      for (const text of ['short', 'long'.repeat(5_000)]) await flow.step('page', () => text)
+      await flow.nursery('parcels', (nursery) => Promise.all(['p1', 'p2'].map((name) => nursery.start(name, ship))))
+      throw new Error('no stock')
+    })
+    await using browser = await launchBrowser()
+    await using _shop = await joinMesh({ mesh: 'market', store: 'memory:', modules: [order, ship], logLevel: 'silent' })
+    await using dashboard = await serveDashboard(':0', { mesh: 'market', intervalMs: 250 })
+    for (const key of ['first', 'second', 'overlap']) await order.get(key).start({ user: 'ada', password: 'hunter2' })
+    const page = await openPage(browser, dashboard.url)
+    await shows(page.getByRole('region', { name: 'Failed and stuck runs' }), '2 failed, 1 stuck')
+    await page.getByRole('link', { name: 'order: 2 failed' }).click()
+    await page.getByRole('link', { name: 'first' }).click()
+
+    const tree = page.getByRole('region', { name: 'Run', exact: true })
+    const row = (text: string) => tree.getByRole('listitem').filter({ hasText: text }).first()
+    await shows(row('p2'), 'done')
+    expect(await tree.textContent()).not.toMatch(/drive|'ada'/)
+    await row('p1').getByRole('button', { name: 'steps' }).click()
+    for (const name of ['first', 'page#2', 'drive']) await row(name).getByRole('button', { name: 'values' }).click()
+    await shows(row('first'), "{ user: 'ada', password: [hidden] }")
+    await shows(row('page#2'), 'result (cut)')
+    await shows(row('drive'), MARKUP)
+    await page.setViewportSize({ width: 375, height: 700 })
+    expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true)
+  },
+)

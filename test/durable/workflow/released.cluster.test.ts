@@ -177,7 +177,7 @@ test(
 )
 
 test(
-  'a pause names a replica of 0.5.0, and the commands of each release read the other',
+  'a pause and --values name a replica of 0.5.0, and the commands of each release read the other',
   { timeout: INSTALL_MS },
   async (context) => {
     const store = await newStore('SQLite', context)
@@ -188,7 +188,10 @@ test(
       await using old = await startReplica('old', '0.5.0', store, fixture)
       await expect(ballot.pause()).rejects.toMatchObject({ code: 'NOT_EXPOSED', message: upgrade })
       expect(await runs('pause', 'ballot')).toMatchObject({ code: 1, stderr: upgrade })
-      expect((await runs()).stdout).toMatch(/ballot .* \?$/m)
+      expect(await runs()).toMatchObject({ stdout: expect.stringMatching(/ballot .* \?$/m), stderr: upgrade })
+      await ballot.get('1').start()
+      expect(await runs('show', 'ballot', '1')).toMatchObject({ code: 0 })
+      expect(await runs('show', 'ballot', '1', '--values')).toMatchObject({ code: 1, stderr: upgrade })
       await using _first = await startReplica('first', THIS_BUILD, store, fixture)
       expect(await runs('pause', 'ballot')).toMatchObject({ code: 1, stderr: upgrade })
       await expect(ballot.pause()).rejects.toMatchObject({ code: 'NOT_EXPOSED', message: upgrade })

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest'
-import { issueGrant, waitForActor } from '../../../index.ts'
+import { MeshView } from '../../../cli/kit/mesh/mesh-view.ts'
+import { Sources } from '../../../durable/cli/runs/sources.ts'
+import { withValues } from '../../../durable/cli/runs/tree-values.ts'
+import { invite, issueGrant, observeMesh, waitForActor } from '../../../index.ts'
 import { openTestMesh } from '../../../testing/index.ts'
 import { refusalOf } from '../../features/grants/support/members.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
@@ -37,6 +40,41 @@ test('showing a run needs see, its errors logs, and a kill end', async () => {
   await grant('end')
   expect(await ask('runRepair', 'kill', 'order', '17')).toBeNull()
   await visitor.act(() => until(run, 'cancelled'))
+})
+
+// Security: Read a run's values with the right to read its state, or a child's with the rights to its parent
+test.each(['member', 'guest'])('a %s needs rights of their own for the values of each workflow', async (role) => {
+  const pay = declare('pay', (_flow, card: string) => card)
+  const order = declare('order', async (flow, _item: string) => void (await flow.call('pay', pay, 'visa')))
+  await using mesh = await openTestMesh({ mesh: 'shop', profile: 'lan', gateway: true, logLevel: 'silent' })
+  const replica = await mesh.startActor('replica', {
+    modules: [order, pay],
+    grants: role === 'member' ? 'required' : 'open',
+  })
+  await replica.act(() => order.get('17').start('book'))
+  await replica.act(() => order.get('17').result())
+  const showWith = async (name: string, ...can: string[]) => {
+    const visitor = await mesh.startActor(
+      name,
+      role === 'guest' ? { join: await mesh.act(() => invite('shop', { can })) } : {},
+    )
+    if (role === 'member') await replica.act(async () => await issueGrant({ to: (await waitForActor(name)).id, can }))
+    return await visitor.act(async () => {
+      await waitForActor('replica')
+      const observer = await observeMesh()
+      await using meshView = new MeshView(observer, await observer.snapshot({ limit: 0 }), await observer.members())
+      const sources = new Sources(meshView, {})
+      return JSON.stringify(await withValues(sources, await (await sources.of('order')).readTree('17', false)))
+    })
+  }
+
+  expect(await refusalOf(showWith('reader', 'observe', 'call order#$read'))).toMatchObject({
+    right: 'call order#$values',
+  })
+  expect(await refusalOf(showWith('caller', 'see', 'call order#*'))).toMatchObject({ right: 'logs' })
+  const shown = await showWith('operator', 'observe', 'call order#*')
+  expect(shown).toMatch(/'book'.*call pay#\$read/)
+  expect(shown).not.toContain('visa')
 })
 
 test('a pause and its end each need end, and the right to call them', async () => {

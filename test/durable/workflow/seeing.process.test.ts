@@ -1,8 +1,10 @@
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { type ExposedModule, joinMesh } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
+import { startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { connect, transact } from '../sql/support.ts'
 import { declare, range, until } from './support.ts'
 
 const folder = useRuntimeDir()
@@ -125,4 +127,27 @@ test('the command says what it leaves out for want of a store', async () => {
     stderr: expect.stringMatching(/'child'.*--store/),
   })
   expect(await items('--status', 'waiting', '--store', store)).toHaveLength(2)
+})
+
+test("the starts of an application's transactions show while nobody serves them", async ({ skip }) => {
+  skip(whyNoPostgres() !== undefined, whyNoPostgres())
+  const job = declare('job', (_flow, _text: string) => {})
+  const other = declare('other', (flow) => flow.receive('go'))
+  await using postgres = await startPostgres({ fsync: false })
+  const store = await postgres.newDatabase()
+  vi.stubEnv('GREENROOM_STORE', store)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  {
+    await using _ = await open([other], store)
+    const transaction = await connect(store)
+    await transaction.query("select greenroom.start('job', i::text) from generate_series(1, 1100) i")
+    await transact(transaction, () => job.get('own').with({ transaction }).start('text'))
+    await transaction.end()
+    await other.get('1').start()
+    await until(other.get('1'), 'waiting')
+    expect(await items()).toMatchObject([{ isServed: true }, { workflow: 'job', queued: 1_101 }])
+  }
+  expect(await items()).toMatchObject([{ queued: 1_101 }, { waiting: 1 }])
+  expect(await items('--limit', '2', '--prefix', '')).toMatchObject([{ workflow: 'other' }, { key: 'own' }])
+  expect((await runs('show', 'job', 'own', '--values')).stdout).toContain("[ 'text' ]")
 })
