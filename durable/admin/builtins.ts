@@ -118,6 +118,15 @@ export const RUN_VALUES = defineBuiltin({
   result: returns<RunValue[]>(),
 })
 
+// The dashboard asks again and again. With `$list`, that would show as the mesh's own calls.
+/** Returns `{ failed, stuck }`, the numbers of a workflow's stored runs with those statuses. */
+export const RUN_TROUBLES = defineBuiltin({
+  name: 'runTroubles',
+  needs: 'see',
+  args: [['workflow', option.string(64)]],
+  result: returns<Record<'failed' | 'stuck', number>>(),
+})
+
 /** Returns `{ workflow, counts, isPartial }` for each workflow that has open runs in this actor's store, and no replica. */
 export const RUN_UNSERVED = defineBuiltin({
   name: 'runUnserved',

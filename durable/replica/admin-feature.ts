@@ -13,6 +13,7 @@ import {
   RUN_REPAIR,
   RUN_RETRY,
   RUN_TREE,
+  RUN_TROUBLES,
   RUN_UNSERVED,
   RUN_VALUES,
 } from '../admin/builtins.ts'
@@ -43,6 +44,10 @@ export const entityAdmin: Feature = {
     serve(RUN_VALUES, async (runtime: ActorRuntime, _peer, workflow, key, ids) => {
       const { serveValues } = await import('./serve-runs.ts')
       return await serveValues(runtime, workflow, key, ids)
+    }),
+    serve(RUN_TROUBLES, async (runtime: ActorRuntime, _peer, workflow) => {
+      const { serveTroubles } = await import('./serve-runs.ts')
+      return await serveTroubles(runtime, workflow)
     }),
     serve(RUN_UNSERVED, async (runtime: ActorRuntime) => {
       const { serveUnserved } = await import('./serve-unserved.ts')

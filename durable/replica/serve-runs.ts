@@ -136,6 +136,15 @@ export async function serveQueue(runtime: ActorRuntime, workflow: string): Promi
   return { oldestQueuedMs: await readOldestWait(runs.finder, kind), isPaused: isAll, pausedTenants: tenants }
 }
 
+export async function serveTroubles(
+  runtime: ActorRuntime,
+  workflow: string,
+): Promise<Record<'failed' | 'stuck', number>> {
+  const { finder } = runsOf(runtime, workflow)
+  const kind = kinds.get(workflow)!
+  return { failed: await finder.count(kind, 'failed'), stuck: await finder.count(kind, 'stuck') }
+}
+
 export async function serveBlocked(runtime: ActorRuntime): Promise<BlockedStep[]> {
   const waits = [...(selfWaits.of(runtime) ?? [])]
   if (waits.length === 0) return []

@@ -14,6 +14,7 @@ import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import type { Heartbeat } from '../routing/heartbeat.ts'
 import type { ReplicaId } from '../routing/replica-id.ts'
 import { newId } from '../transaction/turn.ts'
+import { showPlace } from './call-site.ts'
 import { cancelOf } from './cancels.ts'
 import { type Effects, never } from './effects.ts'
 import type { Emissions } from './emissions.ts'
@@ -24,6 +25,7 @@ import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation }
 import { mayBegin } from './operations.ts'
 import type { Worker } from './queue/worker.ts'
 import { isDrivenBy, nurseryOf, type Run, type RunningRun, slotOf } from './run.ts'
+import { placeOfFailure } from './show-run.ts'
 import type { StepGroup } from './step-group.ts'
 import { type HeldStep, type RunnerHost, StepRunner } from './step-runner.ts'
 import type { StepAttempt } from './step.ts'
@@ -469,7 +471,9 @@ export class Driver implements Effects {
     this.#context.onEnd(this.ref.kind, run.status === 'failed' ? 'failed' : status)
     if (run.status === 'failed' && run.parent === undefined) {
       const { error } = decode(run.outcome) as { error: unknown }
-      areaLog('store').warn(`${describeRun(this.ref)} has failed: ${describeError(error)}`)
+      areaLog('store').warn(
+        `${describeRun(this.ref)} has failed: ${describeError(error)}${showPlace(placeOfFailure(run))}`,
+      )
     }
     return this.#stop()
   }

@@ -195,6 +195,11 @@ export class Journal {
     return { entries: this.#position, page: this.#page.index, signalPages: [...pages] }
   }
 
+  /** The values of the unread signals of a name, the oldest first. */
+  unreadValues(name: string): unknown[] {
+    return this.#signals.get(name)?.map(({ value }) => value) ?? []
+  }
+
   countUnread(): Run['unread'] {
     return new Map(this.#signals.entries().map(([name, { length }]) => [name, length]))
   }

@@ -60,7 +60,7 @@ export class Sequencer {
     const ending = this.#take(operation)
     if (this.#isHalted) return never()
     const isFirst = this.#steps.group === undefined
-    if (isFirst) this.#site = ending === undefined ? new Error('a step') : undefined
+    if (isFirst) this.#site = given.site
     // The group runs in the async context of its first step.
     const code = isFirst || ending !== undefined ? given : { ...given, context: new SavedContext() }
     return new Promise((resolve) => {

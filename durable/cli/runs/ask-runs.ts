@@ -14,6 +14,7 @@ import {
   RUN_QUEUE,
   RUN_REPAIR,
   RUN_TREE,
+  RUN_TROUBLES,
   RUN_VALUES,
   whyNoPauses,
 } from '../../admin/builtins.ts'
@@ -64,6 +65,7 @@ const VALUES: shape.Shape<RunValue[]> = shape.list(
   shape.object({ id: shape.string, label: shape.oneOf(...VALUE_LABELS), text: shape.string, isCut: shape.boolean }),
   MAX_TREE_ROWS + 1,
 )
+const TROUBLES = shape.object({ failed: shape.count, stuck: shape.count })
 const QUEUE = shape.object({
   oldestQueuedMs: shape.nullable(shape.count),
   isPaused: shape.boolean,
@@ -176,15 +178,33 @@ export async function readRunValues(
   key: string,
   ids: readonly string[],
 ): Promise<RunValue[]> {
+  return await askNewReplica(meshView, workflow, async (portal) =>
+    read(VALUES, await ask(portal, RUN_VALUES, workflow, key, ids), portal),
+  )
+}
+
+/** @throws as {@link readRunValues} does */
+export async function countTroubles(meshView: MeshView, workflow: string): Promise<shape.Infer<typeof TROUBLES>> {
+  return await askNewReplica(meshView, workflow, async (portal) =>
+    read(TROUBLES, await ask(portal, RUN_TROUBLES, workflow), portal),
+  )
+}
+
+/** Asks for what only release 0.6.0 and later know, and names a replica if all are older. */
+async function askNewReplica<T>(
+  meshView: MeshView,
+  workflow: string,
+  request: (portal: Portal) => Promise<T>,
+): Promise<T> {
   let asked: Portal | undefined
   try {
     return await askReplica(meshView, workflow, async (portal) => {
       asked = portal
-      return read(VALUES, await ask(portal, RUN_VALUES, workflow, key, ids), portal)
+      return await request(portal)
     })
   } catch (error) {
     if (!isTooOld(error)) throw error
-    const why = `${showActor(asked!)}, or the gateway to it, runs a release before 0.6.0, which shows no values: upgrade it`
+    const why = `${showActor(asked!)}, or the gateway to it, runs a release before 0.6.0, which cannot show this: upgrade it`
     throw new CommandError('NOT_EXPOSED', EXIT.failed, why)
   }
 }

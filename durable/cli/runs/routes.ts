@@ -23,7 +23,7 @@ import {
 } from '../messages.ts'
 import { refuse, visibleLines } from '../routes.ts'
 import { showKey } from '../show-stored.ts'
-import { countRuns, findRuns, readRunTree, readRunValues, steerRun } from './ask-runs.ts'
+import { countTroubles, findRuns, readRunTree, readRunValues, steerRun } from './ask-runs.ts'
 
 const COUNTED_AT_ONCE = 4
 
@@ -76,8 +76,7 @@ async function troubles(meshView: MeshView, request: IncomingMessage): Promise<T
   )
   return await mapConcurrently(workflows, COUNTED_AT_ONCE, async (workflow) => {
     try {
-      const failed = await countRuns(meshView, workflow, 'failed')
-      return { workflow, failed, stuck: await countRuns(meshView, workflow, 'stuck') }
+      return { workflow, ...(await countTroubles(meshView, workflow)) }
     } catch (error) {
       currentScope().throwIfCancelled()
       return { workflow, error: whyUnanswered(error) }

@@ -84,3 +84,30 @@ test('each receive shows its own signal, also one from before a restart', async 
   await act(() => until(job.get('1'), 'waiting'))
   expect((await act(readValues)).map(({ text }) => text)).toEqual(['[ 2 ]', "'b'", "'c'", "[ 'd', 'e' ]"])
 })
+
+test('after a retry, the tree has the new signals and results, and its nursery is open again', async () => {
+  const child = declare('child', (flow, vote: unknown) =>
+    vote === 'bad' ? Promise.reject(new Error('bad')) : flow.receive('go'),
+  )
+  const job = declare('job', async (flow) => {
+    const vote = await flow.receive('vote')
+    await flow.call('count', child, await flow.step('echo', () => vote))
+  })
+  const { act } = await serve([job, child])
+  await act(async () => {
+    for (const vote of ['bad', 'good']) await job.get('1').signal('vote', vote)
+    await job.get('1').start()
+    await until(job.get('1'), 'failed')
+    await job.get('1').retry({ from: 'vote' })
+    await until(child.get('1/job::count#1/count'), 'waiting')
+    expect((await readValues()).map(({ text }) => text)).toEqual(['[]', "'good'", "'good'"])
+    const rows = (await (await waitForActor('a')).call('greenroom#runTree', 'job', '1', true)) as TreeRow[]
+    expect(rows.slice(1).map(({ name, status }) => `${name} ${status}`)).toEqual([
+      'vote done',
+      'echo done',
+      'count running',
+      'count waiting',
+      'go waiting',
+    ])
+  })
+})
