@@ -6,10 +6,13 @@ import { readOptions } from '../node/input/read-options.ts'
 import { useMeshClock } from '../node/scopes/mesh-clock.ts'
 import { isDialling } from './memory-network.ts'
 import { SkippingClock } from './skipping-clock.ts'
+import { isReplaying } from './workflows/replays.ts'
 
 /** Timers that one `advance()` of a fake clock fires. @limit Tests and the command */
 // This stops an endless loop of zero-length sleeps.
 export const MAX_FIRINGS = 100_000
+/** The longest `advance()`, which is 100 years. @limit Option */
+const MAX_ADVANCE_MS = 36_525 * 86_400_000
 /** Event loop turns without a timer change after which woken code is assumed to be waiting again. */
 const QUIET_TURNS = 25
 /** The most turns to wait for that. */
@@ -40,7 +43,7 @@ export interface FakeClock extends Disposable {
    * Advances the clock and fires due timers in order. After each timer, the woken code runs until it waits again. That
    * includes calls between actors of this process.
    *
-   * @param ms milliseconds, 0 to 2^31-1
+   * @param ms milliseconds, from 0 to 100 years, or to 2^31-1 with the option `mesh`
    * @throws LimitExceeded when more than 100,000 timers fire, as in a loop of zero-length sleeps
    */
   advance(ms: number): Promise<void>
@@ -71,20 +74,20 @@ export function fakeClock(options: FakeClockOptions = {}): FakeClock {
   const undo = useClock(clock)
   if (undo === undefined) throw new InvalidArgument('there is a fake clock already: dispose of that one first')
   if (mesh) useMeshClock(meshClock)
+  const maxMs = mesh ? MAX_TIMEOUT_MS : MAX_ADVANCE_MS
   return {
     now: () => clock.now(),
     get pending() {
       return clock.timers.size
     },
     advance: async (ms) => {
-      if (!(typeof ms === 'number' && ms >= 0 && ms <= MAX_TIMEOUT_MS))
-        throw new InvalidArgument(`advance() takes 0 to ${MAX_TIMEOUT_MS} milliseconds, got ${String(ms)}`)
+      if (!(typeof ms === 'number' && ms >= 0 && ms <= maxMs))
+        throw new InvalidArgument(`advance() takes 0 to ${maxMs} milliseconds, got ${String(ms)}`)
       await clock.advance(ms)
     },
     [Symbol.dispose]: () => {
       undo()
-      for (const timer of clock.timers) timer.resumeInRealTime(clock.now())
-      clock.timers.clear()
+      clock.resumeInRealTime()
     },
   }
 }
@@ -92,7 +95,7 @@ export function fakeClock(options: FakeClockOptions = {}): FakeClock {
 /** One for the process, so that mesh time never goes back. */
 const meshClock = new SkippingClock()
 
-class ManualClock implements Clock {
+export class ManualClock implements Clock {
   readonly timers = new Set<FakeTimer>()
   readonly #startedAt = Date.now()
   #now = 0
@@ -130,6 +133,20 @@ class ManualClock implements Clock {
     }
   }
 
+  /** Moves by `ms`, but no further than to the next timer, which it fires. Returns whether it has reached one. */
+  skip(ms: number): boolean {
+    const next = this.#nextBy(this.#now + ms)
+    if (next !== undefined || ms < Infinity) this.#moveTo(next?.at ?? this.#now + ms)
+    next?.fire()
+    return next !== undefined
+  }
+
+  /** Hands the pending timers to the real clock. */
+  resumeInRealTime(): void {
+    for (const timer of this.timers) timer.resumeInRealTime(this.#now)
+    this.timers.clear()
+  }
+
   async #fireTimers(ms: number): Promise<void> {
     const end = this.#now + ms
     for (let fired = 0; ;) {
@@ -154,7 +171,8 @@ class ManualClock implements Clock {
 
   #moveTo(time: number): void {
     this.#mesh?.skip(Math.max(0, time - this.#now))
-    this.#now = time
+    // Advances can overlap.
+    this.#now = Math.max(this.#now, time)
   }
 
   #nextBy(end: number): FakeTimer | undefined {
@@ -171,7 +189,7 @@ class ManualClock implements Clock {
     for (let turns = 0; quiet < QUIET_TURNS && turns < MAX_TURNS; turns++) {
       const before = changes()
       await new Promise<void>((resolve) => void realImmediate(resolve))
-      quiet = changes() === before ? quiet + 1 : 0
+      quiet = changes() === before && !isReplaying() ? quiet + 1 : 0
       while (this.#mesh !== undefined && isWaitingForIo() && performance.now() < ioUntil) {
         await new Promise<void>((resolve) => void setTimeout(resolve, 1))
         quiet = 0
@@ -181,7 +199,7 @@ class ManualClock implements Clock {
 }
 
 /** Whether an actor may be waiting for a connection, or for a file such as a module or its votes. */
-function isWaitingForIo(): boolean {
+export function isWaitingForIo(): boolean {
   return isDialling() || process.getActiveResourcesInfo().some((type) => /^(FSReq|CloseReq)/.test(type))
 }
 

@@ -13,3 +13,5 @@ export { type LiveProcess, type ProcessWatcher, watchProcesses } from './process
 export type { TestActor } from './test-actor.ts'
 export { openTestMesh, type TestMesh } from './test-mesh.ts'
 export type { TestActorOptions, TestMeshOptions } from './test-options.ts'
+export type { CheckWorkflowsOptions, WorkflowFaultKind } from './workflows/check-options.ts'
+export { checkWorkflows, WorkflowCheckFailed, type WorkflowCheckReport } from './workflows/check-workflows.ts'

@@ -24,6 +24,8 @@ import { copyMembership, TestMachines } from './test-machines.ts'
 import { loadTestConfig, readTestOptions, type TestActorOptions, type TestMeshOptions } from './test-options.ts'
 import type { StoreSettings } from '../durable/store/feature.ts'
 import { openMemory } from '../durable/store/memory/memory.ts'
+import { testHooks } from '../durable/workflow/test-hooks.ts'
+import { Replays, type RunObserver } from './workflows/replays.ts'
 import { gatewayLinkOf } from '../features/guest/feature.ts'
 
 /** Roots in a test mesh. @limit Tests and the command */
@@ -88,6 +90,7 @@ export interface TestMesh extends AsyncDisposable {
  *   So the history of a root that you let `die()` still records its end.
  * - Messages arrive without a turn of the event loop. An endless stream or loop of calls that never sleeps blocks all
  *   timers, including its own timeout.
+ * - A workflow's run replays after each wait, however short, unless `replay` is false.
  * - Uncaught errors go to the test runner.
  * - Actors have no resource limits or standard output of their own.
  *
@@ -103,13 +106,18 @@ export interface TestMesh extends AsyncDisposable {
  * ```
  */
 export async function openTestMesh(options: TestMeshOptions = {}): Promise<TestMesh> {
+  return await openObservedMesh(options, undefined)
+}
+
+/** Like {@link openTestMesh}, with an observer of its runs. */
+export async function openObservedMesh(options: TestMeshOptions, observer: RunObserver | undefined): Promise<TestMesh> {
   if ('clock' in setTimeout)
     throw new InvalidArgument(
       'setTimeout is faked, which would stall the mesh: fake only Date, as in vi.useFakeTimers({ toFake: ["Date"] }), and use fakeClock() for sleeps and timeouts',
     )
   const mesh = new InProcessMesh(readTestOptions('openTestMesh', options))
   addTransport(OPTIONAL_MEMORY)
-  await mesh.open()
+  await mesh.open(observer)
   return mesh
 }
 
@@ -135,8 +143,9 @@ class InProcessMesh implements TestMesh {
     return this.#actors.filter((actor) => actor !== this.#test)
   }
 
-  async open(): Promise<void> {
+  async open(observer: RunObserver | undefined): Promise<void> {
     openTestMeshes.add(this)
+    if (this.#options.replay !== false) testHooks.set(this.#memoryStore, new Replays(observer))
     try {
       this.#test = await this.#start('test', this.#options)
     } catch (error) {
@@ -172,6 +181,7 @@ class InProcessMesh implements TestMesh {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#test = undefined
     openTestMeshes.delete(this)
+    testHooks.delete(this.#memoryStore)
     // A root that is still booting would outlive the mesh, and write to its folder.
     await Promise.allSettled(this.#booting)
     const actors = this.#actors.splice(0).toReversed()

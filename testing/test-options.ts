@@ -53,6 +53,11 @@ export interface TestMeshOptions extends Omit<MeshOptions, keyof typeof REFUSED 
   readonly store?: string
   /** Roots on one simulated machine share its files, such as grants and the history. Default: the root's name. */
   readonly machine?: string
+  /**
+   * Makes each run of a workflow replay after each wait, as it does in production after a long one. After about 100 waits,
+   * or fewer with thousands of children or signals, a run replays ever more rarely. Give it to `openTestMesh`. Default: true.
+   */
+  readonly replay?: boolean
 }
 
 /** The options of a root that a test starts. It takes a `setup` as a nursery's actor does. */
@@ -71,6 +76,7 @@ const TEST_OPTIONS: OptionTypes<TestActorOptions> = {
   },
   gateway: (value, path) => (typeof value === 'boolean' ? value : gatewayType(value, path)),
   machine: option.string(),
+  replay: option.boolean,
   ...SETUP_OPTIONS,
 }
 
@@ -83,6 +89,8 @@ export function readTestOptions(taker: 'openTestMesh' | 'startActor', options: T
     throw new InvalidArgument("a test mesh cannot join another mesh: give 'join' to startActor")
   if (taker === 'openTestMesh' && read.setup !== undefined)
     throw new InvalidArgument("the test's own actor has no set-up: give 'setup' to startActor")
+  if (taker === 'startActor' && read.replay !== undefined)
+    throw new InvalidArgument("'replay' applies to the whole mesh: give it to openTestMesh")
   return read
 }
 
@@ -94,7 +102,7 @@ export function readTestOptions(taker: 'openTestMesh' | 'startActor', options: T
  */
 export async function loadTestConfig(
   name: string,
-  { gateway, machine: _machine, setup, ...options }: TestActorOptions,
+  { gateway, machine: _machine, replay: _replay, setup, ...options }: TestActorOptions,
   gatewayAddress: string,
 ): Promise<RootConfig> {
   if (options.join !== undefined && options.mesh === undefined)

@@ -43,7 +43,7 @@ export async function treesInMesh(seed: number, rounds: number): Promise<Breache
   const modules = [tree, tally, ...Object.values(queues)]
   await using memory = await openStore(`memory:${randomUUID()}`)
   const store = new UnreliableStore(memory, seeded(seed))
-  await using mesh = await openTestMesh({ logLevel: 'silent' })
+  await using mesh = await openTestMesh({ replay: false, logLevel: 'silent' })
   let started = 0
   const start = async (): Promise<TestActor> => {
     const name = `replica ${started++}`

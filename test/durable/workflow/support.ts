@@ -29,12 +29,15 @@ export function declare<Args extends any[], Result>(
   return workflow({ url: import.meta.url }, name, fn, options)
 }
 
-/** A mesh whose replicas a, b and so on serve these modules. It ends with the test, and must leave nothing behind. */
+/**
+ * A mesh whose replicas a, b and so on serve these modules. It ends with the test, and must leave nothing behind. Its runs
+ * stay in memory through short waits, as in production.
+ */
 export async function serve(modules: ExposedModule[], { count = 1, store = 'memory:', drainMs = 0 } = {}) {
   const log: string[] = []
   onTestFinished(watchLeftovers())
   onTestFinished(redirectLogs((line) => log.push(line)))
-  const mesh = await openTestMesh({ store, logLevel: 'warn' })
+  const mesh = await openTestMesh({ store, replay: false, logLevel: 'warn' })
   onTestFinished(async () => await mesh[Symbol.asyncDispose]())
   const start = async (name: string) => await mesh.startActor(name, { modules, drainMs })
   const replicas: TestActor[] = []

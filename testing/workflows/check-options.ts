@@ -1,0 +1,46 @@
+import { InvalidArgument } from '../../node/errors/errors.ts'
+import * as option from '../../node/input/option-types.ts'
+import { type OptionTypes, readOptions } from '../../node/input/read-options.ts'
+import type { TestMeshOptions } from '../test-options.ts'
+
+/** What {@link checkWorkflows} can do to a run. */
+export type WorkflowFaultKind = 'crash' | 'failure' | 'cancel'
+
+/** Options of {@link checkWorkflows}. */
+export interface CheckWorkflowsOptions extends Pick<TestMeshOptions, 'statespace' | 'mesh'> {
+  /** The workflows with those of their children, and the entities and modules that they call. */
+  readonly modules: NonNullable<TestMeshOptions['modules']>
+  /** The kinds of fault. With an empty list, it only plays the scenario and replays its runs. Default: all three. */
+  readonly faults?: readonly WorkflowFaultKind[]
+  /** The steps and waits that get faults: `charge` for all of that name, or `charge#2` for a run's second. Default: all. */
+  readonly steps?: readonly string[]
+  /** Plays nothing but the fault with these words, which an error has given. Default: none. */
+  readonly only?: string
+  /** The real milliseconds after which one play counts as hanging. Default: 10,000. */
+  readonly timeoutMs?: number
+  /** The log level of all plays. Default: `error`, but unchanged in the first play, which has no fault or that of `only`. */
+  readonly logLevel?: NonNullable<TestMeshOptions['logLevel']>
+}
+
+/** For an option that the test mesh checks. */
+const passOn = <T>(value: unknown): T => value as T
+
+const CHECK_OPTIONS: OptionTypes<CheckWorkflowsOptions> = {
+  modules: passOn,
+  statespace: passOn,
+  mesh: passOn,
+  logLevel: passOn,
+  faults: option.list(option.oneOf(['crash', 'failure', 'cancel'])),
+  steps: option.list(option.string()),
+  only: option.string(),
+  timeoutMs: option.milliseconds(1),
+}
+
+/** @throws InvalidArgument */
+export function readCheckOptions(options: CheckWorkflowsOptions, scenario: unknown): CheckWorkflowsOptions {
+  if (typeof scenario === 'function' && options?.modules !== undefined)
+    return readOptions('checkWorkflows', options, CHECK_OPTIONS)
+  throw new InvalidArgument(
+    'checkWorkflows takes modules and a scenario, as in checkWorkflows({ modules: [order] }, async () => { … })',
+  )
+}

@@ -1,0 +1,161 @@
+import { inspect } from 'node:util'
+import { baseNameOf } from '../../durable/kind/run-names.ts'
+import { visible } from '../../node/actor/safe-text.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
+import type { TestMesh } from '../test-mesh.ts'
+import { type CheckWorkflowsOptions, readCheckOptions } from './check-options.ts'
+import type { PossibleFault } from './faults.ts'
+import type { PlayOptions, PlayResult } from './play.ts'
+
+/** The default `timeoutMs` of `checkWorkflows`. @limit Option */
+const PLAY_MS = 10_000
+/** Faults or names that an error lists. */
+const LISTED = 20
+
+/** What {@link checkWorkflows} has tried. */
+export interface WorkflowCheckReport {
+  /** The words of each fault that the scenario has withstood. */
+  readonly faults: readonly string[]
+}
+
+/** `checkWorkflows` has found a problem. `cause` is the scenario's error, if it has thrown. Code `WORKFLOW_CHECK_FAILED`. */
+export class WorkflowCheckFailed extends GreenroomError {
+  /** The fault's words, for the option `only`. It is undefined if the problem needs no fault. */
+  readonly fault: string | undefined
+
+  constructor(message: string, fault?: string, cause?: unknown) {
+    super('WORKFLOW_CHECK_FAILED', message, cause === undefined ? undefined : { cause })
+    this.fault = fault
+  }
+}
+
+/**
+ * Tries a scenario under each fault that its runs can meet, one at a time. It plays the scenario without a fault, and
+ * then once for each fault, always as the actor of a fresh test mesh with an empty store in memory. So the scenario must
+ * reset its mocks, and assert what holds however its runs end.
+ *
+ * - `crash`: a step has had its effect, but its result is lost. The run replays, and the step runs again.
+ * - `failure`: a step throws for good, without its effect. A step with `attempts: Infinity` is spared.
+ * - `cancel`: the topmost run is cancelled before a step, after its effect, or at a wait. After its effect, a step throws
+ *   `Cancelled` if it has used `currentSignal()` or called an entity, as an aborted request does.
+ *
+ * A stuck run fails the check too. So does code that takes another path in any of up to 100 replays without effects.
+ *
+ * Time skips ahead while all runs wait, and the scenario is in `result()`, `watch()` or `sleep`, or polls. It never skips
+ * while a step works, so let a slow mock use `sleep`. It also waits for the scenario's HTTP requests, files, programs and
+ * real timers. Other work of the scenario, such as a query, gets a second, but no time beside a pending `result()`.
+ *
+ * @param scenario gets the play's mesh, as for `actAs`. It must start its runs in the same order each time.
+ * @throws WorkflowCheckFailed for the first fault that breaks the scenario or makes it hang, with the run's tree. Also if
+ *   the scenario starts no run, or a play does not reach its fault
+ * @throws InvalidArgument when an option is invalid or selects nothing, or while another check or a fake clock is in use
+ * @example
+ * ```ts
+ * let sent = new Set<string>()
+ * const mail = workflow(import.meta, 'mail', (flow) => flow.step('send', ({ id }) => void sent.add(id)))
+ * await checkWorkflows({ modules: [mail] }, async () => {
+ *   sent = new Set()
+ *   await mail.get('17').start()
+ *   const isSent = await mail.get('17').result().then(() => true, () => false)
+ *   if (sent.size !== (isSent ? 1 : 0)) throw new Error(`${sent.size} mails were sent`)
+ * })
+ * ```
+ */
+export async function checkWorkflows(
+  options: CheckWorkflowsOptions,
+  scenario: (mesh: TestMesh) => unknown,
+): Promise<WorkflowCheckReport> {
+  const { faults, steps, only, timeoutMs = PLAY_MS, ...mesh } = readCheckOptions(options, scenario)
+  const plays: PlayOptions = { mesh, scenario, timeoutMs, replayed: new Set() }
+  const possible = await playFirst({ ...plays, fault: only })
+  if (only !== undefined) return { faults: [only] }
+  const planned = selectFaults(possible, faults, steps)
+  await playEach(planned, { ...plays, mesh: { ...mesh, logLevel: mesh.logLevel ?? 'error' } })
+  return { faults: planned }
+}
+
+/** Loads the code for workflows on first use. */
+async function play(options: PlayOptions): Promise<PlayResult> {
+  const loaded = await import('./play.ts')
+  return await loaded.play(options)
+}
+
+/** Returns the faults that the scenario's runs can meet. */
+async function playFirst(options: PlayOptions): Promise<readonly PossibleFault[]> {
+  const { fault } = options
+  const { finding, possible, hasRuns, hasMetFault } = await play(options)
+  if (finding !== undefined) throw failureOf(finding, hasMetFault ? fault : undefined)
+  if (!hasRuns) throw new WorkflowCheckFailed('the scenario has started no run: start one, and await its result()')
+  if (fault === undefined || hasMetFault) return possible
+  const known = possible.map(({ words }) => words)
+  throw new InvalidArgument(`only: the scenario has not reached ${quote(fault)}. Use one of:${list(known)}`)
+}
+
+function selectFaults(
+  possible: readonly PossibleFault[],
+  kinds: CheckWorkflowsOptions['faults'],
+  steps: CheckWorkflowsOptions['steps'],
+): string[] {
+  const isAt = ({ id }: PossibleFault, step: string): boolean => step === id || step === baseNameOf(id)
+  const unknown = steps?.find((step) => !possible.some((fault) => isAt(fault, step)))
+  if (unknown !== undefined) {
+    const names = [...new Set(possible.map(({ id }) => baseNameOf(id)))]
+    throw new InvalidArgument(`steps: no run reaches ${quote(unknown)} without a fault. Use some of:${list(names)}`)
+  }
+  const selected = possible
+    .filter(({ kind }) => kinds?.includes(kind) ?? true)
+    .filter((fault) => steps?.some((step) => isAt(fault, step)) ?? true)
+  if (selected.length === 0 && kinds?.length !== 0)
+    throw new InvalidArgument(
+      "there is no fault to try: let the scenario await a run that has a step or a wait, or widen 'faults' and 'steps'",
+    )
+  const all = new Set<string | undefined>(selected.map(({ words }) => words))
+  return selected.filter(({ sameAs }) => !all.has(sameAs)).map(({ words }) => words)
+}
+
+async function playEach(planned: readonly string[], options: PlayOptions): Promise<void> {
+  const unreached: string[] = []
+  for (const fault of planned) {
+    const { finding, hasMetFault } = await play({ ...options, fault })
+    if (finding !== undefined) {
+      await checkRepeatable(options)
+      throw failureOf(finding, hasMetFault ? fault : undefined)
+    }
+    if (!hasMetFault) unreached.push(fault)
+  }
+  if (unreached.length > 0)
+    throw new WorkflowCheckFailed(
+      `some faults were not tried, because their plays have taken another path than the first. Make the scenario and its mocks do the same each time, or choose other 'steps':${list(unreached)}`,
+    )
+}
+
+/** Plays without a fault again, so that no fault is blamed for what an earlier play has left in a mock. */
+async function checkRepeatable(options: PlayOptions): Promise<void> {
+  const { finding } = await play(options)
+  if (finding === undefined) return
+  const problem = `${finding.problem}\nIt has passed the first time: let it begin with a reset of its mocks`
+  throw failureOf({ ...finding, problem }, undefined)
+}
+
+function failureOf({ problem, cause, tree }: NonNullable<PlayResult['finding']>, fault: string | undefined): Error {
+  const paragraphs =
+    fault === undefined
+      ? [`the scenario fails without a fault: ${problem}`, tree]
+      : [
+          `${visible(fault)} breaks the scenario: ${problem}`,
+          tree,
+          `To play only this fault, add the option only: ${quote(fault)}`,
+        ]
+  return new WorkflowCheckFailed(paragraphs.filter(Boolean).join('\n\n'), fault, cause)
+}
+
+function list(texts: readonly string[]): string {
+  const lines = texts.slice(0, LISTED).map(quote)
+  if (texts.length > LISTED) lines.push(`and ${texts.length - LISTED} more`)
+  return lines.map((line) => `\n  ${line}`).join('')
+}
+
+/** Returns a string literal that can be pasted into an option. */
+function quote(text: string): string {
+  return inspect(text, { breakLength: Infinity })
+}

@@ -1,0 +1,42 @@
+// Finds code that does not always take the same path. One replay would miss a random branch half of the time.
+import type { Kind } from '../../durable/kind/kind.ts'
+import { dryReplay } from '../../durable/workflow/dry-replay.ts'
+import { replayCost } from './replays.ts'
+import type { SeenRun } from './seen-runs.ts'
+
+/**
+ * `checkWorkflows` replays each journal this often without effects. A long one gets as many replays as read the second
+ * number of entries, and at least the third number. After a fault it gets just those.
+ * @limit Internal, with DRY_ENTRIES MIN_DRY_REPLAYS
+ */
+const DRY_REPLAYS = 100
+const DRY_ENTRIES = 5_000
+const MIN_DRY_REPLAYS = 20
+
+/** Returns how a replay of a run differs from that run, if one does. */
+export async function findOtherPath(seen: SeenRun, hasFault: boolean): Promise<string | undefined> {
+  const most = hasFault ? MIN_DRY_REPLAYS : DRY_REPLAYS
+  const length = Math.max(MIN_DRY_REPLAYS, Math.min(most, DRY_ENTRIES / replayCost(seen.run)))
+  const problems = await Promise.all(Array.from({ length }, async () => await replay(seen)))
+  return problems.find((problem) => problem !== undefined)
+}
+
+async function replay({ ref: { kind, key }, run, pages }: SeenRun): Promise<string | undefined> {
+  const definition = kind.workflow!
+  let end = 'asks for a further operation'
+  const fn: typeof definition.fn = async (...args) => {
+    try {
+      const value = await definition.fn(...args)
+      end = 'returns'
+      return value
+    } catch (error) {
+      end = 'throws'
+      throw error
+    }
+  }
+  const observed = Object.create(kind, { workflow: { value: { ...definition, fn } } }) as Kind
+  const problem = await dryReplay(async ({ name }) => await pages.get(name), observed, { key, run })
+  if (problem !== undefined) return problem
+  // The journal cannot show a branch after its last operation.
+  return run.status === 'done' && end !== 'returns' ? `the code ${end} where the run has returned` : undefined
+}

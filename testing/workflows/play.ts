@@ -1,0 +1,189 @@
+// Plays a scenario once, in a fresh test mesh and with at most one fault.
+import { setTimeout as delay } from 'node:timers/promises'
+import { loadClient } from '../../durable/client/handle.ts'
+import type { Driver } from '../../durable/workflow/driver.ts'
+import type { LocalCalls, RunRef } from '../../durable/workflow/local-calls.ts'
+import type { Operation, StepOperation } from '../../durable/workflow/operation-types.ts'
+import type { Run } from '../../durable/workflow/run.ts'
+import type { StepCode } from '../../durable/workflow/step.ts'
+import { waitAtMost } from '../../node/async/wait-at-most.ts'
+import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
+import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
+import { useClock } from '../../node/scopes/clock.ts'
+import { ManualClock } from '../fake-clock.ts'
+import { openObservedMesh, type TestMesh } from '../test-mesh.ts'
+import type { TestMeshOptions } from '../test-options.ts'
+import { Activity, PATIENCE_MS } from './activity.ts'
+import { drawRuns } from './draw-runs.ts'
+import { Faults, type PossibleFault } from './faults.ts'
+import { findOtherPath } from './other-paths.ts'
+import type { RunObserver } from './replays.ts'
+import { type SeenRun, SeenRuns } from './seen-runs.ts'
+
+const POLL_MS = 2
+/** After work has lasted this long, the clock follows real time. The work may be waiting for a timeout. */
+const FROZEN_MS = 250
+const REPLAY_RULE =
+  'A replay must take the same path: put random numbers, the time and other reads into a step, and use what that returns'
+
+export interface PlayOptions {
+  readonly mesh: TestMeshOptions
+  readonly scenario: (mesh: TestMesh) => unknown
+  readonly timeoutMs: number
+  /** The words of the fault. */
+  readonly fault?: string | undefined
+  /** The paths through the code that earlier plays have replayed. This play adds its own. */
+  readonly replayed: Set<string>
+}
+
+interface Finding {
+  readonly problem: string
+  readonly cause?: unknown
+  readonly culprit?: SeenRun
+}
+
+export interface PlayResult {
+  readonly finding: (Finding & { readonly tree: string }) | undefined
+  readonly possible: readonly PossibleFault[]
+  readonly hasRuns: boolean
+  readonly hasMetFault: boolean
+}
+
+/** @throws InvalidArgument */
+export async function play(options: PlayOptions): Promise<PlayResult> {
+  const clock = new ManualClock(undefined)
+  const restoreClock = useClock(clock)
+  if (restoreClock === undefined)
+    throw new InvalidArgument(
+      "checkWorkflows has its own fake clock, but there is one already: remove fakeClock(), and await each check before the next. If an earlier check's test has timed out, give it more time",
+    )
+  const one = new Play(options, clock)
+  let mesh: TestMesh | undefined
+  try {
+    mesh = await openObservedMesh(options.mesh, one)
+    return await mesh.act(async () => await one.run(mesh!))
+  } finally {
+    one[Symbol.dispose]()
+    await mesh?.[Symbol.asyncDispose]()
+    restoreClock()
+    clock.resumeInRealTime()
+  }
+}
+
+class Play implements RunObserver, Disposable {
+  readonly #options: PlayOptions
+  readonly #clock: ManualClock
+  readonly #runs = new SeenRuns()
+  readonly #activity = new Activity(this.#runs)
+  readonly #faults: Faults
+  readonly #stuck = Promise.withResolvers<Finding>()
+  #phase: 'scenario' | 'review' | 'over' = 'scenario'
+
+  constructor(options: PlayOptions, clock: ManualClock) {
+    this.#options = options
+    this.#clock = clock
+    this.#faults = new Faults(options.fault, this.#runs, async () => await clock.advance(0))
+  }
+
+  async run(mesh: TestMesh): Promise<PlayResult> {
+    const { timeoutMs } = this.#options
+    const scope = new CancelScope(currentScope())
+    this.#activity.follow(scope, await loadClient())
+    const ends = [this.#stuck.promise, this.#passTime(), this.#playAndReview(scope, mesh)]
+    const end = (await waitAtMost(timeoutMs, Promise.race(ends))) ?? this.#describeTimeout()
+    this.#phase = 'over'
+    const { victim, possible } = this.#faults
+    return {
+      finding: end === 'passed' ? undefined : { ...end, tree: await drawRuns(this.#runs, end.culprit ?? victim) },
+      possible: [...possible.values()],
+      hasRuns: this.#runs.rounds.length > 0,
+      hasMetFault: victim !== undefined,
+    }
+  }
+
+  async beforeOperation(ref: RunRef, operation: Operation): Promise<void> {
+    if (operation.type === 'start') this.#runs.noteStart(ref, operation)
+    await this.#faults.beforeOperation(this.#runs.latest.get(ref.path)!, operation)
+  }
+
+  wrapStep(driver: Driver, { id }: StepOperation, given: StepCode): StepCode {
+    const { path } = driver.ref
+    const code = this.#faults.wrapStep(this.#runs.latest.get(path)!, driver, id, given)
+    return { ...code, fn: (step) => this.#activity.runStep({ path, id }, () => code.fn(step)) }
+  }
+
+  noteCommit(ref: RunRef, run: Run, calls: LocalCalls): void {
+    this.#runs.noteCommit(ref, run, calls)
+    this.#activity.noteChange()
+    if (run.status !== 'stuck') return
+    const culprit = this.#runs.latest.get(ref.path)!
+    this.#stuck.resolve({ problem: `${culprit.name} is stuck, because ${run.problem}\n${REPLAY_RULE}`, culprit })
+  }
+
+  [Symbol.dispose](): void {
+    this.#phase = 'over'
+    this.#activity[Symbol.dispose]()
+  }
+
+  async #playAndReview(scope: CancelScope, mesh: TestMesh): Promise<Finding | 'passed'> {
+    try {
+      await scope.run(this.#options.scenario, mesh)
+    } catch (cause) {
+      return { problem: describeError(cause), cause }
+    }
+    if (this.#phase === 'scenario') this.#phase = 'review'
+    await this.#untilRunsRest()
+    return (await this.#findOtherPaths()) ?? 'passed'
+  }
+
+  /** Lets the runs that the scenario has left open go on to their next wait, because they may get stuck on the way. */
+  async #untilRunsRest(): Promise<void> {
+    const until = performance.now() + PATIENCE_MS
+    do await this.#clock.advance(0)
+    while (this.#phase === 'review' && this.#activity.findWorker() !== undefined && performance.now() < until)
+  }
+
+  async #findOtherPaths(): Promise<Finding | undefined> {
+    const { replayed, fault } = this.#options
+    for (const culprit of this.#runs.rounds.slice()) {
+      const { begunAt, shape, status } = culprit.run
+      const path = `${culprit.name} ${shape} ${status}`
+      if (this.#phase === 'over' || begunAt === undefined || replayed.has(path)) continue
+      replayed.add(path)
+      const problem = await findOtherPath(culprit, fault !== undefined)
+      if (problem !== undefined)
+        return { problem: `in a replay of ${culprit.name}, ${problem}\n${REPLAY_RULE}`, culprit }
+    }
+    return undefined
+  }
+
+  /** Skips to the next timer whenever all wait. Before the play's end, it returns only if nothing can happen any more. */
+  async #passTime(): Promise<Finding | 'passed'> {
+    const [clock, activity] = [this.#clock, this.#activity]
+    for (;;) {
+      const before = activity.judge()
+      await clock.advance(0)
+      if (this.#phase === 'over') return 'passed'
+      // Work that has only just ended may have consequences that are still on their way.
+      const state = this.#phase === 'review' || before === 'working' ? 'working' : activity.judge()
+      if (state === 'working') await this.#passRealTime()
+      else if (clock.skip(Infinity)) activity.forgetPolls()
+      else if (state === 'waiting' && activity.stillMs > 2 * PATIENCE_MS)
+        return { problem: 'the scenario hangs: it waits for a run, but no step is running and no timer is set' }
+      else await delay(POLL_MS)
+    }
+  }
+
+  async #passRealTime(): Promise<void> {
+    const since = performance.now()
+    await delay(POLL_MS)
+    if (this.#activity.stillMs > FROZEN_MS) this.#clock.skip(Math.round(performance.now() - since))
+  }
+
+  #describeTimeout(): Finding {
+    const what = this.#phase === 'review' ? 'the replays of its runs have' : 'the scenario has'
+    const worker = this.#activity.findWorker()
+    const why = worker === undefined ? '' : `, and ${worker} is still working`
+    return { problem: `${what} not ended in ${this.#options.timeoutMs} ms${why}: if it does not hang, raise timeoutMs` }
+  }
+}
