@@ -100,7 +100,7 @@ export async function tell(
 
 export function childEnded(
   row: RunRow,
-  { id, nursery: nurseryId, child }: Parent,
+  { id, nursery: nurseryId, child, generation }: Parent,
   status: EndedStatus,
   encoded: Uint8Array,
   workflows: readonly string[],
@@ -108,7 +108,7 @@ export function childEnded(
 ): void {
   const { run } = row
   const nursery = nurseryOf(run, nurseryId)
-  if (run.id !== id || !isOpen(run) || nursery === undefined) return
+  if (run.id !== id || !isOpen(run) || nursery === undefined || nursery.generation !== generation) return
   const outcome = decode(encoded) as Outcome
   const isExpected = status === 'cancelled' && cancelOfChildren(run, nursery, row.kind.name) !== undefined
   const ending = isExpected ? {} : status === 'cancelled' ? cancelledAlone(child, outcome) : outcome

@@ -24,6 +24,7 @@ interface RowQueue {
 export interface RunHost {
   readonly replica: ReplicaId
   readonly loadTimer: LoadTimer
+  readonly calls: { load(path: string): Promise<Run> }
   /** The replica that should drive a run, if any can. It prefers this one, unless that is stopping or `prefersOwner` is set. */
   chooseDriver(kind: Kind, key: string, run: Run, prefersOwner: boolean): ReplicaId | undefined
   /** Whether a replica's release is known to refuse a run's row. */

@@ -1,16 +1,33 @@
 // Refuses a retry that would be unsafe, or could only fail again.
 import { Cancelled, describeError } from '../../../node/errors/errors.ts'
 import { isError } from '../../../node/errors/is-error.ts'
-import { baseNameOf, joinId, nurseryIdOf, showId, startId } from '../../kind/run-names.ts'
+import { baseNameOf, joinId, nurseryIdOf, showId, startId, treePrefix } from '../../kind/run-names.ts'
+import { hasEnded } from '../../kind/run-state.ts'
 import type { Definition } from '../../kind/workflow-definition.ts'
+import { pathOf } from '../../store/format.ts'
 import { isRemoved } from '../changes.ts'
 import type { OperationEntry } from '../journal.ts'
+import type { RunRow } from '../run-row.ts'
 import type { Draft } from './draft.ts'
 import { failuresOf, isWork } from './failures.ts'
 import { CleanedUp, RetryRefusal } from './refusal.ts'
 import type { Trace } from './trace.ts'
 
 const MAX_CAUSES = 10
+
+/** A killed run has ended before its children, and needs its journal until the kill has reached them. @throws RetryRefusal */
+export async function checkKillIsOver({ run, kind, self, host }: RunRow, draft: Draft): Promise<void> {
+  if (run.nurseries.length === 0) return
+  const unreported = draft.operations.filter(({ id, workflow }) => workflow !== undefined && !draft.hasReport(id))
+  const check = async ({ id, workflow }: OperationEntry): Promise<void> => {
+    const child = await host.calls.load(pathOf(workflow!, treePrefix(kind.name, self.key) + id))
+    if (!hasEnded(child))
+      throw new RetryRefusal(
+        `it was killed, and its child '${showId(id)}' has not ended yet or was deleted: try again, or use --from-start`,
+      )
+  }
+  await Promise.all(unreported.map(check))
+}
 
 /** Checks that the code still asks for all that the run has done. @throws RetryRefusal */
 export function checkReached(draft: Draft, trace: Trace, definition: Definition): void {

@@ -55,6 +55,10 @@ export class Draft {
     return this.#operations.get(id)?.entry
   }
 
+  hasReport(start: string): boolean {
+    return this.#children.has(start)
+  }
+
   /** Whether the child of a start has returned a result. */
   hasResult(start: string): boolean {
     return 'value' in (this.#children.get(start)?.entry ?? {})

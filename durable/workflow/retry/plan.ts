@@ -3,7 +3,7 @@ import { baseNameOf, childNameOf, nurseryIdOf } from '../../kind/run-names.ts'
 import type { OperationEntry } from '../journal.ts'
 import type { RunRow } from '../run-row.ts'
 import { type OpenNursery, RUN_SCOPE } from '../run.ts'
-import { checkCancels, checkGoesOn, checkReached } from './check-plan.ts'
+import { checkCancels, checkGoesOn, checkKillIsOver, checkReached } from './check-plan.ts'
 import type { Draft } from './draft.ts'
 import { takeBackFailures } from './failures.ts'
 import { findNamed, goBack } from './go-back.ts'
@@ -20,7 +20,7 @@ export interface Plan {
 /** Edits the draft so that the run can go on. It changes nothing in the row. @throws RetryRefusal */
 export async function planRetry(row: RunRow, draft: Draft, from: string | undefined): Promise<Plan> {
   const { run, definition } = row
-  if (run.nurseries.length > 0) throw new RetryRefusal('it was killed together with its children: use --from-start')
+  await checkKillIsOver(row, draft)
   const named = from === undefined ? [] : findNamed(draft, from, definition)
   const before = await Trace.of(row, await draft.read(), [])
   if (named.length > 0) goBack(draft, before, named)

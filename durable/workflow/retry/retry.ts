@@ -44,9 +44,12 @@ export async function retryChild(
   // Only a cancel that has overtaken this message can have brought its generation.
   const isCancelled = isOwn && run.parent?.generation === parent.generation
   if (isOwn && hasEnded(run)) {
+    if (isCancelled) return report(row, parent, 'cancelled', run.outcome)
     const mayGoOn = run.begunAt !== undefined && undone === (run.undone ?? 0)
-    if (isCancelled) report(row, parent, 'cancelled', run.outcome)
-    if (isCancelled || (mayGoOn && (await resumeChild(row, args, parent, isNamed)))) return
+    // A parent that was killed has missed its report.
+    if (mayGoOn && run.status === 'done') return report(row, parent, 'done', run.outcome)
+    const isSettled = mayGoOn && (await resumeChild(row, args, parent, isNamed))
+    if (isSettled) return
     row.delete()
   } else if (isOwn && !isCancelled) delete run.cancel
   begin(row, args, origin)

@@ -24,6 +24,7 @@ import {
   TENANTS,
 } from './depot-laws.ts'
 import { ballot } from './fixtures/ballot.ts'
+import { book } from './fixtures/book.ts'
 import {
   AT_ONCE,
   GATE_FILE,
@@ -225,6 +226,29 @@ test(
         expect((await until(one, 'waiting', 60_000)).waitingFor!.type).toBe('delay')
     }
     await run(vote, { mesh: 'ballots', store })
+  },
+)
+
+test(
+  'a fan-out that has failed in 0.5.0 goes on in this build, with its unread signal',
+  { timeout: INSTALL_MS },
+  async (context) => {
+    const store = await newStore('PostgreSQL', context)
+    const fixture = new URL('fixtures/book.ts', import.meta.url)
+    const one = book.get('1')
+    const repair = async () => {
+      await using old = await startReplica('old', '0.5.0', store, fixture)
+      await one.signal('approval', 'yes')
+      await one.start()
+      await until(one, 'failed')
+      await expect(one.retry()).rejects.toThrow(/old.*upgrade/)
+      expect((await greenroom('runs', 'retry', 'book', '1', '--mesh', 'books')).stderr).toContain('--from-start')
+      await old.stop('SIGTERM')
+      await using _first = await startReplica('first', THIS_BUILD, store, fixture)
+      await runCommand(await releasedBuild('0.5.0'), 'runs', 'retry', 'book', '1', '--mesh', 'books')
+      expect(await one.result()).toEqual(['old', 'old', 'first', 'yes'])
+    }
+    await run(repair, { mesh: 'books' })
   },
 )
 

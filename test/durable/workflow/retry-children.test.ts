@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Flow, type FlowNurseryOptions, sleep, type Workflow } from '../../../index.ts'
+import { type Flow, type FlowNurseryOptions, sleep, waitForActor, type Workflow } from '../../../index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { refusalOf, startAndFail, world } from './retry-support.ts'
 import { DAY, declare, gate, range, serve, until } from './support.ts'
@@ -236,4 +236,28 @@ test('cancels and retries in quick succession lose no child, and repeat no finis
     expect(Object.values(await run.result())).toEqual(range(12))
   })
   expect(done).toHaveLength(12)
+})
+
+test('a run that was killed with its children goes on, also if a replica dies during the retry', async () => {
+  const { step, effect, done, countKeys } = world()
+  const held = gate()
+  const page = declare('page', async (flow, at: number) => {
+    await step(flow, 'read', `read ${at}`)
+    if (at > 0) await flow.step('hold', ({ id }) => effect(`hold ${at}`, id) && held.pass())
+    return at
+  })
+  const book = declare('book', (flow) => fanOut(flow, page, 9))
+  const { act, replicas } = await serve([book, page], { count: 2 })
+  await act(async () => {
+    const run = book.get('1')
+    await run.start()
+    await held.untilArrived(8)
+    await (await waitForActor('a')).call('greenroom#runRepair', 'kill', 'book', '1')
+    await eventually('the kill has reached the children', () => run.retry())
+    await replicas[0]!.die()
+    held.open()
+    expect(Object.values(await run.result())).toEqual(range(9))
+  })
+  expect(done.filter((name) => name.startsWith('read'))).toHaveLength(9)
+  expect(done.filter((name) => countKeys(name) !== 1)).toEqual([])
 })

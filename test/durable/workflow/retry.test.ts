@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { type Flow, type WorkflowRun } from '../../../index.ts'
+import { type Flow, issueGrant, waitForActor, type WorkflowRun } from '../../../index.ts'
+import { openTestMesh } from '../../../testing/index.ts'
 import { refusalOf, startAndFail, world } from './retry-support.ts'
 import { DAY, declare, range, serve, until } from './support.ts'
 
@@ -258,4 +259,26 @@ test('a run that was cancelled by mistake goes on', async () => {
     await run.signal('ok', 1)
     expect([await run.result(), done]).toEqual([['a', 1], ['a']])
   })
+})
+
+test('a retry needs end and its own right, `from` also that to restart, and a repeated request does nothing', async () => {
+  const { step, done } = world()
+  const job = declare('job', (flow) => step(flow, 'a'))
+  await using mesh = await openTestMesh({ mesh: 'shop', logLevel: 'silent' })
+  const replica = await mesh.startActor('replica', { modules: [job], grants: 'required' })
+  const visitor = await mesh.startActor('visitor')
+  const run = job.get('1')
+  await replica.act(() => run.start().then(() => run.result()))
+  for (const right of ['end', 'call job#$retry', 'call job#$restart']) {
+    await expect(visitor.act(() => run.retry({ from: 'a' }))).rejects.toMatchObject({ cause: { right } })
+    await replica.act(async () => await issueGrant({ to: (await waitForActor('visitor')).id, can: [right] }))
+  }
+  for (const _ of range(2)) {
+    await visitor.act(
+      async () =>
+        await Array.fromAsync((await waitForActor('replica')).stream('greenroom#runRetry', 'job', '1', 'same', 'a')),
+    )
+    await replica.act(() => run.result())
+  }
+  expect(done).toEqual(['a', 'a'])
 })

@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest'
+import { joinMesh } from '../../../index.ts'
+import { greenroom } from '../../cli/support/greenroom.ts'
+import { eventually } from '../../support/eventually.ts'
+import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { world } from './retry-support.ts'
+import { declare, range } from './support.ts'
+
+useRuntimeDir()
+const runs = (...args: string[]) => greenroom('runs', ...args, '--mesh', 'shop')
+
+test('the command says how many runs it will touch, retries or cancels them, and names those that it cannot', async () => {
+  const { step, bug, broken, done } = world('save', 'bug 7')
+  const job = declare('job', async (flow) => {
+    await step(flow, 'read')
+    bug(`bug ${flow.key}`)
+    await step(flow, 'save')
+    await flow.receive('go')
+  })
+  await using _ = await joinMesh({ mesh: 'shop', store: 'memory:', modules: [job], logLevel: 'silent' })
+  const untilCount = (status: 'failed' | 'waiting' | 'cancelled', count: number) =>
+    eventually(`${count} are ${status}`, async () => (await job.count({ where: { status } })) === count)
+  await Promise.all(range(520).map((at) => job.get(`${at}`).start()))
+  await untilCount('failed', 520)
+  broken.delete('save')
+
+  for (const slip of [[], ['--prefix', ''], ['--status', 'faild'], ['1', '--dry-run']])
+    expect(await runs('retry', 'job', ...slip)).toMatchObject({ code: 2 })
+  expect((await runs('retry', 'job', '--status', 'failed,stuck', '--dry-run')).stdout).toBe(
+    'this would retry 520 runs of job',
+  )
+  expect(await runs('retry', 'job', '--status', 'failed')).toMatchObject({
+    code: 1,
+    stdout: 'retrying 520 runs of job\n519 of 520 retried, 1 refused',
+    stderr: expect.stringMatching(/7.*still throws/),
+  })
+  broken.clear()
+  expect(await runs('retry', 'job', '7', '--from', 'read')).toMatchObject({ code: 0 })
+  await untilCount('waiting', 520)
+  expect(done).toHaveLength(2 * 520 + 1)
+
+  expect(JSON.parse((await runs('cancel', 'job', '--prefix', '51', '--json')).stdout)).toMatchObject({
+    total: 11,
+    changed: 11,
+  })
+  await untilCount('cancelled', 11)
+})
