@@ -79,7 +79,7 @@ test.skipIf(!hasChromium)(
     })
     await using browser = await launchBrowser()
     await using _shop = await joinMesh({ mesh: 'market', store: 'memory:', modules: [order, ship], logLevel: 'silent' })
-    await using dashboard = await serveDashboard(':0', { mesh: 'market', intervalMs: 250 })
+    await using dashboard = await serveDashboard(':0', { mesh: 'market', act: false, intervalMs: 250 })
     for (const key of ['first', 'second', 'overlap']) await order.get(key).start({ user: 'ada', password: 'hunter2' })
     const page = await openPage(browser, dashboard.url)
     await shows(page.getByRole('region', { name: 'Failed and stuck runs' }), '2 failed, 1 stuck')

@@ -23,7 +23,7 @@ const FAILURES: Record<string, (flow: Flow) => Promise<unknown>> = {
   shallow: (flow) => flow.step('a', helper, ONCE),
   deep: (flow) => flow.step('a', () => library(20), ONCE), // deep
   node: (flow) => flow.step('a', () => readFile(`${import.meta.filename}.missing`), ONCE), // node
-  timeout: (flow) => flow.step('a', () => hang(), { ...ONCE, timeoutMs: 1 }), // timeout
+  slow: (flow) => flow.step('a', () => hang(), { ...ONCE, timeoutMs: 1 }), // slow
   large: (flow) => flow.step('a', () => 'x'.repeat(2_000_000)), // large
   quoted: (flow) => flow.step('a', () => Promise.reject(new Error('it said\n    at other.js:1:1')), ONCE), // quoted
   retried: (flow) => flow.step('a', () => library(20), { delayMs: () => DAY }), // retried
@@ -31,7 +31,11 @@ const FAILURES: Record<string, (flow: Flow) => Promise<unknown>> = {
   async group(flow) {
     const first = flow.step('a', () => {})
     const second = flow.step('b', () => library(20), ONCE) // group
-    await Promise.all([first, second]).finally(() => flow.step('undo', () => {}))
+    try {
+      await Promise.all([first, second])
+    } finally {
+      await flow.step('undo', () => {})
+    }
   },
   async between(flow) {
     const text = await flow.step('a', () => '{')
