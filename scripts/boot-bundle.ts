@@ -26,6 +26,9 @@ const COMMAND = 'cli/main'
 /** The command's own modules, and those that features add to it. */
 const OF_COMMAND = /^[\\/]((features|patterns|durable|deploy)[\\/](.+[\\/])?)?cli[\\/]/
 
+/** Written after the chunks, so they would overwrite a chunk whose module has the same name. */
+const OWN_FILES = new Set([LOADER, TRACED, 'boot.mjs', 'bundled.mjs', 'library.mjs', 'link.mjs'])
+
 /** Gossip, the port mapper, the relay, WebSocket and nanomsg get chunks of their own, so that only their users load them. */
 const OF_NETWORKS =
   /[\\/]((gossip-services|gossip-peers|port-mapper|circuit-relay|handoff-dial|websocket|websocket-sockets|framed-socket)\.[jt]s$|transports[\\/]sp[\\/])/
@@ -104,7 +107,10 @@ async function writeChunks(
       dir: to,
       format: 'esm',
       entryFileNames: '[name].mjs',
-      chunkFileNames: ({ moduleIds }) => (moduleIds.some(ofCommand) ? 'cli/[name].mjs' : '[name].mjs'),
+      chunkFileNames: ({ name, moduleIds }) => {
+        if (moduleIds.some(ofCommand)) return 'cli/[name].mjs'
+        return OWN_FILES.has(`${name}.mjs`) ? '[name]-chunk.mjs' : '[name].mjs'
+      },
       // Errors are identified by class name, so names must survive clashes between modules.
       keepNames: true,
       // Names and line breaks stay, because users read these files in stacks and debuggers.
@@ -132,7 +138,9 @@ function writeTraced(packages: readonly string[], to: string): void {
   const chunks = globSync('**/*.mjs', { cwd: to }).map((file) => `./${file.replaceAll('\\', '/')}`)
   const imports = [...chunks, './boot.mjs', ...packages].map((id) => `import ${JSON.stringify(id)}\n`)
   const files = ['library.js', 'packages.js', SOURCES_FILE].map((file) => `new URL('./${file}', import.meta.url)\n`)
-  writeFileSync(join(to, TRACED), [...imports, ...files].join(''))
+  // The PostgreSQL store loads pg in a way that such tools cannot follow. The `try` tells them that it may be missing.
+  const optional = "try { await import('pg') } catch {}\n"
+  writeFileSync(join(to, TRACED), [...imports, ...files, optional].join(''))
 }
 
 /** Writes `greenroom/bundled` and the file that children run. */
