@@ -35,6 +35,8 @@ let channel: InstanceType<typeof MessageChannel> | undefined
 
 /** Posts a message, because browsers delay timers: by 4 ms when nested, and up to a minute in a hidden tab. */
 export function setImmediate(callback: () => void): void {
+  // An open channel would keep a Deno program from ending.
+  if ('Deno' in globalThis) return void globalThis.setImmediate(callback)
   immediates.push(callback)
   if (immediates.length > 1) return
   channel ??= new MessageChannel()
