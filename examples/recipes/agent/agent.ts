@@ -35,7 +35,7 @@ export const agent = workflow(
     flow.show({ draft: text })
     const { name } = await flow.receive(['approve', 'reject'], { timeoutMs: DAY })
     if (name === 'reject') return 'discarded'
-    await flow.step('send', ({ id }) => callService('send', text, id))
+    await flow.shield(() => flow.step('send', ({ id }) => callService('send', text, id)))
     return 'sent'
   },
   { signals: { approve: z.void(), reject: z.void() }, allow: ({ user, key }) => key.startsWith(`${user}/`) },

@@ -22,7 +22,10 @@ export const order = workflow(import.meta, 'order', async (flow, cart: Cart) => 
       for (const [line, item] of cart.items.entries()) await nursery.start(`line ${line + 1}`, parcel, flow.key, item)
     })
   } catch (error) {
-    await flow.shield(() => flow.step('refund', ({ id }) => post('/refunds', id, payment), { attempts: Infinity }))
+    await flow.shield(async () => {
+      await flow.step('recall', ({ id }) => post('/recalls', id, { order: flow.key }), { attempts: Infinity })
+      await flow.step('refund', ({ id }) => post('/refunds', id, payment), { attempts: Infinity })
+    })
     throw error
   }
 })

@@ -11,6 +11,8 @@ interface Request {
 export function createProvider(report: (line: string) => void): Server {
   const statusByKey = new Map<unknown, number>()
   const charged = new Set<string>()
+  const shipped = new Map<string, string[]>()
+  const recalled = new Set<string>()
 
   function perform(path: string | undefined, { order, item, cents }: Request): number {
     if (path === '/charges') {
@@ -18,8 +20,13 @@ export function createProvider(report: (line: string) => void): Server {
       charged.add(order)
       report(`order ${order}: charged ${cents}`)
     } else if (path === '/parcels') {
-      if (item === 'sold-out') return 422
+      // A request that was aborted can arrive after the recall.
+      if (item === 'sold-out' || recalled.has(order)) return 422
+      shipped.set(order, [...(shipped.get(order) ?? []), item!])
       report(`order ${order}: shipped ${item}`)
+    } else if (path === '/recalls') {
+      recalled.add(order)
+      for (const sent of shipped.get(order) ?? []) report(`order ${order}: recalled ${sent}`)
     } else if (charged.delete(order)) {
       report(`order ${order}: refunded ${cents}`)
     }

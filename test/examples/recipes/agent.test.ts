@@ -2,8 +2,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { agent } from '../../../examples/recipes/agent/agent.ts'
 import { model } from '../../../examples/recipes/agent/model.ts'
-import { type FakeClock, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
+import { currentSignal } from '../../../index.ts'
+import { checkWorkflows, type FakeClock, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { advanceUntil } from '../../support/advance-until.ts'
+import { deadline } from '../../support/headroom.ts'
 
 const DRAFT = 'Your parcel is late. We have opened a ticket.'
 const run = agent.get('ada/1')
@@ -64,4 +66,19 @@ test("a cancel ends the agent, although the SDK catches a tool's error", async (
   await mesh.actAs('ada', () => run.cancel())
   expect(await until('cancelled')).toBeLessThan(1_000)
   expect(model.doGenerateCalls).toHaveLength(1)
+})
+
+test('under any fault, the agent sends one reply if it succeeds, and none otherwise', async () => {
+  const log = vi.spyOn(console, 'log').mockImplementation(() => {})
+  onTestFinished(() => log.mockRestore())
+  const countKeys = (service: string) =>
+    new Set(log.mock.calls.filter(([name]) => name === service).map(([, , key]) => key)).size
+  await checkWorkflows({ modules: [agent], timeoutMs: deadline(10_000) }, async (mesh) => {
+    // As a real request does, which a cancel can abort after its effect.
+    log.mockReset().mockImplementation(() => void currentSignal())
+    await mesh.actAs('ada', () => run.start('Where is my order 17?'))
+    for await (const { waitingFor } of run.watch()) if (waitingFor?.type === 'signal') await run.signal('approve')
+    expect(countKeys('send')).toBe((await run.read()).status === 'done' ? 1 : 0)
+    expect(countKeys('ticket')).toBeLessThanOrEqual(1)
+  })
 })

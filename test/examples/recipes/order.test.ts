@@ -1,12 +1,14 @@
 // The promises of docs/recipes/order.md, against the page's own provider.
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { order, parcel } from '../../../examples/recipes/order/order.ts'
 import { createProvider } from '../../../examples/recipes/order/provider.ts'
-import { type FakeClock, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
+import { checkWorkflows, type FakeClock, fakeClock, openTestMesh, type TestMesh } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { deadline } from '../../support/headroom.ts'
 
 const modules = [order, parcel]
 let provider: Server
@@ -91,4 +93,17 @@ test('a replica that dies between the charge and its commit does not charge twic
   await mesh.startActor('second', { modules })
   await untilStatus(mesh, clock, '17', 'done')
   expect([ledger, charges]).toEqual([['charged 250', 'shipped tea'], 2])
+})
+
+test.each([true, false])('under any fault, an order with the approval %s is complete or undone', async (isApproved) => {
+  const count = (verb: string) => ledger.filter((line) => line.startsWith(verb)).length
+  await checkWorkflows({ modules, logLevel: 'error', timeoutMs: deadline(10_000) }, async () => {
+    ledger = []
+    const run = order.get(randomUUID())
+    await run.start({ items: ['tea', 'cups'], cents: 250 })
+    await run.signal('approval', isApproved)
+    const [{ status }] = await Promise.allSettled([run.result()])
+    const kept = [count('charged') - count('refunded'), count('shipped') - count('recalled')]
+    expect(kept).toEqual(status === 'fulfilled' ? [1, 2] : [0, 0])
+  })
 })
