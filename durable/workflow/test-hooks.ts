@@ -1,9 +1,13 @@
 // The places where a test mesh replays runs and injects faults. Any other actor has no hooks.
-import type { Driver } from './driver.ts'
 import type { LocalCalls, RunRef } from './local-calls.ts'
 import type { Operation, StepOperation } from './operation-types.ts'
 import type { Run } from './run.ts'
 import type { StepCode } from './step.ts'
+
+export interface HookedDriver {
+  readonly ref: RunRef
+  end(): void
+}
 
 export interface TestHooks {
   /** Whether a run's function is dropped after a wait, so that it replays. @param id the operation that has waited */
@@ -11,7 +15,7 @@ export interface TestHooks {
   /** Awaited before each new operation that is no step. */
   beforeOperation(ref: RunRef, operation: Operation): Promise<void> | undefined
   /** Returns the code that one attempt runs. */
-  wrapStep(driver: Driver, operation: StepOperation, code: StepCode): StepCode
+  wrapStep(driver: HookedDriver, operation: StepOperation, code: StepCode): StepCode
   /** @param calls those of the replica that has committed the row */
   noteCommit(ref: RunRef, run: Run, calls: LocalCalls): void
 }

@@ -1,11 +1,11 @@
 // Lists the faults that the runs of one play could meet, and injects the planned one.
 import { baseNameOf } from '../../durable/kind/run-names.ts'
-import type { Driver } from '../../durable/workflow/driver.ts'
 import type { Operation } from '../../durable/workflow/operation-types.ts'
 import { assignmentOf } from '../../durable/workflow/recovery.ts'
 import { driverOf } from '../../durable/workflow/run.ts'
 import type { StepCalls } from '../../durable/workflow/step-calls.ts'
 import type { StepCode } from '../../durable/workflow/step.ts'
+import type { HookedDriver } from '../../durable/workflow/test-hooks.ts'
 import { Turn } from '../../durable/transaction/turn.ts'
 import type { WorkflowFaultKind } from './check-options.ts'
 import type { SeenRun, SeenRuns } from './seen-runs.ts'
@@ -44,7 +44,7 @@ export class Faults {
     if (isWait && this.#reach(seen, 'cancel', id, `a cancel at the wait ${id}`)) await this.#cancel(seen)
   }
 
-  wrapStep(seen: SeenRun, driver: Driver, id: string, code: StepCode): StepCode {
+  wrapStep(seen: SeenRun, driver: HookedDriver, id: string, code: StepCode): StepCode {
     const lateCancel = this.#lateCancels.get(seen)
     this.#lateCancels.delete(seen)
     if (code.attempts !== Infinity && this.#reach(seen, 'failure', id, `a lasting failure of ${id}`))
@@ -95,7 +95,7 @@ function injectedFailure(id: string): Error {
 }
 
 /** Drops a run's function with its running steps, and takes the run over as after the loss of its replica. */
-async function crash({ calls, ref, run }: SeenRun, driver: Driver): Promise<never> {
+async function crash({ calls, ref, run }: SeenRun, driver: HookedDriver): Promise<never> {
   driver.end()
   await calls.call(ref, '$takeOver', assignmentOf(run, driverOf(run)!))
   throw new Error('checkWorkflows has simulated a crash')

@@ -1,11 +1,11 @@
 // Plays a scenario once, in a fresh test mesh and with at most one fault.
 import { setTimeout as delay } from 'node:timers/promises'
 import { loadClient } from '../../durable/client/handle.ts'
-import type { Driver } from '../../durable/workflow/driver.ts'
 import type { LocalCalls, RunRef } from '../../durable/workflow/local-calls.ts'
 import type { Operation, StepOperation } from '../../durable/workflow/operation-types.ts'
 import type { Run } from '../../durable/workflow/run.ts'
 import type { StepCode } from '../../durable/workflow/step.ts'
+import type { HookedDriver } from '../../durable/workflow/test-hooks.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -24,7 +24,7 @@ const POLL_MS = 2
 /** After work has lasted this long, the clock follows real time. The work may be waiting for a timeout. */
 const FROZEN_MS = 250
 const REPLAY_RULE =
-  'A replay must take the same path: put random numbers, the time and other reads into a step, and use what that returns'
+  'If a replay of unchanged code takes another path, put random numbers, the time and other reads into a step, and use what that returns'
 
 export interface PlayOptions {
   readonly mesh: TestMeshOptions
@@ -106,7 +106,7 @@ class Play implements RunObserver, Disposable {
     await this.#faults.beforeOperation(this.#runs.latest.get(ref.path)!, operation)
   }
 
-  wrapStep(driver: Driver, { id }: StepOperation, given: StepCode): StepCode {
+  wrapStep(driver: HookedDriver, { id }: StepOperation, given: StepCode): StepCode {
     const { path } = driver.ref
     const code = this.#faults.wrapStep(this.#runs.latest.get(path)!, driver, id, given)
     return { ...code, fn: (step) => this.#activity.runStep({ path, id }, () => code.fn(step)) }

@@ -1,12 +1,11 @@
 // Makes the runs of a test mesh replay after their waits, as they do in production after a long one.
 import { baseNameOf } from '../../durable/kind/run-names.ts'
 import { hasEnded } from '../../durable/kind/run-state.ts'
-import type { Driver } from '../../durable/workflow/driver.ts'
 import type { LocalCalls, RunRef } from '../../durable/workflow/local-calls.ts'
 import type { Operation, StepOperation } from '../../durable/workflow/operation-types.ts'
 import type { Run } from '../../durable/workflow/run.ts'
 import type { StepCode } from '../../durable/workflow/step.ts'
-import { type TestHooks, testHooks } from '../../durable/workflow/test-hooks.ts'
+import { type HookedDriver, type TestHooks, testHooks } from '../../durable/workflow/test-hooks.ts'
 
 /**
  * The replays of one run in a test mesh read this many entries, and a few more for each that it stores. Beyond that it
@@ -48,7 +47,7 @@ export class Replays implements TestHooks {
     return this.#observer?.beforeOperation(ref, operation)
   }
 
-  wrapStep(driver: Driver, operation: StepOperation, code: StepCode): StepCode {
+  wrapStep(driver: HookedDriver, operation: StepOperation, code: StepCode): StepCode {
     this.underWay.delete(driver.ref.path)
     return this.#observer?.wrapStep(driver, operation, code) ?? code
   }
