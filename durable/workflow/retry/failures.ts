@@ -25,12 +25,13 @@ export function failuresOf(draft: Draft): OperationEntry[] {
 export function takeBackFailures(draft: Draft, trace: Trace): OperationEntry[] {
   const failures = new Set(lastFailures(draft, trace))
   const failedAt = failures.values().reduce((first, { id }) => Math.min(first, trace.answeredAt(id)), Infinity)
+  const hasBranches = failures.values().some(({ group }) => group !== undefined)
   for (const entry of draft.operations) {
     // Work that the code does not reach has been removed from it.
     const isLater = trace.calls.has(entry.id) ? trace.askedAt(entry.id) > failedAt : !isWork(entry)
     if (!failures.has(entry) && !isLater) continue
     // Its branch must go on at the same point of each replay, or steps of one name would swap their results.
-    if (!isLater && entry.group !== undefined) draft.markRetried(entry)
+    if (!isLater && hasBranches && entry.type === 'step') draft.markRetried(entry)
     else draft.remove(entry.id)
   }
   return [...failures]
