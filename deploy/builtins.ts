@@ -220,23 +220,37 @@ export const SET_UP_DEPLOYED = defineBuiltin({
 /** Returns the name of the deployed folder that this actor belongs to, or null. */
 export const DEPLOYMENT_NAME = defineBuiltin({
   name: 'deploymentName',
-  needs: 'see',
+  needs: 'membership or see',
   args: [],
   result: returns<string | null>(),
 })
 
-/** Returns why this replica's check of the open runs was incomplete when it started, or null. */
+/**
+ * Returns why this replica's check of the open runs was incomplete when it started, or null.
+ *
+ * @needs membership, and `see` unless the caller is its host
+ */
 export const TRIAL_WARNING = defineBuiltin({
   name: 'trialWarning',
-  needs: 'see',
+  needs: 'membership',
   args: [],
   result: returns<string | null>(),
 })
 
-/** Returns the highest version among the rows of a sample of a workflow's open runs. Release 0.5.0 reads only version 0. */
-export const RUN_FORMAT = defineBuiltin({
-  name: 'runFormat',
-  needs: 'see',
-  args: [['workflow', option.string(64)]],
-  result: returns<number>(),
+export interface OpenRuns {
+  readonly count: number
+  /** The highest among a sample of their rows. Release 0.5.0 reads only version 0. */
+  readonly version: number
+}
+
+/**
+ * Returns `{ count, version }` of a workflow's open runs, where `version` is the highest of some rows. An entity has none.
+ *
+ * @needs membership, and `see` unless the caller is its host
+ */
+export const OPEN_RUNS = defineBuiltin({
+  name: 'openRuns',
+  needs: 'membership',
+  args: [['kind', option.string(64)]],
+  result: returns<OpenRuns>(),
 })

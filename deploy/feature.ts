@@ -17,8 +17,8 @@ import {
   DEPLOYMENTS,
   EXEC_IN_DEPLOYMENT,
   MERGE_PLANS,
+  OPEN_RUNS,
   RESTART_DEPLOYMENT,
-  RUN_FORMAT,
   SEND_PLANS,
   SEND_RELEASE,
   SET_UP_DEPLOYED,
@@ -57,13 +57,13 @@ export const deploy: Feature = {
       return await setUpDeployed(runtime, peer, groups, start)
     }),
     serve(DEPLOYMENT_NAME, (runtime: ActorRuntime) => deployedDefaults(runtime.options.mesh)?.name ?? null),
-    serve(TRIAL_WARNING, async (runtime: ActorRuntime) => {
+    serve(TRIAL_WARNING, async (runtime: ActorRuntime, peer) => {
       const { trialWarning } = await import('./actor/describe-runs.ts')
-      return trialWarning(runtime)
+      return trialWarning(runtime, peer)
     }),
-    serve(RUN_FORMAT, async (runtime: ActorRuntime, _peer, workflow) => {
-      const { newestRunFormat } = await import('./actor/describe-runs.ts')
-      return await newestRunFormat(runtime, workflow)
+    serve(OPEN_RUNS, async (runtime: ActorRuntime, peer, kind) => {
+      const { describeOpenRuns } = await import('./actor/describe-runs.ts')
+      return await describeOpenRuns(runtime, peer, kind)
     }),
   ],
   vitals: (runtime) => keepers.of(runtime)?.vitals(),

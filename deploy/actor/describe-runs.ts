@@ -1,28 +1,37 @@
 // Runs in a deployed replica, and answers its host's check of the open runs.
-import { kinds } from '../../durable/kind/kind.ts'
+import { hostIdIn } from '../../discovery/records/instance-group.ts'
+import { OPEN_STATUSES } from '../../durable/kind/run-state.ts'
 import { replicaState } from '../../durable/replica/replica-state.ts'
 import { versionOf } from '../../durable/workflow/run.ts'
 import type { Runs } from '../../durable/workflow/runs.ts'
 import { sampleOpenRuns } from '../../durable/workflow/trial-sample.ts'
-import { InvalidArgument } from '../../node/errors/errors.ts'
+import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
+import type { OpenRuns } from '../builtins.ts'
 
-export function trialWarning(runtime: ActorRuntime): string | null {
-  return runsOf(runtime)?.trialWarning ?? null
+/** @throws NotGranted */
+export function trialWarning(runtime: ActorRuntime, peer: string): string | null {
+  return runsFor(runtime, peer)?.trialWarning ?? null
 }
 
-/** The highest format among a sample of a workflow's open runs. @throws InvalidArgument, StoreFailed */
-export async function newestRunFormat(runtime: ActorRuntime, workflow: string): Promise<number> {
-  const finder = runsOf(runtime)?.finder
-  const kind = kinds.get(workflow)
-  if (kind === undefined || finder?.workflows.includes(kind) !== true)
-    throw new InvalidArgument(`${runtime.self.name} does not serve the workflow '${workflow}'`)
-  let format = 0
+/** @throws NotGranted, StoreFailed */
+export async function describeOpenRuns(runtime: ActorRuntime, peer: string, workflow: string): Promise<OpenRuns> {
+  const finder = runsFor(runtime, peer)?.finder
+  const kind = finder?.workflows.find(({ name }) => name === workflow)
+  const open = { count: 0, version: 0 }
+  if (finder === undefined || kind === undefined) return open
+  for (const status of OPEN_STATUSES) open.count += await finder.count(kind, status)
   for await (const { run } of sampleOpenRuns((query) => finder.find(kind, query)))
-    format = Math.max(format, versionOf(run))
-  return format
+    open.version = Math.max(open.version, versionOf(run))
+  return open
 }
 
-function runsOf(runtime: ActorRuntime): Runs | undefined {
+/** A deployed folder is a tree of its own, at which its host holds no grant. @throws NotGranted */
+function runsFor(runtime: ActorRuntime, peer: string): Runs | undefined {
+  const { registry } = runtime.discovery.state
+  const root = registry.get(registry.get(runtime.self.id)?.root ?? '')
+  const isHost = hostIdIn(root?.meta.groups ?? []) === peer
+  const denial = isHost ? undefined : grantsOfActor(runtime).check(peer, 'see')
+  if (denial !== undefined) throw denial
   return replicaState.of(runtime)?.runs
 }

@@ -3,14 +3,16 @@ import { targetOf } from '../../discovery/records/actor-info.ts'
 import { groupOfKind } from '../../discovery/records/overflow.ts'
 import type { ActorRecord } from '../../discovery/records/record.ts'
 import { LIST } from '../../durable/kind/protocol.ts'
-import { FOLLOW } from '../../durable/kind/run-state.ts'
+import { OPEN_STATUSES } from '../../durable/kind/run-state.ts'
 import { shortVersion } from '../../features/code/format/manifest.ts'
 import { pollUntil } from '../../node/async/poll-until.ts'
 import { GreenroomError } from '../../node/errors/errors.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
+import { readVitals } from '../../nursery/inspect/read-vitals.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
-import { RUN_FORMAT, TRIAL_WARNING } from '../builtins.ts'
+import { readEntities } from '../../telemetry/read-entities.ts'
+import { OPEN_RUNS, type OpenRuns, TRIAL_WARNING } from '../builtins.ts'
 import type { ReleaseContext } from '../process/release-context.ts'
 import type { Release } from '../records/deployment.ts'
 import { lacksBuiltin } from '../records/lacks-builtin.ts'
@@ -22,18 +24,8 @@ import type { RunningRelease } from './running-release.ts'
 /** How long a host waits for a replica's answer about its runs. It then warns, and goes on. @limit Internal */
 const RUN_ANSWER_MS = 5_000
 const SERVED_POLL_MS = 50
-const OPEN_STATUSES = ['queued', 'running', 'waiting', 'stuck']
 
-/** What the old release says of a kind. A kind of entity has no runs. */
-interface OpenRuns {
-  readonly count: number
-  /** Whether greenroom 0.5.0 would refuse one. */
-  readonly hasNewFormat: boolean
-  /** Set if the two are unknown. */
-  readonly problem?: string
-}
-
-const NO_RUNS: OpenRuns = { count: 0, hasNewFormat: false }
+const NO_RUNS: OpenRuns = { count: 0, version: 0 }
 
 /** Keeps one change from abandoning open runs. What it cannot find out becomes a note, and blocks nothing. */
 export class RunCheck {
@@ -44,8 +36,8 @@ export class RunCheck {
   #stopsFirst = false
   /** One of those on this host, for each kind that they serve. */
   readonly #oldReplicas = new Map<string, ActorRecord>()
-  /** By kind. */
-  readonly #openRuns = new Map<string, OpenRuns>()
+  /** By kind. `problem` says why they could not be read. */
+  readonly #openRuns = new Map<string, OpenRuns & { readonly problem?: string }>()
 
   /** @param context of the new release @param hosts the peer ids of all that the rollout is for */
   constructor(context: ReleaseContext, hosts: readonly string[]) {
@@ -117,7 +109,8 @@ export class RunCheck {
       if (typeof answer.value === 'string') note(answer.value)
       if (answer.silent === undefined) continue
       if (lacksBuiltin(answer.error)) outdated.push(answer.actor.peerId)
-      else note(`${answer.actor.name} has not said whether it has checked all open runs: ${answer.silent}`)
+      else if (!unknown.includes(answer.actor))
+        note(`${answer.actor.name} has not said whether it has checked all open runs: ${answer.silent}`)
     }
     return outdated
   }
@@ -129,7 +122,7 @@ export class RunCheck {
     })
     await this.#readOpenRuns(downgraded)
     this.#noteUnread(downgraded)
-    const refused = downgraded.filter((kind) => this.#openRuns.get(kind)!.hasNewFormat)
+    const refused = downgraded.filter((kind) => this.#openRuns.get(kind)!.version > 0)
     if (refused.length === 0) return
     throw refusal(
       `this release has greenroom 0.5.0, which cannot go on with some open runs of ${refused.join(', ')}`,
@@ -172,15 +165,21 @@ export class RunCheck {
 }
 
 async function askOpenRuns(replica: Portal, kind: string): Promise<OpenRuns> {
-  const functions = await replica.describe()
-  if (!functions.some(({ id }) => id === `${kind}#${FOLLOW}`)) return NO_RUNS
+  try {
+    return await ask(replica, OPEN_RUNS, kind)
+  } catch (error) {
+    if (!lacksBuiltin(error)) throw error
+    return await askOlderReplica(replica, kind)
+  }
+}
+
+/** The same for greenroom 0.5.0 and earlier. */
+async function askOlderReplica(replica: Portal, kind: string): Promise<OpenRuns> {
+  const served = readEntities(await readVitals(replica, { brief: true }))
+  if (served.find((one) => one.kind === kind)?.runs === undefined) return NO_RUNS
   const query = { where: { status: { in: OPEN_STATUSES } }, count: true }
   const [count] = await Array.fromAsync(replica.stream(`${kind}#${LIST}`, query))
-  const format = await ask(replica, RUN_FORMAT, kind).catch((error: unknown) => {
-    if (lacksBuiltin(error)) return 0
-    throw error
-  })
-  return { count: Number(count), hasNewFormat: format > 0 }
+  return { count: Number(count), version: 0 }
 }
 
 function refusal(cause: string, cure: string): GreenroomError {
