@@ -1,13 +1,14 @@
 // Finds the user's own line in a stack.
-import { sep } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join, sep } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { isError } from '../../node/errors/is-error.ts'
 import { placeInProgram } from '../../node/errors/stack-place.ts'
+import { runningBundle } from '../../nursery/process/child-entry.ts'
 
 const LAYERS = 'node rpc discovery telemetry nursery features patterns durable deploy startup testing'.split(' ')
-const LIBRARY = new URL('../..', import.meta.url)
+const LIBRARY = runningBundle?.sources ?? fileURLToPath(new URL('../..', import.meta.url))
 /** A linked copy of greenroom is outside `node_modules`. A frame has a URL or a path. */
-const OWN_FOLDERS = LAYERS.flatMap((layer) => [`${LIBRARY.href}${layer}/`, fileURLToPath(LIBRARY) + layer + sep])
+const OWN_FOLDERS = LAYERS.map((layer) => join(LIBRARY, layer, sep)).flatMap((path) => [path, pathToFileURL(path).href])
 const MAX_CAUSES = 3
 
 /** Returns the user's first file and line in the stack of an error, or else of its cause, as `order.ts:12`. */

@@ -33,7 +33,7 @@ const UNSERVED = shape.list(
   MAX_WORKFLOWS,
 )
 
-export interface Unserved {
+interface Unserved {
   readonly found: readonly WorkflowCounts[]
   /** Says where nobody has looked, and why. It is escaped. */
   readonly gaps: readonly string[]
