@@ -77,7 +77,7 @@ export class Deliveries {
       if (clock.isInDoubt) await clock.settle()
       const reply = await calls.serve(call)
       if (isAnswer(reply)) return
-      if (reply.code !== 'STALE') throw new StoreFailed(reply.message)
+      if (reply.code !== 'STALE') throw new StoreFailed(reply.message, { isTransient: reply.code === 'UNAVAILABLE' })
       if ((await calls.loads.loadTimer(request)) === undefined) return
       if (refusals > 0) await pause(actorPauseMs(refusals), { timer: startRealTimer, scopes: [scope] })
     }

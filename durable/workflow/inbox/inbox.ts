@@ -38,7 +38,7 @@ export class Inbox {
   readonly #drains = new Map<string, BackgroundTask>()
   /** By workflow, when each request of its last page was first seen. */
   readonly #seen = new Map<string, ReadonlyMap<string, number>>()
-  /** By workflow. */
+  /** By workflow, for those that this replica does not serve. */
   #heads = new Map<string, Head>()
 
   constructor(options: InboxOptions) {
@@ -77,7 +77,8 @@ export class Inbox {
 
   async #poll(): Promise<number> {
     const heads = await this.#options.stored.heads()
-    this.#heads = new Map(heads.map(({ workflow, id }) => [workflow, this.#followHead(workflow, id)]))
+    const unserved = heads.filter(({ workflow }) => !this.#drains.has(workflow))
+    this.#heads = new Map(unserved.map(({ workflow, id }) => [workflow, this.#followHead(workflow, id)]))
     for (const { workflow } of heads) this.#drains.get(workflow)?.wake()
     return INBOX_POLL_MS
   }

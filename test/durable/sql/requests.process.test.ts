@@ -1,6 +1,7 @@
 // Starts, signals and cancels in an application's transaction, and the SQL function `start`.
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
+import { trace } from '@opentelemetry/api'
 import pg from 'pg'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
@@ -8,10 +9,11 @@ import { addErased, erase, pathsToErase } from '../../../durable/admin/erase.ts'
 import { readExport, writeExport } from '../../../durable/cli/entities/export-format.ts'
 import type { BulkStore } from '../../../durable/store/format.ts'
 import { openStore } from '../../../durable/store/open-store.ts'
-import type { SqlTransaction } from '../../../index.ts'
+import { entity, type Self, type SqlTransaction } from '../../../index.ts'
 import { fakeClock } from '../../../testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
+import { startTracingSdk } from '../../telemetry/support/tracing-sdk.ts'
 import { DAY, declare, gate, range, serve, until } from '../workflow/support.ts'
 import { connect, serveApplication, transact, usePostgres } from './support.ts'
 
@@ -122,6 +124,29 @@ test('a delay follows a fake clock, and a run gets its user', async () => {
   expect(await act(() => run.result())).toBe(1)
 })
 
+test('a run goes on in the trace of its request', async () => {
+  const { job } = declareEcho()
+  const { act, client } = await serveApplication(postgres(), [job])
+  using sdk = startTracingSdk()
+  const run = job.get('1').with({ transaction: client })
+  const { traceId } = await act(() =>
+    trace.getTracer('test').startActiveSpan('route', async (span) => {
+      await transact(client, () => run.start(1))
+      return span.spanContext()
+    }),
+  )
+  await act(() => run.result())
+  expect((await sdk.spans(2)).find(({ name }) => name === 'step note')?.spanContext()).toMatchObject({ traceId })
+})
+
+test("an entity's start refuses a transaction, with which it could not commit", async () => {
+  const { job } = declareEcho()
+  const send = (self: Self<object>) => self.start(job.get('1').with({ transaction: async () => [] }), 1)
+  const senders = entity({ url: import.meta.url }, 'sender', { send }, { initial: () => ({}) })
+  const { act } = await serve([job, senders])
+  await expect(act(() => senders.get('1').run(send))).rejects.toThrow("'transaction'")
+})
+
 test('schemas refuse a request at its call, and transform it once', async () => {
   const doubled = z.number().transform((number) => 2 * number)
   const job = declare('job', async (flow, first: number) => [first, await flow.receive('next')], {
@@ -220,7 +245,7 @@ test('a role needs a right for each function, and that opens nothing else', asyn
   const { act, client, url } = await serveApplication(postgres(), [job])
   await postgres().sql('create user web')
   const web = await connect(url.replace('greenroom@', 'web@'))
-  const expectDenied = (text: string) => expect(web.query(text), text).rejects.toMatchObject({ code: '42501' })
+  const expectDenied = (text: string) => expect(web.query(text)).rejects.toMatchObject({ code: '42501' })
   const request = () => act(() => transact(web, () => job.get('2').with({ transaction: web }).start(2)))
   await expect(request()).rejects.toThrow('grant usage')
   await client.query('grant usage on schema greenroom to web')
