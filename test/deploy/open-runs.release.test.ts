@@ -1,0 +1,181 @@
+// What the open runs of workflows mean for deploys and rollbacks.
+import { join } from 'node:path'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
+import { STORE_PAGE } from '../../durable/store/format.ts'
+import { findActors, joinMesh } from '../../index.ts'
+import { ChangingShop } from '../durable/workflow/changing-shop.ts'
+import { declare, range, until } from '../durable/workflow/support.ts'
+import { fromSources } from '../package/support/builds.ts'
+import { eventually } from '../support/eventually.ts'
+import { deadline } from '../support/headroom.ts'
+import { INSTALL_MS } from '../support/installed.ts'
+import { ROOT_IS_UP } from '../support/lines.ts'
+import { startProgram } from '../support/program.ts'
+import { Host, hostHere, useStudio } from './studio.ts'
+import { command, rows, startCommand } from './support.ts'
+
+vi.setConfig({ testTimeout: deadline(120_000) })
+
+const studio = useStudio()
+const order = declare('order', async () => {})
+const LOST = /open runs: order \(1\).*--ignore-runs/
+let shop: ChangingShop
+
+beforeEach(() => {
+  shop = new ChangingShop(studio.folder)
+})
+
+async function startRun(): Promise<void> {
+  await order.get('17').start()
+  await until(order.get('17'), 'waiting')
+}
+
+async function finishRun(): Promise<void> {
+  await order.get('17').signal('approval', 'yes')
+  expect(await order.get('17').result()).toBe('yes')
+}
+
+async function refusalOf(...args: string[]): Promise<string> {
+  return (await command(1, 'deploy', ...args)).stderr
+}
+
+async function versions(): Promise<unknown[]> {
+  return (await rows()).map(({ version }) => version)
+}
+
+describe('a deployed file', () => {
+  beforeEach(async () => await hostHere(studio))
+
+  test('is rolled back to code that an open run does not fit only with --ignore-runs', async () => {
+    await command(0, 'deploy', shop.write({ order: ['charge'] }), '--on', 'alpha')
+    const first = await versions()
+    await command(0, 'deploy', shop.write({ order: ['fraud', 'charge'] }))
+    const second = await versions()
+    await startRun()
+    expect(await refusalOf('shop', '--rollback')).toMatch(/"17" of order .*--ignore-runs/s)
+    expect(await versions()).toEqual(second)
+    await command(0, 'deploy', 'shop', '--rollback', '--ignore-runs')
+    expect(await versions()).toEqual(first)
+    expect(shop.effects()).toEqual(['fraud', 'charge'])
+  })
+
+  test('cannot lose or rename a workflow until its runs have ended', async () => {
+    await command(0, 'deploy', shop.write({}), '--on', 'alpha')
+    await command(0, 'deploy', shop.write({ order: [] }))
+    await startRun()
+    expect(await refusalOf('shop', '--rollback')).toMatch(LOST)
+    expect(await refusalOf(shop.write({ purchase: [] }))).toMatch(LOST)
+    expect(await refusalOf(shop.write({}), '--stop-first')).toMatch(LOST)
+    await finishRun()
+    await command(0, 'deploy', shop.file)
+  })
+
+  test('can lose a workflow that another deployment serves, and is not blocked by runs that nobody served', async () => {
+    await command(0, 'deploy', shop.write({ order: [] }), '--on', 'alpha')
+    await command(0, 'deploy', shop.file, '--on', 'alpha', '--name', 'worker')
+    await startRun()
+    await command(0, 'deploy', shop.write({ other: [] }))
+    expect(await refusalOf(shop.file, '--name', 'worker')).toMatch(LOST)
+    await command(0, 'deploy', shop.file, '--name', 'worker', '--ignore-runs')
+    await command(0, 'deploy', shop.write({ other: ['new'] }), '--name', 'worker')
+  })
+
+  test('is reverted after a failed trial, whatever runs that release has begun', async () => {
+    await command(0, 'deploy', shop.write({ order: ['charge'] }), '--on', 'alpha')
+    const first = await versions()
+    const deploying = startCommand('deploy', shop.write({ order: ['fraud'] }), '--trial', '5m', '--revert')
+    await deploying.waitForLine(/now runs/, 30_000)
+    await startRun()
+    await command(0, 'call', 'shop', 'changing#crash')
+    expect(await deploying.waitForExit(60_000)).toMatchObject({ code: 1 })
+    expect(await versions()).toEqual(first)
+  })
+
+  test('says so if only some runs could be checked, and so does runs check', async () => {
+    await command(0, 'deploy', shop.write({ order: [] }), '--on', 'alpha')
+    await startRun()
+    const file = shop.write({ order: ['hang'] })
+    const [deployed, checked] = await Promise.all([
+      command(0, 'deploy', file),
+      command(6, 'runs', 'check', file, '--json', '--timeout', `${Math.ceil(deadline(5_000))}ms`),
+    ])
+    expect(deployed.stderr).toContain('only some open runs')
+    expect(JSON.parse(checked.stdout)).toMatchObject({ verdict: 'incomplete', replayed: 0 })
+  })
+})
+
+describe('a deployed folder', () => {
+  test('may join late under a name of its own, but cannot lose a workflow, also under grants', async () => {
+    await studio.laptop.leave()
+    studio.laptop = await joinMesh({
+      mesh: 'studio',
+      name: 'alpha',
+      profile: 'lan',
+      allowCode: true,
+      grants: 'required',
+    })
+    const options = { name: 'web' }
+    await command(0, 'deploy', shop.writeProgram({ order: [] }, { options }), '--on', 'alpha')
+    await eventually('it serves', () => findActors({ where: { groups: ['entity:order'] } }).length > 0, 30_000)
+    await command(0, 'call', 'web', 'order#start', '"17"')
+    await command(0, 'deploy', shop.writeProgram({ order: [] }, { options, delayMs: 3_000 }))
+    expect(await refusalOf(shop.writeProgram({ order: ['new'] }, { options, delayMs: 2_000 }))).toContain(
+      '"17" of order',
+    )
+    expect(await refusalOf(shop.writeProgram({}, { options }), '--start-timeout', '5s')).toMatch(LOST)
+  })
+
+  describe('with greenroom 0.5.0', { timeout: INSTALL_MS }, () => {
+    beforeEach(async () => {
+      const { library } = await fromSources('0.5.0')
+      await hostHere(studio)
+      await command(0, 'deploy', shop.writeProgram({ order: ['charge'] }, {}, library), '--on', 'alpha')
+    }, INSTALL_MS)
+
+    test('cannot lose a workflow', async () => {
+      await startRun()
+      expect(await refusalOf(shop.writeProgram({}), '--start-timeout', '5s')).toMatch(LOST)
+    })
+
+    test.for([
+      { step: 'fraud', refusal: /"17" of order .*--ignore-runs/s },
+      { step: 'show', refusal: /0\.5\.0.* order.*--ignore-runs/ },
+    ])('is restored only after a run with $step has ended', async ({ step, refusal }) => {
+      await command(0, 'deploy', shop.writeProgram({ order: [step, 'charge'] }))
+      // That release notices a newer row by itself only on the store's first page.
+      await Promise.all(range(STORE_PAGE).map((index) => order.get(`0-${index}`).signal('approval')))
+      await startRun()
+      expect(await refusalOf('shop', '--rollback')).toMatch(refusal)
+      await finishRun()
+      await command(0, 'deploy', 'shop', '--rollback')
+    })
+  })
+})
+
+test('the first of two hosts refuses to lose a workflow, unless the rollout leaves the other out', async () => {
+  await hostHere(studio)
+  await using _beta = await new Host(studio, 'beta', []).start()
+  const store = `GREENROOM_STORE=sqlite:${join(studio.folder, 'shop.db')}`
+  await command(0, 'deploy', shop.write({ order: [] }), '--on', 'alpha', 'beta', '--env', store)
+  const first = await versions()
+  await startRun()
+  expect(await refusalOf(shop.write({}))).toMatch(LOST)
+  expect(await versions()).toEqual(first)
+  await command(0, 'deploy', shop.file, '--on', 'alpha')
+  await finishRun()
+})
+
+test('a rollback on a host of 0.5.0 goes ahead, and says that it has no check', { timeout: INSTALL_MS }, async () => {
+  const old = await fromSources('0.5.0')
+  const args = ['up', '--mesh', 'studio', '--name', 'alpha', '--profile', 'lan', '--allow-code']
+  const host = await startProgram(old.command, { args })
+  try {
+    await host.waitForLine(ROOT_IS_UP, 30_000)
+    await command(0, 'deploy', shop.write({ order: [] }, {}, old.library), '--on', 'alpha')
+    await command(0, 'deploy', shop.write({ order: ['new'] }, {}, old.library))
+    expect((await command(0, 'deploy', 'shop', '--rollback')).stderr).toMatch(/alpha.* cannot check open runs/)
+  } finally {
+    host.kill('SIGTERM')
+    await host.waitForExit(20_000)
+  }
+})
