@@ -62,7 +62,8 @@ export function chooseRollout(options: Wishes, deployment: Deployment, hosts: Ho
     reverts,
     outcome: 'on trial',
   }
-  return { draft, placement, checksRuns: options.ignoreRuns !== true }
+  // Release 0.5.0 has documented `--trial 0` as the way past that check.
+  return { draft, placement, checksRuns: options.ignoreRuns !== true && options.trial !== 0 }
 }
 
 /** Under grants, a command must not carry one host's rule to another that would refuse it from that host. */

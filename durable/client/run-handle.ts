@@ -1,4 +1,4 @@
-import { NotExposed, RemoteActorError, showActor } from '../../node/errors/errors.ts'
+import { InvalidArgument, NotExposed, RemoteActorError, showActor } from '../../node/errors/errors.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Drain } from '../../nursery/runtime/drain.ts'
@@ -83,6 +83,8 @@ export class RunHandle implements WorkflowRun {
   }
 
   async retry(options: RunRetryOptions = {}): Promise<boolean> {
+    if (this[HAS_TRANSACTION])
+      throw new InvalidArgument("a retry cannot join a transaction: call it after the commit, without 'transaction'")
     return await (await import('./retry-runs.ts')).retryRun(this, options)
   }
 

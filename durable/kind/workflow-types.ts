@@ -95,11 +95,7 @@ export interface WorkflowLimits<Args extends unknown[] = any[]> extends Workflow
  * Putting steps into a `Promise.all`, or taking them out of one, needs no entry. But steps of one name are numbered in the
  * order of their calls, so that order must stay.
  *
- * A deploy's check of the open runs compares only names: it does not notice a result of another shape, or a workflow
- * that has left the code. `--trial 0` leaves the check out.
- *
- * A rollback makes no such check. Runs that have passed an added operation are then stuck until you deploy code that
- * has it, or that lists it as `removed`.
+ * The check of the open runs in a deploy or rollback compares only names: it does not notice a result of another shape.
  */
 export interface WorkflowChanges {
   /** New operations by name, each with the value that it returns in runs that have passed its place. Default: none. */

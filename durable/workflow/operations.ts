@@ -207,7 +207,9 @@ function otherRetries(run: Run, operation: Operation): Wait[] {
 
 function setWaits(run: Run, wait: Wait | undefined, retries: readonly Wait[]): void {
   const shorten = (retry: Wait, at: number): Wait =>
-    at < KEPT_RETRY_ERRORS ? retry : { ...retry, failed: { ...retry.failed!, error: "see the replica's log" } }
+    at < KEPT_RETRY_ERRORS
+      ? retry
+      : { ...retry, failed: { ...retry.failed!, error: "see the replica's log", thrown: undefined } }
   run.wait = wait
   if (retries.length > 0) run.retries = retries.map(shorten)
   else delete run.retries

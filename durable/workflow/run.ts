@@ -72,6 +72,8 @@ export interface Wait {
     readonly error: string
     readonly place?: string | undefined
     readonly isUnforeseen?: boolean
+    /** The encoded error, for `showError`. */
+    readonly thrown?: Uint8Array | undefined
   }
 }
 

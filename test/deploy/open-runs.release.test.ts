@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { STORE_PAGE } from '../../durable/store/format.ts'
 import { findActors, joinMesh } from '../../index.ts'
+import { greenroom } from '../cli/support/greenroom.ts'
 import { ChangingShop } from '../durable/workflow/changing-shop.ts'
 import { declare, range, until } from '../durable/workflow/support.ts'
 import { fromSources } from '../package/support/builds.ts'
@@ -12,7 +13,7 @@ import { INSTALL_MS } from '../support/installed.ts'
 import { ROOT_IS_UP } from '../support/lines.ts'
 import { startProgram } from '../support/program.ts'
 import { Host, hostHere, useStudio } from './studio.ts'
-import { command, rows, startCommand } from './support.ts'
+import { command as withoutTrial, rows, startCommand } from './support.ts'
 
 vi.setConfig({ testTimeout: deadline(120_000) })
 
@@ -24,6 +25,15 @@ let shop: ChangingShop
 beforeEach(() => {
   shop = new ChangingShop(studio.folder)
 })
+
+/** `--trial 0` would leave the check out. */
+async function command(code: number, ...args: string[]) {
+  return await withoutTrial(
+    code,
+    ...args,
+    ...(args[0] === 'deploy' && !args.includes('--rollback') ? ['--trial', '1ms'] : []),
+  )
+}
 
 async function startRun(): Promise<void> {
   await order.get('17').start()
@@ -57,6 +67,17 @@ describe('a deployed file', () => {
     await command(0, 'deploy', 'shop', '--rollback', '--ignore-runs')
     expect(await versions()).toEqual(first)
     expect(shop.effects()).toEqual(['fraud', 'charge'])
+  })
+
+  test('is not checked with --trial 0, unless that is only remembered', async () => {
+    await withoutTrial(0, 'deploy', shop.write({ order: ['charge'] }), '--on', 'alpha')
+    await startRun()
+    const changed = shop.write({ order: ['fraud', 'charge'] })
+    expect(await greenroom('deploy', changed, '--mesh', 'studio')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('--ignore-runs'),
+    })
+    await withoutTrial(0, 'deploy', changed)
   })
 
   test('cannot lose or rename a workflow until its runs have ended', async () => {

@@ -1,5 +1,6 @@
 // Keeps a copy of each run of one play, and gives it a name that is the same in every play, even if its key is random.
 import { treePrefix } from '../../durable/kind/run-names.ts'
+import { hasEnded } from '../../durable/kind/run-state.ts'
 import { pathOf } from '../../durable/store/format.ts'
 import { pageName } from '../../durable/store/timer-names.ts'
 import type { LoadTimer } from '../../durable/workflow/journal.ts'
@@ -35,7 +36,8 @@ export class SeenRuns {
     if (run.status === 'new') return
     const last = this.latest.get(ref.path)
     const seen = last?.run.id === run.id ? last : this.#addRound(ref, run, calls)
-    const firstNewPage = seen === last ? last.run.pages : (run.round?.firstPage ?? 0)
+    // A retry rewrites the pages of an ended run.
+    const firstNewPage = seen === last && !hasEnded(last.run) ? last.run.pages : (run.round?.firstPage ?? 0)
     seen.run = run
     seen.calls = calls
     for (let page = firstNewPage; page < run.pages; page++) copyPage(seen, page)

@@ -7,7 +7,7 @@ import { DAY, declare, gate, range, serve, until } from './support.ts'
 /** Starts a run whose code calls an operation 'old'. `deploy` replaces the replica with one that has another name for it. */
 async function oldRun(code: (flow: Flow, name: string) => Promise<unknown>, others: ExposedModule[] = [], drainMs = 0) {
   const order = declare('order', (flow) => code(flow, 'old'))
-  const site = await serve([order, ...others], { drainMs })
+  const site = await serve([order, ...others], { drainMs, replay: true })
   const run = order.get('17')
   await site.act(() => run.start())
   let replica = site.replicas[0]!

@@ -70,7 +70,7 @@ test('whatever fails in a tree, fixes and retries give the result without faults
   const tree: Workflow = declare('tree', (flow, plan: Part[], place: string) =>
     inTurn(plan, place, (...args) => play(flow, ...args)),
   )
-  const { act } = await serve([tree], { count: 2 })
+  const { act } = await serve([tree], { count: 2, replay: true })
 
   let plays = 0
   const repair = (plan: Part[]) =>

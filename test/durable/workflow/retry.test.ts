@@ -7,7 +7,7 @@ import { DAY, declare, range, serve, until } from './support.ts'
 /** Starts a run of this code, and plays the rest once it has failed. */
 async function afterFailure(code: (flow: Flow) => Promise<unknown>, play: (run: WorkflowRun) => Promise<void>) {
   const job = declare('job', code)
-  const { act } = await serve([job])
+  const { act } = await serve([job], { replay: true })
   await act(async () => {
     await startAndFail(job.get('1'))
     await play(job.get('1'))

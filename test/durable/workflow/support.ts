@@ -31,13 +31,16 @@ export function declare<Args extends any[], Result>(
 
 /**
  * A mesh whose replicas a, b and so on serve these modules. It ends with the test, and must leave nothing behind. Its runs
- * stay in memory through short waits, as in production.
+ * stay in memory through short waits, as in production, unless `replay` is set.
  */
-export async function serve(modules: ExposedModule[], { count = 1, store = 'memory:', drainMs = 0 } = {}) {
+export async function serve(
+  modules: ExposedModule[],
+  { count = 1, store = 'memory:', drainMs = 0, replay = false } = {},
+) {
   const log: string[] = []
   onTestFinished(watchLeftovers())
   onTestFinished(redirectLogs((line) => log.push(line)))
-  const mesh = await openTestMesh({ store, replay: false, logLevel: 'warn' })
+  const mesh = await openTestMesh({ store, replay, logLevel: 'warn' })
   onTestFinished(async () => await mesh[Symbol.asyncDispose]())
   const start = async (name: string) => await mesh.startActor(name, { modules, drainMs })
   const replicas: TestActor[] = []
