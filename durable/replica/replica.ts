@@ -447,6 +447,7 @@ export class Replica {
     const { scope } = this.#runtime
     const { clock } = this.#replicaStore
     this.#inbox = new Inbox({ scope, stored, calls: this.#calls, clock, owners: this.#timers.owners })
+    this.runs.hasRequests = this.#inbox.hasRequests
   }
 
   #hasInbox(kind: Kind): boolean {

@@ -3,8 +3,9 @@ import { InvalidArgument } from '../../node/errors/errors.ts'
 import type { Self } from '../kind/entity-types.ts'
 import type { Kind } from '../kind/kind.ts'
 import { isQueueKey } from '../kind/run-names.ts'
+import type { StartOrder } from '../kind/run-requests.ts'
 import { passDeadlines } from './deadlines.ts'
-import { applyRequest } from './inbox/apply-request.ts'
+import { applyRequest, postponeTimer, timeOfRequest } from './inbox/apply-request.ts'
 import type { MessageName, QueueMessages, RunMessages } from './messages.ts'
 import { advance, requeue, showLongStep } from './operations.ts'
 import { RunRow } from './run-row.ts'
@@ -73,7 +74,15 @@ export interface Message {
 export function applyMessage(kind: Kind, host: RunHost, self: Self<unknown>, message: Message): unknown {
   if (isQueueKey(self.key)) return handle(new queue.QueueRow(kind, host, self), OF_QUEUES, message)
   const row = new RunRow(kind, host, self)
-  if (isOpen(row.run)) passDeadlines(row.run, row.now)
+  const mayTimeOut = message.name === '$timer' && row.run.wait?.type === 'receive' && row.now >= row.run.wait.until
+  const lookUp = mayTimeOut ? host.hasRequests?.(row.path) : undefined
+  if (lookUp === undefined) return applyToRun(row, message)
+  return lookUp.then((hasRequests) => (hasRequests ? postponeTimer(row) : applyToRun(row, message)))
+}
+
+function applyToRun(row: RunRow, message: Message): unknown {
+  const at = message.name === '$request' ? timeOfRequest(row, message.args[1] as StartOrder) : row.now
+  if (isOpen(row.run)) passDeadlines(row.run, at)
   return handle(row, OF_RUNS, message)
 }
 

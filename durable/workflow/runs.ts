@@ -65,6 +65,7 @@ export class Runs implements RunHost {
   readonly loadTimer: LoadTimer
   /** Set if the check of the open runs at its start was incomplete. */
   trialWarning: string | undefined
+  hasRequests: RunHost['hasRequests']
   readonly #options: RunsOptions
   readonly #log: RetryLog
   readonly #sweeper: Sweeper

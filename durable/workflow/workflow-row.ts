@@ -25,6 +25,8 @@ export interface RunHost {
   readonly replica: ReplicaId
   readonly loadTimer: LoadTimer
   readonly calls: { load(path: string): Promise<Run> }
+  /** Whether applications' transactions have made requests to a run that are not applied yet. Only PostgreSQL has those. */
+  readonly hasRequests: ((path: string) => Promise<boolean>) | undefined
   /** The replica that should drive a run, if any can. It prefers this one, unless that is stopping or `prefersOwner` is set. */
   chooseDriver(kind: Kind, key: string, run: Run, prefersOwner: boolean): ReplicaId | undefined
   /** Whether a replica's release is known to refuse a run's row. */

@@ -7,6 +7,8 @@ import type { RunRow } from '../run-row.ts'
 import { begin, passUnlessQueued, refuseStart } from '../starts.ts'
 import type { InboxRequest } from './read-request.ts'
 
+const POSTPONED_MS = 1_000
+
 /** It is async so that it is the first change of its commit. The store checks only that one's timer. */
 export async function applyRequest(row: RunRow, request: InboxRequest, stored: StartOrder): Promise<void> {
   // A test's clock is not the database's.
@@ -19,6 +21,17 @@ export async function applyRequest(row: RunRow, request: InboxRequest, stored: S
     refuseStart(row, request.error)
   }
   passUnlessQueued(row, order)
+}
+
+/** A signal counts from its call, also if no replica was up to apply it. */
+export function timeOfRequest({ now }: RunRow, [ticket]: StartOrder): number {
+  return isClockFaked() ? now : Math.min(now, ticket / 1_000)
+}
+
+/** Keeps a wait from timing out before its run's requests are applied. */
+export function postponeTimer(row: RunRow): void {
+  row.noteTimerFired()
+  row.setTimer(row.now + POSTPONED_MS)
 }
 
 function start(row: RunRow, { args, mode }: Extract<SqlRequest, { type: 'start' }>, origin: Origin): void {

@@ -64,6 +64,9 @@ export class Inbox {
     return await untilCancelled(currentScope(), this.#catchUp(path).catch(storeRefusal))
   }
 
+  /** @throws StoreFailed */
+  readonly hasRequests = async (path: string): Promise<boolean> => await this.#lookUps.ask(path)
+
   warnings(): string[] {
     return [...this.#heads.values()].flatMap(({ warning }) => warning ?? [])
   }

@@ -7,7 +7,6 @@ import { checkCancels, checkGoesOn, checkKillIsOver, checkReached } from './chec
 import type { Draft } from './draft.ts'
 import { takeBackFailures } from './failures.ts'
 import { findNamed, goBack } from './go-back.ts'
-import { RetryRefusal } from './refusal.ts'
 import { reopenNurseries } from './reopen-nurseries.ts'
 import { Trace } from './trace.ts'
 
