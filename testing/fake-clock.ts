@@ -70,7 +70,7 @@ export interface FakeClock extends Disposable {
  */
 export function fakeClock(options: FakeClockOptions = {}): FakeClock {
   const { mesh = false } = readOptions('fakeClock', options, { mesh: option.boolean })
-  const clock = new ManualClock(mesh ? meshClock : undefined)
+  const clock = new ManualClock(mesh ? meshClock : undefined, () => mesh && isWaitingForIo())
   const undo = useClock(clock)
   if (undo === undefined) throw new InvalidArgument('there is a fake clock already: dispose of that one first')
   if (mesh) useMeshClock(meshClock)
@@ -97,13 +97,16 @@ const meshClock = new SkippingClock()
 
 export class ManualClock implements Clock {
   readonly timers = new Set<FakeTimer>()
+  readonly #isBusy: () => boolean
   readonly #startedAt = Date.now()
   #now = 0
   /** Counts timers that were added or removed. */
   #changes = 0
   readonly #mesh: SkippingClock | undefined
 
-  constructor(mesh: SkippingClock | undefined) {
+  /** @param isBusy whether to wait for real work before time passes */
+  constructor(mesh: SkippingClock | undefined, isBusy: () => boolean) {
+    this.#isBusy = isBusy
     this.#mesh = mesh
   }
 
@@ -190,7 +193,7 @@ export class ManualClock implements Clock {
       const before = changes()
       await new Promise<void>((resolve) => void realImmediate(resolve))
       quiet = changes() === before && !isReplaying() ? quiet + 1 : 0
-      while (this.#mesh !== undefined && isWaitingForIo() && performance.now() < ioUntil) {
+      while (this.#isBusy() && performance.now() < ioUntil) {
         await new Promise<void>((resolve) => void setTimeout(resolve, 1))
         quiet = 0
       }

@@ -10,6 +10,11 @@ export type WorkflowFaultKind = 'crash' | 'failure' | 'cancel'
 export interface CheckWorkflowsOptions extends Pick<TestMeshOptions, 'statespace' | 'mesh'> {
   /** The workflows with those of their children, and the entities and modules that they call. */
   readonly modules: NonNullable<TestMeshOptions['modules']>
+  /**
+   * The URL of a PostgreSQL database, for code that uses `transaction` or `once`. Each play creates a schema of its own there, and
+   * drops it. The scenario must empty your own tables. Default: a store in memory, which is several times faster.
+   */
+  readonly store?: string
   /** The kinds of fault. With an empty list, it only plays the scenario and replays its runs. Default: all three. */
   readonly faults?: readonly WorkflowFaultKind[]
   /** The steps and waits that get faults: `charge` for all of that name, or `charge#2` for a run's second. Default: all. */
@@ -25,8 +30,15 @@ export interface CheckWorkflowsOptions extends Pick<TestMeshOptions, 'statespace
 /** For an option that the test mesh checks. */
 const passOn = <T>(value: unknown): T => value as T
 
+function postgresUrl(value: unknown, path: string): string {
+  if (typeof value === 'string' && /^postgres(ql)?:/.test(value)) return value
+  // The value is not shown, because it may hold a password.
+  throw new InvalidArgument(`${path} must be a postgres:// URL: leave it out for a store in memory`)
+}
+
 const CHECK_OPTIONS: OptionTypes<CheckWorkflowsOptions> = {
   modules: passOn,
+  store: postgresUrl,
   statespace: passOn,
   mesh: passOn,
   logLevel: passOn,

@@ -31,7 +31,7 @@ export class WorkflowCheckFailed extends GreenroomError {
 
 /**
  * Tries a scenario under each fault that its runs can meet, one at a time. It plays the scenario without a fault, and
- * then once for each fault, always as the actor of a fresh test mesh with an empty store in memory. So the scenario must
+ * then once for each fault, always as the actor of a fresh test mesh with an empty store. So the scenario must
  * reset its mocks, and assert what holds however its runs end.
  *
  * - `crash`: a step has had its effect, but its result is lost. The run replays, and the step runs again.

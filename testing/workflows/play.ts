@@ -6,6 +6,7 @@ import type { Operation, StepOperation } from '../../durable/workflow/operation-
 import type { Run } from '../../durable/workflow/run.ts'
 import type { StepCode } from '../../durable/workflow/step.ts'
 import type { HookedDriver } from '../../durable/workflow/test-hooks.ts'
+import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, InvalidArgument } from '../../node/errors/errors.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -17,6 +18,7 @@ import { Activity, PATIENCE_MS } from './activity.ts'
 import { drawRuns } from './draw-runs.ts'
 import { Faults, type PossibleFault } from './faults.ts'
 import { findOtherPath } from './other-paths.ts'
+import type { PlayStore } from './play-store.ts'
 import type { RunObserver } from './replays.ts'
 import { type SeenRun, SeenRuns } from './seen-runs.ts'
 
@@ -51,13 +53,28 @@ export interface PlayResult {
 
 /** @throws InvalidArgument */
 export async function play(options: PlayOptions): Promise<PlayResult> {
-  const clock = new ManualClock(undefined)
+  const { store: database, modules = [] } = options.mesh
+  if (database === undefined) return await playInMesh(options, undefined)
+  const store = new (await import('./play-store.ts')).PlayStore(database)
+  try {
+    return await playInMesh({ ...options, mesh: { ...options.mesh, store: store.url } }, store)
+  } finally {
+    // A transaction that the scenario has left open can hold this up. That must not hide the play's result.
+    const from = modules.flatMap((module) => (typeof module === 'object' && 'url' in module ? module.url : []))
+    await store
+      .drop(from)
+      .catch((error: unknown) => areaLog('store').warn(`the schema of a play was not dropped: ${describeError(error)}`))
+  }
+}
+
+async function playInMesh(options: PlayOptions, store: PlayStore | undefined): Promise<PlayResult> {
+  const clock = new ManualClock(undefined, () => store?.isBusy === true)
   const restoreClock = useClock(clock)
   if (restoreClock === undefined)
     throw new InvalidArgument(
       "checkWorkflows has its own fake clock, but there is one already: remove fakeClock(), and await each check before the next. If an earlier check's test has timed out, give it more time",
     )
-  const one = new Play(options, clock)
+  const one = new Play(options, clock, store)
   let mesh: TestMesh | undefined
   try {
     mesh = await openObservedMesh(options.mesh, one)
@@ -73,13 +90,15 @@ export async function play(options: PlayOptions): Promise<PlayResult> {
 class Play implements RunObserver, Disposable {
   readonly #options: PlayOptions
   readonly #clock: ManualClock
+  readonly #store: PlayStore | undefined
   readonly #runs = new SeenRuns()
   readonly #activity = new Activity(this.#runs)
   readonly #faults: Faults
   readonly #stuck = Promise.withResolvers<Finding>()
   #phase: 'scenario' | 'review' | 'over' = 'scenario'
 
-  constructor(options: PlayOptions, clock: ManualClock) {
+  constructor(options: PlayOptions, clock: ManualClock, store: PlayStore | undefined) {
+    this.#store = store
     this.#options = options
     this.#clock = clock
     this.#faults = new Faults(options.fault, this.#runs, async () => await clock.advance(0))
@@ -165,13 +184,25 @@ class Play implements RunObserver, Disposable {
       await clock.advance(0)
       if (this.#phase === 'over') return 'passed'
       // Work that has only just ended may have consequences that are still on their way.
-      const state = this.#phase === 'review' || before === 'working' ? 'working' : activity.judge()
+      const state = this.#phase === 'review' || before === 'working' ? 'working' : await this.#judgeWithStore()
       if (state === 'working') await this.#passRealTime()
       else if (clock.skip(Infinity)) activity.forgetPolls()
       else if (state === 'waiting' && activity.stillMs > 2 * PATIENCE_MS)
         return { problem: 'the scenario hangs: it waits for a run, but no step is running and no timer is set' }
       else await delay(POLL_MS)
     }
+  }
+
+  /** Whatever has happened during the look at the store may have made a further request. */
+  async #judgeWithStore(): Promise<ReturnType<Activity['judge']>> {
+    const [store, activity] = [this.#store, this.#activity]
+    const state = activity.judge()
+    if (store === undefined || state === 'working') return state
+    const since = performance.now()
+    const hasRequests = await store.hasRequests()
+    await this.#clock.advance(0)
+    const hasChanged = performance.now() - since > activity.stillMs
+    return hasRequests || hasChanged || store.isBusy || this.#phase !== 'scenario' ? 'working' : activity.judge()
   }
 
   async #passRealTime(): Promise<void> {

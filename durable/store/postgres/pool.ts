@@ -14,6 +14,7 @@ import { Connector } from './connector.ts'
 import { canBindChannel, loadPg } from './driver.ts'
 import { explain, Fault, faultOf, isFromServer } from './errors.ts'
 import { readSettings, type Settings } from './settings.ts'
+import { statementCount } from './statement-count.ts'
 
 /** Connections of one actor to PostgreSQL, including those that are being opened or closed. Queries of fields have as many again, and building an index takes one more. @limit Internal */
 const POSTGRES_CONNECTIONS = 4
@@ -144,7 +145,20 @@ class ConnectionPool implements Pool {
   }
 
   async #runOnAny<Row>(text: string, values?: readonly unknown[], name?: string): Promise<Row[]> {
-    const connection = await this.#take()
+    statementCount.open += 1
+    try {
+      return await this.#runAndPutBack<Row>(await this.#take(), text, values, name)
+    } finally {
+      statementCount.open -= 1
+    }
+  }
+
+  async #runAndPutBack<Row>(
+    connection: Connection,
+    text: string,
+    values?: readonly unknown[],
+    name?: string,
+  ): Promise<Row[]> {
     try {
       const rows = await this.#run<Row>(connection, text, values, name)
       this.#putBack(connection)

@@ -123,7 +123,7 @@ test.each(['bug', 'note', 'page 3'])(
       const seen: unknown[] = []
       await flow.nursery('pages', async (nursery) => {
         for (const at of range(5)) await nursery.start(`${at}`, page, at)
-        for (let next; (next = await nursery.next());) {
+        for (let next = await nursery.next(); next !== undefined; next = await nursery.next()) {
           if (seen.push(next.value) !== 2) continue
           bug()
           await step(flow, 'note')

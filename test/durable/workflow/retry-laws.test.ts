@@ -81,10 +81,10 @@ test('whatever fails in a tree, fixes and retries give the result without faults
       for (;;) {
         const end = (await Array.fromAsync(faulty.watch())).at(-1)!
         if (end.status === 'done') break
-        expect(shown.size, String(end.error)).toBeGreaterThan(fixed.size)
+        if (shown.size === fixed.size) throw end.error
         for (const place of shown) fixed.add(place)
         // A refusal can show the next bug.
-        await faulty.retry().catch((error: unknown) => expect(String(error)).toContain('still throws'))
+        expect(await faulty.retry().then(String, String)).toMatch(/^true$|still throws/)
       }
       expect(await faulty.result()).toEqual(await sound.result())
     })

@@ -19,7 +19,7 @@ export function world(...faults: string[]) {
     effect,
     step: (flow: Flow, name: string, seen = name, retry: StepRetry = { attempts: 1 }) =>
       flow.step(name, ({ id }) => effect(seen, id), retry),
-    bug(name = 'bug') {
+    bug: (name = 'bug') => {
       if (broken.has(name)) throw new TypeError(name)
     },
     countKeys: (name: string) => new Set(attempts.filter((one) => one.name === name).map(({ id }) => id)).size,
