@@ -1,9 +1,9 @@
 // The process in which `greenroom runs check` loads a program. It imports hardly any of the library, because the program
 // brings its own copy. Node prints any error, and the command quotes that.
 import { subscribe } from 'node:diagnostics_channel'
-import { once } from 'node:events'
 import { Server } from 'node:net'
 import { pathToFileURL } from 'node:url'
+import { inspect } from 'node:util'
 import { resolveTypeScriptImports } from '../../nursery/process/typescript-imports.ts'
 import { type OfferedWorkflow, type ReplayedRun, START_CHANNEL, WORKFLOW_CHANNEL } from './trial-channel.ts'
 
@@ -26,8 +26,13 @@ export type CheckNews =
   | { readonly type: 'done' }
 
 process.once('disconnect', () => process.exit(1))
-const [request] = (await once(process, 'message')) as [CheckRequest]
-await check(request)
+// A top-level await would make the bundler split the whole library into hundreds of chunks.
+process.once('message', (request: CheckRequest) => void check(request).catch(exitWith))
+
+/** The program may have a handler that would swallow an unhandled rejection. */
+function exitWith(error: unknown): void {
+  process.stderr.write(`${inspect(error)}\n`, () => process.exit(1))
+}
 
 async function check({ file, store, from, workflows }: CheckRequest): Promise<void> {
   const offered = await loadProgram(file, workflows)
