@@ -171,6 +171,7 @@ export const RUN_RETRY = defineBuiltin({
     ['key', option.string()],
     ['id', option.string(64)],
     ['from', unchecked<string | null>()],
+    ['ignoreCleanUp', isTrue],
     ['as?', unchecked<string>()],
   ],
   result: returns<Reply<RetryAnswer>>(),

@@ -21,20 +21,20 @@ import { streamFromReplicas } from './replica-stream.ts'
 
 type Options = BulkOptions & RunRetryOptions
 
-const RETRY_OPTIONS: OptionTypes<RunRetryOptions> = { from: option.string() }
+const RETRY_OPTIONS: OptionTypes<RunRetryOptions> = { from: option.string(), ignoreCleanUp: option.boolean }
 const BULK_OPTIONS: OptionTypes<BulkOptions> = { ...COUNT_OPTIONS, onProgress: option.callback, signal: option.signal }
 
 export async function retryRun(run: WorkflowRun, options: RunRetryOptions): Promise<boolean> {
-  const answer = await askRetry(run, readOptions('run.retry', options, RETRY_OPTIONS).from)
+  const answer = await askRetry(run, readOptions('run.retry', options, RETRY_OPTIONS))
   if (typeof answer === 'boolean') return answer
   throw new GreenroomError('RETRY_REFUSED', describeRefusal(run, answer))
 }
 
 export async function changeMany(act: BulkAct, workflow: Workflow, given: Options = {}): Promise<BulkReport> {
-  const { from, signal, onProgress = () => {}, ...selection } = readBulkOptions(act, given)
-  const filter = filterFor(act, selection)
+  const { where, prefix, signal, onProgress = () => {}, ...options } = readBulkOptions(act, given)
+  const filter = filterFor(act, { where, prefix })
   const change = async (key: string): Promise<RetryAnswer> =>
-    await (act === 'retry' ? askRetry(workflow.get(key), from) : workflow.get(key).cancel())
+    await (act === 'retry' ? askRetry(workflow.get(key), options) : workflow.get(key).cancel())
   const limits = { ...NO_OPTIONS, signals: signal === undefined ? [] : [signal] }
   const scope = new CallScope(currentScope(), new CancelScope(), limits, `changing runs with ${act}()`)
   try {
@@ -66,11 +66,14 @@ function readBulkOptions(act: BulkAct, given: Options): Options {
   )
 }
 
-async function askRetry({ workflow, key }: WorkflowRun, from: string | undefined): Promise<RetryAnswer> {
+async function askRetry(
+  { workflow, key }: WorkflowRun,
+  { from, ignoreCleanUp = false }: RunRetryOptions,
+): Promise<RetryAnswer> {
   const functionId = `${workflow}#$retry`
   const id = newId()
   const open = (portal: Member['portal']): AsyncIterable<unknown> =>
-    askStream(portal, RUN_RETRY, workflow, key, id, from ?? null)
+    askStream(portal, RUN_RETRY, workflow, key, id, from ?? null, ignoreCleanUp)
   const explainOld = (error: unknown, { portal }: Member): Error | undefined =>
     isUnknownBuiltin(error) ? new NotExposed(functionId, whyNoRetry(portal)) : undefined
   const replicas = (await loadClient()).directory.replicasOf(workflow)

@@ -4,15 +4,20 @@ import type { AnyFields, EntityFilter } from './query-types.ts'
 /** Options for a run's `retry`. */
 export interface RunRetryOptions {
   /**
-   * The operation to go back to, as `extract`, as `extract#2` for the second of that name, or as `pages/17` for a child. The
-   * run must have ended, but need not have failed. Default: the run goes on from its failure.
+   * The operation to go back to: `extract`, `extract#2` for the second of that name, `pages/17` for a child, or `pages/17/ocr`
+   * for an operation of that child. The run must have ended, but need not have failed. Default: it goes on from its failure.
    *
-   * That operation and all later ones are done again, with new idempotency keys. Steps that ran together with it, and the other
-   * children of its nursery, stay finished. Signals that were received since then must be sent again.
-   *
-   * Naming the failed step or child makes a run go on in spite of its clean-up, and the failed work keeps its keys.
+   * That operation and all later ones are done again with new idempotency keys, so `once` writes again too. Only a named step
+   * that had failed keeps its key. Steps that ran together with it, and the other children of its nursery, stay finished.
+   * Signals that were received since then must be sent again.
    */
   readonly from?: string | undefined
+  /**
+   * Says that the steps in the `catch` and `finally` blocks of the run and its children have undone nothing, as when they only set
+   * a status. All then go on from their failures, and keep their keys. Default: false, so such a run is refused, and such a child
+   * begins again.
+   */
+  readonly ignoreCleanUp?: boolean | undefined
 }
 
 /** Options for a workflow's `retry` and `cancel`. One of `where` and `prefix` is required. */

@@ -57,9 +57,9 @@ export const entityAdmin: Feature = {
       const { repairRun } = await import('./serve-runs.ts')
       return await repairRun(runtime, peer, { act, workflow, key, as })
     }),
-    serve(RUN_RETRY, async function* (runtime: ActorRuntime, peer, workflow, key, id, from, as) {
+    serve(RUN_RETRY, async function* (runtime: ActorRuntime, peer, workflow, key, id, from, ignoreCleanUp, as) {
       const { serveRetry } = await import('./serve-runs.ts')
-      yield await serveRetry(runtime, peer, { workflow, key, id, from, as })
+      yield await serveRetry(runtime, peer, { workflow, key, id, from, ignoreCleanUp, as })
     }),
     serve(RUN_PAUSE, async function* (runtime: ActorRuntime, peer, act, workflow, tenant, as) {
       const { servePause } = await import('./serve-runs.ts')

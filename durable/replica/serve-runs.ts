@@ -35,6 +35,7 @@ interface RepairRequest {
 interface RetryCall extends Omit<RepairRequest, 'act'> {
   readonly id: string
   readonly from: unknown
+  readonly ignoreCleanUp: boolean
 }
 
 interface PauseRequest extends Pick<RepairRequest, 'workflow' | 'as'> {
@@ -83,7 +84,7 @@ export async function repairRun(runtime: ActorRuntime, peer: string, request: Re
 }
 
 export async function serveRetry(runtime: ActorRuntime, peer: string, request: RetryCall): Promise<Reply<RetryAnswer>> {
-  const { workflow, key, id, from, as } = request
+  const { workflow, key, id, from, ignoreCleanUp, as } = request
   if (from !== null && typeof from !== 'string') throw new InvalidArgument("'from' is an operation's name, or null")
   const { calls } = runsOf(runtime, workflow)
   const ref = refOf(kinds.get(workflow)!, key)
@@ -96,7 +97,12 @@ export async function serveRetry(runtime: ActorRuntime, peer: string, request: R
     `${workflow}#$retry ${JSON.stringify(key)}${from === null ? '' : ` from ${JSON.stringify(from)}`}`,
   )
   try {
-    return [await untilCancelled(currentScope(), calls.callOnce(ref, '$retry', { id, from: from ?? undefined }))]
+    return [
+      await untilCancelled(
+        currentScope(),
+        calls.callOnce(ref, '$retry', { id, from: from ?? undefined, ignoreCleanUp }),
+      ),
+    ]
   } catch (error) {
     if (!(error instanceof StoreFailed)) throw error
     return storeRefusal(error)

@@ -12,6 +12,7 @@ import { type OperationEntry, shieldField } from './journal.ts'
 import type { Advance, Fence, Finish, Operation, StartOperation, StepOperation, StepResult } from './operation-types.ts'
 import { needsToken } from './queue/slot-request.ts'
 import { restartRun } from './restart.ts'
+import type { ChildRetry } from './retry/retry-types.ts'
 import type { RunRow } from './run-row.ts'
 import {
   awaitedNames,
@@ -253,22 +254,22 @@ function openNursery(row: RunRow, operation: Extract<Operation, { type: 'nursery
 
 function startChild(row: RunRow, operation: StartOperation): void {
   const { run, kind, self } = row
-  const { id, workflow, args, undone = 0 } = operation
+  const { id, workflow, args } = operation
   const nursery = nurseryOf(run, operation.nursery)!
   if (cancelOfChildren(run, nursery, kind.name) !== undefined) return record(row, operation)
   const origin = { user: run.user, trace: run.trace, parent: parentOf(row, nursery, childNameOf(id)) }
   const key = treePrefix(kind.name, self.key) + id
   if (nursery.generation === undefined) Transaction.startRun(self, { workflow, key }, args, origin)
-  else
-    row.send(workflow, key, '$retryChild', args, origin, {
-      undone,
-      isNamed: nursery.namedChild === origin.parent.child,
-    })
+  else row.send(workflow, key, '$retryChild', args, origin, retryOf(nursery, operation))
   nursery.started = countEnded(nursery) + nursery.open + 1
   nursery.open += 1
   delete run.isCounted
   if (!run.workflows.includes(workflow)) run.workflows.push(workflow)
   record(row, operation, { workflow })
+}
+
+function retryOf({ ignoreCleanUp, goesBack }: OpenNursery, { id, undone = 0 }: StartOperation): ChildRetry {
+  return { undone, ignoreCleanUp, from: goesBack?.start === id ? goesBack.from : undefined }
 }
 
 function awaitChild(row: RunRow, operation: Extract<Operation, { type: 'next' }>): void {

@@ -43,8 +43,9 @@ export interface OpenNursery {
   readonly generation?: number | undefined
   /** Set if a retry has opened it again. Its unfinished children then start during the replay. */
   readonly isReopened?: true
-  /** The child that the retry's `from` has named. */
-  readonly namedChild?: string
+  /** The options of that retry for its children. `from` is only for one. */
+  readonly ignoreCleanUp?: boolean | undefined
+  readonly goesBack?: { readonly start: string; readonly from: string }
 }
 
 /** Says of a step's group: the id of its first step, its size so far, and the milliseconds from its first call to its last. */

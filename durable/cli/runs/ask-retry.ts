@@ -4,6 +4,7 @@ import { operatorName } from '../../../node/actor/operator-name.ts'
 import { askStream } from '../../../rpc/functions/define-builtin.ts'
 import { RUN_RETRY, whyNoRetry } from '../../admin/builtins.ts'
 import { ENTITY_CALL_MS, isAnswer } from '../../kind/protocol.ts'
+import type { RunRetryOptions } from '../../kind/retry-options.ts'
 import { newId } from '../../transaction/turn.ts'
 import type { RetryAnswer } from '../../workflow/retry/retry-types.ts'
 import { askReplica, isTooOld } from '../ask-replica.ts'
@@ -14,13 +15,15 @@ export async function askRetry(
   meshView: MeshView,
   workflow: string,
   key: string,
-  from: string | undefined,
+  { from, ignoreCleanUp = false }: RunRetryOptions,
 ): Promise<RetryAnswer> {
   const id = newId()
   let asked: Portal | undefined
   const retry = async (portal: Portal): Promise<RetryAnswer> => {
     asked = portal
-    const [reply] = await Array.fromAsync(askStream(portal, RUN_RETRY, workflow, key, id, from ?? null, operatorName()))
+    const [reply] = await Array.fromAsync(
+      askStream(portal, RUN_RETRY, workflow, key, id, from ?? null, ignoreCleanUp, operatorName()),
+    )
     if (reply === undefined || !isAnswer(reply)) throw new Error(reply?.message ?? `${portal.name} has not answered`)
     return reply[0]
   }
@@ -28,6 +31,7 @@ export async function askRetry(
     return await askReplica(meshView, workflow, retry, undefined, ENTITY_CALL_MS)
   } catch (error) {
     if (!isTooOld(error)) throw error
-    return from === undefined ? ((await steerRun(meshView, 'retry', { workflow, key })) ?? true) : whyNoRetry(asked!)
+    if (from !== undefined || ignoreCleanUp) return whyNoRetry(asked!)
+    return (await steerRun(meshView, 'retry', { workflow, key })) ?? true
   }
 }

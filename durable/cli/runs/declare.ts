@@ -96,7 +96,11 @@ function declare(declaration: Declaration) {
     )
       .option(
         '--from <operation>',
-        'goes back to NAME, NAME#2 or NURSERY/CHILD; finished work from there runs again, with new step ids',
+        'goes back to NAME, NAME#2, NURSERY/CHILD or NURSERY/CHILD/NAME; finished work from there runs again, with new step ids',
+      )
+      .option(
+        '--ignore-clean-up',
+        'goes on although steps have run in a catch or finally, also in children; only if those undo nothing',
       )
       .addOption(
         new Option('--from-start', 'runs all of an ended run again, with its arguments and new step ids').conflicts(

@@ -32,17 +32,23 @@ export async function steerMany(act: BulkAct, workflow: string, options: RunsOpt
     const [total = 0] = await query(meshView, workflow, { ...filter, count: true }, shape.count)
     const runs = `${showCount(total, 'run')} of ${visible(workflow)}`
     if (options.dryRun === true)
-      return await (output.json ? output.document({ workflow, act, total }) : output.line(`this would ${act} ${runs}`))
+      return await (output.json
+        ? output.document({ workflow, act, total })
+        : output.line(`this would try to ${act} ${runs}`))
     if (!output.json) await output.line(`${WORDS[act][0]} ${runs}`)
+    const progress = new Progress(act, output)
     const report = await changeRuns({
       filter,
       total,
       list: (request) => listKeys(meshView, workflow, request),
       change: async (key) =>
         act === 'retry'
-          ? await askRetry(meshView, workflow, key, options.from)
+          ? await askRetry(meshView, workflow, key, options)
           : (await steerRun(meshView, act, { workflow, key })) === null,
-      onProgress: progressPrinter(act, output),
+      onProgress: (latest) => progress.note(latest),
+    }).catch((error: unknown) => {
+      progress.print('stopped, and can be run again: at least')
+      throw error
     })
     await (output.json ? output.document({ workflow, act, ...report }) : output.line(showReport(act, report)))
     if (report.refused > 0) throw refusalOf(report, output)
@@ -97,12 +103,26 @@ async function query<T>(
   )
 }
 
-function progressPrinter(act: BulkAct, output: Output): (report: BulkReport) => void {
-  let printedAt = performance.now()
-  return (report) => {
-    if (output.json || performance.now() - printedAt < PROGRESS_MS) return
-    output.note(`so far: ${showReport(act, report)}`)
-    printedAt = performance.now()
+class Progress {
+  readonly #act: BulkAct
+  readonly #output: Output
+  #report: BulkReport | undefined
+  #printedAt = performance.now()
+
+  constructor(act: BulkAct, output: Output) {
+    this.#act = act
+    this.#output = output
+  }
+
+  note(report: BulkReport): void {
+    this.#report = report
+    if (performance.now() - this.#printedAt >= PROGRESS_MS) this.print('so far:')
+  }
+
+  print(label: string): void {
+    if (!this.#output.json && this.#report !== undefined)
+      this.#output.note(`${label} ${showReport(this.#act, this.#report)}`)
+    this.#printedAt = performance.now()
   }
 }
 

@@ -72,7 +72,7 @@ async function steer(
     const isEarly = act === 'signal' && (await isUnstarted(meshView, workflow, key))
     const refusal =
       act === 'retry'
-        ? refusalIn(await askRetry(meshView, workflow, key, options.from))
+        ? refusalIn(await askRetry(meshView, workflow, key, options))
         : await steerRun(meshView, act, { workflow, key }, ...args)
     if (refusal !== null)
       throw new CommandError('RUN_UNCHANGED', EXIT.failed, `${name} was left as it is, because ${visible(refusal)}`)

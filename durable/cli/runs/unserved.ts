@@ -11,7 +11,8 @@ import { countOpen, findStoredWorkflows, type WorkflowCounts } from '../../workf
 import { isTooOld } from '../ask-replica.ts'
 import { type EntityReplica, entityReplicas } from '../store-faults.ts'
 
-export const SERVE_IT = 'start an actor that has the workflow in its modules'
+export const SERVE_IT =
+  "start an actor that has the workflow in its modules, or remove the runs with 'greenroom entities erase'"
 
 /** More than any store has. */
 const MAX_WORKFLOWS = 10_000

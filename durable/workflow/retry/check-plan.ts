@@ -35,12 +35,12 @@ export function checkReached(draft: Draft, trace: Trace, definition: Definition)
     (entry) => isWork(entry) && !trace.calls.has(entry.id) && !isRemoved(definition, entry.id),
   )
   const last = draft.operations.findLast((entry) => isWork(entry))
-  if (missed.length > 0 && missed.at(-1) === last && missed.every(({ isShielded }) => isShielded === true))
-    throw new CleanedUp(missed[0]!, undefined)
-  if (missed.length > 0)
-    throw new RetryRefusal(
-      `${trace.problem ?? `the code does not reach '${showId(missed[0]!.id)}'`}. If it was a clean-up, name the first operation to do again with --from instead`,
-    )
+  if (missed.length === 0) return
+  if (missed.at(-1) === last && missed.every(({ isShielded }) => isShielded === true)) throw new CleanedUp(missed)
+  const first = showId(missed[0]!.id)
+  throw new RetryRefusal(
+    `its code no longer reaches '${first}'. If that was a clean-up which has undone nothing, use --from '${first}', and else give --from the first operation to do again. If the code has changed there, declare that in 'changes', as with renamed: { oldName: 'newName' }`,
+  )
 }
 
 /** Checks that the code has done no work after a cancel that the retry takes back. @param scopes the cancelled ones @throws CleanedUp */
@@ -51,11 +51,9 @@ export function checkCancels(draft: Draft, trace: Trace, scopes: readonly string
     const isTakenBack = wasCancelled && operation?.scopes.some((scope) => scopes.includes(scope)) === true
     // The fixed block no longer throws, so its nursery would pass for complete without the children that it had cancelled.
     const isFixedBlock = entry.cause === 'body' && operation?.type === 'join' && !operation.hasFailed
-    const cleanUp =
-      (isTakenBack && !hasOwnCancel(draft, operation.scopes)) || isFixedBlock
-        ? workAfter(entry, draft, trace)[0]
-        : undefined
-    if (cleanUp !== undefined) throw new CleanedUp(cleanUp, culpritOf(entry, draft))
+    if (!isFixedBlock && (!isTakenBack || hasOwnCancel(draft, operation.scopes))) continue
+    const work = workAfter(entry, draft, trace)
+    if (work.length > 0) throw new CleanedUp(work)
   }
 }
 
@@ -72,8 +70,8 @@ export function checkGoesOn(draft: Draft, trace: Trace): void {
   const errors = new Set(errorsIn(failure.error))
   const thrown = failures.find(({ id }) => trace.calls.get(id)?.errors.some((error) => errors.has(error)))
   const failed = thrown ?? failures.at(-1)
-  const cleanUp = failed && findCleanUp(failed, workAfter(failed, draft, trace), thrown !== undefined)
-  if (cleanUp !== undefined) throw new CleanedUp(cleanUp, culpritOf(failed!, draft))
+  const work = failed === undefined ? [] : workAfter(failed, draft, trace)
+  if (work.length > 0 && isCleanUp(failed!, work, thrown !== undefined)) throw new CleanedUp(work)
   const caught = failures[0] && culpritOf(failures[0], draft)
   const target = caught === undefined ? 'a bad result' : `a bad result or to the failed '${showId(caught)}'`
   throw new RetryRefusal(
@@ -82,10 +80,10 @@ export function checkGoesOn(draft: Draft, trace: Trace): void {
 }
 
 /** Work after a failure is a clean-up if it is shielded, or if the code then throws that failure and is no loop. */
-function findCleanUp(failed: OperationEntry, work: OperationEntry[], isThrown: boolean): OperationEntry | undefined {
-  if (!isThrown) return work.every(({ isShielded }) => isShielded === true) ? work[0] : undefined
+function isCleanUp(failed: OperationEntry, work: readonly OperationEntry[], isThrown: boolean): boolean {
+  if (!isThrown) return work.every(({ isShielded }) => isShielded === true)
   const isLoop = work.some(({ id }) => stemOf(id) === stemOf(failed.id))
-  return work.find(({ isShielded }) => isShielded === true) ?? (isLoop ? undefined : work[0])
+  return !isLoop || work.some(({ isShielded }) => isShielded === true)
 }
 
 /** The same for the steps 'page 1' and 'page 2'. */

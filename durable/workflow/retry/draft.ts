@@ -1,6 +1,6 @@
 // The journal of an ended run while a retry edits it. Nothing is stored until `save`.
 import { decode } from '../../../rpc/codec/codec.ts'
-import { baseNameOf, childNameOf, startId } from '../../kind/run-names.ts'
+import { baseNameOf, childNameOf, joinId, startId } from '../../kind/run-names.ts'
 import { Transaction } from '../../transaction/transaction.ts'
 import { type ChildEntry, encodeValue, type Entry, Journal, type OperationEntry, readRound } from '../journal.ts'
 import type { RunRow } from '../run-row.ts'
@@ -15,8 +15,7 @@ interface Line<Stored extends Entry = Entry> {
 export class Draft {
   /** Set if it has marks that release 0.5.0 would misread. */
   hasMarks = false
-  /** Set to replace the stored arguments. */
-  args: readonly unknown[] | undefined
+  readonly #args: readonly unknown[] | undefined
   readonly #row: RunRow
   readonly #lines: Line[] = []
   /** By id, in the order of their ends. */
@@ -25,20 +24,17 @@ export class Draft {
   readonly #children = new Map<string, Line<ChildEntry>>()
   readonly #changedPages = new Set<number>()
 
-  private constructor(row: RunRow) {
+  private constructor(row: RunRow, args: readonly unknown[] | undefined) {
+    this.#args = args
     this.#row = row
   }
 
-  /** @throws PageMissing, StoreFailed */
-  static async load(row: RunRow): Promise<Draft> {
-    const draft = new Draft(row)
+  /** @param args replace the stored ones @throws PageMissing, StoreFailed */
+  static async load(row: RunRow, args: readonly unknown[] | undefined): Promise<Draft> {
+    const draft = new Draft(row, args)
     for await (const { index, entries } of readRound(row.host.loadTimer, row.path, row.run))
       for (const bytes of entries) draft.#add({ page: index, entry: decode(bytes) as Entry, bytes })
     return draft
-  }
-
-  get hasArguments(): boolean {
-    return this.#lines.some(({ entry }) => entry.type === 'args')
   }
 
   get operations(): OperationEntry[] {
@@ -78,6 +74,7 @@ export class Draft {
     const { type, id } = entry
     const line = this.#operations.get(id)
     this.remove(id)
+    if (type === 'nursery') this.remove(joinId(id))
     if (type === 'step' || type === 'start') this.#write(line, { type: 'undone', id })
     if (type === 'receive' && !('error' in entry))
       this.#write(line, { type: 'undone', id, signal: entry.signal ?? baseNameOf(id) })
@@ -95,14 +92,14 @@ export class Draft {
     const journal = new Journal(host.loadTimer, path)
     await journal.catchUp({ ...run, pages: firstPage, entries: firstEntry + tail.length, tail })
     // The code may change its arguments.
-    if (this.args !== undefined) journal.args = decode(encodeValue(this.args, 'the arguments')) as unknown[]
+    if (this.#args !== undefined) journal.args = decode(encodeValue(this.#args, 'the arguments')) as unknown[]
     return journal
   }
 
   /** Writes the pages that have changed. */
   save(): void {
     const { run, self } = this.#row
-    const oldArguments = this.args && this.#lines.find(({ entry }) => entry.type === 'args')
+    const oldArguments = this.#args && this.#lines.find(({ entry }) => entry.type === 'args')
     this.#write(oldArguments, undefined)
     for (const [page, lines] of Map.groupBy(this.#lines, (line) => line.page)) {
       if (page === run.pages) run.tail = bytesOf(lines)
@@ -111,7 +108,7 @@ export class Draft {
     const kept = bytesOf(this.#lines)
     run.entries = (run.round?.firstEntry ?? 0) + kept.length
     run.bytes = kept.reduce((sum, { length }) => sum + length, 0)
-    if (this.args !== undefined) this.#row.storeArguments(this.args)
+    if (this.#args !== undefined) this.#row.storeArguments(this.#args)
   }
 
   #add(line: Line): void {

@@ -9,30 +9,41 @@ import type { Trace } from './trace.ts'
 const LISTED_NAMES = 20
 const UNNAMED = new Set<OperationEntry['type']>(['join', 'next', 'cancel'])
 
-/** Returns the operations of a name, or the one of a name with its number. @throws RetryRefusal */
-export function findNamed(draft: Draft, from: string, { formerNames }: Definition): OperationEntry[] {
+/** What `from` names. */
+export interface Target {
+  /** All operations of a name, or one. */
+  readonly named: readonly OperationEntry[]
+  /** Set if it names an operation of a child. `named` is then that child's start. */
+  readonly inChild?: string
+}
+
+/** @throws RetryRefusal */
+export function findTarget(draft: Draft, from: string, { formerNames }: Definition): Target {
   const all = draft.operations.filter(({ type, isRetried }) => !UNNAMED.has(type) && isRetried !== true)
   const names = [from, ...(formerNames.get(from) ?? [])]
   const named = all.filter(({ id }) => names.includes(nameOf(id)) || showId(id) === from)
-  if (named.length > 0) return named
+  if (named.length > 0) return { named }
+  for (const start of all.filter(({ type }) => type === 'start')) {
+    const prefix = [nameOf(start.id), showId(start.id)].find((name) => from.startsWith(`${name}/`))
+    if (prefix !== undefined) return { named: [start], inChild: from.slice(prefix.length + 1) }
+  }
   const known = [...new Set(all.filter(({ type }) => type !== 'start').map(({ id }) => `'${nameOf(id)}'`))]
   const listed = known.slice(0, LISTED_NAMES).join(', ') + (known.length > LISTED_NAMES ? ' and so on' : '')
   throw new RetryRefusal(`it has no operation '${from}': ${listed === '' ? 'leave that out' : `use one of ${listed}`}`)
 }
 
 /** If only failures are named, they are left to the rest of the retry, and so keep their idempotency keys. */
-export function goBack(draft: Draft, trace: Trace, named: readonly OperationEntry[]): void {
-  const hasFailed = (entry: OperationEntry): boolean =>
-    entry.type === 'start' ? !draft.hasResult(entry.id) : 'error' in entry
-  const redoesWork = !named.every(hasFailed)
+export function goBack(draft: Draft, trace: Trace, { named, inChild }: Target): void {
+  const redoesWork = !named.every((entry) => 'error' in entry)
   const cutAt = named.reduce((first, entry) => Math.min(first, usedAt(entry, draft, trace)), Infinity)
   const { operations } = draft
   const firstTry = operations.findIndex(({ id }) => firstTryOf(id) === firstTryOf(named[0]!.id))
   // Changed code may not reach all operations. Those before the named one must stay, so that they are not repeated.
   const later = operations.filter(({ id }, at) => (trace.calls.has(id) ? trace.askedAt(id) >= cutAt : at >= firstTry))
   for (const entry of new Set([...(redoesWork ? named : []), ...later])) {
-    if (redoesWork || !('error' in entry)) draft.undo(entry)
-    else draft.remove(entry.id)
+    const keepsKeys = redoesWork ? inChild !== undefined && entry === named[0] : 'error' in entry
+    if (keepsKeys) draft.remove(entry.id)
+    else draft.undo(entry)
   }
 }
 

@@ -6,11 +6,13 @@ export class RetryRefusal extends Error {}
 
 /** A run has undone some of its work. A child then begins again. */
 export class CleanedUp extends RetryRefusal {
-  /** @param failed the id of the step or child whose failure has led to the clean-up, if any */
-  constructor(cleanUp: OperationEntry, failed: string | undefined) {
-    const ifHarmless = failed === undefined ? '' : ` If it has undone nothing, use --from '${showId(failed)}'.`
+  readonly work: readonly OperationEntry[]
+
+  /** @param work the operations of its clean-up */
+  constructor(work: readonly OperationEntry[]) {
     super(
-      `it has cleaned up with '${showId(cleanUp.id)}', so going on could build on work that was undone.${ifHarmless} To do the undone work again, name its first operation with --from, or use --from-start`,
+      `it has cleaned up with '${showId(work[0]!.id)}', so going on could build on work that was undone. If no clean-up of it or its children undoes anything, add --ignore-clean-up. Otherwise give --from the first operation to do again, or use --from-start`,
     )
+    this.work = work
   }
 }

@@ -1,7 +1,8 @@
-export interface RetryRequest {
+import type { RunRetryOptions } from '../../kind/retry-options.ts'
+
+export interface RetryRequest extends RunRetryOptions {
   /** Random. A repeat of the request changes nothing. */
   readonly id: string
-  readonly from?: string | undefined
   readonly isFromStart?: boolean
 }
 
@@ -14,9 +15,7 @@ export function refusalIn(answer: RetryAnswer): string | null {
   return answer === true ? null : answer
 }
 
-export interface ChildRetry {
+export interface ChildRetry extends RunRetryOptions {
   /** How often the parent has undone the child's start. A child that has begun under another number is replaced. */
   readonly undone: number
-  /** Whether `from` has named it. It is then replaced if it cannot go on. */
-  readonly isNamed: boolean
 }

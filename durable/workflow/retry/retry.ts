@@ -2,18 +2,18 @@
 import { describeError, GreenroomError } from '../../../node/errors/errors.ts'
 import { withoutHiddenValues } from '../../../node/errors/hidden-values.ts'
 import { decode } from '../../../rpc/codec/codec.ts'
+import type { RunRetryOptions } from '../../kind/retry-options.ts'
 import { showId, startId, topmostOf } from '../../kind/run-names.ts'
 import type { Origin, Parent } from '../../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../../kind/run-state.ts'
 import { checkStart } from '../check-start.ts'
-import { encodeValue } from '../journal.ts'
+import { encodeValue, readArguments } from '../journal.ts'
 import { place, placementOf } from '../queue/placement.ts'
 import { retryStuck } from '../requests.ts'
 import type { RunRow } from '../run-row.ts'
 import { waitsOf } from '../run.ts'
 import { begin } from '../starts.ts'
-import { Draft } from './draft.ts'
-import { applyPlan, type Plan, planNewBeginning, planRetry } from './plan.ts'
+import { applyPlan, planNewBeginning, planRetry } from './plan.ts'
 import { CleanedUp, RetryRefusal } from './refusal.ts'
 import type { ChildRetry, RetryAnswer, RetryRequest } from './retry-types.ts'
 
@@ -36,7 +36,7 @@ export async function retryChild(
   row: RunRow,
   args: readonly unknown[],
   origin: Origin & { readonly parent: Parent },
-  { undone, isNamed }: ChildRetry,
+  { undone, ...options }: ChildRetry,
 ): Promise<void> {
   const { run } = row
   const { parent } = origin
@@ -47,9 +47,8 @@ export async function retryChild(
     if (isCancelled) return report(row, parent, 'cancelled', run.outcome)
     const mayGoOn = run.begunAt !== undefined && undone === (run.undone ?? 0)
     // A parent that was killed has missed its report.
-    if (mayGoOn && run.status === 'done') return report(row, parent, 'done', run.outcome)
-    const isSettled = mayGoOn && (await resumeChild(row, args, parent, isNamed))
-    if (isSettled) return
+    if (mayGoOn && run.status === 'done' && options.from === undefined) return report(row, parent, 'done', run.outcome)
+    if (mayGoOn) return await resumeChild(row, args, parent, options)
     row.delete()
   } else if (isOwn && !isCancelled) delete run.cancel
   begin(row, args, origin)
@@ -70,7 +69,7 @@ function retryOpen(row: RunRow, { from, isFromStart }: RetryRequest): boolean {
   return true
 }
 
-async function retryEnded(row: RunRow, { from, isFromStart }: RetryRequest): Promise<boolean> {
+async function retryEnded(row: RunRow, { from, ignoreCleanUp, isFromStart }: RetryRequest): Promise<boolean> {
   const { status, parent, successor, user, trace } = row.run
   if (status === 'done' && from === undefined && isFromStart !== true) return false
   if (parent !== undefined) {
@@ -80,45 +79,39 @@ async function retryEnded(row: RunRow, { from, isFromStart }: RetryRequest): Pro
     )
   }
   if (successor !== undefined) throw new RetryRefusal('a newer run is taking its place')
-  const draft = await Draft.load(row)
-  if (!draft.hasArguments)
-    throw new RetryRefusal('it has ended before its arguments were stored: start it again with { replace: true }')
+  const args = await readArguments(row.host.loadTimer, row.path, row.run)
+  if (args === undefined)
+    throw new RetryRefusal(
+      'it has ended before its arguments were stored: start it again, from SQL or with { replace: true }',
+    )
   if (isFromStart === true) {
-    const { args } = await draft.read()
     row.delete()
     begin(row, args, { user, trace })
-  } else await applyPlan(row, draft, await planRetry(row, draft, from))
+  } else await applyPlan(row, await planRetry(row, { from, ignoreCleanUp }))
   return true
 }
 
-/** Lets a child go on, or tells its parent why it cannot. Returns false if it must be started as a new run. */
-async function resumeChild(row: RunRow, args: readonly unknown[], parent: Parent, isNamed: boolean): Promise<boolean> {
+/** Lets a child go on or begin again, or tells its parent why it cannot. */
+async function resumeChild(
+  row: RunRow,
+  given: readonly unknown[],
+  parent: Parent,
+  options: RunRetryOptions,
+): Promise<void> {
   const { run, kind } = row
-  const draft = await Draft.load(row)
   run.parent = parent
   try {
     // After a restart it has arguments of its own.
-    if (run.round === undefined) draft.args = checkedArguments(row, args)
-    const plan = await planChild(row, draft)
-    if (draft.args !== undefined && row.definition.limits !== undefined) place(run, kind, placementOf(kind, args))
-    await applyPlan(row, ...plan)
-    return true
+    const args = run.round === undefined ? checkedArguments(row, given) : undefined
+    const plan = await planRetry(row, { ...options, args }).catch(async (error: unknown) => {
+      if (!(error instanceof CleanedUp)) throw error
+      return await planNewBeginning(row, { args })
+    })
+    if (args !== undefined && row.definition.limits !== undefined) place(run, kind, placementOf(kind, args))
+    await applyPlan(row, plan)
   } catch (error) {
     if (!(error instanceof RetryRefusal)) throw error
-    if (!isNamed) reportRefusal(row, parent, error)
-    return !isNamed
-  }
-}
-
-async function planChild(row: RunRow, draft: Draft): Promise<[Draft, Plan]> {
-  try {
-    return [draft, await planRetry(row, draft, undefined)]
-  } catch (error) {
-    if (!(error instanceof CleanedUp)) throw error
-    // The first draft has lost the failures, which need new keys too.
-    const whole = await Draft.load(row)
-    whole.args = draft.args
-    return [whole, planNewBeginning(whole)]
+    reportRefusal(row, parent, error)
   }
 }
 
@@ -135,7 +128,7 @@ function reportRefusal(row: RunRow, parent: Parent, refusal: RetryRefusal): void
   const { run } = row
   const name = showId(startId(parent.nursery, parent.child))
   const cause = hasEnded(run) ? (decode(run.outcome) as { error?: unknown }).error : undefined
-  const message = `the child '${name}' was not retried, because ${textOf(refusal)}. To begin it again, give the topmost run --from with this child, or with a nursery around it`
+  const message = `the child '${name}' was not retried, because ${textOf(refusal)}. In the topmost run, --from takes NURSERY/CHILD/OPERATION, or NURSERY/CHILD to begin it again`
   report(
     row,
     parent,

@@ -27,7 +27,7 @@ test('the command says how many runs it will touch, retries or cancels them, and
   for (const slip of [[], ['--prefix', ''], ['--status', 'faild'], ['1', '--dry-run']])
     expect(await runs('retry', 'job', ...slip)).toMatchObject({ code: 2 })
   expect((await runs('retry', 'job', '--status', 'failed,stuck', '--dry-run')).stdout).toBe(
-    'this would retry 520 runs of job',
+    'this would try to retry 520 runs of job',
   )
   expect(await runs('retry', 'job', '--status', 'failed')).toMatchObject({
     code: 1,

@@ -157,9 +157,9 @@ test('a nursery that has timed out gets its time anew', async () => {
 })
 
 test.each([
-  ['a child', 'page 1', 'pages#1/1', ['page 1', 'page 2', 'unlock']],
-  ['the block', 'bug', 'pages', ['page 0', 'page 1', 'page 2', 'unlock']],
-])('a parent that has cleaned up after a failure of %s goes on only with `from`', async (_, fault, from, again) => {
+  ['a child', 'page 1', { ignoreCleanUp: true }, ['page 1', 'page 2', 'unlock']],
+  ['the block', 'bug', { from: 'pages' }, ['page 0', 'page 1', 'page 2', 'unlock']],
+])('a parent that has cleaned up after a failure of %s goes on only if told how', async (_, fault, options, again) => {
   const { step, bug, broken, done } = world(fault)
   const page = declare('page', (flow, at: number) => step(flow, 'page', `page ${at}`))
   const unlock = declare('unlock', (flow) => step(flow, 'unlock'))
@@ -183,16 +183,17 @@ test.each([
     broken.clear()
     done.length = 0
     expect(await refusalOf(book.get('1'))).toContain("cleaned up with 'unlock#1'")
-    await book.get('1').retry({ from })
+    await book.get('1').retry(options)
     await until(book.get('1'), 'done')
   })
   expect(done).toEqual(again)
 })
 
-test('a child with a bad stored result says so, and `from` begins only that one again', async () => {
+test('a child with a bad stored result says so, and `from` repeats only its step, or all of that child', async () => {
   const { effect, done, countKeys } = world()
   let text = '{'
   const page = declare('page', async (flow, at: number) => {
+    await flow.step('open', ({ id }) => effect('open', id))
     const read = await flow.step('read', ({ id }) => effect(`read ${at}`, id) && (at === 1 ? text : '0'))
     return JSON.parse(read) as number
   })
@@ -205,12 +206,12 @@ test('a child with a bad stored result says so, and `from` begins only that one 
     expect(await until(run, 'failed')).toMatchObject({
       error: { code: 'RETRY_REFUSED', cause: { name: 'SyntaxError' } },
     })
-    for (text of ['1', '2']) {
-      await run.retry({ from: 'pages/1' })
+    for (text of ['1', '2', '3']) {
+      await run.retry({ from: text === '3' ? 'pages/1' : 'pages/1/read' })
       expect(await run.result()).toEqual({ 0: 0, 1: Number(text) })
     }
   })
-  expect([done.length, countKeys('read 1')]).toEqual([4, 3])
+  expect([done.length, countKeys('read 1')]).toEqual([8, 4])
 })
 
 test('cancels and retries in quick succession lose no child, and repeat no finished step', async () => {

@@ -185,7 +185,7 @@ test.each([
       },
       async (run) => {
         broken.clear()
-        expect(await refusalOf(run)).toMatch(/cleaned up with 'refund#1'|'refund#1'.* If it was a clean-up/)
+        expect(await refusalOf(run)).toMatch(/cleaned up with 'refund#1'|'refund#1'. If that was a clean-up/)
         expect(await run.read()).toMatchObject({ status: 'failed' })
         await run.retry({ from: 'charge' })
         await until(run, 'done')
@@ -209,7 +209,7 @@ test('a failed clean-up is finished first, and naming the failed step then goes 
       broken.clear()
       await run.retry()
       expect(await until(run, 'failed')).toMatchObject({ error: { message: 'ship is broken' } })
-      expect(await refusalOf(run)).toContain("use --from 'ship#1'")
+      expect(await refusalOf(run)).toContain('--ignore-clean-up')
       await run.retry({ from: 'ship#1' })
       await until(run, 'done')
     },
