@@ -84,6 +84,8 @@ describe('the package', () => {
       expect.arrayContaining(['dist/index.js', 'dist/index.d.ts', 'dist/cli/index.js', 'dist/testing/index.js']),
     )
     expect(files).toEqual(expect.arrayContaining(['dist/boot/boot.mjs', 'dist/boot/THIRD-PARTY-LICENSES.txt']))
+    // A top-level await in any module makes the bundler write a chunk for each.
+    expect(files.filter((file) => /^dist\/boot\/[^/]+\.mjs$/.test(file)).length).toBeLessThan(40)
     expect(files).toContain('dist/web/bundle/THIRD-PARTY-LICENSES.txt')
     expect(
       files.filter((path) => /^dist\/(?!web\/bundle\/|boot\/)/.test(path) && !/\.(c?js|d\.c?ts)$/.test(path)),
