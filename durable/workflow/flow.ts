@@ -220,8 +220,8 @@ export class Execution {
     if ('error' in outcome) logForUsers(this.#kind, this.#key, outcome.error)
     try {
       const what = `the ${status === 'done' ? 'result' : 'error'} of ${this.#kind.name}`
-      const stored = 'error' in outcome ? { ...outcome, place: this.#places.find(outcome.error) } : outcome
-      return { type: 'finish', status, outcome: encodeValue(withGetterValues(stored), what) }
+      const place = 'error' in outcome ? this.#places.find(outcome.error) : undefined
+      return { type: 'finish', status, outcome: encodeValue(withGetterValues(outcome), what), place }
     } catch (error) {
       logForUsers(this.#kind, this.#key, error)
       return { type: 'finish', status: 'failed', outcome: encodeValue({ error }, 'an error') }

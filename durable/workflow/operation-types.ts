@@ -64,6 +64,8 @@ export interface Finish {
   readonly type: 'finish'
   readonly status: EndedStatus
   readonly outcome: Uint8Array
+  /** The user's line at which it has thrown. */
+  readonly place?: string | undefined
 }
 
 /** The function has returned `flow.restart`. */

@@ -294,7 +294,8 @@ function join(row: RunRow, operation: Extract<Operation, { type: 'join' }>): voi
 }
 
 /** Ends the run as its function has ended. `Cancelled` from elsewhere, such as from another run's result, is a failure. */
-function finish(row: RunRow, { status, outcome }: Finish): void {
+function finish(row: RunRow, { status, outcome, place }: Finish): void {
+  if (status !== 'done') row.run.place = place
   row.end(status === 'cancelled' && row.run.cancel === undefined ? 'failed' : status, outcome)
 }
 

@@ -197,6 +197,8 @@ interface Position {
   cancel?: Cancel | undefined
   /** The commits that have ended in a cancel since the last nursery was opened. */
   cancelsThrown?: number
+  /** The user's line at which it has last thrown. In the outcome, release 0.5.0 would show that to users. */
+  place?: string | undefined
   nurseries: OpenNursery[]
   /** It stays after the run has woken, until a driver ends the operation. */
   wait?: Wait | undefined

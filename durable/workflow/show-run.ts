@@ -84,9 +84,9 @@ function showOutcome(encoded: Uint8Array): Pick<RunState, 'result' | 'error'> {
   return 'error' in outcome ? { error: outcome.error } : { result: outcome.value }
 }
 
-/** The user's line at which a run has failed. It is stored beside the error, and is only for operators. */
+/** The user's line at which a run has failed. It is only for operators. */
 export function placeOfFailure(run: Run): string | undefined {
-  return run.status === 'failed' ? (decode(run.outcome) as { place?: string }).place : undefined
+  return run.status === 'failed' ? run.place : undefined
 }
 
 function showDelay(until: number): NonNullable<RunState['waitingFor']> {

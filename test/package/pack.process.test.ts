@@ -107,8 +107,8 @@ describe('the package', () => {
     expect(await execute(process.execPath, ['examples/scene.ts'], project)).toContain('Hi my name is gretchen')
     const sources = files.filter((path) => /^examples\/.*\.(tsx?|c?js)$/.test(path))
     const leaving = sources.filter((path) =>
-      [...readFileSync(join(project, path), 'utf8').matchAll(/'(\.\.\/[^']+)'/g)].some(
-        ([, relative = '']) => !files.includes(join(path, '..', relative)),
+      [...readFileSync(join(project, path), 'utf8').matchAll(/'(\.\.\/[^']+)'/g)].some(([, relative = '']) =>
+        ['', '.ts'].every((end) => !files.includes(join(path, '..', relative + end))),
       ),
     )
     expect(leaving).toEqual([])

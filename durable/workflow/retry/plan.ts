@@ -6,7 +6,7 @@ import type { RunRow } from '../run-row.ts'
 import { type OpenNursery, RUN_SCOPE } from '../run.ts'
 import { checkCancels, checkGoesOn, checkKillIsOver, checkReached } from './check-plan.ts'
 import { Draft } from './draft.ts'
-import { takeBackFailures } from './failures.ts'
+import { failuresOf, takeBackFailures } from './failures.ts'
 import { findTarget, goBack, type Target } from './go-back.ts'
 import { CleanedUp } from './refusal.ts'
 import { reopenNurseries } from './reopen-nurseries.ts'
@@ -69,6 +69,12 @@ async function planWithout(row: RunRow, wishes: Wishes, ignored: readonly Operat
   await checkKillIsOver(row, draft)
   const target = from === undefined ? undefined : findTarget(draft, from, definition)
   const before = await Trace.of(row, await draft.read(), [])
+  const unreached = target === undefined && run.cancel === undefined ? findUnreachedFailure(draft, before) : undefined
+  if (unreached !== undefined) {
+    // Another replica's code may fit. Otherwise the run becomes stuck, and says what to declare.
+    draft.remove(unreached.id)
+    return { draft, nurseries: [], finishesCleanUp: false }
+  }
   if (target !== undefined) goBack(draft, before, target)
   for (const entry of ignored) draft.undo(entry)
   checkReached(draft, before, definition)
@@ -81,6 +87,16 @@ async function planWithout(row: RunRow, wishes: Wishes, ignored: readonly Operat
   if (!finishesCleanUp) checkCancels(draft, before, cancelled)
   checkGoesOn(draft, await Trace.of(row, await draft.read(), nurseries))
   return { draft, nurseries, finishesCleanUp }
+}
+
+/** A run's last operation and only failure, if that is a plain step which this replica's code does not get to. */
+function findUnreachedFailure(draft: Draft, { calls, problem }: Trace): OperationEntry | undefined {
+  const [failure] = failuresOf(draft)
+  const { operations } = draft
+  if (failure?.type !== 'step' || failure !== operations.at(-1) || problem === undefined) return undefined
+  // If only that step is missed, it may have been renamed, and would then get another key.
+  const isEarlierMissed = operations.some((entry) => entry !== failure && !calls.has(entry.id))
+  return isEarlierMissed && failure.isShielded !== true && failure.group === undefined ? failure : undefined
 }
 
 function takeBackCancel({ run }: RunRow): void {

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test, vi } from 'vitest'
 import { greenroomInProcess, greenroomWith, type Ran } from '../../cli/support/greenroom.ts'
+import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { watchProcesses } from '../../support/process-watcher.ts'
@@ -89,6 +90,11 @@ describe.skipIf(process.platform !== 'linux' || whyNoPostgres())("a store's pass
       await search([1], REFUSED, 'entities', '--json')
       await search([1], REFUSED, ...deploy)
       await searchProcess(0, REFUSED, 'run', PROBE)
+      // Until the mesh has noticed the probe's end, `tree` reports it as silent.
+      await eventually(
+        'the probe has gone',
+        async () => !(await greenroomInProcess('actors', '--json')).stdout.match(/"name": ?"root"/),
+      )
       await searchViews()
 
       const pids = processes.list().map(({ pid }) => pid)
