@@ -244,8 +244,10 @@ describe.skipIf(!hasChromium)('entities in a page (needs chromium)', () => {
 
   test('a call whose member dies before the commit runs again elsewhere', () =>
     withMembers(async (start) => {
-      const [a] = await Promise.all([start('a'), start('b')])
+      const [a, b] = await Promise.all([start('a'), start('b')])
       const key = await keyAt('a')
+      // A member that does not know the other yet would run the call itself.
+      for (const { portal } of [a, b]) await expect.poll(() => portal.call('cart#servedBy', key), patiently).toBe('a')
       await joinFor(key)
       const call = await beginCall(key)
       a.signal('SIGKILL')
