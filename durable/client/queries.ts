@@ -6,7 +6,7 @@ import { decode } from '../../rpc/codec/codec.ts'
 import { askStream } from '../../rpc/functions/define-builtin.ts'
 import { ENTITY_ERASE } from '../admin/builtins.ts'
 import { addErased, NOTHING_ERASED, pathsToErase } from '../admin/erase.ts'
-import { readQuery } from '../fields/read-query.ts'
+import { type Query, readQuery } from '../fields/read-query.ts'
 import { LIST, type QueryPage, type QueryRequest } from '../kind/protocol.ts'
 import type { Erased, EraseOptions, FoundEntity } from '../kind/query-types.ts'
 import type { KindReplicas } from '../routing/kind-replicas.ts'
@@ -20,15 +20,16 @@ export async function* query(
   request: QueryRequest,
   scope: CallScope,
 ): AsyncGenerator<FoundEntity<unknown> | number, void> {
-  checkQuery(kind, request)
+  const { not } = checkQuery(kind, request)
   if (request.limit === 0) return
   const functionId = `${kind}#${LIST}`
   let rest = request
   const open = (portal: Member['portal']): AsyncIterable<unknown> =>
     portal.stream(functionId, routed({ query: rest }, scope))
-  // The query is valid, so a replica that finds fault with it does not know queries.
+  // The query is valid, so a replica that finds fault with it does not know queries, or `not`.
+  const [what, release] = not === undefined ? ['run queries', '0.5.0'] : ["run a query with 'not'", '0.6.0']
   const explainOld = (error: unknown, replica: Member): Error | undefined =>
-    causeOf(error) instanceof InvalidArgument ? tooOld(functionId, replica, 'run queries') : undefined
+    causeOf(error) instanceof InvalidArgument ? tooOld(functionId, replica, what, release) : undefined
   for await (const answer of streamFromReplicas(replicas, { functionId, open, explainOld }, scope)) {
     if (typeof answer === 'number') return yield answer
     const { items, isLast } = answer as QueryPage
@@ -48,7 +49,7 @@ export async function erase(
   const functionId = `${kind}#$erase`
   const open = (portal: Member['portal']): AsyncIterable<unknown> => askStream(portal, ENTITY_ERASE, kind, options)
   const explainOld = (error: unknown, replica: Member): Error | undefined =>
-    isUnknownBuiltin(error) ? tooOld(functionId, replica, 'erase') : undefined
+    isUnknownBuiltin(error) ? tooOld(functionId, replica, 'erase', '0.5.0') : undefined
   let erased = NOTHING_ERASED
   for await (const step of streamFromReplicas(replicas, { functionId, open, explainOld }, scope)) {
     if (step === null) break
@@ -57,10 +58,10 @@ export async function erase(
   return erased
 }
 
-function checkQuery(kind: string, request: QueryRequest): void {
-  readQuery(kind, request)
+function checkQuery(kind: string, request: QueryRequest): Query {
   if (request.count === true && (request.orderBy ?? request.cursor ?? request.limit) !== undefined)
     throw new InvalidArgument('a count has no orderBy, limit or cursor: leave them out')
+  return readQuery(kind, request)
 }
 
 function causeOf(error: unknown): unknown {
@@ -73,7 +74,7 @@ export function isUnknownBuiltin(error: unknown): boolean {
   return cause instanceof NotExposed || (cause instanceof NotGranted && cause.right === undefined)
 }
 
-function tooOld(functionId: string, { record }: Member, what: string): Error {
+function tooOld(functionId: string, { record }: Member, what: string, release: string): Error {
   const replica = showActor({ name: record.name, id: record.peerId })
-  return new NotExposed(functionId, `${replica} cannot ${what}, because its release is before 0.5.0: upgrade it`)
+  return new NotExposed(functionId, `${replica} cannot ${what}, because its release is before ${release}: upgrade it`)
 }

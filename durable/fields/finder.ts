@@ -71,15 +71,19 @@ export class Finder {
   }
 
   #filterOf(query: Query): StoreFilter {
-    const { kind, from, to, where, acceptsAnyVersion } = query
+    const { kind, from, to, where, not, acceptsAnyVersion } = query
     if (!canQuery(this.#store)) {
       const message = `the store ${this.#store.location} cannot run queries: give it the methods queryByFields(), countByFields() and setFields(), or use list() without 'where' and 'orderBy'`
+      throw new QueryRefused({ code: 'STORE_FAILED', message })
+    }
+    if (not !== undefined && this.#store.supportsNot !== true) {
+      const message = `the store ${this.#store.location} cannot run a query with 'not': use 'in', or let the store apply a filter's 'not' and set its 'supportsNot'`
       throw new QueryRefused({ code: 'STORE_FAILED', message })
     }
     if (usedFields(query).length === 0) return { kind, from, to, where, version: 0 }
     const { version, problem, fields } = this.upkeep!
     if (version !== undefined)
-      return { kind, from, to, where, version, acceptsAnyVersion, index: chooseIndex(fields.kind.indexes, query) }
+      return { kind, from, to, where, not, version, acceptsAnyVersion, index: chooseIndex(fields.kind.indexes, query) }
     throw new QueryRefused({
       code: 'UNAVAILABLE',
       message: `the fields of '${kind}' could not be declared, because ${problem}`,

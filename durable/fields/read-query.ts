@@ -11,7 +11,7 @@ import { readCursor } from './cursor.ts'
 import { fieldText, NULL_TEXT, rangeOfType } from './field-text.ts'
 import { MAX_FIELDS } from './kind-fields.ts'
 
-/** The values of one `in`. @limit Entities */
+/** The values of one `in` or `not`. @limit Entities */
 const MAX_IN_VALUES = 10_000
 
 const BOUNDS: Readonly<Record<string, (text: string) => Partial<TextRange>>> = {
@@ -22,7 +22,10 @@ const BOUNDS: Readonly<Record<string, (text: string) => Partial<TextRange>>> = {
 }
 
 /** A checked query. Its range is that of `prefix` and `afterPath`. */
-export interface Query extends Pick<StoreQuery, 'kind' | 'from' | 'to' | 'where' | 'order' | 'acceptsAnyVersion'> {
+export interface Query extends Pick<
+  StoreQuery,
+  'kind' | 'from' | 'to' | 'where' | 'not' | 'order' | 'acceptsAnyVersion'
+> {
   /** Both include the kind. */
   readonly prefix: string
   readonly afterPath: string | undefined
@@ -35,15 +38,17 @@ export function readQuery(kind: string, options: EntityQuery): Query {
   const prefix = pathOf(kind, options.prefix ?? '')
   const afterPath = options.after === undefined ? undefined : pathOf(kind, options.after)
   const range = narrowed(prefixRange(prefix), afterPath === undefined ? {} : { from: textAfter(afterPath) })
-  const where = entriesOf(options.where, 'where').flatMap(([field, given]) => readConditions(field, given))
+  const entries = entriesOf(options.where, 'where')
+  const where = entries.flatMap(([field, given]) => readConditions(field, given))
+  const not = entries.flatMap(([field, given]) => readNot(field, given))
   const order = entriesOf(options.orderBy, 'orderBy').map(([field, given]) => readDirection(field, given))
   const after = options.cursor ? readCursor(options.cursor, kind, order) : undefined
-  return { kind, prefix, afterPath, ...range, where, order, after }
+  return { kind, prefix, afterPath, ...range, where, ...(not.length > 0 && { not }), order, after }
 }
 
 /** The names of the fields that a query filters or sorts by. */
-export function usedFields({ where, order }: Pick<Query, 'where' | 'order'>): string[] {
-  return [...where, ...order].map(({ field }) => field)
+export function usedFields({ where, not = [], order }: Pick<Query, 'where' | 'not' | 'order'>): string[] {
+  return [...where, ...not, ...order].map(({ field }) => field)
 }
 
 function entriesOf(given: unknown, path: string): [string, unknown][] {
@@ -60,12 +65,23 @@ function readConditions(field: string, given: unknown): FieldCondition[] {
   if (Array.isArray(given))
     throw new InvalidArgument(`${path} is a list: write { in: [...] } to match any of its values`)
   if (!isPlainObject(given)) return [{ field, in: [readValue(given, path)] }]
-  const bounds = Object.entries(given).filter(([operator]) => operator !== 'in')
+  const bounds = Object.entries(given).filter(([operator]) => operator !== 'in' && operator !== 'not')
   if (Object.keys(given).length === 0) throw new InvalidArgument(`${path} has no comparison: give one, or leave it out`)
   return [
     ...('in' in given ? [{ field, in: readList(given['in'], `${path}.in`) }] : []),
     ...(bounds.length > 0 ? [{ field, ...readRange(bounds, path) }] : []),
   ]
+}
+
+function readNot(field: string, given: unknown): FieldCondition[] {
+  if (!isPlainObject(given) || !('not' in given)) return []
+  const { not } = given
+  const path = `where.${field}.not`
+  if (isPlainObject(not))
+    throw new InvalidArgument(
+      `${path} takes no comparison: give a value, null or a list, as in { not: ['paid', 'void'] }`,
+    )
+  return [{ field, in: Array.isArray(not) ? readList(not, path) : [readValue(not, path)] }]
 }
 
 function readList(given: unknown, path: string): string[] {
@@ -92,7 +108,7 @@ function readRange(bounds: readonly [string, unknown][], path: string): TextRang
 function readBound(operator: string, value: unknown, path: string): string {
   if (!Object.hasOwn(BOUNDS, operator))
     throw new InvalidArgument(
-      `${showGiven(operator)} is no comparison of ${path}: use a value, or gt, gte, lt, lte or in`,
+      `${showGiven(operator)} is no comparison of ${path}: use a value, or gt, gte, lt, lte, in or not`,
     )
   const text = readValue(value, `${path}.${operator}`)
   if (text !== NULL_TEXT) return text

@@ -56,9 +56,10 @@ export class UserFinder {
   async *#matches(firstLimit: number): AsyncGenerator<FoundRow> {
     const query = this.#query
     const where = query.where.filter(({ field }) => !this.#private.includes(field))
+    const not = query.not?.filter(({ field }) => !this.#private.includes(field))
     // Even if the rows are sorted here, the store must give them their public fields.
     const order = query.order.filter(({ field }) => !this.#private.includes(field))
-    let rest: Query = { ...query, where, order, after: this.#isSortedByStore() ? query.after : undefined }
+    let rest: Query = { ...query, where, not, order, after: this.#isSortedByStore() ? query.after : undefined }
     for (let limit = firstLimit; ; limit = Math.min(STORE_PAGE, READ_GROWTH * limit)) {
       const { rows, isLast } = await this.#finder.page(rest, limit)
       for (const row of rows) {

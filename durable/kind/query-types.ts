@@ -18,6 +18,8 @@ export interface FieldComparison<Value> {
   readonly lte?: NonNullable<Value>
   /** Up to 10,000 values, of which the field equals one. */
   readonly in?: readonly Value[]
+  /** A value, or a list of up to 10,000, of which the field equals none. A field that is null matches, unless null is given. */
+  readonly not?: Value | readonly Value[]
 }
 
 type Stored<Value> = Value extends undefined ? null : Value

@@ -73,6 +73,7 @@ export class StoreHealth {
       ...(Object.fromEntries(watched) as ListingStore),
       id: store.id,
       location: store.location,
+      supportsNot: store.supportsNot,
       [Symbol.asyncDispose]: async () => await store[Symbol.asyncDispose](),
     }
     // It may take hours, and its caller reports its failure.

@@ -1,9 +1,12 @@
-import { type FieldStore, StoreFailed } from './store.ts'
+import { type FieldStore, type Store, StoreFailed } from './store.ts'
 
 type Opened = FieldStore & AsyncDisposable
 
 /** The methods for fields of a built-in store, whose code loads at the first use. */
-export function lazyFields(location: string, open: () => Promise<Opened>): FieldStore & { close: () => Promise<void> } {
+export function lazyFields(
+  location: string,
+  open: () => Promise<Opened>,
+): FieldStore & Pick<Store, 'supportsNot'> & { close: () => Promise<void> } {
   let opening: Promise<Opened> | undefined
   let isClosed = false
   const fields = async (): Promise<Opened> => {
@@ -12,6 +15,7 @@ export function lazyFields(location: string, open: () => Promise<Opened>): Field
     return await opening
   }
   return {
+    supportsNot: true,
     queryByFields: async (query) => await (await fields()).queryByFields(query),
     countByFields: async (filter) => await (await fields()).countByFields(filter),
     setFields: async (rows) => await (await fields()).setFields(rows),

@@ -1,20 +1,21 @@
 // The meaning of a store's query, for rows in memory. query-sql.ts says the same in SQL.
 import { STORE_PAGE_BYTES } from './format.ts'
-import type { StoredFields, StoreQuery } from './store-queries.ts'
+import type { FieldCondition, StoredFields, StoreQuery } from './store-queries.ts'
 import type { StoredRow } from './store.ts'
 import { compareText, isInRange } from './text-order.ts'
 
 export type Position = NonNullable<StoreQuery['after']>
 export type FoundRow = StoredRow & Pick<StoredFields, 'values'>
-export type Selection = Pick<StoreQuery, 'from' | 'to' | 'where'> & Partial<Pick<StoreQuery, 'order' | 'after'>>
+export type Selection = Pick<StoreQuery, 'from' | 'to' | 'where' | 'not'> & Partial<Pick<StoreQuery, 'order' | 'after'>>
 
 export function isSelected(selection: Selection, row: Position): boolean {
-  const { where, order = [], after } = selection
+  const { where, not = [], order = [], after } = selection
   if (!isInRange(row.path, selection) || (after !== undefined && compareRows(order, row, after) <= 0)) return false
-  return where.every((condition) => {
+  const isMet = (condition: FieldCondition): boolean => {
     const text = row.values[condition.field]!
     return 'in' in condition ? condition.in.includes(text) : isInRange(text, condition)
-  })
+  }
+  return where.every(isMet) && !not.some(isMet)
 }
 
 export function compareRows(order: StoreQuery['order'], a: Position, b: Position): number {

@@ -20,8 +20,9 @@ type Selection = StoreFilter & Partial<Pick<StoreQuery, 'order' | 'after'>>
 /** The conditions on paths and values. The caller adds the one on the version. */
 export function conditionsSql(given: Selection, dialect: Dialect): string {
   const selection = withCursorAsBound(given)
-  const { where, order = [], after } = selection
+  const { where, not = [], order = [], after } = selection
   const conditions = [inRange(dialect.path, selection, dialect), ...where.map((one) => conditionSql(one, dialect))]
+  conditions.push(...not.map((one) => `not (${conditionSql(one, dialect)})`))
   if (after !== undefined && order.length > 0) conditions.push(followsSql(order, after, dialect))
   return conditions.join(' and ')
 }

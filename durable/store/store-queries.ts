@@ -23,6 +23,8 @@ export interface StoreFilter extends TextRange {
   readonly kind: string
   readonly version: number
   readonly where: readonly FieldCondition[]
+  /** Leaves out the rows that meet any of these. Only a store with `supportsNot` gets it. Default: none. */
+  readonly not?: readonly FieldCondition[] | undefined
   /** The declared index that suits best. It may not have been built yet, and never changes the answer. */
   readonly index?: readonly string[] | undefined
   /** If set, the fields in use are the same in all versions, and a store may treat those of any version as current. */

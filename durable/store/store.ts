@@ -73,6 +73,8 @@ export interface Store extends AsyncDisposable {
    * conditions, all rows in its range count, and none is stale.
    */
   countByFields?(filter: StoreFilter): Promise<{ count: number; stale: string[] }>
+  /** Optional. True if `queryByFields` and `countByFields` apply a filter's `not`. Otherwise such queries are refused. */
+  readonly supportsNot?: boolean | undefined
   /** Optional. Replaces the fields of the rows that still have these revisions. It may skip a row that is being written. */
   setFields?(
     rows: readonly { readonly path: string; readonly rev: number; readonly fields: StoredFields }[],

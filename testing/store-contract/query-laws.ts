@@ -121,6 +121,15 @@ export const QUERY_LAWS: Readonly<Record<string, Law>> = {
     }
   }),
 
+  "leaves out the rows that meet a condition of 'not', if it supports that": ifItQueries(async (store) => {
+    if (store.supportsNot !== true) return
+    await commit(store, row('a/1', '-'), row('a/2', 'sa'), row('a/3', 'sb'), row('a/4', 'sc', 'sy'))
+    const not = [{ field: 'x', in: ['sa', 'sb'] }]
+    assert.deepEqual(await find(store, { not }), ['a/1', 'a/4'])
+    assert.deepEqual(await find(store, { not: [...not, { field: 'y', from: 'sx', to: 'sz' }] }), ['a/1'])
+    assert.equal((await find(store, { not: [{ field: 'x', in: [] }] })).length, 4)
+  }),
+
   'continues after a row in any order, and sorts equal rows by path': ifItQueries(async (store) => {
     await commit(store, row('a/1', 'sa', 'sb'), row('a/2', 'sa', 'sa'), row('a/3', 'sb', 'sa'), row('a/4', 'sa', 'sb'))
     const orders = { '': '1234', x: '1243', X: '3421', xy: '2143', xY: '4123', Xy: '3214', XY: '3412' }

@@ -171,6 +171,7 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
       data().purged = Math.max(data().purged, oldest.at(-1)?.expires ?? 0)
       return oldest.length
     },
+    supportsNot: true,
     async queryByFields(query) {
       const { rows, stale } = data().select(query)
       const sorted = rows.toSorted((a, b) => compareRows(query.order, a, b))

@@ -71,11 +71,14 @@ const bounds = fc
     fc.dictionary(fc.constantFrom('gt', 'gte', 'lt', 'lte'), fc.constantFrom(...values), { minKeys: 1, maxKeys: 2 }),
   )
 const list = fc.record({ in: fc.array(value, { maxLength: 25 }) })
+const not = fc.record({ not: fc.oneof(value, fc.constantFrom('a', 'b'), fc.array(value, { maxLength: 25 })) })
 const condition = fc.oneof(
   value,
   fc.constantFrom('a', 'b'),
   bounds,
   list,
+  not,
+  fc.tuple(fc.oneof(bounds, list), not).map(([a, b]) => ({ ...a, ...b })),
   fc.tuple(bounds, list).map(([a, b]) => ({ ...a, ...b })),
 )
 const byField = <T>(entry: fc.Arbitrary<T>, maxKeys: number) =>
@@ -108,6 +111,7 @@ function meets(stored: unknown, wanted: unknown): boolean {
   if (wanted === null || typeof wanted !== 'object' || wanted instanceof Date) return compare(stored, wanted) === 0
   return Object.entries(wanted).every(([operator, bound]) => {
     if (operator === 'in') return (bound as unknown[]).some((one) => compare(stored, one) === 0)
+    if (operator === 'not') return [bound].flat().every((one) => compare(stored, one) !== 0)
     const sign = compare(stored, bound)
     return rankOf(stored) === rankOf(bound) && { gt: sign > 0, gte: sign >= 0, lt: sign < 0, lte: sign <= 0 }[operator]
   })
