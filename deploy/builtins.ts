@@ -12,6 +12,7 @@ import type {
 import type { ExecEvent, ExecRequest } from './records/exec-request.ts'
 import type { Unready } from './records/unready.ts'
 import type { Plan, Verdict } from './policy/plan.ts'
+import type { AgedReport, ProxyReport } from './proxy/proxy-report.ts'
 
 /** A root's deployment records, each with the state of its instances. Empty without `allowCode`. */
 export const DEPLOYMENTS = defineBuiltin({
@@ -186,6 +187,27 @@ export const CATCH_UP = defineBuiltin({
     ['release?', orElse(option.string(512))],
   ],
   result: returns<void>(),
+})
+
+/**
+ * Gives a host a proxy's `{ id, name, domains }`, which replaces its last. Each domain is `{ domain, deployment, served,
+ * fault?: { code, why } }`. Commands only print it.
+ *
+ * @needs membership and `see`
+ */
+export const REPORT_PROXY = defineBuiltin({
+  name: 'reportProxy',
+  needs: () => ['membership', 'see'],
+  args: [['report', unchecked<ProxyReport>()]],
+  result: returns<void>(),
+})
+
+/** The last report of each proxy, with its `ageMs`. Empty without `allowCode`. */
+export const PROXY_REPORTS = defineBuiltin({
+  name: 'proxyReports',
+  needs: 'see',
+  args: [],
+  result: returns<readonly AgedReport[]>(),
 })
 
 /** Makes a deployed actor free its garbage, before its root judges its memory. */

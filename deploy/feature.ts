@@ -18,6 +18,8 @@ import {
   EXEC_IN_DEPLOYMENT,
   MERGE_PLANS,
   OPEN_RUNS,
+  PROXY_REPORTS,
+  REPORT_PROXY,
   RESTART_DEPLOYMENT,
   SEND_PLANS,
   SEND_RELEASE,
@@ -28,8 +30,10 @@ import {
 } from './builtins.ts'
 import { deployedDefaults, HIDDEN_VARIABLE } from './actor/deployed-defaults.ts'
 import type { Keeper } from './keeper/keeper.ts'
+import type { ProxyReports } from './proxy/proxy-report.ts'
 
 const keepers = new LazyState<Keeper>(async () => (await import('./keeper/keeper.ts')).Keeper)
+const proxyReports = new LazyState<ProxyReports>(async () => (await import('./proxy/proxy-report.ts')).ProxyReports)
 
 /** Runs deployed files and folders under a root with `allowCode`. */
 export const deploy: Feature = {
@@ -52,6 +56,10 @@ export const deploy: Feature = {
     serveWith(keeperOf, SEND_PLANS, ({ gossip }, ...call) => gossip.send(...call)),
     serveWith(keeperOf, SEND_RELEASE, ({ transfers }, ...call) => transfers.send(...call)),
     serveWith(keeperOf, CATCH_UP, (keeper, _peer, ...call) => keeper.catchUp(...call)),
+    serve(REPORT_PROXY, async (runtime: ActorRuntime, _peer, report) => {
+      if (keepers.of(runtime) !== undefined) (await proxyReports.load(runtime)).add(report)
+    }),
+    serve(PROXY_REPORTS, (runtime: ActorRuntime) => proxyReports.of(runtime)?.list() ?? []),
     serve(SET_UP_DEPLOYED, async (runtime: ActorRuntime, peer, _label, groups, start) => {
       const { setUpDeployed } = await import('./actor/set-up-deployed.ts')
       return await setUpDeployed(runtime, peer, groups, start)

@@ -92,6 +92,14 @@ export const RETIRE_POLL_MS = 2_000
 export const PROXY_POLL_MS = 2_000
 /** `proxy --follow` drops a host that has been away this long, unless no other serves the domain. @limit Internal */
 export const PROXY_PATIENCE_MS = 60_000
+/** Time until `proxy --follow` offers Caddy again what it has refused, if no file has changed. @limit Internal */
+export const PROXY_RETRY_MS = 30_000
+/** How long a deploy waits for the proxies to report on its domains. It then says that they have not. @limit Internal */
+export const PROXY_VERDICT_MS = 20_000
+/** A proxy's report that is older than this no longer shows the state of its domains. @limit Internal */
+export const PROXY_SILENT_MS = 30_000
+/** A host forgets a proxy that has not reported for this long. @limit Internal */
+export const PROXY_FORGOTTEN_MS = 3_600_000
 
 /** Holds the factor for these waits. It is only for greenroom's own tests. */
 export const WAIT_SCALE_VARIABLE = 'GREENROOM_TEST_WAIT_SCALE'
