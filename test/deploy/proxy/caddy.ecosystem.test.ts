@@ -59,8 +59,9 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('proxy --fol
   }
 
   const config = async (): Promise<string> => JSON.stringify(await admin.config())
-  const upstreams = async (): Promise<string[]> =>
-    Array.from((await config()).matchAll(/"dial":"(.+?):/g), ([, ip]) => ip!)
+  const upstreams = async (): Promise<string[]> => [
+    ...new Set(Array.from((await config()).matchAll(/"dial":"(.+?):/g), ([, ip]) => ip!)),
+  ]
   const untilUpstreams = async (...ips: string[]): Promise<unknown> =>
     await pollSlowly(`Caddy has ${ips.join()}`, async () => (await upstreams()).join() === ips.join(), 60_000)
   const hostAt = (name: string, HOST: string): Host => new Host(studio, name, ['--tag', 'web'], { env: { HOST } })
