@@ -8,8 +8,7 @@ import { hasSignals } from '../../node/system/platform.ts'
 import { shellQuote } from '../../node/system/shell-quote.ts'
 import type { ExecEvent, ExecRequest, Terminal } from '../records/exec-request.ts'
 import { commandEnvironment, projectFolder } from './instance-environment.ts'
-import { spawnWithPipes } from './output-pipes.ts'
-import type { ProcessGroup } from './process-group.ts'
+import { type ProcessGroup, spawnGroup } from './process-group.ts'
 import { Program } from './program.ts'
 import type { ReleaseContext } from './release-context.ts'
 import { shellFor } from './script-shell.ts'
@@ -60,13 +59,15 @@ export class OneOffCommand {
     }
   }
 
-  #spawn(script: string, { cwd }: SpawnOptions): ProcessGroup {
+  #spawn(script: string, { cwd, stdio }: SpawnOptions): ProcessGroup {
     const terminal = this.#terminal
     const shell = shellFor(this.#context.variables)
     const env = commandEnvironment(this.#context)
     if (terminal !== undefined) Object.assign(env, { SHELL: shell.shell, TERM: terminal.type })
-    const source = terminal === undefined ? withPipedInput(script) : inTerminal(script, terminal)
-    this.#group = spawnWithPipes(source, [], { ...shell, cwd, env, stdio: ['pipe', 'pipe', 'pipe'] })
+    const source = terminal === undefined ? withTraps(script) : inTerminal(script, terminal)
+    const warn = (text: string): void =>
+      void this.#writer(2).write(`warning: the command ${text}${terminal === undefined ? '' : '\r'}\n`)
+    this.#group = spawnGroup(source, [], { ...shell, cwd, env, stdio, helpers: { waitMs: Infinity, warn } })
     return this.#group
   }
 
@@ -83,14 +84,9 @@ function scriptOf(words: readonly string[]): string {
   return words.map(hasSignals ? shellQuote : (word) => `"${word}"`).join(' ')
 }
 
-/**
- * `cat` turns the input into a pipe, which a program can open as /dev/stdin. Nothing waits for it. With the traps, the
- * shells wait while the program handles a signal, and then report its exit code.
- */
-function withPipedInput(script: string): string {
-  if (!hasSignals) return script
-  const trap = 'trap : INT TERM'
-  return `${trap}; exec 3<&0; { cat <&3 2>&- & } | { ${trap}; exec 3<&-; eval ${shellQuote(script)}; }`
+/** With the traps, the shell waits while the program handles a signal, and then reports its exit code. */
+function withTraps(script: string): string {
+  return hasSignals ? `trap : INT TERM; eval ${shellQuote(script)}` : script
 }
 
 /** Node cannot make a pseudo-terminal, but `script` of util-linux can, and nearly every Linux has that. */

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
-import { type ProcessGroup, spawnGroup } from './process-group.ts'
+import { type GroupOptions, type ProcessGroup, spawnGroup } from './process-group.ts'
 
 /** Timeout for `mkfifo`. @limit Internal */
 const MAKE_PIPES_MS = 5_000
@@ -23,7 +23,7 @@ interface Pipe {
 }
 
 /** Like {@link spawnGroup}, for a child whose `stdio` is a list that asks for pipes as its stdout and stderr. */
-export function spawnWithPipes(command: string, args: readonly string[], options: SpawnOptions): ProcessGroup {
+export function spawnWithPipes(command: string, args: readonly string[], options: GroupOptions): ProcessGroup {
   const pipes = openPipes()
   if (pipes.length === 0) return spawnGroup(command, args, options)
   const [stdout, stderr] = pipes.map(({ readFd }) => new PipeReader(readFd)) as [PipeReader, PipeReader]

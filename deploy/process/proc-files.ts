@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 
 export interface ProcessStat {
   readonly pid: number
+  readonly name: string
   readonly parent: number
   readonly group: number
   /** Ticks since boot. Tells a process from a later one with the same pid. */
@@ -41,6 +42,7 @@ export function readStat(pid: number): ProcessStat | undefined {
   const threads = Number(fields[17])
   return {
     pid,
+    name: text.slice(text.indexOf('(') + 1, text.lastIndexOf(')')),
     parent: Number(parent),
     group: Number(group),
     startedAt: Number(fields[19]),

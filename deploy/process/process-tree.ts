@@ -43,9 +43,20 @@ export class ProcessTree {
     return reached.length > 0
   }
 
-  /** Ends all members, and resolves as soon as none is left. `stuck`: one has survived SIGKILL. */
-  async end(): Promise<'exited' | 'signalled' | 'stuck'> {
+  /** The name and pid of each running member. None without /proc. Arguments are left out, as they may hold a secret. */
+  list(): string[] {
+    const running = this.#findMembers()?.filter(({ hasExited }) => !hasExited) ?? []
+    return running.map(({ name, pid }) => `${name} ${pid}`)
+  }
+
+  /**
+   * Ends all members, and resolves as soon as none is left. `stuck`: one has survived SIGKILL.
+   *
+   * @param beforeSignal called if they do not exit by themselves
+   */
+  async end(beforeSignal?: () => void): Promise<'exited' | 'signalled' | 'stuck'> {
     if (await this.#signalUntilGone(0, HELPER_EXIT_MS)) return 'exited'
+    beforeSignal?.()
     this.signal('SIGTERM')
     if (await this.#signalUntilGone(0, HELPER_GRACE_MS)) return 'signalled'
     return (await this.#signalUntilGone('SIGKILL', HELPER_KILL_MS)) ? 'signalled' : 'stuck'

@@ -4,6 +4,7 @@ import { StringDecoder } from 'node:string_decoder'
 import { stripVTControlCharacters } from 'node:util'
 import { LimitExceeded } from '../../node/errors/errors.ts'
 import { type CancelScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
+import { isClosable } from './given-streams.ts'
 import type { RunProcessOptions } from './run-process-types.ts'
 
 /** Each output of a program that `runProcess` returns. @limit Values */
@@ -34,8 +35,7 @@ export class OutputReader {
   /** Ends the writable destinations, of which both outputs may share one. */
   static async endAll(readers: readonly OutputReader[], scope: CancelScope): Promise<void> {
     const writables = new Set(readers.map((reader) => reader.#writable).filter((one) => one !== undefined))
-    const own: readonly Writable[] = [process.stdout, process.stderr]
-    const ending = [...writables].filter((writable) => !own.includes(writable))
+    const ending = [...writables].filter((writable) => isClosable(writable))
     await untilCancelled(scope, Promise.all(ending.map(async (one) => await finished(one.end(), { readable: false }))))
   }
 
@@ -52,6 +52,7 @@ export class OutputReader {
   async read(scope: CancelScope): Promise<void> {
     const failed = Promise.withResolvers<never>()
     this.#writable?.on('error', failed.reject)
+    if (this.#writable?.errored) failed.reject(this.#writable.errored)
     try {
       await Promise.race([this.#readAll(scope), failed.promise])
     } catch (error) {

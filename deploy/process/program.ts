@@ -2,6 +2,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { Writable } from 'node:stream'
+import { areaLog } from '../../node/actor/log.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
 import { describeError, InvalidArgument, ProcessFailed } from '../../node/errors/errors.ts'
 import * as option from '../../node/input/option-types.ts'
@@ -11,11 +12,13 @@ import { withNamedWait } from '../../node/scopes/waits.ts'
 import { environment } from '../../nursery/process/environment.ts'
 import { type ProcessGroup, spawnGroup } from './process-group.ts'
 import { OutputReader } from './program-output.ts'
+import { ProgramPipes } from './program-pipes.ts'
 import type { ProcessOutput, RunProcessOptions } from './run-process-types.ts'
+import { findScriptFault } from './script-faults.ts'
 
 /** The default `graceMs` of `runProcess`. @limit Option */
 const PROCESS_GRACE_MS = 2_000
-/** A process that has escaped the group may keep a pipe open. It is closed after this long without data. */
+/** A process that has escaped the group may keep a pipe open. After a failure or a cancel, this much silence closes it. */
 const PIPE_SILENCE_MS = 1_000
 
 const destination: OptionType<NonNullable<RunProcessOptions['stdout']>> = (given, path) => {
@@ -41,6 +44,7 @@ export class Program {
   readonly #args: readonly string[]
   readonly #options: RunProcessOptions
   readonly #spawn: typeof spawnGroup
+  readonly #pipes: ProgramPipes
   /** The first failure of its input or output. */
   #failure: { readonly error: unknown } | undefined
 
@@ -59,6 +63,7 @@ export class Program {
     this.#spawn = spawn
     this.#args = args.map(String)
     this.#options = readOptions('runProcess', options, OPTIONS)
+    this.#pipes = new ProgramPipes(this.#options.input !== undefined)
   }
 
   async run(): Promise<ProcessOutput> {
@@ -73,12 +78,16 @@ export class Program {
     } finally {
       scope.cancel('the program has ended')
       scope.close()
+      await this.#pipes.close()
     }
   }
 
   async #runIn(scope: CancelScope, outer: CancelScope): Promise<ProcessOutput> {
+    await this.#pipes.open()
+    await outer.checkpoint()
     const group = await this.#start()
     const { child } = group
+    const stdin = this.#pipes.attach(child)
     const fail = (error: unknown): void => {
       if (!scope.cancelled) this.#failure = { error }
       scope.cancel('the input or output of the program has failed')
@@ -87,13 +96,13 @@ export class Program {
     const stderr = new OutputReader(child.stderr!, 'stderr', this.#options.stderr)
     const reading = Promise.all([stdout.read(scope).catch(fail), stderr.read(scope).catch(fail)])
     // The program need not read all its input, so nothing waits for this.
-    writeInput(child.stdin!, this.#options.input).catch(fail)
+    if (stdin !== undefined) writeInput(stdin, this.#options.input!).catch(fail)
 
     await this.#untilEnded(group, scope)
-    child.stdin!.destroy()
+    stdin?.destroy()
     while ((await waitAtMost(PIPE_SILENCE_MS, reading)) === undefined)
       for (const reader of [stdout, stderr]) reader.closeIfSilent(PIPE_SILENCE_MS)
-    await OutputReader.endAll([stdout, stderr], scope).catch(fail)
+    if (child.exitCode === 0 && !scope.cancelled) await OutputReader.endAll([stdout, stderr], scope).catch(fail)
 
     if (this.#failure !== undefined) throw this.#failure.error
     await outer.finalCheckpoint()
@@ -103,9 +112,11 @@ export class Program {
 
   async #start(): Promise<ProcessGroup> {
     const { cwd, env } = this.#options
+    const warn = (text: string): void => areaLog('deploy').warn(`${this.#command} ${text}`)
+    const options = { cwd, stdio: this.#pipes.stdio, helpers: { waitMs: Infinity, warn } }
     let group: ProcessGroup | undefined
     try {
-      group = this.#spawn(this.#command, this.#args, { cwd, env: { ...environment(), ...env }, stdio: 'pipe' })
+      group = this.#spawn(this.#command, this.#args, { ...options, env: { ...environment(), ...env } })
       const { child } = group
       await new Promise((resolve, reject) => child.once('spawn', resolve).on('error', reject))
       return group
@@ -132,6 +143,8 @@ export class Program {
     if (code === 'EACCES') return 'it may not be run (EACCES): give it the right with chmod +x, or name its interpreter'
     if (code !== 'ENOENT') return describeError(error)
     if (cwd !== undefined && !existsSync(cwd)) return `the directory ${String(cwd)} does not exist: correct 'cwd'`
+    const fault = findScriptFault(this.#command, [], this.#options)
+    if (fault !== undefined) return fault
     if (/\s/.test(this.#command))
       return "it was not found. There is no shell, so list the arguments, as in ('ls', ['-l'])"
     return 'it was not found: install it, or give its whole path'
@@ -141,12 +154,14 @@ export class Program {
   #exitError({ exitCode, signalCode: signal }: ChildProcess, output: string): ProcessFailed {
     const how = signal === null ? `exited with code ${exitCode}` : `was ended by ${signal}`
     const shown = output === '' ? '' : `, after this output:\n${output.trimEnd().replace(/^/gm, '  ')}`
-    return new ProcessFailed(`${this.#command} ${how}${shown}`, { exitCode, signal, output })
+    const fault = findScriptFault(this.#command, this.#args, this.#options)
+    const hint = fault === undefined ? '' : ` (${fault})`
+    return new ProcessFailed(`${this.#command} ${how}${hint}${shown}`, { exitCode, signal, output })
   }
 }
 
 /** @throws only the error of the input itself */
-async function writeInput(stdin: Writable, input: RunProcessOptions['input'] = ''): Promise<void> {
+async function writeInput(stdin: Writable, input: NonNullable<RunProcessOptions['input']>): Promise<void> {
   // A program may close its input at any time. Its exit code says whether that was a failure.
   stdin.on('error', () => {})
   const chunks = typeof input === 'string' || input instanceof Uint8Array ? [input] : input

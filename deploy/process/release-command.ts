@@ -6,6 +6,10 @@ import { commandEnvironment } from './instance-environment.ts'
 import type { ReleaseContext } from './release-context.ts'
 import { ScriptProcess } from './script-process.ts'
 
+/** Helpers that hold the output of a release command are ended this long after its exit. @limit Internal */
+// Not the whole hour, because a script such as `sql-proxy & migrate` relies on their end.
+const RELEASE_HELPERS_MS = 60_000
+
 /**
  * Runs the script of `--release-command`, in the working copy of a release that has yet to start.
  *
@@ -20,7 +24,13 @@ export async function runReleaseCommand(
 ): Promise<void> {
   const { start, settings } = context.release
   if (start?.release === undefined) return
-  const script = new ScriptProcess(context, start.release, commandEnvironment(context), { onLines })
+  const warn = (text: string): void => {
+    const line = `warning: the release command ${text}`
+    context.output.writeError(line)
+    onLines([line])
+  }
+  const helpers = { waitMs: RELEASE_HELPERS_MS, warn }
+  const script = new ScriptProcess(context, start.release, commandEnvironment(context), { onLines, helpers })
   let how: string | undefined
   try {
     how = await waitAtMost(RELEASE_COMMAND_MS, script.ended, { scopes: [caller] })

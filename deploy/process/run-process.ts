@@ -1,8 +1,12 @@
+import { withGivenStreams } from './given-streams.ts'
 import type { ProcessOutput, RunProcessOptions } from './run-process-types.ts'
 
 /**
  * Runs another program, without a shell. It returns or throws only when the program and its descendants have ended. A cancel
  * ends them, and so does the death of this process. A cancel point.
+ *
+ * A descendant that still holds the output when the program exits is waited for, with a warning after 5 seconds. If the
+ * program has failed, the wait ends then. Any other descendant is ended, with a warning.
  *
  * On Windows, only the program and the descendants that Node processes start are ended.
  *
@@ -21,6 +25,8 @@ export async function runProcess(
   args: readonly (string | number)[] = [],
   options: RunProcessOptions = {},
 ): Promise<ProcessOutput> {
-  const { Program } = await import('./program.ts')
-  return await new Program(command, args, options).run()
+  return await withGivenStreams(options, async () => {
+    const { Program } = await import('./program.ts')
+    return await new Program(command, args, options).run()
+  })
 }

@@ -7,6 +7,7 @@ import { passOutput } from '../../nursery/process/actor-output.ts'
 import { whyNotStarted } from '../../nursery/process/actor-process.ts'
 import { closeWhenIdle } from '../../nursery/process/process-carrier.ts'
 import { scaled, SCRIPT_GRACE_MS } from '../waits.ts'
+import type { HelperPolicy } from './held-output.ts'
 import { projectFolder } from './instance-environment.ts'
 import { LastOutput } from './last-output.ts'
 import { spawnWithPipes } from './output-pipes.ts'
@@ -20,6 +21,8 @@ const CHANNEL_FD = 23
 interface ScriptOptions {
   /** Whether it gets an IPC channel, for the preload. */
   readonly hasChannel?: boolean
+  /** Makes it wait for helpers that hold its output. */
+  readonly helpers?: HelperPolicy
   /** Gets a copy of its output. */
   readonly onLines?: (lines: readonly string[]) => void
 }
@@ -44,6 +47,7 @@ export class ScriptProcess {
       ...shellFor(context.variables),
       cwd: projectFolder(context),
       env,
+      helpers: options.helpers,
       stdio: stdioOf(options.hasChannel === true),
     })
     this.child = this.#group.child

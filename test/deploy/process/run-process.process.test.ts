@@ -1,9 +1,12 @@
-import { createWriteStream, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { once } from 'node:events'
+import { createReadStream, createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Readable, Writable } from 'node:stream'
+import { PassThrough, Readable, Writable } from 'node:stream'
+import { Worker } from 'node:worker_threads'
 import { expect, onTestFinished, test } from 'vitest'
 import { cancelScope, DeadlineExceeded, failAfter, InvalidArgument, ProcessFailed, runProcess } from '../../../index.ts'
+import { redirectLogs } from '../../../node/actor/log.ts'
 import { eventually } from '../../support/eventually.ts'
 import { expectNothingLeft } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
@@ -22,6 +25,12 @@ function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'greenroom program '))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   return folder
+}
+
+function recordWarnings(): string[] {
+  const lines: string[] = []
+  onTestFinished(redirectLogs((line) => void lines.push(line)))
+  return lines
 }
 
 test('it passes arguments, input, variables and the directory as they are, with no shell', async () => {
@@ -104,9 +113,84 @@ test('a cancel ends the program and its descendants before it throws, also behin
   expect(await failureOf(failAfter(50, () => runProcess('sleep', [600])))).toBeInstanceOf(DeadlineExceeded)
 })
 
-test('what a program leaves running ends with it', async () => {
-  const { stdout } = await runProcess('sh', ['-c', 'sleep 600 & echo $!'])
-  expect(pidsIn(stdout).filter(isAlive)).toEqual([])
+test('a helper that holds the output is waited for, and any other is ended with a warning', async () => {
+  const warnings = recordWarnings()
+  const script = 'sleep 600 >/dev/null 2>&1 & echo $!; { sleep 1; echo late >&2; } >/dev/null &'
+  const { stdout, stderr } = await runProcess('sh', ['-c', script])
+  expect([stderr, pidsIn(stdout).filter(isAlive)]).toEqual(['late\n', []])
+  expect(warnings).toEqual([expect.stringContaining(`sleep ${stdout.trim()}`)])
+})
+
+test('a daemon that holds the output is named, and holds up neither a cancel nor a failure', async () => {
+  const warnings = recordWarnings()
+  const failing = failureOf(runProcess('sh', ['-c', 'sleep 600 & exit 3']), 30_000)
+  let pid = 0
+  const stdout = (text: string) => {
+    pid = Number(text)
+  }
+  const { cancelled } = await cancelScope(async (scope) => {
+    const running = runProcess('sh', ['-c', 'setsid sleep 600 & echo $!'], { stdout })
+    await eventually('it is named', () => warnings.some((line) => line.includes(`sleep ${pid}`)), 30_000)
+    scope.cancel()
+    await running
+  })
+  expect([cancelled, isAlive(pid)]).toEqual([true, false])
+  expect(await failing).toMatchObject({ exitCode: 3 })
+})
+
+test('graceMs covers a program whose script exits at once, and it gets one SIGTERM', async () => {
+  const cwd = newFolder()
+  const onTerm = 'echo signal >>log; sleep 2; echo saved >>log; exit'
+  writeFileSync(join(cwd, 'worker'), `trap '${onTerm}' TERM; echo up; exec >&- 2>&-; while :; do sleep 0.1; done`)
+  await cancelScope(async (scope) => {
+    await runProcess('sh', ['-c', 'sh worker | cat'], { cwd, stdout: () => scope.cancel(), graceMs: 600_000 })
+  })
+  expect(readFileSync(join(cwd, 'log'), 'utf8')).toBe('signal\nsaved\n')
+})
+
+test.each<[string, unknown[]]>([
+  ['sh', ['-c', 'echo half; exit 1']],
+  ['no-such-program', []],
+  ['ls', [undefined]],
+  ['sleep', [600]],
+])('when %s %j fails, its streams are destroyed, except those of this process', async (command, args) => {
+  const [input, stdout] = [new PassThrough(), new PassThrough()]
+  let error: unknown
+  await cancelScope(async (scope) => {
+    if (command === 'sleep') setTimeout(() => scope.cancel(), 200)
+    error = await failureOf(runProcess(command, args as string[], { input, stdout, stderr: process.stderr }))
+  })
+  expect(stdout.errored).toBe(error)
+  expect([stdout.writableEnded, input.destroyed, process.stderr.errored]).toEqual([false, true, null])
+})
+
+test('a file that cannot be opened fails the call, and not the caller', async () => {
+  const path = '/no/such/file'
+  expect(await failureOf(runProcess('cat', [], { input: createReadStream(path) }))).toMatchObject({ path })
+  expect(await failureOf(runProcess('sleep', [600], { stdout: createWriteStream(path) }))).toMatchObject({ path })
+  const streams = { input: createReadStream(path), stdout: createWriteStream(path) }
+  expect(await failureOf(runProcess('no-such-program', [], streams))).toBeInstanceOf(ProcessFailed)
+})
+
+test('a program can open its standard streams by name, also from a thread', async () => {
+  const args = ['-c', 'sleep 0.1; cat /dev/stdin >/dev/stdout; echo b >/dev/stderr']
+  expect(await runProcess('sh', args, { input: 'a' })).toEqual({ stdout: 'a', stderr: 'b\n' })
+  expect(await runProcess('sh', args)).toEqual({ stdout: '', stderr: 'b\n' })
+  const thread = new Worker(new URL('fixtures/program-in-thread.ts', import.meta.url), { workerData: args })
+  const [[result]] = await Promise.all([once(thread, 'message'), once(thread, 'exit')])
+  expect(result).toEqual({ stdout: 'a', stderr: 'b\n', warnings: [] })
+})
+
+test.each([
+  ['#!/bin/sh\r\n', ['./job'], 'CRLF'],
+  ['#!/usr/bin/env sh\r\n', ['job'], 'CRLF'],
+  ['set -e\r\n', ['sh', '-u', 'job'], 'CRLF'],
+  ['#!/no/such/python\n', ['./job'], '/no/such/python'],
+])('the fault of the script %j, run as %j, is named', async (text, [command, ...args], fault) => {
+  const cwd = newFolder()
+  writeFileSync(join(cwd, 'job'), text, { mode: 0o755 })
+  const error = await failureOf(runProcess(command!, args, { cwd, env: { PATH: `/bin:${cwd}` } }))
+  expect(error).toMatchObject({ code: 'PROCESS_FAILED', message: expect.stringContaining(fault) })
 })
 
 test.each(['process', 'thread'])(
