@@ -1,6 +1,7 @@
 // Writes sites in the syntax of Caddy 2.6 and later.
 import { isIPv6 } from 'node:net'
 import { headersFor } from '../health/health-request.ts'
+import type { CaddySite } from './directives.ts'
 import type { Site, Upstream } from './sites.ts'
 
 /** The first line of each file that `greenroom proxy` writes. It replaces no file that lacks it. */
@@ -42,14 +43,16 @@ const IS_UNSENT = "{http.error.status_code} == 503 || {http.error.message}.start
 
 type Health = NonNullable<Site['health']>
 
-/** @param sites their domains and addresses are checked, and all other text is encoded here */
-export function caddyfileOf(sites: readonly Site[]): string {
+/** @param sites their domains and addresses are checked, and all text but their own directives is encoded here */
+export function caddyfileOf(sites: readonly CaddySite[]): string {
   return [`${CADDYFILE_HEADER}\n`, ...sites.map(siteBlock)].join('\n')
 }
 
-function siteBlock({ domain, health, upstreams }: Site): string {
+function siteBlock({ domain, health, upstreams, directives }: CaddySite): string {
   const proxy = health === undefined ? toAnyHost('*', upstreams) : toHealthyHost(health, upstreams)
-  return `${block(domain, [...KEEP_SMALL_BODIES, ...proxy]).join('\n')}\n`
+  // Their further lines are not indented, which would change a quoted text.
+  const own = directives === undefined ? [] : [directives]
+  return `${block(domain, [...own, ...KEEP_SMALL_BODIES, ...proxy]).join('\n')}\n`
 }
 
 /** Waits until a host takes the connection. Each try adds a cookie to the answer, and 100 fit into 16 KiB of headers. */
