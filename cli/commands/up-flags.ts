@@ -5,6 +5,7 @@ import { showStore } from '../../durable/store/store-url.ts'
 import { areaLog } from '../../node/actor/log.ts'
 import { describeError } from '../../node/errors/errors.ts'
 import { openPrivateDirectory, readPrivateFile, replacePrivateFile } from '../../node/files/private-files.ts'
+import { isHostAddress } from '../../node/input/is-host-address.ts'
 import * as v from '../../node/input/shapes.ts'
 import { badOption } from '../kit/command-error.ts'
 import { readDashboardAddress } from '../dashboard/read-address.ts'
@@ -23,6 +24,10 @@ export function checkUpOptions(options: MembershipOptions['up']): void {
     throw badOption('--max-actors and --max-actors-per-peer require --allow-spawn or --allow-code')
   if (options.allowCode === undefined && options.codeCacheMb !== undefined)
     throw badOption('--code-cache-mb requires --allow-code')
+  if (options.allowCode === undefined && options.proxyAddress !== undefined)
+    throw badOption('--proxy-address requires --allow-code')
+  if (options.proxyAddress !== undefined && !isHostAddress(options.proxyAddress))
+    throw badOption('--proxy-address takes an IP address or a DNS name without a port, such as 10.0.0.5')
   if (options.gateway === undefined && options.gatewayAnnounce !== undefined)
     throw badOption('--gateway-announce requires --gateway')
   if (options.dashboard === undefined && options.act === true) throw badOption('--act requires --dashboard')

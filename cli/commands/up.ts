@@ -31,6 +31,7 @@ import type { Dashboard } from '../dashboard/server.ts'
 import { givenInvitation, withoutInvitations } from '../kit/input/given-invitation.ts'
 import { openOutput } from '../kit/output/output.ts'
 import { isGuestInvitation } from '../../rpc/guest/guest-invitation.ts'
+import type { CodeOptions } from '../../features/code/feature.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 
 /** A peer that is up, as `up --json` prints it. */
@@ -145,12 +146,16 @@ async function upHere(
     grants: options.grants ?? 'open',
     allowChaos: options.allowChaos === true,
     ...(isHosting(options) && { allowSpawn: hosting(options) }),
-    ...(options.allowCode && { allowCode: options.codeCacheMb === undefined || { cacheMb: options.codeCacheMb } }),
+    ...(options.allowCode && { allowCode: codeOptions(options) }),
     ...(options.gateway && { gateway: { listen: options.gateway, announce: options.gatewayAnnounce } }),
     ...(options.store && { store: options.store }),
     profile: options.profile ?? (await defaultProfile(mesh)),
     history: options.history,
   })
+}
+
+function codeOptions({ codeCacheMb: cacheMb, proxyAddress }: MembershipOptions['up']): CodeOptions {
+  return { ...(cacheMb !== undefined && { cacheMb }), ...(proxyAddress !== undefined && { proxyAddress }) }
 }
 
 /** A resident root serves other machines, so it follows the mesh that invited it only to longer timeouts. */

@@ -143,6 +143,7 @@ function withRootOptions(command: ReturnType<Declaration['ofMesh']>) {
     )
     .option('--allow-code', 'lets mesh members ship and deploy any code here, as this user; implies --allow-spawn')
     .option('--code-cache-mb <number>', 'size of the code cache in MiB; default 2048', readCount)
+    .option('--proxy-address <address>', "IP address or DNS name at which a proxy reaches this host's deployments")
     .option('--max-actors <number>', 'maximum number of hosted actors, 1 to 4096; default 64', readCount)
     .option(
       '--max-actors-per-peer <number>',

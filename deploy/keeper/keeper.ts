@@ -9,13 +9,15 @@ import { currentScope, untilCancelled } from '../../node/scopes/cancel-scope.ts'
 import { LoopTimer } from '../../node/scopes/loop-timer.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { DeployStats } from '../../telemetry/deploy-stats.ts'
+import { settingsOf } from '../../nursery/runtime/feature.ts'
+import { code } from '../../features/code/feature.ts'
 import { grantsOfActor } from '../../features/grants/lazy-grants.ts'
 import { Deployer } from '../runtime/deployer.ts'
 import { ownPackage } from '../runtime/own-package.ts'
 import type { DeploymentStatus } from '../records/deployment.ts'
 import { leavingError } from '../records/leaving.ts'
 import { findHost } from '../policy/placement.ts'
-import { MAX_DEPLOYMENTS } from '../records/shapes.ts'
+import { MAX_DEPLOYMENTS, MAX_PROXY_ADDRESSES } from '../records/shapes.ts'
 import { CATCH_UP_MS, scaled, waitScale } from '../waits.ts'
 import { hostStats } from './host-stats.ts'
 import { Orders } from './orders.ts'
@@ -86,8 +88,15 @@ export class Keeper {
     return names.map((name) => {
       const activity =
         this.orders.activity(name) ?? this.trials.activity(name) ?? this.#reconcilers.get(name)?.activity()
-      return { ...this.deployer.status(name), activity }
+      const status = { ...this.deployer.status(name), activity }
+      return status.current?.settings?.domains === undefined ? status : { ...status, forProxy: this.#forProxy() }
     })
+  }
+
+  #forProxy(): DeploymentStatus['forProxy'] {
+    const { runtime } = this.deployer
+    const listening = runtime.network.nearby().slice(0, MAX_PROXY_ADDRESSES)
+    return { named: settingsOf(runtime, code).proxyAddress, listening }
   }
 
   async vitals(): Promise<{ deploy: DeployStats }> {

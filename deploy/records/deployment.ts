@@ -173,6 +173,8 @@ export interface DeploymentStatus extends DeploymentRecord {
   readonly activity?: Activity | undefined
   /** The IP address that `--port` is bound to, while the root holds it. Releases before 0.5.0 leave it out. */
   readonly boundTo?: string | undefined
+  /** With a domain: the host's `--proxy-address`, and its root's multiaddrs. Releases up to 0.5.0 leave it out. */
+  readonly forProxy?: { readonly named?: string | undefined; readonly listening: readonly string[] } | undefined
   /** The peer id of a deployed file's first running actor. */
   readonly actor?: string | undefined
   /** Since this release was last started by a deploy or by the root. */

@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import { MAX_GROUP_BYTES, MAX_GROUPS } from '../../discovery/records/metadata.ts'
 import { InvalidArgument, ProtocolError } from '../../node/errors/errors.ts'
 import { showGiven } from '../../node/input/read-options.ts'
+import { isHostAddress } from '../../node/input/is-host-address.ts'
 import * as shape from '../../node/input/shapes.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import { projectShape, versionShape } from '../../features/code/shipped-shapes.ts'
@@ -24,6 +25,8 @@ import type { Plan, Verdict } from '../policy/plan.ts'
 
 /** Deployments that run on one host. More are refused. @limit Deployments */
 export const MAX_DEPLOYMENTS = 256
+/** Addresses that a host reports for a proxy. @limit Protocol */
+export const MAX_PROXY_ADDRESSES = 16
 
 /** A deployment's name. @limit Deployments */
 // Its file name can be three times as long.
@@ -132,6 +135,10 @@ const ACTIVITY = shape.object({
   leftMs: shape.optional(shape.count),
   problem: shape.optional(shape.string),
 })
+const FOR_PROXY = shape.object({
+  named: shape.optional(shape.matching('an address', isHostAddress)),
+  listening: shape.list(shape.string, MAX_PROXY_ADDRESSES),
+})
 const STATUSES = shape.list(
   shape.object({
     ...RECORD.fields,
@@ -142,6 +149,7 @@ const STATUSES = shape.list(
     health: shape.lenient(shape.list(INSTANCE_STATUS, MAX_INSTANCES)),
     activity: shape.lenient(ACTIVITY),
     boundTo: shape.lenient(shape.matching<string>('an IP address', (ip) => typeof ip === 'string' && isIP(ip) !== 0)),
+    forProxy: shape.lenient(FOR_PROXY),
     actor: shape.optional(word),
     restarts: shape.count,
     problem: shape.optional(shape.string),

@@ -1,5 +1,6 @@
-import { GreenroomError } from '../../node/errors/errors.ts'
+import { GreenroomError, InvalidArgument } from '../../node/errors/errors.ts'
 import { readEnvSwitch } from '../../node/input/environment.ts'
+import { isHostAddress } from '../../node/input/is-host-address.ts'
 import * as option from '../../node/input/option-types.ts'
 import * as v from '../../node/input/shapes.ts'
 import type { ActorSpec } from '../../nursery/process/actor-spec.ts'
@@ -25,6 +26,11 @@ export interface CodeOptions {
    * Size of the code cache in MiB, 1 to 1,048,576. The least recently used versions are removed first. Default 2,048.
    */
   readonly cacheMb?: number
+  /**
+   * The IP address or DNS name at which `greenroom proxy` reaches this host's deployments, such as `'10.0.0.5'`.
+   * Default: an address at which the proxy reaches this root, a private one if possible.
+   */
+  readonly proxyAddress?: string
 }
 
 export interface CodeFeatureOptions {
@@ -57,9 +63,16 @@ interface CodeSettings extends HostingDirectory {
   readonly shipped?: Shipped | undefined
   /** Set in a root with `allowCode`. */
   readonly codeCacheMb?: number | undefined
+  readonly proxyAddress?: string | undefined
 }
 
-const codeOptions = option.nested<CodeOptions>({ cacheMb: option.integer(1, CODE_CACHE_BOUND_MB) })
+const codeOptions = option.nested<CodeOptions>({
+  cacheMb: option.integer(1, CODE_CACHE_BOUND_MB),
+  proxyAddress(value, path) {
+    if (isHostAddress(value)) return value
+    throw new InvalidArgument(`${path} must be an IP address or a DNS name without a port, such as '10.0.0.5'`)
+  },
+})
 
 const shippedOrder: v.Shape<ShippedOrder> = v.object({
   version: versionShape,
@@ -79,7 +92,8 @@ export const code: Feature<CodeFeatureOptions, CodeSettings, { readonly shipped?
     if (allowCode === false) return { ship }
     root.refuseInGuest('allowCode')
     root.requireNamedMesh('allowCode', 'shipped code needs')
-    return { ship, codeCacheMb: (allowCode === true ? undefined : allowCode.cacheMb) ?? CODE_CACHE_MB }
+    const { cacheMb = CODE_CACHE_MB, proxyAddress }: CodeOptions = allowCode === true ? {} : allowCode
+    return { ship, codeCacheMb: cacheMb, proxyAddress }
   },
   inherit({ ship, shipped }, runtime, sent) {
     if (sent === undefined) return { ship, shipped }
