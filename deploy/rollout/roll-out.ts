@@ -17,6 +17,7 @@ import type { ChosenRollout } from './choose-rollout.ts'
 import { endRollout } from './end-rollout.ts'
 import type { OnEvent, Ordered } from './events.ts'
 import { changeTimeout, type Hosts, type MeshAccess, portalTo, reportsFullDisk, whyAbsent } from './hosts.ts'
+import { needsCommand, skippedCommandEvent } from './needs-command.ts'
 import { failureOn, RolloutError } from './rollout-error.ts'
 import { runCheckWarning } from './run-check-warning.ts'
 import { type Outcome, sendOrder, sendOrderWithCommand } from './send-order.ts'
@@ -169,6 +170,8 @@ class RunningRollout {
 
   async #order(host: HostRef, portal: Portal, release: Ordered): Promise<boolean> {
     const before = statusOn(this.#request.deployment, host)
+    const skipped = this.#orders.valid.length === 0 ? skippedCommandEvent(this.#request, release) : undefined
+    if (skipped !== undefined) this.#onEvent(skipped)
     const order = this.#orders.add(host, release)
     this.#onEvent({ type: 'changing', host, release })
     const outcome = await this.#send(order, portal)
@@ -181,7 +184,7 @@ class RunningRollout {
 
   async #send(order: SentOrder, portal: Portal): Promise<Outcome> {
     const { host, release } = order
-    const { deployment, draft } = this.#request
+    const { deployment } = this.#request
     const { timeoutMs } = changeTimeout(deployment.latest, release)
     const waits = {
       startMs: release.settings?.startMs ?? DEPLOYED_START_MS,
@@ -191,8 +194,7 @@ class RunningRollout {
     const expectStart = (): void => {
       slowTimer ??= setTimeout(() => this.#onEvent({ type: 'slow', host, ...waits }), SLOW_CHANGE_MS)
     }
-    // A release that was deployed before has kept its id, and has had its command.
-    const runsCommand = release.start?.release !== undefined && release.id === draft.id && !this.#orders.hasRunCommand
+    const runsCommand = !this.#orders.hasRunCommand && needsCommand(this.#request, host, release)
     try {
       if (!runsCommand) {
         expectStart()

@@ -26,7 +26,7 @@ test('a release command runs once for a release, and exec and restart use that r
     'TOKEN=hunter2',
   )
   expect(first.stderr).toContain('alpha: with [TOKEN]')
-  await command(0, 'deploy', site.folder)
+  expect((await command(0, 'deploy', site.folder)).stderr).toContain('release command is skipped')
   const failed = await command(1, 'deploy', site.write('two'), '--release-command', 'echo no such column >&2; exit 3')
   expect(failed.stderr).toMatch(/no such column[^]*give --release-command again[^]*code 3/)
 
@@ -40,4 +40,21 @@ test('a release command runs once for a release, and exec and restart use that r
   running.endInput()
   expect((await running.waitForExit(30_000)).code).toBe(7)
   expect([running.stdout, running.stderr]).toEqual([['ran', 'typed'], ['hunter2']])
+})
+
+test('a release command runs again after a rollback, with its helpers, or the deploy says that it does not', async () => {
+  await using _alpha = await joinMesh({ mesh: 'studio', name: 'alpha', allowCode: true })
+  const site = new Site(directory.path, await freePort())
+  const deploy = async (...args: string[]) => (await command(0, 'deploy', ...args, '--trial', '0')).stderr
+  const script = 'sleep 600 >/dev/null 2>&1 & (sleep 1; echo migrated) & true'
+  await deploy(site.write('one'), ...site.flags)
+  expect(await deploy(site.write('two'), '--release-command', script)).toMatch(/alpha: migrated[^]*warning.*sleep \d+/)
+  await deploy('site', '--rollback')
+  expect(await deploy(site.folder, '--release-command', script)).toContain('alpha: migrated')
+  expect(await command(0, 'exec', 'site', '--', script)).toMatchObject({
+    stdout: expect.stringContaining('migrated'),
+    stderr: expect.stringMatching(/warning.*sleep \d+/),
+  })
+  await deploy('site', '--rollback')
+  expect(await deploy(site.folder)).toContain('give --release-command again')
 })

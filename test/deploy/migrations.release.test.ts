@@ -107,6 +107,17 @@ test('a release command runs on one host before any instance changes, and not fo
   expect(runs().slice(6)).toEqual(['one', 'one', 'one', 'one'])
 })
 
+test('a release command runs on the first host whose code changes', async () => {
+  await using _alpha = await up('alpha')
+  await using _beta = await up('beta')
+  const write = (edition: string): string => site.write(edition, { listen: 'setInterval(() => {}, 1000)' })
+  await deploy(0, write('one'), '--on', 'alpha', '--release-command', 'echo migrated')
+  expect(await deploy(0, site.folder, '--on', 'name=*')).toContain('release command is skipped')
+  expect(await deploy(0, write('two'), '--on', 'alpha')).toContain('alpha: migrated')
+  expect((await deploy(0, site.folder, '--on', 'name=*')).match(/\w+: migrated/g)).toEqual(['beta: migrated'])
+  expect(await deploy(0, 'site', '--rollback')).toContain('release command is skipped')
+})
+
 test('Ctrl-C ends a release command with its helpers, and the old version serves', async () => {
   await hostHere(studio)
   const file = join(studio.folder, 'pid')
