@@ -1,4 +1,5 @@
 // Rules that follow from how an argument or option is declared, so that they hold for every subcommand.
+import { isDeepStrictEqual } from 'node:util'
 import type { Argument, CommandUnknownOpts, Option } from 'commander'
 import { CommandError, EXIT } from '../command-error.ts'
 import { chooseSpelling } from './choices.ts'
@@ -23,6 +24,25 @@ export function loosenChoices(command: CommandUnknownOpts): void {
     const exact = parser.parseArg
     parser.parseArg = (text, before) =>
       (variadic ? readWords(text) : [text]).reduce((all, word) => exact(chooseSpelling(word, choices), all), before)
+  }
+}
+
+/** Refuses an option that would replace its own earlier value, of which commander keeps only the last. Lists add up. */
+export function refuseRepeats(command: CommandUnknownOpts): void {
+  const given = new Map<string, { option: Option; text: unknown; value: unknown }>()
+  for (const option of command.options as readonly Option[]) {
+    const name = option.attributeName()
+    // Commander's own listener has stored the value by then.
+    command.on(`option:${option.name()}`, (text: unknown) => {
+      const value = command.getOptionValue(name)
+      const before = given.get(name)
+      given.set(name, { option, text, value })
+      if (before === undefined || Array.isArray(value) || isDeepStrictEqual(value, before.value)) return
+      if (option !== before.option) throw wrongUsage(`${option.long} contradicts ${before.option.long}: give only one`)
+      // The values are not shown, because one may hold a password.
+      if (text !== before.text)
+        throw wrongUsage(`${option.long} is given twice, but takes one value: keep one, or run the command for each`)
+    })
   }
 }
 

@@ -1,5 +1,5 @@
 import { type Command, type CommandOptions, type CommandUnknownOpts, Option, type OptionValues } from 'commander'
-import { loosenChoices, readDashes } from '../input/read-declared.ts'
+import { loosenChoices, readDashes, refuseRepeats } from '../input/read-declared.ts'
 import { readConditions } from '../input/read-option.ts'
 import { readTimeout } from '../input/read-time.ts'
 
@@ -58,6 +58,7 @@ export function commandGroup<Declared extends Commands>(
   return (program, { beforeAction, onEnd }) => {
     for (const [name, command] of Object.entries(declare(new Declaration(program, heading)))) {
       loosenChoices(command)
+      refuseRepeats(command)
       command.action(async () => {
         await readDashes(command)
         await beforeAction(command)
