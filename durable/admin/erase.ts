@@ -55,8 +55,16 @@ export async function* erase(
       `the store ${store.location} cannot erase: give it the methods eraseTimers() and eraseResults()`,
     )
 
-  const isEmpty = yield* eraseUntilEmpty({ store, onDeleted, isTree: false }, paths)
+  const eraser = { store, onDeleted, isTree: false }
+  const isEmpty = yield* eraseUntilEmpty(eraser, paths)
+  const { findOrphans } = await import('./find-orphans.ts')
+  for await (const tree of findOrphans(store, paths)) yield* eraseTree(eraser, tree)
   yield* eraseResults(store, paths)
+  if (!isEmpty) throw keptBusy()
+}
+
+async function* eraseTree(eraser: Eraser, paths: TextRange): AsyncGenerator<Erased> {
+  const isEmpty = yield* eraseUntilEmpty({ ...eraser, isTree: true }, paths)
   if (!isEmpty) throw keptBusy()
 }
 
@@ -102,9 +110,8 @@ async function* eraseRows(eraser: Eraser, paths: TextRange): AsyncGenerator<Eras
     await currentScope().checkpoint()
     const rows = (await store.list(paths.from, last)).filter(({ path }) => isInRange(path, paths))
     if (rows.length === 0) return last !== undefined
-    // Only a run's row leads to its descendants, so they go first. If it starts more meanwhile, its deletion is refused.
-    for (const tree of rows.flatMap(descendantsOf))
-      if (!(yield* eraseUntilEmpty({ ...eraser, isTree: true }, tree))) throw keptBusy()
+    // A run's descendants go first, so that none outlives it. If it starts more meanwhile, its deletion is refused.
+    for (const tree of rows.flatMap(descendantsOf)) yield* eraseTree(eraser, tree)
     const deleted = await store.commit(rows.map((row) => deletionOf(row, sendsAtDeletion(row, !isTree))))
     for (const path of deleted) onDeleted?.(path)
     const ofQueue = new Set(rows.filter(isQueueRow).map(({ path }) => path))

@@ -98,6 +98,12 @@ export function topmostOf(childKey: string): { readonly workflow: string; readon
   return { workflow: part.slice(1, -2), key: childKey.slice(0, index) }
 }
 
+/** The runs above a run, the topmost first. */
+export function ancestorsOf(key: string): { readonly workflow: string; readonly key: string }[] {
+  const levels = key.matchAll(/\/([\w.-]+)::[^/]*\/[^/]*/g)
+  return Array.from(levels, ({ 1: workflow, index }) => ({ workflow: workflow!, key: key.slice(0, index) }))
+}
+
 export function isQueueKey(key: string): boolean {
   return key.startsWith(QUEUE_PREFIX)
 }

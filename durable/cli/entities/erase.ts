@@ -22,7 +22,7 @@ export async function eraseEntities(kind: string, options: StoreOptions['erase']
       const { count } = await store.countByFields({ kind, version: 0, ...paths, where: [] })
       const ofQueue = options.all === true ? await countQueueRows(store, kind) : 0
       throw badOption(
-        `this would erase ${showEntities(count - ofQueue)} of '${kind}' for good, with their timers, sends and results: add --yes`,
+        `this would erase ${showEntities(count - ofQueue)} of '${kind}' for good, with their timers, sends, results and any child runs: add --yes`,
       )
     }
     let erased = NOTHING_ERASED
@@ -51,6 +51,7 @@ export async function eraseEntities(kind: string, options: StoreOptions['erase']
 function readSelection({ prefix, key, all }: StoreOptions['erase']): EraseOptions {
   if ([prefix, key, all].filter((one) => one !== undefined).length !== 1)
     throw badOption('give exactly one of --prefix, --key and --all')
+  if (key === '') throw badOption(`--key is empty, as an unset variable would be: for the empty key, give --key '""'`)
   if (key !== undefined) return { key: readKey(key, '--key') }
   if (prefix === undefined) return { all: true }
   const text = readKey(prefix, '--prefix')

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
 import { entity, type Flow, groupMembers, readVitals, type Self, type Workflow } from '../../../index.ts'
 import { fromBytes } from '../../../durable/store/format.ts'
@@ -76,6 +77,44 @@ test('erase removes open and finished runs with all their descendants, stops the
   // A queue forgets their keys a moment later.
   await eventually('no key is left', async () => !(await contentOf(url)).join().includes('acme'))
 })
+
+test.each([{ key: 'acme/1' }, { prefix: 'acme/' }, { all: true }])(
+  'erase(%o) finds the descendants and the waiting starts under an expired run, and no others',
+  async (selection) => {
+    using clock = fakeClock()
+    const url = `sqlite:${newFile()}`
+    const leaf = declare('leaf', (flow, text: string) => flow.step('echo', () => text))
+    const unserved = declare('unserved', (_flow, text: string) => text)
+    // The child's name looks like a level of 'top'.
+    const above = (name: string, child: Workflow<[string]>) =>
+      declare(name, (flow, text: string) => flow.nursery('n', (n) => n.start('top::x', child, text)), { keepMs: DAY })
+    const middle = above('middle', leaf)
+    const [top, other] = [above('top', middle), above('other', middle)]
+    const { act } = await serve([leaf, middle, top, other], { store: url })
+    const runs = [top.get('acme/1'), other.get('acme/1'), top.get('acme')]
+    await act(() => Promise.all(runs.map((run, at) => run.start(at === 0 ? 'secret' : 'public'))))
+    await act(() => Promise.all(runs.map((run) => run.result())))
+    await clock.advance(DAY)
+    await act(() => eventually('the parents expire', async () => (await top.count()) + (await middle.count()) === 0))
+    const path = `${unserved.get('').workflow}/acme/1/top::n#1/late`
+    const send = {
+      type: 'timer',
+      path,
+      name: 'send:1',
+      id: '1',
+      due: 1,
+      attempts: 0,
+      error: '',
+      body: Buffer.from('secret'),
+    }
+    await (await opened(url)).restore(Readable.from([[send]]))
+
+    const entities = 'all' in selection ? 2 : 1
+    expect(await act(() => top.erase(selection))).toMatchObject({ entities })
+    expect((await contentOf(url)).filter((text) => text.includes('secret'))).toEqual([])
+    expect(await act(() => leaf.count())).toBe(3 - entities)
+  },
+)
 
 test('erasing a child fails its parent, which does not wait for ever', async () => {
   const { leaf, middle } = declareTree()
