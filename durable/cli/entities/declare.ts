@@ -65,8 +65,8 @@ function declare(declaration: Declaration) {
       .option('--prefix <text>', 'only keys that begin with this')
       .option('--after <key>', 'only keys that come after this one')
       .option(
-        '--where <filter>',
-        'FIELD=VALUE, or with < <= > >=; repeat it to add filters, or to allow more values of one field',
+        '--where <filters>',
+        'FIELD=VALUE, or with != < <= > >=, separated by commas; several = of one field allow each value; days are in UTC',
         (filter: string, before: string[] | undefined) => [...(before ?? []), filter],
       )
       .option('--order-by <fields>', 'FIELD or FIELD:desc, separated by commas; default by key', readWords)

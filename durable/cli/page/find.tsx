@@ -55,7 +55,9 @@ export function Find({ kinds }: FindProps): VNode {
         <button>List</button>
       </form>
       {fields.length > 0 && (
-        <p class="aside">Fields: {fields.join(', ')}. Compare them with =, &lt;, &lt;=, &gt; or &gt;=.</p>
+        <p class="aside">
+          Fields: {fields.join(', ')}. Compare them with =, !=, &lt;, &lt;=, &gt; or &gt;=. Days and times are in UTC.
+        </p>
       )}
       {list !== undefined && <Keys key={`${submits} ${after}`} query={{ kind: list, prefix, where, after }} />}
     </section>

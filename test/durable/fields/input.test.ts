@@ -151,8 +151,8 @@ test('a typed filter is read by the type of its field', () => {
   const types = { s: 'string', n: 'number', b: 'boolean', d: 'date', m: 'mixed' } as const
   const read = (...filters: string[]) =>
     readFilters(filters, { kind: 'k', fields: Object.entries(types).map(([name, type]) => ({ name, type })) })
-  expect(read('s=007', 's = a=b, c ', 's==" x"', 's=', 'n>=-1.5', 'n<1e3', 'b=TRUE', 'm=1', 'm>2', 'd=null')).toEqual({
-    s: { in: ['007', 'a=b, c', ' x', ''] },
+  expect(read('s=007', 's = a=b c ', 's==" x"', 's=""', 'n>=-1.5', 'n<1e3', 'b=TRUE', 'm=1', 'm>2', 'd=null')).toEqual({
+    s: { in: ['007', 'a=b c', ' x', ''] },
     n: { gte: -1.5, lt: 1_000 },
     b: { in: [true] },
     m: { in: [1, '1'], gt: 2 },
@@ -160,14 +160,33 @@ test('a typed filter is read by the type of its field', () => {
   })
   expect(read('d>2026-05-31', 'd<=2026-06-01 14:00', 'd=2026-06-01T14:00:05+02:00')).toEqual({
     d: {
-      gt: new Date('2026-05-31T00:00Z'),
+      gte: new Date('2026-06-01T00:00Z'),
       lte: new Date('2026-06-01T14:00Z'),
       in: [new Date('2026-06-01T12:00:05Z')],
     },
   })
+  const [first, second] = [new Date('2026-06-01'), new Date('2026-06-02')]
+  const meanings = {
+    "s='unpaid', n='5',": { s: { in: ['unpaid'] }, n: { in: [5] } },
+    "s=O'Brien,s=5\" nail,s='it''s, n=1'": { s: { in: ["O'Brien", '5" nail', "it's, n=1"] } },
+    's<>paid,s != void,d!=NULL': { s: { not: ['paid', 'void'] }, d: { not: [null] } },
+    'd=2026-06-01': { d: { gte: first, lt: second } },
+    "d>=2026-06-01,d<='2026-06-01'": { d: { gte: first, lt: second } },
+    'd<2026-06-01': { d: { lt: first } },
+    's<=2026-06-01': { s: { lt: '2026-06-01U' } },
+  }
+  expect(Object.keys(meanings).map((text) => read(text))).toEqual(Object.values(meanings))
+  for (const text of [...Object.keys(meanings), 'null', '2026-06-01', '\\"\n'])
+    expect(read(`s=${JSON.stringify(text)}`)).toEqual({ s: { in: [text] } })
   for (const filters of [
     ['s'],
-    ['s!=a'],
+    ...['', 's=', 's!=', 's=a,b', 's=a and n=1', 's=a&n>1', "s='a' n=1", 's=>a', 's=!a', 's=“a”', "s='a"].map((one) => [
+      one,
+    ]),
+    ['d!=2026-06-01'],
+    ['d=2026-06-01', 'd=2026-06-03'],
+    ['n=2026-06-01'],
+    ['n="a"'],
     ['x=1'],
     ['n=1,5'],
     ['n='],
