@@ -1,7 +1,7 @@
 // A guided demo: programs join a mesh by name, actors call each other, values stream, the arbiter is killed and
 // replaced, an actor fails, and no process is left behind.
 //   npm start
-//   npm start -- --web    a live mesh in the dashboard instead
+//   npm start -- --web    runs `greenroom demo --local` instead: a live mesh in the dashboard
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,6 +17,7 @@ import {
   watchActors,
   watchArbiter,
 } from 'greenroom'
+import manifest from 'greenroom/package.json' with { type: 'json' }
 import { aggregate, aggregator } from './aggregator.ts'
 import { cast, countDown, processId, sayHello } from './premiere/cast.ts'
 import { Company } from './premiere/company.ts'
@@ -221,7 +222,15 @@ function isRunning(pid: number): boolean {
   }
 }
 
-if (import.meta.main) {
+/** Turns this process into the command, with the other arguments that it was given. */
+async function showInBrowser(): Promise<void> {
+  const others = process.argv.slice(2).filter((word) => word !== '--web')
+  process.argv.splice(2, Infinity, 'demo', '--local', ...others)
+  await import(new URL(manifest.bin.greenroom, import.meta.resolve('greenroom/package.json')).href)
+}
+
+if (import.meta.main && process.argv.includes('--web')) await showInBrowser()
+else if (import.meta.main) {
   // The mesh is used only once, so keep its files in a temporary directory.
   const directory = mkdtempSync(join(tmpdir(), 'premiere-'))
   process.env['XDG_RUNTIME_DIR'] = directory
@@ -241,8 +250,7 @@ if (import.meta.main) {
           process.exitCode = code
           scope.cancel(signal)
         })
-      if (process.argv.includes('--web')) await (await import('./premiere/web.ts')).showInBrowser()
-      else await premiere()
+      await premiere()
     })
   } catch (error) {
     // A terminal sends Ctrl-C to the child programs too. Ignore the errors that this causes.

@@ -63,7 +63,7 @@ const SUB_FOLDERS: Readonly<Record<string, Order>> = {
     'proxy',
   ],
   startup: ['bundle', 'runtime', 'root', 'child'],
-  cli: ['kit', 'feature-views', 'nng', 'install', 'doctor', 'watch', 'dashboard', ['commands', 'declare']],
+  cli: ['kit', 'feature-views', 'nng', 'install', 'doctor', 'watch', 'dashboard', 'demo', ['commands', 'declare']],
   'cli/kit': ['output', 'input', 'subcommands', 'mesh', 'model', 'routes', 'views', 'page'],
 }
 

@@ -18,7 +18,7 @@ using state = mkdtempDisposableSync(join(tmpdir(), 'greenroom-screenshot-'))
 // The picture shows the machine's name, so the demo gets one of its own.
 const demo = spawn(
   'unshare',
-  ['-ru', 'sh', '-c', 'hostname demo && exec "$@"', 'sh', process.execPath, DEMO, '--web'],
+  ['-ru', 'sh', '-c', 'hostname demo && exec "$@"', 'sh', process.execPath, DEMO, '--web', '--no-open'],
   {
     stdio: ['ignore', 'pipe', 'inherit'],
     env: { ...process.env, XDG_STATE_HOME: state.path, XDG_RUNTIME_DIR: state.path },
@@ -30,7 +30,7 @@ try {
   const page = await browser.newPage({ viewport: { width: 1_440, height: 850 }, colorScheme: 'dark' })
   page.setDefaultTimeout(120_000)
   await page.goto(await printedAddress())
-  const whole = page.getByRole('region', { name: 'Actors' }).getByText('15', { exact: true })
+  const whole = page.getByRole('region', { name: 'Actors' }).getByText('17', { exact: true })
   await whole.waitFor()
   await delay(PLOT_MS)
   await page.getByRole('button', { name: 'Kill' }).click()

@@ -9,6 +9,7 @@ import { MAX_ASKED_A_ROUND, type MeshReader } from '../kit/model/mesh-reader.ts'
 import { FEATURE_POLLS } from '../feature-views/features.ts'
 import { actorDetail } from './actor-rows.ts'
 import type { ActorDetail, Focus, MeshStatus, TimelineRow } from '../kit/routes/messages.ts'
+import { MachineNames } from './machine-names.ts'
 import { eventRow } from './timeline-rows.ts'
 
 /** Milliseconds before another attempt to reach the mesh. */
@@ -30,6 +31,7 @@ export class PageFeed {
   /** Set while the mesh is reached. */
   meshView: MeshView | undefined
   readonly details: Map<string, ActorDetail> = new Map()
+  readonly names: MachineNames = new MachineNames()
   readonly #functions = new Map<string, readonly FunctionDescription[]>()
   readonly #viewers: ReadonlyMap<string, Viewer>
   readonly #intervalMs: number
@@ -102,6 +104,7 @@ export class PageFeed {
     ]
     const isSurvey = actors.length <= MAX_ASKED_A_ROUND || round % UNSEEN_ROUND === 0
     await reader.read(isSurvey ? { detailId } : { detailId, seen })
+    this.names.take(this.model.actors)
     if (detailId !== undefined) await this.#readDetail(meshView, detailId)
   }
 

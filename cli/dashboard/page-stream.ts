@@ -73,17 +73,20 @@ export class PageStream implements Viewer {
   }
 
   #update(): Update {
-    const { status, model, details } = this.#feed
+    const { status, model, details, names } = this.#feed
     if (status.state !== 'live') return this.#changesIn({ status })
     const { arbiter } = model
     const events = this.#feed.events().filter(({ type }) => !MINOR_EVENTS.has(type))
     return {
       ...this.#changesIn({
         status,
-        arbiter: arbiter && { ...refOf(arbiter), term: arbiter.term, provisional: arbiter.provisional },
+        arbiter: arbiter && { ...names.named(refOf(arbiter)), term: arbiter.term, provisional: arbiter.provisional },
         links: linksOf(model),
         ...featureFields((fields) => fields.update?.(model)),
-        events: events.slice(-LATEST_EVENTS).reverse(),
+        events: events
+          .slice(-LATEST_EVENTS)
+          .map((row) => names.inEvent(row))
+          .reverse(),
         detail: details.get(this.focus.actor ?? '') ?? null,
       }),
       ...this.#changedActors(),
@@ -115,7 +118,8 @@ export class PageStream implements Viewer {
 
   #changedActors(): Pick<Update, 'actors'> {
     const before = this.#sentActors
-    const rows = new Map(this.#feed.model.actors.map((actor) => [actor.member.id, actorRow(actor)]))
+    const { model, names } = this.#feed
+    const rows = new Map(model.actors.map((actor) => [actor.member.id, names.named(actorRow(actor))]))
     this.#sentActors = rows
     const set = [...rows.values()].filter((row) => {
       const sent = before?.get(row.id)

@@ -20,6 +20,7 @@ export const inspectCommands = commandGroup('Inspect a mesh:', declare, {
   logs: async () => (await import('../commands/logs.ts')).logs,
   events: async () => (await import('../commands/events.ts')).events,
   watch: async () => (await import('../commands/watch.ts')).watch,
+  demo: async () => (await import('../commands/demo.ts')).demo,
   arbiter: async () => (await import('../commands/arbiter.ts')).arbiter,
   describe: async () => (await import('../commands/describe.ts')).describe,
   ping: async () => (await import('../commands/ping.ts')).ping,
@@ -107,6 +108,16 @@ function declare(declaration: Declaration) {
       .option('--web [address]', 'serves it to a browser, on a loopback port such as :7070; default any free port')
       .option('--act', 'with --web: lets the page stop actors, set log levels, and retry or drop timers')
       .option('--demo', 'shows a demo mesh that runs in this process'),
+    demo: declaration
+      .screenOf('demo', "runs a demo shop on the mesh's hosts, or else on this machine, and opens the dashboard", [
+        'greenroom demo',
+        'greenroom demo --mesh studio --no-open --web :7070',
+      ])
+      .addOption(
+        new Option('--local', 'runs it on this machine, even if there are hosts').conflicts(['mesh', 'context']),
+      )
+      .option('--web <address>', "the dashboard's loopback port, such as :7070; default any free port")
+      .option('--no-open', "only prints the dashboard's address; by default BROWSER or the system's browser opens it"),
     arbiter: look('arbiter', 'shows the arbiter of a mesh and its electors', [
       'greenroom arbiter',
       'greenroom arbiter --json',

@@ -135,15 +135,15 @@ describe.skipIf(!hasChromium)('npm start -- --web', () => {
     const processes = watchProcesses()
     await using browser = await launchBrowser()
     await using demo = await startProgram(new URL('../../../examples/premiere.ts', import.meta.url), {
-      args: ['--web'],
+      args: ['--web', '--no-open'],
     })
     const page = await openPage(browser, addressIn(await demo.waitForLine(DASHBOARD_ADDRESS, 30_000)))
     await shows(page, 'in 4 trees')
     await shows(region(page, 'Mesh'), /^[\d.]+ calls\/s$/)
     await page.keyboard.press('3')
-    await shows(region(page, 'pool receipts'), 'on rex')
-    await shows(region(page, 'service catalogue'), 'catalogue-3')
-    await shows(region(page, 'topic orders'), 'checkout-1')
+    await shows(region(page, 'pool demo:receipts'), /on (lyric|odeon|rex|roxy)/)
+    await shows(region(page, 'service demo:catalogue:local'), 'demo:catalogue')
+    await shows(region(page, 'topic demo:orders:local'), 'demo:checkout')
     await search(page, 'roxy')
     await shows(region(page, 'Streams'), 'shop#stockLevels')
 

@@ -1,0 +1,77 @@
+import { spawn } from 'node:child_process'
+import { EventEmitter, once } from 'node:events'
+import { currentSignal, openNursery, run, sleep } from '../../index.ts'
+import { CommandError, EXIT } from '../kit/command-error.ts'
+import type { Output } from '../kit/output/output.ts'
+import { type ShowOptions, showDashboard } from './show-dashboard.ts'
+import { temporaryFolder, unpackShop } from './unpack-shop.ts'
+
+const MESH = 'demo'
+const HOSTS = ['lyric', 'odeon', 'rex', 'roxy']
+/** Milliseconds until a killed host starts again. */
+const RESTART_MS = 8_000
+/** Characters of a host's stderr that are kept, to explain a failed start. */
+const MAX_KEPT_OUTPUT = 2_000
+/** The variables that would lead to the user's own mesh or store. */
+const MESH_VARIABLES = ['MESH', 'JOIN', 'QUORUM', 'SECRET_FILE', 'STORE'].map((name) => `GREENROOM_${name}`)
+
+/** Runs the shop in four programs on this machine, in a temporary mesh, until a signal arrives. */
+export async function playLocally(options: ShowOptions, output: Output): Promise<void> {
+  const folder = temporaryFolder()
+  const { localHost } = unpackShop(folder)
+  const browserEnv = { ...process.env }
+  keepMeshIn(folder)
+  await output.line('four programs on this machine run a shop: kill the arbiter on the page, and watch the election')
+  // This root is in a private mesh, so the page cannot kill it.
+  await run(() =>
+    openNursery(async (nursery) => {
+      const hosts = new EventEmitter()
+      for (const name of HOSTS)
+        nursery.start(() => keepRunning([localHost, name, MESH, folder], () => hosts.emit('up')))
+      // The page would otherwise begin by saying that no root answers.
+      await once(hosts, 'up', { signal: currentSignal() })
+      await showDashboard({ ...options, mesh: MESH, act: true, browserEnv }, output)
+    }),
+  )
+}
+
+function keepMeshIn(folder: string): void {
+  for (const name of MESH_VARIABLES) delete process.env[name]
+  process.env['XDG_RUNTIME_DIR'] = folder
+  process.env['XDG_STATE_HOME'] = folder
+}
+
+async function keepRunning(args: readonly string[], onUp: () => void): Promise<never> {
+  for (;;) {
+    await runHost(args, onUp)
+    await sleep(RESTART_MS)
+  }
+}
+
+/** Runs a host until it exits. A cancel kills it, because it has nothing to save. @throws CommandError `NOT_UP` */
+async function runHost(args: readonly string[], onUp: () => void): Promise<void> {
+  const signal = currentSignal()
+  signal.throwIfAborted()
+  // Detached, so that a terminal's Ctrl-C reaches only the command.
+  const child = spawn(process.execPath, args, {
+    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    detached: true,
+    windowsHide: true,
+  })
+  let wasUp = false
+  let stderr = ''
+  child.once('message', () => {
+    wasUp = true
+    onUp()
+  })
+  child.stderr!.setEncoding('utf8').on('data', (text: string) => {
+    stderr = (stderr + text).slice(-MAX_KEPT_OUTPUT)
+  })
+  const kill = (): void => void child.kill('SIGKILL')
+  signal.addEventListener('abort', kill)
+  await once(child, 'close').finally(() => signal.removeEventListener('abort', kill))
+  signal.throwIfAborted()
+  if (wasUp) return
+  const how = child.signalCode ?? `code ${child.exitCode}`
+  throw new CommandError('NOT_UP', EXIT.failed, `a program of the demo ended at its start, with ${how}\n${stderr}`)
+}
