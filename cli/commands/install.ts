@@ -9,7 +9,11 @@ import { badOption, CommandError, EXIT } from '../kit/command-error.ts'
 import type { MembershipOptions } from '../declare/membership.ts'
 import { givenInvitation } from '../kit/input/given-invitation.ts'
 import { chooseAmong } from '../install/as-host.ts'
+import { serviceFaults, whyCannotRun } from '../install/checks/check-service.ts'
+import { Sandbox } from '../install/checks/sandbox.ts'
+import { readEnvironmentFile } from '../install/environment-file.ts'
 import { hostSteps, invitationFile } from '../install/host-steps.ts'
+import { planLaunch } from '../install/launcher.ts'
 import {
   envFile,
   HOME_FOLDER,
@@ -44,22 +48,31 @@ export interface InstallReport {
   readonly steps: readonly Pick<Step, 'what' | 'text'>[]
 }
 
-/** The unit hides these folders, or gives the service its own. */
-const HIDDEN_FROM_SERVICE = /^\/(home|root|run\/user|tmp|var\/tmp)\//
+/** Faults that a refusal lists. @limit Internal */
+const MAX_SHOWN_FAULTS = 10
 
 /** Makes this machine a host under systemd, or brings such a host up to date. Returns when it serves. */
 export async function install(options: Options): Promise<void> {
   const output = openOutput(options.json === true)
   const isDryRun = options.dryRun === true
   const flags = givenFlags(options)
-  const obstacles = [whyNoSystemd('install'), whyHidden(), options.proxy === true ? whyNoCaddy() : undefined]
+  const obstacles = [whyNoSystemd('install'), options.proxy === true ? whyNoCaddy() : undefined]
   refuseOrNote(obstacles, isDryRun, output)
 
   const { mesh, invitation } = await chooseMembership(options)
   const before = readUnit(hostUnit(mesh))
-  const service: Service = { mesh, program: ownProgram(), flags: chooseFlags(flags, mesh, before, output) }
+  const launch = planLaunch(...ownProgram())
+  const service: Service = {
+    mesh,
+    program: launch.program,
+    hasNewLauncher: launch.steps.length > 0,
+    flags: chooseFlags(flags, mesh, before, output),
+  }
+  await requireWorkable(service, before, output)
+
   const isNew = invitation === undefined && !storedMeshes().includes(mesh)
   const steps = [
+    ...launch.steps,
     ...hostSteps(service, invitation, before),
     ...stepsForProxy(service, options.proxy),
     ...forgetUnitsSteps(mesh),
@@ -106,10 +119,22 @@ function whyNoSystemd(subcommand: string): string | undefined {
   return process.getuid?.() === 0 ? undefined : `${subcommand} needs root: run it again with sudo`
 }
 
-function whyHidden(): string | undefined {
-  const hidden = ownProgram().find((path) => HIDDEN_FROM_SERVICE.test(path))
-  const cure = "install Node for the whole system, and greenroom with 'sudo npm install --global'"
-  return hidden && `a service cannot see ${hidden}: ${cure}`
+/** Refuses, also in a dry run, what the service would read differently, cannot reach, or would refuse at its start. */
+async function requireWorkable(service: Service, before: UnitState, output: Output): Promise<void> {
+  const sandbox = new Sandbox(service.mesh)
+  // A dry run without root or systemd may be a preview for another machine, which has its own Node.
+  refuseOrNote([whyCannotRun(sandbox)], whyNoSystemd('install') !== undefined, output)
+  if (process.getuid?.() !== 0)
+    output.note(`warning: only root can check ${envFile(service.mesh)} and the rights to files`)
+  const faults = await serviceFaults(
+    service,
+    before.files.length > 0 ? flagsOf(before, service.mesh) : undefined,
+    sandbox,
+  )
+  if (faults.length === 0) return
+  const shown = faults.slice(0, MAX_SHOWN_FAULTS).map((fault) => `  ${visible(fault)}`)
+  if (faults.length > shown.length) shown.push(`  and ${faults.length - shown.length} more`)
+  throw notInstalled(['nothing was changed, because the host would not work as it is set up:', ...shown].join('\n'))
 }
 
 function refuseOrNote(obstacles: readonly (string | undefined)[], isDryRun: boolean, output: Output): void {
@@ -165,7 +190,7 @@ function requireHealthy(mesh: string, output: Output): void {
   const why = stderr.replace(/^greenroom: /m, '')
   if (!isOk) throw new CommandError('UNHEALTHY', EXIT.failed, `the host is installed, but ${why}`)
   if (why !== '') output.note(why)
-  if (currentIo().env['GREENROOM_STORE'] !== undefined && !/^GREENROOM_STORE=/m.test(readIfThere(envFile(mesh)) ?? ''))
+  if (currentIo().env['GREENROOM_STORE'] !== undefined && !('GREENROOM_STORE' in readEnvironmentFile(mesh).variables))
     output.note(`warning: the service does not get this shell's GREENROOM_STORE: put it into ${envFile(mesh)}`)
 }
 

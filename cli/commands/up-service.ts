@@ -54,10 +54,13 @@ export async function restartWhenReplaced(runtime: ActorRuntime, restart: Restar
 }
 
 async function checkAndRestart(runtime: ActorRuntime, { mesh, flags, env }: Restart): Promise<void> {
-  const command = [...process.execArgv, process.argv[1]!]
+  // The launcher of `install` also finds a new Node.
+  const launcher = env['GREENROOM_LAUNCHER']
+  const program = launcher === undefined ? process.execPath : '/bin/sh'
+  const command = launcher === undefined ? [...process.execArgv, process.argv[1]!] : [launcher]
   try {
     // npm may still be unpacking it.
-    await runHelper(process.execPath, [...command, 'members', '--mesh', mesh], process.env)
+    await runHelper(program, [...command, 'members', '--mesh', mesh], process.env)
   } catch (cause) {
     const message = 'greenroom was replaced on this host by a package that does not run: install it again'
     throw new GreenroomError('PACKAGE_REPLACED', message, { cause })
@@ -65,8 +68,7 @@ async function checkAndRestart(runtime: ActorRuntime, { mesh, flags, env }: Rest
   log.warn('this root restarts, so that its instances run under the build of greenroom that is installed now')
   process.once('exit', (code) => {
     // Any other code means that a signal or an error has ended it meanwhile.
-    if (code === 0)
-      process.execve!(process.execPath, [process.execPath, ...command, 'up', '--mesh', mesh, ...flags], env)
+    if (code === 0) process.execve!(program, [program, ...command, 'up', '--mesh', mesh, ...flags], env)
   })
   // The drain waits for the instance whose start has asked for it.
   void outsideScopes(async () => await drainAndStop(runtime))

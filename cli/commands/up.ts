@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { open, readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { currentActor, GreenroomError, type HostingOptions, runResidentRoot } from '../../index.ts'
+import { currentActor, GreenroomError, type HostingOptions, type RunOptions, runResidentRoot } from '../../index.ts'
 import { undoFounding } from '../../discovery/admission/founding.ts'
 import { inheritIdentity, recordAddress } from '../../discovery/admission/inherit-identity.ts'
 import { isInvited } from '../../discovery/admission/membership.ts'
@@ -60,7 +60,7 @@ export interface UpReport {
 const UP_MS = 30_000
 /** How long to wait for its exit after it was killed. */
 const KILL_MS = 2_000
-const DASHBOARD_ADDRESS = ':7070'
+export const DASHBOARD_ADDRESS = ':7070'
 
 /** Runs a resident root, in the foreground or as a detached process. */
 export async function up(options: MembershipOptions['up']): Promise<void> {
@@ -100,9 +100,8 @@ async function upHere(
   const notifySocket = takeNotifySocket()
   // The output of deployments passes through here. A full disk or a closed pipe must not end them with the root.
   process.stderr.on('error', () => {})
-  // libp2p skips the IPv6 address on a system without IPv6.
-  const { listen = [`/ip4/0.0.0.0/tcp/${options.port}`, `/ip6/::/tcp/${options.port}`] } = options
-  const peer = { mesh, name: options.name ?? hostname(), listen, announce: options.announce }
+  const settings = rootOptions(mesh, options)
+  const peer = { mesh, name: settings.name, listen: settings.listen, announce: options.announce }
   const isNamedAfterHost = options.name === undefined
   if (isNamedAfterHost && !founded) await inheritIdentity(peer)
   await using dashboard = await openDashboard(mesh, options)
@@ -131,9 +130,19 @@ async function upHere(
     if (notifySocket !== undefined) await notifyWhenServing(currentRuntime(), notifySocket)
     if (!signal.aborted) await once(signal, 'abort')
   }
-  await runResidentRoot(main, {
+  await runResidentRoot(main, { ...settings, profile: options.profile ?? (await defaultProfile(mesh)) })
+}
+
+/** The options that these flags give a root, except for its profile. */
+export function rootOptions(
+  mesh: string,
+  options: MembershipOptions['up'],
+): RunOptions & { mesh: string; name: string; listen: string[] } {
+  // libp2p skips the IPv6 address on a system without IPv6.
+  const { listen = [`/ip4/0.0.0.0/tcp/${options.port}`, `/ip6/::/tcp/${options.port}`] } = options
+  return {
     mesh,
-    name: peer.name,
+    name: options.name ?? hostname(),
     listen,
     ...(options.announce === undefined ? {} : { announce: options.announce }),
     ...(options.relay === undefined ? {} : { relay: options.relay }),
@@ -149,9 +158,8 @@ async function upHere(
     ...(options.allowCode && { allowCode: codeOptions(options) }),
     ...(options.gateway && { gateway: { listen: options.gateway, announce: options.gatewayAnnounce } }),
     ...(options.store && { store: options.store }),
-    profile: options.profile ?? (await defaultProfile(mesh)),
     history: options.history,
-  })
+  }
 }
 
 function codeOptions({ codeCacheMb: cacheMb, proxyAddress }: MembershipOptions['up']): CodeOptions {

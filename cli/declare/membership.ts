@@ -1,8 +1,9 @@
-import { Option } from 'commander'
+import { Command, Option } from 'commander'
 import { PROFILES } from '../kit/input/choices.ts'
+import { loosenChoices } from '../kit/input/read-declared.ts'
 import { readCount, readPort, readWords } from '../kit/input/read-option.ts'
 import { readDuration, readExpiry } from '../kit/input/read-time.ts'
-import { commandGroup, type Declaration, type OptionsOf, STORE, whyOption } from '../kit/subcommands/declaration.ts'
+import { commandGroup, Declaration, type OptionsOf, STORE, whyOption } from '../kit/subcommands/declaration.ts'
 
 /** The subcommands that manage mesh membership. */
 export const membershipCommands = commandGroup('Manage membership:', declare, {
@@ -18,6 +19,13 @@ export const membershipCommands = commandGroup('Manage membership:', declare, {
 })
 
 export type MembershipOptions = OptionsOf<typeof declare>
+
+/** Parses the flags of `up` in a unit. It prints and throws a usage error as the command line does. */
+export function readUpFlags(flags: readonly string[]): MembershipOptions['up'] {
+  const { up } = declare(new Declaration(new Command().exitOverride(), ''))
+  loosenChoices(up)
+  return up.parse(flags, { from: 'user' }).opts()
+}
 
 function declare(declaration: Declaration) {
   return {

@@ -7,6 +7,7 @@ import { readEnv } from '../../node/input/environment.ts'
 import { CommandError, EXIT } from '../kit/command-error.ts'
 import { currentIo } from '../kit/io.ts'
 import { chooseMesh, DEFAULT_MESH, type MeshChoice } from '../kit/mesh/choose-mesh.ts'
+import { readEnvironmentFile } from './environment-file.ts'
 import {
   envFile,
   HOME_FOLDER,
@@ -65,13 +66,21 @@ async function suggestSudo(mesh: string, command: CommandUnknownOpts): Promise<v
 /** The superuser must not write among files that deployed code can change, and the root would refuse its files there. */
 function becomeHostUser(mesh: string): void {
   const { uid, gid } = openHostFolders()
-  const ofFile = parseEnv(readIfThere(envFile(mesh)) ?? '')
+  const ofFile = variablesOf(mesh)
   const ofUser = { HOME: HOME_FOLDER, USER: HOST_USER, LOGNAME: HOST_USER, ...HOST_VARIABLES }
   for (const name of ['XDG_CONFIG_HOME', 'XDG_CACHE_HOME', ...Object.keys(ofUser)]) delete process.env[name]
   Object.assign(process.env, { ...ofUser, ...ofFile, ...process.env })
   process.setgroups!([gid])
   process.setgid!(gid)
   process.setuid!(uid)
+}
+
+/** A file that `install` would refuse is read as a .env file, so that commands still work. */
+function variablesOf(mesh: string): NodeJS.ProcessEnv {
+  const { variables, faults } = readEnvironmentFile(mesh)
+  if (faults.length === 0) return variables
+  currentIo().stderr.write(`warning: the host may have other variables than this command: ${faults[0]}\n`)
+  return parseEnv(readIfThere(envFile(mesh)) ?? '')
 }
 
 /**

@@ -13,7 +13,16 @@ import {
   unitFile,
 } from './places.ts'
 import { command, type Step, write } from './step.ts'
-import { attempt, attemptAsHost, hostAccount, notInstalled, openHostFolders, replaceFile, run } from './system.ts'
+import {
+  attempt,
+  attemptAsHost,
+  hostAccount,
+  notInstalled,
+  openHostFolders,
+  ownProgram,
+  replaceFile,
+  run,
+} from './system.ts'
 import { isUpToDate, type UnitState } from './unit-state.ts'
 import { dropInText, hostUnitText, type Service } from './units.ts'
 
@@ -29,10 +38,11 @@ export function hostSteps(service: Service, invitation: string | undefined, befo
   const { mesh } = service
   const unit = hostUnit(mesh)
   const files = [...settingsSteps(mesh), ...unitSteps(service, before)]
-  const mustRestart = files.length > 0 || !isUpToDate(before, [...service.program, envFile(mesh)])
+  const mustRestart =
+    files.length > 0 || service.hasNewLauncher === true || !isUpToDate(before, [...service.program, envFile(mesh)])
   return [
     ...(hostAccount() === undefined ? [createUser()] : []),
-    ...(mustRestart ? [checkProgram(service)] : []),
+    ...(mustRestart ? [checkProgram()] : []),
     ...(invitation === undefined ? [] : [joinMesh(mesh, invitation)]),
     ...files,
     ...(mustRestart ? [command('systemctl', 'daemon-reload')] : []),
@@ -58,12 +68,12 @@ function createUser(): Step {
   return command('useradd', '--system', '--user-group', ...home, HOST_USER)
 }
 
-function checkProgram({ program }: Service): Step {
+function checkProgram(): Step {
   const take = (): void => {
     const { isOk, stderr } = attemptAsHost(['--version'])
     if (isOk) return
     const cure = "install Node and greenroom for all users, as with 'umask 022; npm install --global'"
-    throw notInstalled(`the user ${HOST_USER} cannot run ${program.join(' ')}: ${cure}\n${stderr}`)
+    throw notInstalled(`the user ${HOST_USER} cannot run ${ownProgram().join(' ')}: ${cure}\n${stderr}`)
   }
   return { what: `check that the user ${HOST_USER} can run greenroom`, take }
 }

@@ -1,6 +1,6 @@
 // Where `greenroom install` puts things.
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 
 export const HOST_USER = 'greenroom'
 export const HOME_FOLDER = '/var/lib/greenroom'
@@ -9,6 +9,8 @@ export const SETTINGS_FOLDER = '/etc/greenroom'
 const UNITS_FOLDER = '/etc/systemd/system'
 /** Caddy runs as a user of its own, which must not see the host's other files. */
 export const SITES_FOLDER = '/var/lib/greenroom-proxy'
+/** Exists only if Node is in a folder with a version in its name. */
+export const LAUNCHER_FOLDER = '/usr/local/lib/greenroom'
 export const CADDYFILE = '/etc/caddy/Caddyfile'
 
 /** What a process needs to find the host's files. */
@@ -33,6 +35,15 @@ export function unitFile(unit: string): string {
 /** Drop-ins apply in the order of their names, so this one comes after those of `systemctl edit`. */
 export function lastDropIn(mesh: string): string {
   return join(UNITS_FOLDER, `${hostUnit(mesh)}.d`, 'zz-greenroom-install.conf')
+}
+
+/** The drop-ins of a host's unit in the order in which they apply, also those that systemd has not loaded yet. */
+export function dropInsOf(mesh: string): string[] {
+  const folders = [UNITS_FOLDER, '/run/systemd/system', '/usr/lib/systemd/system'].flatMap((parent) =>
+    ['service', hostUnit(''), hostUnit(mesh)].map((unit) => join(parent, `${unit}.d`)),
+  )
+  const files = folders.flatMap((folder) => namesIn(folder).map((name) => join(folder, name)))
+  return files.filter((file) => file.endsWith('.conf')).toSorted((a, b) => basename(a).localeCompare(basename(b)))
 }
 
 export function envFile(mesh: string): string {

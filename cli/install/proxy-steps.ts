@@ -34,7 +34,8 @@ export function proxySteps(service: Service): Step[] {
   const unit = proxyUnit(mesh)
   const before = readUnit(unit)
   const files = [...importSteps(mesh), ...write(unitFile(unit), proxyUnitText(service))]
-  if (files.length === 0 && before.isEnabled && isUpToDate(before, [...service.program, envFile(mesh)])) return []
+  const isUnchanged = files.length === 0 && service.hasNewLauncher !== true
+  if (isUnchanged && before.isEnabled && isUpToDate(before, [...service.program, envFile(mesh)])) return []
   const start = [
     command('systemctl', 'daemon-reload'),
     command('systemctl', 'enable', unit),

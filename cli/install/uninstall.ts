@@ -1,5 +1,6 @@
 import { openOutput } from '../kit/output/output.ts'
 import { hostRemovalSteps, remove } from './host-steps.ts'
+import { launcherRemovalSteps } from './launcher.ts'
 import { hostUnit, proxyUnit, readIfThere, removedUnitFile, unitFile } from './places.ts'
 import { proxyRemovalSteps } from './proxy-steps.ts'
 import { command, type Step, takeSteps, write } from './step.ts'
@@ -10,7 +11,13 @@ export async function removeServices(
   { json, dryRun }: { readonly json?: boolean; readonly dryRun?: boolean },
   first: readonly Step[] = [],
 ): Promise<Step[]> {
-  const steps = [...first, ...proxyRemovalSteps(mesh), ...hostRemovalSteps(mesh), command('systemctl', 'daemon-reload')]
+  const steps = [
+    ...first,
+    ...proxyRemovalSteps(mesh),
+    ...hostRemovalSteps(mesh),
+    ...launcherRemovalSteps(mesh),
+    command('systemctl', 'daemon-reload'),
+  ]
   await takeSteps(steps, dryRun === true, openOutput(json === true))
   return steps
 }

@@ -14,8 +14,10 @@ import {
 /** What a unit runs. */
 export interface Service {
   readonly mesh: string
-  /** Node, and the file of the command. */
+  /** Node and the file of the command, or a shell and the launcher. */
   readonly program: readonly string[]
+  /** Set if the launcher is about to change, which needs a restart. */
+  readonly hasNewLauncher?: boolean
   /** Those of `up`, without the mesh. */
   readonly flags: readonly string[]
 }
@@ -131,7 +133,7 @@ export function flagsIn(unitText: string, mesh: string): string[] | undefined {
   return flags.filter((word, index) => !isLeftOut(word.split('=')[0]) && !isLeftOut(flags[index - 1]))
 }
 
-function splitCommand(line: string, instance: string): string[] {
+export function splitCommand(line: string, instance: string): string[] {
   const unescape = (text: string): string => {
     if (text.startsWith('\\x')) return String.fromCharCode(Number.parseInt(text.slice(2), 16))
     return text === '%i' ? instance : text.slice(1)

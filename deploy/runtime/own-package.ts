@@ -10,7 +10,7 @@ import { packageAround } from '../../rpc/functions/package-path.ts'
 /** How often a host looks whether its package was replaced. @limit Internal */
 const PACKAGE_CHECK_MS = 5_000
 
-const REPLACED = 'another build of greenroom was installed on this host while its root ran'
+const REPLACED = 'another build of greenroom or Node was installed on this host while its root ran'
 const CURE = "restart the root, as with 'sudo greenroom install'"
 
 /** Notices when another build is installed over the one that this process runs. */
@@ -82,6 +82,8 @@ class OwnPackage {
   }
 
   #describeFiles(describe: (file: string) => string): string {
+    // Instances are started with this Node, and the launcher of `install` can find another.
+    if (process.env['GREENROOM_LAUNCHER'] !== undefined && !existsSync(process.execPath)) return 'without Node'
     try {
       return this.#files.map(describe).join()
     } catch (error) {

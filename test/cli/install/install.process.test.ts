@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { InstallReport } from '../../../cli/commands/install.ts'
 import { hasSystemd } from '../../../cli/install/system.ts'
@@ -47,12 +47,13 @@ test.runIf(hasTools('systemd-analyze'))('systemd takes both units', () => {
 })
 
 test('a dry run has the unit with the given flags, and changes nothing', async () => {
-  const flags = ['--tag', 'web,"a,b"', '--allow-code', '--allow-spawn', 'modules', '--profile', 'lan']
+  const rest = ['--profile', 'lan', '--port', '0']
+  const flags = ['--tag', 'web,"a,b"', '--allow-code', '--allow-spawn', relative('.', '/usr/lib'), ...rest]
   const { code, stdout } = await greenroomProcess('install', '--mesh', 'dry-run', ...flags, '--dry-run', '--json')
   const { steps } = JSON.parse(stdout) as InstallReport
   const unit = steps.find(({ what }) => what.endsWith('greenroom@dry-run.service'))!.text!
-  const expected = ['--tag', 'web', '--tag', '"a,b"', '--allow-code', '--allow-spawn', join(process.cwd(), 'modules')]
-  expect([code, flagsIn(unit, 'dry-run')]).toEqual([0, [...expected, '--profile', 'lan']])
+  const expected = ['--tag', 'web', '--tag', '"a,b"', '--allow-code', '--allow-spawn', '/usr/lib']
+  expect([code, flagsIn(unit, 'dry-run')]).toEqual([0, ['--port', '0', ...expected, '--profile', 'lan']])
   expect(existsSync('/etc/greenroom/dry-run.env')).toBe(false)
 })
 
