@@ -57,7 +57,7 @@ export async function install(options: Options): Promise<void> {
   const isDryRun = options.dryRun === true
   const flags = givenFlags(options)
   const obstacles = [whyNoSystemd('install'), options.proxy === true ? whyNoCaddy() : undefined]
-  refuseOrNote(obstacles, isDryRun, output)
+  refuseOrNote(obstacles, isDryRun && isPreview(), output)
 
   const { mesh, invitation } = await chooseMembership(options)
   const before = readUnit(hostUnit(mesh))
@@ -119,11 +119,15 @@ function whyNoSystemd(subcommand: string): string | undefined {
   return process.getuid?.() === 0 ? undefined : `${subcommand} needs root: run it again with sudo`
 }
 
+/** A dry run without root or systemd may be meant for another machine, which has its own Node and Caddy. */
+function isPreview(): boolean {
+  return whyNoSystemd('install') !== undefined
+}
+
 /** Refuses, also in a dry run, what the service would read differently, cannot reach, or would refuse at its start. */
 async function requireWorkable(service: Service, before: UnitState, output: Output): Promise<void> {
   const sandbox = new Sandbox(service.mesh)
-  // A dry run without root or systemd may be a preview for another machine, which has its own Node.
-  refuseOrNote([whyCannotRun(sandbox)], whyNoSystemd('install') !== undefined, output)
+  refuseOrNote([whyCannotRun(sandbox)], isPreview(), output)
   if (process.getuid?.() !== 0)
     output.note(`warning: only root can check ${envFile(service.mesh)} and the rights to files`)
   const faults = await serviceFaults(
@@ -137,9 +141,9 @@ async function requireWorkable(service: Service, before: UnitState, output: Outp
   throw notInstalled(['nothing was changed, because the host would not work as it is set up:', ...shown].join('\n'))
 }
 
-function refuseOrNote(obstacles: readonly (string | undefined)[], isDryRun: boolean, output: Output): void {
+function refuseOrNote(obstacles: readonly (string | undefined)[], onlyWarns: boolean, output: Output): void {
   const found = obstacles.filter((obstacle) => obstacle !== undefined)
-  if (!isDryRun && found.length > 0) throw notInstalled(`nothing was changed, because ${found[0]}`)
+  if (!onlyWarns && found.length > 0) throw notInstalled(`nothing was changed, because ${found[0]}`)
   for (const obstacle of found) output.note(visible(`warning: ${obstacle}`))
 }
 

@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander'
 import { PROFILES } from '../kit/input/choices.ts'
-import { loosenChoices } from '../kit/input/read-declared.ts'
+import { loosenChoices, refuseRepeats } from '../kit/input/read-declared.ts'
 import { readCount, readPort, readWords } from '../kit/input/read-option.ts'
 import { readDuration, readExpiry } from '../kit/input/read-time.ts'
 import { commandGroup, Declaration, type OptionsOf, STORE, whyOption } from '../kit/subcommands/declaration.ts'
@@ -24,6 +24,7 @@ export type MembershipOptions = OptionsOf<typeof declare>
 export function readUpFlags(flags: readonly string[]): MembershipOptions['up'] {
   const { up } = declare(new Declaration(new Command().exitOverride(), ''))
   loosenChoices(up)
+  refuseRepeats(up)
   return up.parse(flags, { from: 'user' }).opts()
 }
 

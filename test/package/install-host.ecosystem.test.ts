@@ -1,6 +1,8 @@
 // `greenroom install` on one machine with a real systemd.
+import { parseEnv } from 'node:util'
 import { expect, test } from 'vitest'
 import type { InstallReport } from '../../cli/commands/install.ts'
+import { AMBIGUOUS_FILES, PLAIN_FILES } from '../cli/install/environment-samples.ts'
 import { deadline } from '../support/headroom.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
 import { prepareShop } from './support/machine-shop.ts'
@@ -9,6 +11,7 @@ import { Datacentre, IMAGE_MS, type SystemdMachine, whyNoSystemd } from './suppo
 const LONG = { timeout: deadline(IMAGE_MS + 900_000) }
 const UNIT = 'greenroom@studio'
 const EXAMPLES = '/usr/local/lib/node_modules/greenroom/examples/deploy'
+const DROP_INS = `/etc/systemd/system/${UNIT}.service.d`
 const GET_TOKEN = `node -e "fetch('http://localhost:3000/token').then((r) => r.text()).then(console.log)"`
 
 /** A booted machine with greenroom, and the shop in a folder that only root can read. */
@@ -64,8 +67,10 @@ test.skipIf(whyNoSystemd() !== undefined)(
     expect(await errorCode(alpha, 'sudo greenroom install --metrics :9464')).toBe('BAD_OPTION')
     expect(await rootPid(alpha)).toBe(pid)
 
-    // Caddy has that port.
-    expect(await errorCode(alpha, 'sudo greenroom install --allow-code --port 2019')).toBe('NOT_INSTALLED')
+    const failIfBroken = `[Service]\nExecStartPre=sh -c '! grep -q broken /etc/systemd/system/${UNIT}.service'\n`
+    await alpha.run(`mkdir ${DROP_INS} && cat >${DROP_INS}/override.conf`, failIfBroken)
+    expect(await errorCode(alpha, 'sudo greenroom install --allow-code --tag broken')).toBe('NOT_INSTALLED')
+    await alpha.run(`rm -r ${DROP_INS} && systemctl daemon-reload`)
     expect(await alpha.run(GET_TOKEN)).toBe('first-token')
     expect(await alpha.run(`systemctl restart ${UNIT} && ${GET_TOKEN}`)).toBe('first-token')
 
@@ -136,5 +141,91 @@ test.skipIf(whyNoSystemd() !== undefined)(
       expect.objectContaining({ id, tags: ['us'] }),
     )
     expect(await alpha.run(`systemctl show --value --property=Nice ${UNIT}`)).toBe('3')
+  },
+)
+
+test.skipIf(whyNoSystemd() !== undefined)(
+  'install refuses what systemd reads differently or cannot reach',
+  LONG,
+  async () => {
+    await using centre = await Datacentre.open('alpha')
+    const alpha = await machineWithShop(centre)
+    const readBySystemd = async (text: string): Promise<string | undefined> => {
+      const all = await alpha.run('cat >/run/a.env; systemd-run -qP -p EnvironmentFile=/run/a.env env -0', text)
+      return all
+        .split('\0')
+        .find((pair) => pair.startsWith('A='))
+        ?.slice(2)
+    }
+    for (const [text, value] of PLAIN_FILES) expect.soft(await readBySystemd(text), text).toBe(value)
+    for (const text of AMBIGUOUS_FILES) expect.soft(await readBySystemd(text), text).not.toBe(parseEnv(text)['A'])
+
+    await alpha.run(`mkdir /etc/greenroom /srv/data ${DROP_INS} && ln -s /home /srv/link`)
+    await alpha.run(`cat >${DROP_INS}/override.conf`, '[Service]\nReadWritePaths=/srv/data\n')
+    const refused = [
+      ['export A=hunter2', '', 'line 1'],
+      ['GREENROOM_STORE=sqlite:/srv/link/shop.db', '', '/home'],
+      ['GREENROOM_STORE=sqlite:shop.db', '--dry-run', 'relative'],
+      ['GREENROOM_STORE=postgres://ada:hunter2@localhost:port/shop', '--dry-run', 'GREENROOM_STORE'],
+      ['GREENROOM_QUORUM=-1', '--dry-run', 'GREENROOM_QUORUM'],
+      ['NODE_OPTIONS=--hunter2', '--dry-run', 'NODE_OPTIONS'],
+      ['', '--store sqlite:/srv/data/shop.db', 'may not write'],
+      ['', '--metrics :81 --dry-run', 'CAP_NET_BIND_SERVICE'],
+      ['', `--metrics ${centre.laptop.address}:9464`, 'no address'],
+      // Caddy has that port.
+      ['', '--port 2019', '2019'],
+    ] as const
+    for (const [file, flags, named] of refused) {
+      const ran = await alpha.attempt(`cat >/etc/greenroom/studio.env; greenroom install --mesh studio ${flags}`, file)
+      expect.soft(ran).toMatchObject({ stdout: '', stderr: expect.stringContaining(named) })
+      expect.soft([ran.code > 0, ran.stderr.includes('hunter2')]).toEqual([true, false])
+    }
+    expect(await alpha.run('id greenroom; find /etc/systemd -name "greenroom*.service"')).toBe('')
+
+    await alpha.run('chmod 777 /srv/data')
+    await install(alpha, '--mesh studio --store sqlite:/srv/data/shop.db')
+  },
+)
+
+test.skipIf(whyNoSystemd() !== undefined)(
+  'a host outlives the folder of its Node, with greenroom in it',
+  LONG,
+  async () => {
+    await using centre = await Datacentre.open('alpha')
+    const alpha = await machineWithShop(centre)
+    const switchTo = async (folder: string) =>
+      await alpha.run(
+        `mkdir -p ${folder}/bin ${folder}/lib && cp /media/shared/node ${folder}/bin && ln -sfn ${folder} /opt/node`,
+      )
+    const nodeOf = async (unit: string) =>
+      await alpha.run(`readlink /proc/$(systemctl show --value --property=MainPID ${unit})/exe`)
+    const getToken = `/media/shared/${GET_TOKEN}`
+    await switchTo('/opt/node-v1')
+    await alpha.run('mv /usr/local/lib/node_modules /opt/node/lib')
+    await alpha.run('ln -sf /opt/node/bin/node /opt/node/lib/node_modules/.bin/greenroom /usr/local/bin')
+    await alpha.run('umask 077; greenroom install --mesh studio --allow-code --proxy')
+    await alpha.run('cd shop && sudo greenroom deploy . --on alpha --port 3000 --env TOKEN=token --trial 0')
+    expect((await install(alpha)).steps).toEqual([])
+
+    // The new Node has no greenroom.
+    await switchTo('/opt/node-v2')
+    await alpha.run('rm -r /opt/node-v1')
+    await alpha.run(`kill -KILL $(pgrep -P ${await rootPid(alpha)} -xf "node server.js")`)
+    await pollSlowly('the shop is back', async () => (await alpha.run(getToken)) === 'token', 90_000)
+    expect(await nodeOf(UNIT)).toBe('/opt/node-v2/bin/node')
+
+    await alpha.run('cp -r /media/shared/second /opt/node/lib/node_modules')
+    await install(alpha)
+    expect(await nodeOf('greenroom-proxy@studio')).toBe('/opt/node-v2/bin/node')
+
+    // No link leads to the new Node, as under nvm.
+    await alpha.run('mv /opt/node-v2 /opt/node-v3')
+    await alpha.reboot()
+    expect(await alpha.run(getToken)).toBe('token')
+    expect(await nodeOf('greenroom-proxy@studio')).toBe('/usr/local/lib/greenroom/node/bin/node')
+    expect(await alpha.run(`journalctl --boot --unit ${UNIT} --priority=warning`)).toContain('greenroom install')
+
+    await alpha.run('ln -sfn /opt/node-v3 /opt/node && sudo greenroom uninstall')
+    expect(await alpha.run('ls /usr/local/lib')).not.toContain('greenroom')
   },
 )
