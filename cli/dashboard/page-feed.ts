@@ -1,4 +1,4 @@
-import { type FunctionDescription, type MeshObserver, sleep } from '../../index.ts'
+import { type FunctionDescription, type MeshEvent, type MeshObserver, sleep } from '../../index.ts'
 import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { describeFailure } from '../kit/command-error.ts'
 import { askAll } from '../../nursery/inspect/ask-all.ts'
@@ -51,8 +51,10 @@ export class PageFeed {
   }
 
   /** The recent events, oldest first. */
-  events(): TimelineRow[] {
-    return this.model.events.map((event) => eventRow(event, this.model.repeat(event), this.model.instances))
+  events(isWanted: (event: MeshEvent) => boolean = () => true): TimelineRow[] {
+    return this.model.events
+      .filter(isWanted)
+      .map((event) => eventRow(event, this.model.repeat(event), this.model.instances))
   }
 
   pollSoon(): void {

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
-import { currentSignal, failAfter, sleep } from '../../index.ts'
+import { currentSignal, failAfter, type MeshEvent, sleep } from '../../index.ts'
 import { raceTasks } from '../../node/async/race-tasks.ts'
 import { type FollowedLog, LogFollower } from '../kit/model/log-follower.ts'
 import { Wakeup } from '../kit/model/wakeup.ts'
@@ -18,6 +18,13 @@ const UPDATE_MS = 200
 /** Events beside the map. The timeline has the others, and the minor ones. */
 const LATEST_EVENTS = 30
 const MINOR_EVENTS = new Set(['linkUp', 'linkDown', 'updated', 'joined'])
+
+/** A child's `up` repeats its parent's `spawned`, and the children of a lost root would crowd out the election. */
+function isMajor(event: MeshEvent): boolean {
+  if (event.type === 'up') return event.actor.parent === undefined
+  if (event.type === 'down') return event.why !== 'subtree'
+  return !MINOR_EVENTS.has(event.type)
+}
 
 /** Streams a snapshot to one page, then changes. They are computed when the page has room, so nothing queues up. */
 export class PageStream implements Viewer {
@@ -76,7 +83,7 @@ export class PageStream implements Viewer {
     const { status, model, details, names } = this.#feed
     if (status.state !== 'live') return this.#changesIn({ status })
     const { arbiter } = model
-    const events = this.#feed.events().filter(({ type }) => !MINOR_EVENTS.has(type))
+    const events = this.#feed.events(isMajor)
     return {
       ...this.#changesIn({
         status,

@@ -25,6 +25,10 @@ import { temporaryFolder, unpackShop } from './unpack-shop.ts'
 /** The first and the longest pause before the demo tries a host again. @limit Internal, with MAX_HOST_RETRY_MS */
 const HOST_RETRY_MS = 1_000
 const MAX_HOST_RETRY_MS = 15_000
+/** Milliseconds that a branch has to stop. After Ctrl-C, the command waits about as long for a lost host. */
+const GRACE_MS = 3_000
+/** Characters of a host's name in that of its branch, which must fit the limit of actors' names. */
+const MAX_NAME_LENGTH = 64
 
 interface Demo {
   readonly mesh: string
@@ -118,10 +122,11 @@ class Branch {
     this.#name = name
     if (obstacle !== undefined) return await this.#report(`takes no part: ${obstacle}`)
     await openNursery(async (nursery) => {
-      const actor = await nursery.startActor('demo:shop', {
+      const actor = await nursery.startActor(`demo:${name.slice(0, MAX_NAME_LENGTH)}`, {
         on: { id: this.#host.id },
         modules: [branch],
         statespace: { demoId },
+        graceMs: GRACE_MS,
         logLevel: 'info',
         stdio: 'log',
       })

@@ -68,13 +68,14 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   web: { tests: ['test/web/', 'package/web'], sources: ['web/'], words: /(greenroom|dist)\/web/ },
   observing: {
-    tests: ['observer', 'history', 'debug', 'chaos', 'telemetry', 'metrics', 'dashboard', 'watch'],
+    tests: ['observer', 'history', 'debug', 'chaos', 'telemetry', 'metrics', 'dashboard', 'watch', 'cli/demo/'],
     sources: [
       'features/history/',
       'features/debug/',
       'features/chaos/',
       'features/metrics/',
       'cli/dashboard/',
+      'cli/demo/',
       'cli/watch/',
     ],
     words:

@@ -11,5 +11,5 @@ test('--help loads neither the library nor any package but its two parsers', () 
   expect(new Set(loaded.flatMap((url) => /node_modules\/([^/]+)/.exec(url)?.[1] ?? []))).toEqual(
     new Set(['commander', 'parse-duration']),
   )
-  expect(loaded.filter((url) => /\/(index\.ts$|nursery\/|commands\/)/.test(url))).toEqual([])
+  expect(loaded.filter((url) => /\/(index\.ts$|nursery\/|commands\/|cli\/demo\/)/.test(url))).toEqual([])
 })

@@ -16,21 +16,22 @@ import {
 import { checkOut, orders, ownName, price, printReceipt, SERVICES, shop, stockLevels, use } from './shop.ts'
 
 /** Customers of the whole shop in each wave. The branches share them, so the others take over from one that is lost. */
-const CUSTOMERS = 30
+const CUSTOMERS = 20
 const WAVE_MS = 200
 /** How long a customer waits. It also bounds the calls in flight. */
 const PATIENCE_MS = 2_000
 /** Milliseconds between two looks at which branch is the oldest, and before a failed task starts again. */
 const PAUSE_MS = 1_000
+const LOOKS_TO_YIELD = 5
 
 /** Runs until it is cancelled, or its host drains. The actor's statespace must have a `demoId`. */
 export async function runBranch(): Promise<void> {
   await openNursery(
     async (nursery) => {
       // A host that stops must not wait for the demo.
-      onDrain(() => nursery.cancel())
-      using _membership = joinGroup(ownName('shop'))
+      onDrain(() => nursery.cancel('the host is stopping'))
       const [catalogue] = await Promise.all(SERVICES.map(async (name) => await startService(nursery, name)))
+      using _membership = joinGroup(ownName('shop'))
       nursery.start(() => keepTrying(() => watchStock(catalogue!)))
       nursery.start(() => keepTrying(printWhileOldest))
       await sendCustomers()
@@ -79,8 +80,9 @@ async function printWhileOldest(): Promise<void> {
   if (!isOldest()) return
   await openNursery(async (nursery) => {
     nursery.start(printReceipts)
-    while (isOldest()) await sleep(PAUSE_MS)
-    nursery.cancel()
+    // A host that comes back briefly shows the branch that it had, so one look is not enough.
+    for (let misses = 0; misses < LOOKS_TO_YIELD; misses = isOldest() ? 0 : misses + 1) await sleep(PAUSE_MS)
+    nursery.cancel('an older branch prints the receipts')
   })
 }
 

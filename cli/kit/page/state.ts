@@ -20,6 +20,8 @@ import { route } from './route.ts'
 const PLOT_MS = 5 * 60_000
 /** Milliseconds for which a departed root stays on the map. */
 const DEPARTED_MS = 20_000
+/** The same for a host, which unlike a program is expected back. */
+const DEPARTED_HOST_MS = 120_000
 /** Departed actors whose names and plots are kept. */
 const MAX_DEPARTED = 500
 
@@ -48,7 +50,7 @@ export const hosts = computed(() => hostsOf([...actors.value.values()]))
 export const totals = computed(() => totalsOf([...actors.value.values()]))
 /** Roots that have just gone, unless one of the same name has replaced them. An instance goes as a child does. */
 export const departedHosts = computed(() => {
-  const recent = departed.value.filter(({ parent, goneAt }) => parent === null && now.value - goneAt < DEPARTED_MS)
+  const recent = departed.value.filter((row) => row.parent === null && now.value - row.goneAt < lingerMs(row))
   const byName = new Map(recent.filter((root) => !hostOf(root, actors.value)).map((root) => [root.name, root]))
   for (const { root } of hosts.value) byName.delete(root.name)
   return [...byName.values()].flatMap((root) => hostsOf([root]))
@@ -60,6 +62,10 @@ export const openedId = computed(() => {
   const isNamed = ({ name }: ActorRow): boolean => name === given
   return ([...actors.value.values()].find(isNamed) ?? departed.value.findLast(isNamed))?.id ?? given
 })
+
+function lingerMs({ groups }: ActorRow): number {
+  return groups.includes('greenroom:hosts') ? DEPARTED_HOST_MS : DEPARTED_MS
+}
 
 /** Names an instance with its host, such as `chat on alpha`. */
 export function nameWithHost({ name, id }: Ref): string {

@@ -151,7 +151,7 @@ function HostCard({ host: { root, tree, totals: sums } }: { host: Host }): VNode
         </h2>
         {isUnhealthy(root) && <Badge tone={root.tone}>{root.health}</Badge>}
         <ArbiterBadge id={root.id} />
-        <small class="clip">{root.reading?.machine}</small>
+        <small class="clip">{root.reading?.machine !== root.name && root.reading?.machine}</small>
       </header>
       <dl class="figures">
         <Figure label="calls/s">{rate(known(sums.served))}</Figure>
