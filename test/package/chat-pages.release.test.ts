@@ -42,7 +42,9 @@ async function greenroom(machines: Machines, host: Host, line: string, env: Node
 async function startProxy({ directory, hosts: [laptop, alpha, beta] }: Machines): Promise<Tool> {
   const servers = `server ${alpha!.address}:3000; server ${beta!.address}:3000;`
   const files = 'location / { proxy_pass http://files; proxy_connect_timeout 2s; }'
-  const [, map, location] = /^(map .*)\n[^]*location \/ (\{[^}]*\})/m.exec(nginxExample('operations/networks.md'))!
+  const example = nginxExample('operations/networks.md')
+  const [map] = /^map \$http_upgrade .*/m.exec(example)!
+  const location = `{ proxy_pass http://site; ${example.match(/^ {2}proxy_.*/gm)!.join(' ')} }`
   const http = `upstream site { ${servers} } upstream files { ${servers} } ${map}
     server { listen 127.0.0.1:8080; ${files} location /mesh ${location} }
     server { listen 127.0.0.1:8081; ${files} }`

@@ -25,9 +25,9 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
   async function startCaddy(health: Site['health'], sick: readonly HostName[], directives = ''): Promise<Tool> {
     const { directory } = hosts.machines
     const upstreams = BOTH.map((name) => ({ host: { name, id: name }, address: hosts[name].address, port: 3000 }))
-    const sites = caddyfileOf([{ domain: 'shop.localhost', deployment: 'shop', health, upstreams }])
+    const sites = caddyfileOf([{ domain: 'shop.localhost', deployment: 'shop', health, upstreams, directives }])
     const file = join(directory, 'Caddyfile')
-    writeFileSync(file, `{\ndebug\nadmin off\nskip_install_trust\n}\n${sites.replace('{\n', `{\n${directives}\n`)}`)
+    writeFileSync(file, `{\ndebug\nadmin off\nskip_install_trust\n}\n${sites}`)
     for (const name of sick) writeFileSync(join(directory, `${name}.sick`), '')
     const env = ['env', `XDG_DATA_HOME=${directory}`, `XDG_CONFIG_HOME=${directory}`]
     const caddy = hosts.use(startTool(...hosts.proxy.command, ...env, 'caddy', 'run', '--config', file))
