@@ -29,7 +29,7 @@ export async function runBranch(): Promise<void> {
   await openNursery(
     async (nursery) => {
       // A host that stops must not wait for the demo.
-      onDrain(() => nursery.cancel('the host is stopping'))
+      onDrain(() => nursery.cancel())
       const [catalogue] = await Promise.all(SERVICES.map(async (name) => await startService(nursery, name)))
       using _membership = joinGroup(ownName('shop'))
       nursery.start(() => keepTrying(() => watchStock(catalogue!)))
@@ -82,7 +82,7 @@ async function printWhileOldest(): Promise<void> {
     nursery.start(printReceipts)
     // A host that comes back briefly shows the branch that it had, so one look is not enough.
     for (let misses = 0; misses < LOOKS_TO_YIELD; misses = isOldest() ? 0 : misses + 1) await sleep(PAUSE_MS)
-    nursery.cancel('an older branch prints the receipts')
+    nursery.cancel()
   })
 }
 
