@@ -4,6 +4,7 @@ import { type MeshCommandOptions, withMesh } from '../../cli/kit/mesh/with-mesh.
 import type { Output } from '../../cli/kit/output/output.ts'
 import { type Hosts, readHosts } from '../rollout/hosts.ts'
 import { RolloutError } from '../rollout/rollout-error.ts'
+import { withoutErrorDump } from './without-error-dump.ts'
 
 /** Like {@link withMesh}, but it first asks the hosts what they run. It gives a rollout's error its exit code. */
 export async function withHosts(
@@ -16,7 +17,9 @@ export async function withHosts(
     } catch (error) {
       if (!(error instanceof RolloutError)) throw error
       const { code, message, host } = error
-      throw new CommandError(code, code === 'BAD_OPTION' ? EXIT.usage : EXIT.failed, message, { host })
+      throw new CommandError(code, code === 'BAD_OPTION' ? EXIT.usage : EXIT.failed, withoutErrorDump(message), {
+        host,
+      })
     }
   })
 }

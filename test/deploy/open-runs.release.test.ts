@@ -140,8 +140,8 @@ describe('a deployed folder', () => {
     await eventually('it serves', () => findActors({ where: { groups: ['entity:order'] } }).length > 0, 30_000)
     await command(0, 'call', 'web', 'order#start', '"17"')
     await command(0, 'deploy', shop.writeProgram({ order: [] }, { options, delayMs: 3_000 }))
-    expect(await refusalOf(shop.writeProgram({ order: ['new'] }, { options, delayMs: 2_000 }))).toContain(
-      '"17" of order',
+    expect(await refusalOf(shop.writeProgram({ order: ['new'] }, { options, delayMs: 2_000 }))).toMatch(
+      /exited with code 1\n +the run "17" of order.*\n +With --ignore-runs.*(?!\n )$/m,
     )
     expect(await refusalOf(shop.writeProgram({}, { options }), '--start-timeout', '5s')).toMatch(LOST)
   })
