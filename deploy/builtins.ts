@@ -12,7 +12,7 @@ import type {
 import type { ExecEvent, ExecRequest } from './records/exec-request.ts'
 import type { Unready } from './records/unready.ts'
 import type { Plan, Verdict } from './policy/plan.ts'
-import type { AgedReport, ProxyReport } from './proxy/proxy-report.ts'
+import type { ProxyReport } from './proxy/proxy-report.ts'
 
 /** A root's deployment records, each with the state of its instances. Empty without `allowCode`. */
 export const DEPLOYMENTS = defineBuiltin({
@@ -190,7 +190,7 @@ export const CATCH_UP = defineBuiltin({
 })
 
 /**
- * Gives a host a proxy's `{ id, name, domains }`, which replaces its last. Each domain is `{ domain, deployment, served,
+ * Gives a host a proxy's `{ id, name, ageMs, domains }`, which replaces its last. Each domain is `{ domain, deployment, served,
  * fault?: { code, why } }`. Commands only print it.
  *
  * @needs membership and `see`
@@ -202,12 +202,12 @@ export const REPORT_PROXY = defineBuiltin({
   result: returns<void>(),
 })
 
-/** The last report of each proxy, with its `ageMs`. Empty without `allowCode`. */
+/** The last report of each proxy, with its present `ageMs`. Empty without `allowCode`. */
 export const PROXY_REPORTS = defineBuiltin({
   name: 'proxyReports',
   needs: 'see',
   args: [],
-  result: returns<readonly AgedReport[]>(),
+  result: returns<readonly ProxyReport[]>(),
 })
 
 /** Makes a deployed actor free its garbage, before its root judges its memory. */

@@ -5,25 +5,29 @@ import { type DeploymentRow, deploymentRows, isChanging, isUnhealthy, showState 
 import { type DeploymentNote, deploymentNotes, problemsOf } from './deployment-notes.ts'
 import { readHosts } from '../rollout/hosts.ts'
 import { RolloutError } from '../rollout/rollout-error.ts'
+import { describeDomain, type DomainState } from './domain-states.ts'
+import { type RowWithDomains, withDomains } from './with-domains.ts'
 import { withStoreFaults } from './with-store-faults.ts'
 
 const CHECK = 'deployments'
 
-/** Judges each deployment, and each of its hosts. Another check reports the hosts that do not answer. */
+/** Judges each deployment, its hosts and its domains. Another check reports the hosts that do not answer. */
 export async function checkDeployments(meshView: MeshView, timeoutMs: number): Promise<Finding[]> {
   try {
-    const { answers } = await readHosts(meshView, timeoutMs)
-    return judgeRows(withStoreFaults(deploymentRows(answers), meshView.members()))
+    const hosts = await readHosts(meshView, timeoutMs)
+    const rows = withStoreFaults(deploymentRows(hosts.answers), meshView.members())
+    return judgeRows(await withDomains(rows, meshView, hosts))
   } catch (error) {
     if (!(error instanceof RolloutError)) throw error
     return [note(CHECK, `the deployments cannot be listed: ${error.message}`)]
   }
 }
 
-export function judgeRows(rows: readonly DeploymentRow[]): Finding[] {
+export function judgeRows(rows: readonly RowWithDomains[]): Finding[] {
   return [...Map.groupBy(rows, ({ name }) => name)].flatMap(([name, own]) => [
     ...deploymentNotes(own[0]!).map((one) => judgeNote(name, one)),
     ...own.map(judgeHost),
+    ...(own[0]!.domains ?? []).map((state) => judgeDomain(name, state)),
   ])
 }
 
@@ -31,6 +35,14 @@ function judgeNote(name: string, { text, tone, advice }: DeploymentNote): Findin
   const what = visible(`${name}: ${text}`)
   if (advice === undefined) return ok(CHECK, what)
   return tone === 'bad' ? warning(CHECK, what, visible(advice)) : note(CHECK, what, visible(advice))
+}
+
+function judgeDomain(name: string, state: DomainState): Finding {
+  const what = visible(`${name}: ${describeDomain(state)}`)
+  if (state.remedy === null) return ok('domains', what)
+  // The user may have a proxy of their own, which must not fail --strict.
+  if (state.proxy === null) return note('domains', what, state.remedy)
+  return (state.served === false ? problem : warning)('domains', what, state.remedy)
 }
 
 function judgeHost(row: DeploymentRow): Finding {

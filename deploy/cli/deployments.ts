@@ -6,6 +6,8 @@ import { shortVersion } from '../../features/code/format/manifest.ts'
 import { type DeploymentRow, deploymentRows, isUnhealthy, showState } from '../status/deployment-rows.ts'
 import type { DeployOptions } from './declare.ts'
 import { deploymentNotes, problemsOf } from './deployment-notes.ts'
+import { describeDomain } from './domain-states.ts'
+import { type RowWithDomains, withDomains } from './with-domains.ts'
 import { withHosts } from './with-hosts.ts'
 import { withStoreFaults } from './with-store-faults.ts'
 
@@ -21,8 +23,9 @@ const COLUMNS: readonly Column<DeploymentRow>[] = [
 
 /** Lists every deployment on every host. Returns the exit code. */
 export async function deployments(options: DeployOptions['deployments']): Promise<number> {
-  return await withHosts(options, async ({ answers, silent }, meshView, output) => {
-    const rows = withStoreFaults(deploymentRows(answers), meshView.members())
+  return await withHosts(options, async (hosts, meshView, output) => {
+    const { answers, silent } = hosts
+    const rows = await withDomains(withStoreFaults(deploymentRows(answers), meshView.members()), meshView, hosts)
     if (output.json) await output.document(rows)
     else if (rows.length > 0) await printRows(output, rows)
     else if (silent.length === 0)
@@ -34,12 +37,16 @@ export async function deployments(options: DeployOptions['deployments']): Promis
   })
 }
 
-/** Prints the table, and below it each deployment's rollout, rule and errors. */
-export async function printRows(output: Output, rows: readonly DeploymentRow[]): Promise<void> {
+/** Prints the table, and below it each deployment's rollout, rule, errors and domains. */
+export async function printRows(output: Output, rows: readonly RowWithDomains[]): Promise<void> {
   await output.table(COLUMNS, rows)
   for (const [name, own] of Map.groupBy(rows, (row) => row.name)) {
     for (const { text } of deploymentNotes(own[0]!)) await output.line(visible(`${name}: ${text}`))
     for (const row of own) await printProblems(output, row)
+    for (const state of own[0]!.domains ?? []) {
+      await output.line(visible(`${name}: ${describeDomain(state)}`))
+      if (state.remedy !== null) await output.line(`  ${state.remedy}`)
+    }
   }
 }
 

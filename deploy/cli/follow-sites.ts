@@ -13,12 +13,14 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { askWithin } from '../../nursery/inspect/ask-all.ts'
 import { CaddyAdmin } from '../proxy/caddy-admin.ts'
 import { showUpstream } from '../proxy/caddyfile.ts'
-import { LocalCaddy } from '../proxy/local-caddy.ts'
+import { LocalCaddy, type Serving } from '../proxy/local-caddy.ts'
 import { SiteReader } from '../proxy/read-sites.ts'
 import type { Site } from '../proxy/sites.ts'
+import { DEFAULT_CADDYFILE } from '../proxy/users-caddyfile.ts'
 import { type Hosts, readHosts } from '../rollout/hosts.ts'
 import { PROXY_POLL_MS, scaled } from '../waits.ts'
 import type { DeployOptions } from './declare.ts'
+import { proxyId, reportSites } from './report-sites.ts'
 
 /** How long `proxy --follow` waits for the list of the mesh's members. @limit Internal */
 const MEMBERS_MS = 15_000
@@ -29,8 +31,9 @@ export async function followSites(options: DeployOptions['proxy']): Promise<numb
   // A service has no reader of its output that could go away.
   return await withMeshName({ ...options, follow: false }, async (mesh, output) => {
     const file = resolve(options.file ?? (await defaultFile(mesh)))
-    const caddyfile = resolve(options.caddyfile ?? '/etc/caddy/Caddyfile')
-    await using follower = new Follower(mesh, await LocalCaddy.open({ admin, file, caddyfile, mesh }), output)
+    const caddyfile = resolve(options.caddyfile ?? DEFAULT_CADDYFILE)
+    const caddy = await LocalCaddy.open({ admin, file, caddyfile, mesh })
+    await using follower = new Follower(mesh, await proxyId(file), caddy, output)
     for (;;) {
       await follower.update()
       await pause(scaled(PROXY_POLL_MS), { scopes: [currentScope()] })
@@ -46,35 +49,41 @@ async function defaultFile(mesh: string): Promise<string> {
 
 class Follower implements AsyncDisposable {
   readonly #mesh: string
+  readonly #id: string
   readonly #caddy: LocalCaddy
   readonly #output: Output
   readonly #reader = new SiteReader()
   #meshView: MeshView | undefined
   /** Those of the last update, so that a lasting one is printed once. */
   #warnings = new Set<string>()
+  /** With those that Caddy has refused. */
+  #wanted: readonly Site[]
+  /** The sites that were last printed as served, in JSON. */
+  #printed: string | undefined
 
-  constructor(mesh: string, caddy: LocalCaddy, output: Output) {
+  constructor(mesh: string, id: string, caddy: LocalCaddy, output: Output) {
     this.#mesh = mesh
+    this.#id = id
     this.#caddy = caddy
     this.#output = output
+    this.#wanted = caddy.sites
   }
 
-  /** A failure is a warning, because the next update tries again. */
+  /** A failure is a warning, because a later update tries again. */
   async update(): Promise<void> {
-    const warnings = new Set<string>()
-    const warn = (text: string): void => void warnings.add(text)
+    const startedAt = performance.now()
+    const omissions: string[] = []
+    const warn = (text: string): void => void omissions.push(text)
     const hosts = await this.#readHosts(warn)
-    const isUnknown = hosts === undefined && this.#caddy.sites.length === 0
-    const sites = hosts === undefined ? this.#caddy.sites : this.#reader.read(hosts, this.#caddy.sites, warn)
-    try {
-      if (!isUnknown && (await this.#caddy.serve(sites))) await this.#report(sites)
-    } catch (error) {
-      currentScope().throwIfCancelled()
-      if (codeOf(error) === 'NOT_OUR_CONFIG') throw error
-      warn(describeFailure(error))
-    }
-    for (const text of warnings.difference(this.#warnings)) this.#output.note(withPriority('warn', visible(text)))
-    this.#warnings = warnings
+    if (hosts !== undefined) this.#wanted = this.#reader.read(hosts, this.#wanted, warn)
+    else if (this.#wanted.length === 0) return this.#printWarnings(omissions)
+
+    const { serving, error } = await this.#serve()
+    const update = hosts && { startedAt, hosts, wanted: this.#wanted, omissions, serving }
+    const untold = update === undefined ? [] : await reportSites(this.#meshView!, this.#id, update)
+    if (error !== undefined && codeOf(error) === 'NOT_OUR_CONFIG') throw error
+    this.#printWarnings([...omissions, ...describeFaults(serving), ...untold])
+    await this.#printSites(serving)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -99,9 +108,36 @@ class Follower implements AsyncDisposable {
     }
   }
 
-  async #report(sites: readonly Site[]): Promise<void> {
+  async #serve(): Promise<{ serving: Serving; error?: Error }> {
+    try {
+      return { serving: await this.#caddy.serve(this.#wanted) }
+    } catch (error) {
+      currentScope().throwIfCancelled()
+      const outage = { code: 'PROXY_FAILED', why: describeFailure(error) } as const
+      return { serving: { sites: this.#caddy.sites, faults: new Map(), outage }, error: error as Error }
+    }
+  }
+
+  #printWarnings(texts: readonly string[]): void {
+    const warnings = new Set(texts)
+    for (const text of warnings.difference(this.#warnings)) this.#output.note(withPriority('warn', visible(text)))
+    this.#warnings = warnings
+  }
+
+  async #printSites({ sites, outage }: Serving): Promise<void> {
+    const before = this.#printed
+    this.#printed = outage === undefined ? JSON.stringify(sites) : undefined
+    if (this.#printed === undefined || this.#printed === before) return
     if (this.#output.json) return await this.#output.item(sites)
     const shown = sites.map(({ domain, upstreams }) => `${domain} from ${upstreams.map(showUpstream).join(', ')}`)
-    await this.#output.line(`Caddy serves ${shown.join('; ') || 'no deployment, because none has a --domain'}`)
+    await this.#output.line(`Caddy serves ${shown.join('; ') || 'no deployment'}`)
   }
+}
+
+function describeFaults({ sites, faults, outage }: Serving): string[] {
+  if (outage !== undefined) return [outage.why]
+  return Array.from(faults, ([domain, { why }]) => {
+    const isServed = sites.some((site) => site.domain === domain)
+    return `${domain} ${isServed ? 'keeps its earlier settings' : 'is left out'}: ${why}`
+  })
 }

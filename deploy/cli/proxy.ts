@@ -1,7 +1,9 @@
 import { badOption, EXIT } from '../../cli/kit/command-error.ts'
 import { visible } from '../../cli/kit/output/text.ts'
 import { caddyfileOf } from '../proxy/caddyfile.ts'
+import { withDirectives } from '../proxy/directives.ts'
 import { SiteReader } from '../proxy/read-sites.ts'
+import { DEFAULT_CADDYFILE } from '../proxy/users-caddyfile.ts'
 import type { DeployOptions } from './declare.ts'
 import { withHosts } from './with-hosts.ts'
 
@@ -12,12 +14,14 @@ export async function proxy(options: DeployOptions['proxy']): Promise<number> {
     throw badOption('--file, --caddyfile and --admin require --follow')
   return await withHosts(options, async (hosts, _meshView, output) => {
     let isComplete = true
-    const sites = new SiteReader().read(hosts, [], (text) => {
+    const wanted = new SiteReader().read(hosts, [], (text) => {
       isComplete = false
       output.note(visible(text))
     })
+    const { sites, faults } = await withDirectives(wanted, DEFAULT_CADDYFILE)
+    for (const [domain, { why }] of faults) output.note(visible(`${domain} is left out: ${why}`))
     await (output.json ? output.document(sites) : output.line(caddyfileOf(sites).trimEnd()))
-    if (sites.length === 0) output.note("no deployment has a domain: 'greenroom deploy --domain <name>' gives it one")
-    return isComplete ? EXIT.done : EXIT.failed
+    if (wanted.length === 0) output.note("no deployment has a domain: 'greenroom deploy --domain <name>' gives it one")
+    return isComplete && faults.size === 0 ? EXIT.done : EXIT.failed
   })
 }

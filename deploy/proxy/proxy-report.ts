@@ -41,10 +41,7 @@ export interface ProxyReport {
   /** That of its machine. */
   readonly name: string
   readonly domains: readonly DomainReport[]
-}
-
-export interface AgedReport extends ProxyReport {
-  /** The time since the host has received it, so no clocks are compared. */
+  /** The time since the proxy asked the hosts for these domains. A host adds its share, so no clocks are compared. */
   readonly ageMs: number
 }
 
@@ -55,10 +52,14 @@ const DOMAIN = shape.object({
   served: shape.nullable(shape.boolean),
   fault: shape.optional(FAULT),
 })
-const FIELDS = { id: shape.text(1, 64), name: shape.text(0, 512), domains: shape.list(DOMAIN, MAX_REPORTED_DOMAINS) }
-const REPORT = shape.object(FIELDS)
+const REPORT = shape.object({
+  id: shape.text(1, 64),
+  name: shape.text(0, 512),
+  domains: shape.list(DOMAIN, MAX_REPORTED_DOMAINS),
+  ageMs: shape.count,
+})
 
-export const AGED_REPORTS: shape.Shape<AgedReport[]> = shape.list(shape.object({ ...FIELDS, ageMs: shape.count }))
+export const REPORTS: shape.Shape<ProxyReport[]> = shape.list(REPORT)
 
 /** The last report of each proxy, in a host's memory. */
 export class ProxyReports {
@@ -69,10 +70,10 @@ export class ProxyReports {
   add(sent: unknown): void {
     const report = shape.read(REPORT, sent, (why) => new InvalidArgument(`the proxy's report is malformed: ${why}`))
     const others = this.#received.filter((one) => one.report.id !== report.id)
-    this.#received = [...others, { report, at: performance.now() }].slice(-MAX_PROXIES)
+    this.#received = [...others, { report, at: performance.now() - report.ageMs }].slice(-MAX_PROXIES)
   }
 
-  list(): AgedReport[] {
+  list(): ProxyReport[] {
     const aged = this.#received.map(({ report, at }) => ({ ...report, ageMs: Math.round(performance.now() - at) }))
     return aged.filter(({ ageMs }) => ageMs < scaled(PROXY_FORGOTTEN_MS))
   }

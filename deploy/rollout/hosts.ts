@@ -1,7 +1,6 @@
 // Asks the hosts what they run, and says how to reach each.
 import type { MemberSnapshot } from '../../discovery/shell/snapshot.ts'
 import { showName } from '../../node/actor/show-name.ts'
-import { CancelScope, currentScope } from '../../node/scopes/cancel-scope.ts'
 import { MAX_TIMEOUT_MS } from '../../node/scopes/timeouts.ts'
 import type { Portal } from '../../rpc/caller/portal.ts'
 import { ask } from '../../rpc/functions/define-builtin.ts'
@@ -11,7 +10,6 @@ import { VITALS } from '../../nursery/events/builtins.ts'
 import { hasFullDisk, readDeployStats } from '../../telemetry/deploy-stats.ts'
 import { DEPLOYMENT_VARIABLES, DEPLOYMENTS, RESTART_DEPLOYMENT } from '../builtins.ts'
 import { DEPLOYED_START_MS, type Release, type Variables } from '../records/deployment.ts'
-import { type DeploymentRow, deploymentRows } from '../status/deployment-rows.ts'
 import type { HostDeployments } from '../status/merged-deployment.ts'
 import { distinctHosts, findHost, selects } from '../policy/placement.ts'
 import type { HostRef, Selector } from '../policy/plan.ts'
@@ -143,12 +141,4 @@ export function mentionSilent({ silent }: Hosts): string {
   if (silent.length === 0) return ''
   const names = silent.map(({ actor, silent: why }) => `${showName(actor)} (${why})`).join(', ')
   return `. It may be on a host that has not answered, so try again: ${names}`
-}
-
-/** Reads a deployment's rows again. It also works after Ctrl-C, and never throws. */
-export async function rowsNow(mesh: MeshAccess, name: string): Promise<DeploymentRow[]> {
-  const timeoutMs = currentScope().cancelled ? LAST_ANSWER_MS : LIST_MS
-  // The rows only add to a rollout's result, and an error here must not hide that.
-  const hosts = await new CancelScope().run(readHosts, mesh, timeoutMs).catch(() => undefined)
-  return deploymentRows(hosts?.answers ?? []).filter((row) => row.name === name)
 }
