@@ -3,6 +3,7 @@ import { aboutRequest } from '../../node/errors/error-source.ts'
 import { InvalidArgument } from '../../node/errors/errors.ts'
 import { type OptionType, showGiven } from '../../node/input/read-options.ts'
 import type { SchemaIssue, SchemaResult, StandardSchema } from './standard-schema.ts'
+import { validate } from './validate.ts'
 
 /** The issues of one argument that its error lists. @limit Internal */
 const MAX_SCHEMA_ISSUES = 100
@@ -35,7 +36,7 @@ export function checkArguments(
 ): unknown[] | Promise<unknown[]> {
   const extra = args.findIndex((arg, index) => index >= schemas.length && arg !== undefined)
   if (extra !== -1) throw invalidArgument(functionId, extra, [{ message: `it takes only ${schemas.length}` }])
-  const results = schemas.map((schema, index) => schema['~standard'].validate(args[index]))
+  const results = schemas.map((schema, index) => validate(schema, args[index]))
   const outputsOf = (settled: readonly SchemaResult[]): unknown[] =>
     settled.map((result, index) => {
       if (result.issues === undefined) return result.value

@@ -92,3 +92,22 @@ test('a wrong declaration is refused, with its cure', () => {
   // @ts-expect-error The argument is a string.
   expect(() => expose(import.meta, { hi }, 'typed', { args: { hi: [z.number()] } })).not.toThrow()
 })
+
+test('an async schema that rejects fails its call, and leaves no unhandled rejection', async () => {
+  const fail = (): never => {
+    throw new Error('the database is down')
+  }
+  const reject = async (): Promise<never> => fail()
+  const args = {
+    refined: [z.string().refine(reject), z.string()],
+    transformed: [z.string().transform(() => reject()), z.string()],
+    beforeThrow: [v.pipeAsync(v.string(), v.checkAsync(reject)), v.pipe(v.string(), v.check(fail))],
+  }
+  const jobs = Object.entries(args).map(([name, schemas]) =>
+    workflow(import.meta, name, (_flow, a: string, b: string) => a + b, { args: schemas as never }),
+  )
+  await using mesh = await openTestMesh({ logLevel: 'silent' })
+  await mesh.startActor('checker', { modules: jobs })
+  // vitest fails on an unhandled rejection.
+  for (const job of jobs) await expect(mesh.act(() => job.get('1').start('a', 'b'))).rejects.toThrow('database')
+})
