@@ -1,4 +1,6 @@
 // Matches the operations that the code asks for with those that a run has done.
+import { isDeepStrictEqual } from 'node:util'
+import { copyValue } from '../../rpc/codec/codec.ts'
 import { nameOf, quoteName } from '../kind/run-names.ts'
 import type { Definition } from '../kind/workflow-definition.ts'
 import { isRemoved } from './changes.ts'
@@ -96,7 +98,7 @@ export class Replay {
   added(type: Type, id: string): Ending | undefined {
     const { added } = this.#definition
     return this.#mayBeNew(type, id) && added.has(nameOf(id))
-      ? { value: added.get(nameOf(id)), isAdded: true }
+      ? { value: ownCopyOf(added.get(nameOf(id))), isAdded: true }
       : undefined
   }
 
@@ -139,6 +141,17 @@ export class Replay {
     const [unused = ''] = this.#unused
     const removing = `If '${nameOf(unused)}' has left the code, declare changes: { removed: [${quoteName(unused)}] }`
     return `the code ${what}, but has not reached '${unused}' of this run. ${adding}${removing}`
+  }
+}
+
+/** Keeps one run's changes from reaching the next. A value that a copy would alter, such as an instance, stays shared. */
+function ownCopyOf(value: unknown): unknown {
+  try {
+    const copy = copyValue(value, 'value')
+    return isDeepStrictEqual(copy, value) ? copy : value
+  } catch {
+    // It has a part that cannot be copied, such as a function.
+    return value
   }
 }
 

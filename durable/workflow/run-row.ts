@@ -1,5 +1,7 @@
 // Nothing here runs a workflow's function, so the laws of a nursery hold whatever code is deployed.
 import { Cancelled } from '../../node/errors/errors.ts'
+import { currentTracing } from '../../node/scopes/tracing.ts'
+import { decode } from '../../rpc/codec/codec.ts'
 import type { Cancel } from '../kind/run-requests.ts'
 import { type EndedStatus, hasEnded } from '../kind/run-state.ts'
 import { isSameReplica, type ReplicaId } from '../routing/replica-id.ts'
@@ -36,6 +38,8 @@ const MAX_DRIVER_CHECK_MS = 300_000
 export const DOUBT_CHECK_MS = 3_000
 /** A stuck run is tried again at least this often, also if no replica has changed. @limit Internal */
 export const STUCK_RETRY_MS = 3_600_000
+/** An ended run stays at least this long, so that a watch which polls or reconnects still sees its end. @limit Internal */
+const MIN_KEEP_MS = 5_000
 /** With `fields`, a run's row has its arguments up to this size. Larger ones are read again after each commit. @limit Internal */
 const MAX_ROW_ARGUMENT_BYTES = 32_000
 
@@ -141,7 +145,8 @@ export class RunRow extends WorkflowRow {
   end(status: EndedStatus, outcome: Uint8Array, keepMs = this.definition.keepMs): void {
     const { run, now } = this
     const { parent } = run
-    this.#halt({ status, endedAt: now, outcome }, now + keepMs)
+    this.#halt({ status, endedAt: now, outcome }, now + Math.max(keepMs, MIN_KEEP_MS))
+    if (status === 'failed') this.#traceFailure(outcome)
     if (run.successor !== undefined) this.callSuccessor()
     run.wait = undefined
     delete run.retries
@@ -164,6 +169,14 @@ export class RunRow extends WorkflowRow {
   delete(): void {
     checkTransition(this.run.status, 'new')
     this.self.delete()
+  }
+
+  /** Whether the run is past its `keepMs`, and stays only for those who wait for its result. */
+  get hasExpired(): boolean {
+    const { run, now, definition } = this
+    if (!hasEnded(run) || run.checkAt !== run.endedAt + MIN_KEEP_MS) return false
+    // Another replica's clock may be ahead.
+    return Math.max(0, now - run.endedAt) >= definition.keepMs
   }
 
   /** Passes cancels on to children, wakes the run if its wait is over, and sets its timer. Every message ends with it. */
@@ -189,6 +202,19 @@ export class RunRow extends WorkflowRow {
     // Asking begins a probe.
     host.silenceOf(this.kind, driver)
     run.checkAt = Math.min(run.checkAt, this.now + DOUBT_CHECK_MS)
+  }
+
+  /** The run's own span has ended with its start, so its failure gets another. */
+  #traceFailure(outcome: Uint8Array): void {
+    const tracing = currentTracing()
+    if (tracing === undefined) return
+    const { name } = this.kind
+    const { id, trace = null } = this.run
+    const attributes = { 'greenroom.workflow': name, 'greenroom.run.id': id }
+    const { error } = decode(outcome) as { error: unknown }
+    this.afterCommit(() =>
+      tracing.start(`failure ${name}`, { kind: 'internal', attributes, from: trace })?.end('failed', error),
+    )
   }
 
   /** Takes the run from its driver, and returns its slot in the same commit. */

@@ -44,6 +44,7 @@ export function startWith(row: RunRow, options: RunStartOptions, ...args: unknow
 
 /** Starts a run for a parent, an entity, or a caller that had no replica. */
 export function begin(row: RunRow, args: readonly unknown[], origin: Origin, mode?: StartMode): void {
+  if (row.hasExpired) clear(row)
   if (origin.parent !== undefined && !adopt(row, origin.parent))
     throw new GreenroomError('ENTITY_BUSY', 'a child of an earlier run with the same key has not ended yet')
   const order = origin.order && orderOfSend(origin.order, row.now)
@@ -54,6 +55,7 @@ export function begin(row: RunRow, args: readonly unknown[], origin: Origin, mod
 
 /** Records a start whose arguments were refused as a failed run, unless it is a duplicate. Nobody could catch the error. */
 export function refuseStart(row: RunRow, error: unknown): void {
+  if (row.hasExpired) clear(row)
   if (isStarted(row.run)) return
   open(row, {})
   fail(row, error)
@@ -80,6 +82,7 @@ export function adopt(row: RunRow, parent: Parent): boolean {
 function startForCaller(row: RunRow, args: readonly unknown[], mode: StartMode | undefined): boolean {
   const { self, now } = row
   checkRootKey(self.key)
+  if (row.hasExpired) clear(row)
   const sent = Transaction.startOrderOf(self)
   const order = sent && Math.abs(sent[0] / 1_000 - now) <= MAX_TICKET_OFFSET_MS ? sent : undefined
   const origin = { user: self.user, trace: currentTracing()?.trace, order }

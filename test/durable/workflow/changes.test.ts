@@ -142,3 +142,20 @@ test('a release on trial refuses to start if an open run does not fit, and chang
   await start('trial')
   expect(ran).toEqual(['charge'])
 })
+
+test('each run gets its own copy of an added value', async () => {
+  const { act, run, deploy } = await waitingRun((flow) => flow.receive('ok'))
+  const added = { load: { tags: [] }, client: { name: () => 'stub' } }
+  await deploy(
+    async (flow) => {
+      const { tags } = await flow.step('load', () => ({ tags: ['new'] }))
+      const client: unknown = await flow.step('client', () => ({}))
+      tags.push((client as typeof added.client).name())
+      await flow.receive('ok')
+      return tags
+    },
+    { changes: { added } },
+  )
+  await act(() => run.signal('ok'))
+  expect([await act(() => run.result()), added.load.tags]).toEqual([['stub'], []])
+})

@@ -97,3 +97,18 @@ test("a notice that gives a run's timer another call is checked against the stor
   await expect.poll(() => swap.mock.settledResults).toEqual([{ type: 'fulfilled', value: [] }])
   expect(await store.due(['kept'], Number.MAX_SAFE_INTEGER)).toEqual(timers)
 })
+
+test('with a keepMs of 0, result() gets the result, the key is free at once, and the run is deleted soon', async () => {
+  using clock = fakeClock()
+  const brief = declare('brief', (flow, value: number) => flow.step('step', () => value), { keepMs: 0 })
+  const { act } = await serve([brief], { count: 2 })
+  const runs = range(20).map((key) => brief.get(String(key)))
+  for (const value of [1, 2]) {
+    const outcomes = await act(() => Promise.all(runs.map(async (run) => [await run.start(value), await run.result()])))
+    expect(outcomes).toEqual(runs.map(() => [true, value]))
+  }
+  await clock.advance(2_000)
+  expect(await act(() => brief.count())).toBe(20)
+  await clock.advance(3_000)
+  await eventually('the runs are deleted', async () => (await act(() => brief.count())) === 0)
+})

@@ -37,3 +37,16 @@ test('a run is one trace with its steps and children, also across a wait and ano
   ])
   expect(JSON.stringify(spans.map(({ attributes }) => attributes))).not.toContain('ada@')
 })
+
+test('a run that fails outside a step has one failed span in its trace', async () => {
+  const order = declare('order', async (flow) => JSON.parse(await flow.step('load', () => '{')) as unknown)
+  const { act } = await serve([order])
+  using sdk = startTracingSdk()
+  await act(() => order.get('1').start())
+  await act(() => until(order.get('1'), 'failed'))
+  const all = await sdk.spans(5)
+  const { spanId } = all.find(({ name }) => name === 'workflow order')!.spanContext()
+  expect(all.filter(({ attributes }) => attributes['greenroom.outcome'] === 'failed')).toMatchObject([
+    { name: 'failure order', parentSpanContext: { spanId }, attributes: { 'error.type': 'SyntaxError' } },
+  ])
+})
