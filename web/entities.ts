@@ -1,3 +1,4 @@
+import { checkFilter } from '../durable/kind/check-filter.ts'
 import { ENTITY_CALL_MS, LIST } from '../durable/kind/protocol.ts'
 import type { EntityFilter, EntityQuery, FoundEntity } from '../durable/kind/query-types.ts'
 import { InvalidArgument } from '../node/errors/errors.ts'
@@ -36,6 +37,7 @@ export class PageEntities<State> implements WebEntities<State> {
   }
 
   async *list(query: EntityQuery = {}): AsyncGenerator<FoundEntity<State>, void> {
+    checkFilter('list', query)
     let { cursor } = query
     let left = option.number('a whole number from 0', (value) => value >= 0)(query.limit ?? Infinity, 'limit')
     while (left > 0) {
@@ -48,6 +50,7 @@ export class PageEntities<State> implements WebEntities<State> {
   }
 
   async count(filter: EntityFilter = {}): Promise<number> {
+    checkFilter('count', filter)
     const [count] = await this.#request({ ...filter, count: true })
     return count as number
   }

@@ -20,7 +20,7 @@ export interface BulkJob {
 }
 
 /** Adds the statuses that an act is for, unless the filter names some. */
-export function filterFor(act: BulkAct, { where, prefix }: EntityFilter): EntityFilter {
+export function filterFor(act: BulkAct, { where, prefix = '' }: EntityFilter): EntityFilter {
   return { prefix, where: { status: DEFAULT_STATUS[act], ...where } }
 }
 

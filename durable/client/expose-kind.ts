@@ -7,6 +7,7 @@ import { NO_OPTIONS } from '../../rpc/caller/call-options.ts'
 import { type AnyFunction, expose, type ExposedModule } from '../../rpc/functions/exposed.ts'
 import { installCopy, keepsServedCopy, noteCopy } from '../../rpc/functions/module-copies.ts'
 import { COUNT_OPTIONS, LIST_OPTIONS, readAddress, readEraseOptions, REQUEST_OPTIONS } from '../kind/address.ts'
+import { checkFilter } from '../kind/check-filter.ts'
 import { type Kind, kinds } from '../kind/kind.ts'
 import { LIST, PRESENCE, type QueryRequest, READ, WATCH } from '../kind/protocol.ts'
 import type { EntityFilter, EntityQuery, Erased } from '../kind/query-types.ts'
@@ -39,7 +40,10 @@ export function exposeKind(kind: Kind, more: Readonly<Record<string, AnyFunction
   })
   return {
     module,
-    list: (query = {}) => list(kind, readOptions('list', query, LIST_OPTIONS)),
+    list(query = {}) {
+      checkFilter('list', query)
+      return list(kind, readOptions('list', query, LIST_OPTIONS))
+    },
     count: async (filter = {}) => await count(kind, filter),
     erase: async (selection) => await erase(kind, selection),
   }
@@ -54,6 +58,7 @@ async function* list(kind: Kind, request: QueryRequest): AsyncGenerator<unknown,
 }
 
 async function count(kind: Kind, filter: EntityFilter): Promise<number> {
+  checkFilter('count', filter)
   const [total] = await Array.fromAsync(list(kind, { ...readOptions('count', filter, COUNT_OPTIONS), count: true }))
   return total as number
 }

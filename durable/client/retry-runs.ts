@@ -11,6 +11,7 @@ import { askStream } from '../../rpc/functions/define-builtin.ts'
 import { RUN_RETRY, whyNoRetry } from '../admin/builtins.ts'
 import { type BulkAct, changeRuns, filterFor } from '../admin/change-runs.ts'
 import { COUNT_OPTIONS } from '../kind/address.ts'
+import { checkFilter } from '../kind/check-filter.ts'
 import type { BulkOptions, BulkReport, RunRetryOptions } from '../kind/retry-options.ts'
 import type { Workflow, WorkflowRun } from '../kind/workflow-types.ts'
 import { newId } from '../transaction/turn.ts'
@@ -55,9 +56,10 @@ export async function changeMany(act: BulkAct, workflow: Workflow, given: Option
 function readBulkOptions(act: BulkAct, given: Options): Options {
   const types = act === 'retry' ? { ...BULK_OPTIONS, ...RETRY_OPTIONS } : BULK_OPTIONS
   const options = readOptions(`workflow.${act}`, given, types as OptionTypes<Options>)
-  if ('prefix' in given && !given.prefix)
+  checkFilter(act, given)
+  if (given.prefix === '')
     throw new InvalidArgument(
-      `the prefix of ${act} is empty or undefined, which would select every key: leave it out if you mean that`,
+      `the prefix of ${act} is empty, which would select every key: leave it out if you mean that`,
     )
   if (options.prefix !== undefined || Object.keys(options.where ?? {}).length > 0) return options
   const status = act === 'retry' ? 'failed' : 'queued'

@@ -3,6 +3,7 @@ import { showGiven } from '../../node/input/read-options.ts'
 import { currentRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { currentUser } from '../../rpc/callee/current-user.ts'
 import type { BulkAct } from '../admin/change-runs.ts'
+import { checkFilter } from '../kind/check-filter.ts'
 import type { EntityRequest } from '../kind/entity-options.ts'
 import type { Self } from '../kind/entity-types.ts'
 import type { Flow } from '../kind/flow-types.ts'
@@ -77,8 +78,8 @@ export function workflow<
   return Object.defineProperties(module, {
     [KIND]: { value: kind },
     get: { value: (key: string) => new RunHandle(kind, key) },
-    list: { value: (query: EntityQuery = {}) => list(ofStarted(query)) },
-    count: { value: async (filter: EntityFilter = {}) => await count(ofStarted(filter)) },
+    list: { value: (query: EntityQuery = {}) => list(ofStarted('list', query)) },
+    count: { value: async (filter: EntityFilter = {}) => await count(ofStarted('count', filter)) },
     erase: { value: erase },
     retry: { value: changeMany('retry') },
     cancel: { value: changeMany('cancel') },
@@ -93,7 +94,7 @@ export function workflow<
 
 /** A workflow is a kind of entity, with a row for each run. Only its replicas load the code of its functions. */
 function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind {
-  const { allow, view, args: schemas, indexes = [], fieldsVersion } = definition
+  const { allow, view, args: schemas, indexes = [], fieldsVersion, publicFields } = definition
   const fields = definition.fields === undefined ? fieldsOf : fieldsWith(name, definition.fields)
   const functions = MESSAGE_NAMES.map((functionName) => {
     const fn = (self: Self<unknown>, ...args: unknown[]): unknown =>
@@ -112,7 +113,10 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
     fields,
     ...(fieldsVersion !== undefined && { fieldsVersion }),
     indexes: [...RUN_INDEXES, ...indexes],
-    publicFields: view === undefined ? Object.keys(fields(newRun())) : ['status', 'startedAt'],
+    publicFields:
+      (view ?? publicFields) === undefined
+        ? Object.keys(fields(newRun()))
+        : ['status', 'startedAt', ...(publicFields ?? [])],
     ...(allow && { allow: allowsRun }),
     view: viewOfRun,
     args: { start: schemas },
@@ -130,8 +134,12 @@ function kindOf(meta: Kind['meta'], name: string, definition: Definition): Kind 
 }
 
 /** Rows that are still `new` hold only early signals, or a queue. */
-function ofStarted<Query extends EntityFilter>(query: Query): Query {
-  return { ...query, where: { status: { in: STARTED_STATUSES }, ...query.where } }
+function ofStarted<Query extends EntityFilter>(taker: string, query: Query): Query {
+  checkFilter(taker, query)
+  const started = { in: STARTED_STATUSES }
+  const where = { status: started, ...query.where }
+  if ('not' in Object(where.status)) where.status = { ...started, ...where.status }
+  return { ...query, where }
 }
 
 /** Its argument is a list if the caller has routed the request. Otherwise, as from the command, this replica acts as the caller. */

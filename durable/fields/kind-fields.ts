@@ -4,7 +4,7 @@ import { describeError, InvalidArgument, LimitExceeded } from '../../node/errors
 import { showGiven } from '../../node/input/read-options.ts'
 import type { Kind } from '../kind/kind.ts'
 import type { StoredFields } from '../store/store-queries.ts'
-import { fieldText, NULL_TEXT, tryFieldText } from './field-text.ts'
+import { fieldText, tryFieldText } from './field-text.ts'
 
 /** The fields of one kind. @limit Entities */
 export const MAX_FIELDS = 64
@@ -55,12 +55,6 @@ export class KindFields {
       )
       return this.#textsOf(this.#call({ ...(state as object), args: undefined }))
     }
-  }
-
-  /** For a user's view, which may lack what a field is made of. That field is then null. @throws what `fields` throws */
-  valuesOfView(view: unknown): FieldValues {
-    const returned = this.#call(view)
-    return Object.fromEntries(this.names.map((name) => [name, tryFieldText(returned[name]) ?? NULL_TEXT]))
   }
 
   #call(state: unknown): Readonly<Record<string, unknown>> {

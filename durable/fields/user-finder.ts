@@ -1,5 +1,5 @@
 // A user's answer must depend only on the views that `allow` lets them have. So a field that a view could hide is never
-// given to the store: it is computed from each view, and tested here.
+// given to the store: it is computed from each view, and tested here. If the views cannot give it, the query is refused.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { currentScope } from '../../node/scopes/cancel-scope.ts'
@@ -11,7 +11,8 @@ import { showUser } from '../transaction/user-access.ts'
 import { type Finder, QueryRefused } from './finder.ts'
 import type { FieldValues } from './kind-fields.ts'
 import { type Page, PageBuilder } from './page-builder.ts'
-import { type Query, usedFields } from './read-query.ts'
+import { type Query, readQuery, usedFields } from './read-query.ts'
+import { ViewFields } from './view-fields.ts'
 
 /** Each read of the store asks for this many times the rows of the last, because `allow` may refuse most. */
 const READ_GROWTH = 4
@@ -24,6 +25,7 @@ export class UserFinder {
   readonly #query: Query
   /** The fields of the query that the view could hide. */
   readonly #private: readonly string[]
+  #viewFields: ViewFields | undefined
 
   constructor(finder: Finder, user: string, query: Query, choicesTag: string | undefined) {
     const { view, publicFields } = finder.kind
@@ -35,26 +37,35 @@ export class UserFinder {
   }
 
   async page(limit: number): Promise<Page> {
-    const builder = new PageBuilder({ order: this.#query.order, limit })
-    for await (const row of this.#matches(limit)) {
-      builder.add(row)
-      if (this.#isSortedByStore() && builder.isFull) return { rows: builder.finish().rows, isLast: false }
-    }
-    return builder.finish()
+    const page = await this.#fillPage(limit)
+    await this.#settleDoubts()
+    return page
   }
 
   async count(): Promise<number> {
     let count = 0
-    for await (const _ of this.#matches(STORE_PAGE)) count += 1
+    for await (const row of this.#views(this.#query, STORE_PAGE)) if (isSelected(this.#query, row)) count += 1
+    await this.#settleDoubts()
     return count
+  }
+
+  async #fillPage(limit: number): Promise<Page> {
+    const { order } = this.#query
+    const builder = new PageBuilder({ order, limit })
+    for await (const row of this.#views(this.#query, limit)) {
+      if (isSelected(this.#query, row)) builder.add(row)
+      if (this.#isSortedByStore() && builder.isFull) return { rows: builder.finish().rows, isLast: false }
+    }
+    return builder.finish()
   }
 
   #isSortedByStore(): boolean {
     return !this.#query.order.some(({ field }) => this.#private.includes(field))
   }
 
-  async *#matches(firstLimit: number): AsyncGenerator<FoundRow> {
-    const query = this.#query
+  /** Yields the rows that the public fields select and `allow` admits. */
+  async *#views(query: Query, firstLimit: number): AsyncGenerator<FoundRow> {
+    this.#refuseIfAny(this.#private.find((name) => this.#isInNoView(name)))
     const where = query.where.filter(({ field }) => !this.#private.includes(field))
     const not = query.not?.filter(({ field }) => !this.#private.includes(field))
     // Even if the rows are sorted here, the store must give them their public fields.
@@ -64,7 +75,7 @@ export class UserFinder {
       const { rows, isLast } = await this.#finder.page(rest, limit)
       for (const row of rows) {
         const shown = this.#show(row)
-        if (shown !== undefined && isSelected(query, shown)) yield shown
+        if (shown !== undefined) yield shown
       }
       if (isLast) return
       rest = { ...rest, after: rows.at(-1) }
@@ -89,22 +100,44 @@ export class UserFinder {
 
   #valuesOf(row: FoundRow, view: unknown): FieldValues {
     if (this.#private.length === 0) return row.values
-    const { kind, upkeep } = this.#finder
+    return { ...row.values, ...Object.fromEntries(this.#private.map((name) => [name, this.#textOf(view, name)])) }
+  }
+
+  #textOf(view: unknown, name: string): string {
+    this.#viewFields ??= new ViewFields(this.#finder.kind, this.#user)
+    let text: string
     try {
-      const ofView = upkeep!.fields.valuesOfView(view)
-      return { ...row.values, ...Object.fromEntries(this.#private.map((name) => [name, ofView[name]!])) }
+      text = this.#viewFields.textOf(view, name)
     } catch (error) {
-      const cure = `let it work on views too, or list ${this.#private.join(', ')} in 'publicFields'`
-      warnRarely(
-        kind,
-        'pages',
-        `a user's query has failed, because 'fields' of '${kind.name}' fails on a view (${cure})`,
-        error,
-      )
-      throw new QueryRefused({
-        code: 'UNREADABLE',
-        message: `this query of '${kind.name}' has failed: the service's log says why`,
-      })
+      throw this.#refusal(name, error)
     }
+    if (!this.#viewFields.check(view, name, text)) throw this.#refusal(name)
+    return text
+  }
+
+  /** Looks for views that give the fields in doubt, at last in the whole kind. So a narrow query is not refused by chance. */
+  async #settleDoubts(): Promise<void> {
+    if (this.#viewFields?.doubtful === undefined) return
+    for (const query of [{ ...this.#query, after: undefined }, readQuery(this.#query.kind, {})])
+      for await (const _ of this.#views(query, STORE_PAGE)) if (this.#viewFields.doubtful === undefined) return
+    this.#refuseIfAny(this.#viewFields.doubtful)
+  }
+
+  #refuseIfAny(name: string | undefined): void {
+    if (name !== undefined) throw this.#refusal(name)
+  }
+
+  /** It is logged too, because a page may drop it. @param error of `fields`, which only the log gets */
+  #refusal(name: string, error?: unknown): QueryRefused {
+    const { kind } = this.#finder
+    const orShow = this.#isInNoView(name) ? '' : ", or let 'view' return what it is made of"
+    const message = `a user cannot query '${kind.name}' by '${name}', because their view does not give that field: list it in 'publicFields' if it is no secret${orShow}`
+    warnRarely(kind, 'pages', message, error)
+    return new QueryRefused({ code: 'UNKNOWN_FIELD', message })
+  }
+
+  /** A run's other fields are made of its arguments or its place in a queue. */
+  #isInNoView(name: string): boolean {
+    return this.#finder.kind.workflow !== undefined && name !== 'user'
   }
 }

@@ -29,6 +29,12 @@ export function readEraseOptions(given: unknown): EraseOptions {
   const { prefix, key, all = false } = readOptions('erase', (given ?? {}) as EraseOptions, ERASE_OPTIONS)
   if ([prefix !== undefined, key !== undefined, all].filter(Boolean).length !== 1)
     throw new InvalidArgument("erase needs exactly one of 'prefix', 'key' and 'all: true', as in { prefix: 'acme/' }")
+  const narrower = all ? ['key', 'prefix'] : key === undefined ? ['key'] : []
+  const unset = narrower.find((name) => name in (given as object))
+  if (unset !== undefined)
+    throw new InvalidArgument(
+      `'${unset}' of erase has no value, which would erase more keys: leave it out if you mean that`,
+    )
   if (prefix === '')
     throw new InvalidArgument('an empty prefix would erase every key: if you mean that, give { all: true }')
   return prefix === undefined ? (key === undefined ? { all } : { key }) : { prefix }

@@ -48,6 +48,10 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
   /**
    * The fields that `view` hides from no user whom `allow` admits. A user's query can use an index only for these. Other
    * fields are computed from each entity's view. Default: none, or all if the kind has no `view`.
+   *
+   * A query by a field that the views cannot give throws `InvalidArgument`. To find that out without a hidden value, greenroom
+   * also calls `fields` and `view` with sample values. A field is null in the views that leave it out, if others have it. A value
+   * that `view` puts in place of the real one counts as the real one.
    */
   readonly publicFields?: readonly NoInfer<keyof Fields & string>[]
   /**

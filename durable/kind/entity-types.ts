@@ -124,7 +124,7 @@ export interface EntityCallOptions {
 
 /** Options for `list`. */
 export interface EntityListOptions {
-  /** Only keys that begin with this. Default: all. */
+  /** Only keys that begin with this. Giving `undefined` is an error. Default: all. */
   readonly prefix?: string
   /** Only keys that come after this one. Default: from the first. */
   readonly after?: string

@@ -63,6 +63,7 @@ export function define(fn: Definition['fn'], given: WorkflowOptions): Definition
     signals: SIGNALS,
     fields: synchronous('compute them from the arguments and the shown value'),
     ...FIELD_TYPES,
+    publicFields: option.list(option.string()),
     limits: LIMITS,
     changes: CHANGES,
     keepMs: longDelay,

@@ -38,11 +38,21 @@ export interface WorkflowOptions<
   readonly indexes?: readonly (readonly NoInfer<(keyof Fields | keyof RunFields) & string>[])[] | undefined
   /** Change it when `fields` gives other values although its text is the same. Default: none. */
   readonly fieldsVersion?: number | string | undefined
+  /**
+   * The fields by which users may filter and sort, besides `status` and `startedAt`. A query reveals their values, for the runs
+   * that `allow` admits. A user's query by another field is refused, except by `user` if `view` keeps that. Default: none, or
+   * all if the workflow has no `view`.
+   */
+  readonly publicFields?: readonly NoInfer<(keyof Fields | keyof RunFields) & string>[] | undefined
   /** How many runs may be running. The others are `queued`, in order of arrival. Default: 1,000 in each replica. */
   readonly limits?: WorkflowLimits<Args> | undefined
   /** Says how the code differs from that of open runs. Default: no difference. */
   readonly changes?: WorkflowChanges | undefined
-  /** Milliseconds for which a run is kept after its end, or `Infinity`. Its key is then free again. Default: 7 days. */
+  /**
+   * Milliseconds for which a run is kept after its end, or `Infinity`. Its key is then free again. Default: 7 days.
+   *
+   * So that a waiting `result()` gets it, a run stays for at least 5 seconds, unless its key is started again.
+   */
   readonly keepMs?: number | undefined
   /**
    * Decides whether the user of a page may make a request. It must be synchronous, and only `true` allows. It does not
@@ -98,7 +108,7 @@ export interface WorkflowLimits<Args extends unknown[] = any[]> extends Workflow
  * The check of the open runs in a deploy or rollback compares only names: it does not notice a result of another shape.
  */
 export interface WorkflowChanges {
-  /** New operations by name, each with the value that it returns in runs that have passed its place. Default: none. */
+  /** New operations by name, each with the value that it returns in runs that have passed its place. Each run gets its own copy of plain data. Default: none. */
   readonly added?: Readonly<Record<string, unknown>> | undefined
   /**
    * The names of operations that have left the code. Runs that wait for one of them go on at once. Default: none.
@@ -295,7 +305,10 @@ export interface Workflow<
    * ```
    */
   cancel(options: BulkOptions<RunFields & Fields>): Promise<BulkReport>
-  /** Removes runs with all their descendants, as the `erase` of a kind of entity does. Open ones get no clean-up. */
+  /**
+   * Removes runs as the `erase` of a kind of entity does, with all their descendants, also if the runs themselves have expired.
+   * Open ones get no clean-up. A run that a step has started with `get(key).start()` is no descendant, and needs its own erase.
+   */
   erase(options: EraseOptions): Promise<Erased>
   /**
    * Pauses the runs of one tenant of `limits.by`, or without an argument all runs. The pause is stored, and lasts until `resume`

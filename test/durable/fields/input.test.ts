@@ -32,6 +32,10 @@ test('a malformed query is refused, and the error names its part', async () => {
     [{ where: { at: new Date('soon') } }, 'where.at'],
     [{ where: { at: 1n } }, 'where.at'],
     [{ orderBy: { at: -1 } }, 'orderBy.at'],
+    [{ prefix: undefined }, 'prefix'],
+    [{ where: undefined }, 'where'],
+    [{ where: { status: { not: undefined } } }, 'where.status.not'],
+    [{ where: { status: { not: { in: ['a'] } } } }, 'where.status.not'],
     [{ limit: '50' }, 'limit'],
     [{ cursor: 'a' }, 'cursor'],
     [{ cursor: forged }, 'cursor'],
@@ -45,7 +49,7 @@ test('a malformed query is refused, and the error names its part', async () => {
     ])
   }
   expect(await keys({ limit: 0 })).toEqual([])
-  expect(await keys({ where: undefined, cursor: '', orderBy: { at: 'DESC' as 'desc' } })).toEqual(['a'])
+  expect(await keys({ where: {}, after: undefined, cursor: '', orderBy: { at: 'DESC' as 'desc' } })).toEqual(['a'])
 })
 
 test('a call whose fields are invalid fails, and changes nothing', async () => {

@@ -76,7 +76,7 @@ export async function checkRandomQueries(newStore: NewStore, seed: number, numRu
       await importStates(store, [change])
       states.set(...change)
     } else await write(change)
-    const { where, prefix } = query
+    const { where, prefix = '' } = query
     const found = await mesh.act(async () => [
       await pagedKeys(bookings, query, limit),
       await bookings.count({ where, prefix }),

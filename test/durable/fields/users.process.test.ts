@@ -44,7 +44,7 @@ test.each(fixedSeeds(2))("a user's query equals a filter on their views, with se
     seed,
     numRuns: 60,
   })) {
-    const { where, prefix } = query
+    const { where, prefix = '' } = query
     const found = await mesh.actAs('ada', async () => [
       await pagedKeys(bookings, query, limit),
       await bookings.count({ where, prefix }),
@@ -65,7 +65,7 @@ test('a page lists and counts across a lost connection, and gets no byte of what
   const bookings = declareBookings({
     publicFields: ['tenant'],
     allow: ({ user, state }) => state['tenant'] === user,
-    view: ({ status }) => ({ status }),
+    view: ({ status }) => ({ status, at: null }),
   })
   const { mesh } = await serve(bookings, url, 2)
   await using service = await openService(mesh, { authenticate })
@@ -113,7 +113,7 @@ test("a user learns no key from a failed query, and the log says what a view lac
   using page = await service.join('ada')
   const failed = await failureOf(page.entities('booking').count({ where: { at: 'x' } }))
   expect(failed).toMatchObject({ message: expect.not.stringContaining('secret'), cause: { code: 'FIELDS_FAILED' } })
-  await expect(page.entities('booking').count({ where: { name: 'Ada' } })).rejects.toThrow('log')
+  await expect(page.entities('booking').count({ where: { name: 'Ada' } })).rejects.toThrow('publicFields')
   expect(log.join()).toContain('publicFields')
 })
 
