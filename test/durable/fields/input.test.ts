@@ -136,6 +136,13 @@ test('a store without the new methods serves calls, and names the method that a 
   expect(log).toEqual([])
 })
 
+test("a store that does not know 'not' refuses it, and runs other queries", async () => {
+  const { put, count } = await serve(declareBookings(), new URL('fixtures/store-without-not.ts', import.meta.url).href)
+  await put('a', { at: 1 })
+  expect(await count({ at: 1 })).toBe(1)
+  await expect(count({ at: { not: 1 } })).rejects.toThrow('supportsNot')
+})
+
 test('the stored texts of fields never change', () => {
   const values = [null, false, true, 0, -0, 1.5, -1.5, new Date(1), 'a\0\uD800😀']
   expect(values.map((value) => fieldText(value, 'value'))).toEqual([

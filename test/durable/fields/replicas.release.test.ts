@@ -21,14 +21,14 @@ useRuntimeDir()
 const FIXTURE = new URL('fixtures/hotel.ts', import.meta.url)
 const STEP_MS = 30_000
 
-type Start = (name: string, code: Code) => Promise<Program>
+type Start = (name: string, code: Code, release?: '0.4.0' | '0.5.0') => Promise<Program>
 
 /** Runs a test as a caller, and then kills the replicas that it has started. */
 async function inMesh(url: string, body: (start: Start) => Promise<void>): Promise<void> {
   const replicas: Program[] = []
-  const start: Start = async (name, code) => {
-    const file = code === 'old' ? await releasedFixture(FIXTURE, '0.4.0') : FIXTURE
-    replicas.push(await startProgram(file, { args: [name, url, code], fromModules: code === 'old' }))
+  const start: Start = async (name, code, release = code === 'old' ? '0.4.0' : undefined) => {
+    const file = release === undefined ? FIXTURE : await releasedFixture(FIXTURE, release)
+    replicas.push(await startProgram(file, { args: [name, url, code], fromModules: release !== undefined }))
     await eventually(`${name} serves`, () => groupMembers('entity:booking').some((one) => one.name === name), STEP_MS)
     return replicas.at(-1)!
   }
@@ -153,3 +153,14 @@ describe.skipIf(whyNoPostgres() !== undefined).each(['SQLite', 'PostgreSQL'])(
     })
   },
 )
+
+test("a replica of 0.5.0 refuses 'not' and is named, and a newer one answers", { timeout: INSTALL_MS }, async () => {
+  await inMesh(`sqlite:${newFile()}`, async (start) => {
+    const where = { status: { not: 'paid' } }
+    await start('veteran', 'first', '0.5.0')
+    for (const status of ['paid', 'held']) await bookings.get(status).run(setStatus, status)
+    await expect(bookings.count({ where })).rejects.toThrow(/veteran.*upgrade/)
+    await start('newcomer', 'first')
+    for (const _ of range(10)) expect(await bookings.count({ where })).toBe(1)
+  })
+})
