@@ -13,13 +13,15 @@ import { currentScope } from '../../node/scopes/cancel-scope.ts'
 import { askWithin } from '../../nursery/inspect/ask-all.ts'
 import { CaddyAdmin } from '../proxy/caddy-admin.ts'
 import { showUpstream } from '../proxy/caddyfile.ts'
+import type { LocatedHosts } from '../proxy/host-address.ts'
 import { LocalCaddy, type Serving } from '../proxy/local-caddy.ts'
 import { SiteReader } from '../proxy/read-sites.ts'
 import type { Site } from '../proxy/sites.ts'
 import { DEFAULT_CADDYFILE } from '../proxy/users-caddyfile.ts'
-import { type Hosts, readHosts } from '../rollout/hosts.ts'
+import { readHosts } from '../rollout/hosts.ts'
 import { PROXY_POLL_MS, scaled } from '../waits.ts'
 import type { DeployOptions } from './declare.ts'
+import { HostLocator } from './host-locator.ts'
 import { proxyId, reportSites } from './report-sites.ts'
 
 /** How long `proxy --follow` waits for the list of the mesh's members. @limit Internal */
@@ -52,6 +54,7 @@ class Follower implements AsyncDisposable {
   readonly #id: string
   readonly #caddy: LocalCaddy
   readonly #output: Output
+  readonly #locator: HostLocator
   readonly #reader = new SiteReader()
   #meshView: MeshView | undefined
   /** Those of the last update, so that a lasting one is printed once. */
@@ -66,6 +69,7 @@ class Follower implements AsyncDisposable {
     this.#id = id
     this.#caddy = caddy
     this.#output = output
+    this.#locator = new HostLocator(mesh)
     this.#wanted = caddy.sites
   }
 
@@ -92,13 +96,13 @@ class Follower implements AsyncDisposable {
     await meshView?.[Symbol.asyncDispose]()
   }
 
-  async #readHosts(warn: (text: string) => void): Promise<Hosts | undefined> {
+  async #readHosts(warn: (text: string) => void): Promise<LocatedHosts | undefined> {
     try {
       await askWithin(MEMBERS_MS, async () => {
         if (this.#meshView === undefined) this.#meshView = await openMeshView(this.#mesh)
         else await this.#meshView.refresh()
       })
-      return await readHosts(this.#meshView!)
+      return await this.#locator.locate(await readHosts(this.#meshView!))
     } catch (error) {
       currentScope().throwIfCancelled()
       warn(`the sites stay as they are, because the mesh does not answer: ${describeFailure(error).split('\n')[0]}`)

@@ -5,6 +5,7 @@ import { withDirectives } from '../proxy/directives.ts'
 import { SiteReader } from '../proxy/read-sites.ts'
 import { DEFAULT_CADDYFILE } from '../proxy/users-caddyfile.ts'
 import type { DeployOptions } from './declare.ts'
+import { HostLocator } from './host-locator.ts'
 import { withHosts } from './with-hosts.ts'
 
 /** Prints a Caddyfile for the deployments that have a domain, or keeps a local Caddy up to date. Returns the exit code. */
@@ -12,9 +13,10 @@ export async function proxy(options: DeployOptions['proxy']): Promise<number> {
   if (options.follow === true) return await (await import('./follow-sites.ts')).followSites(options)
   if ((options.file ?? options.caddyfile ?? options.admin) !== undefined)
     throw badOption('--file, --caddyfile and --admin require --follow')
-  return await withHosts(options, async (hosts, _meshView, output) => {
+  return await withHosts(options, async (hosts, { mesh }, output) => {
+    const located = await new HostLocator(mesh).locate(hosts)
     let isComplete = true
-    const wanted = new SiteReader().read(hosts, [], (text) => {
+    const wanted = new SiteReader().read(located, [], (text) => {
       isComplete = false
       output.note(visible(text))
     })

@@ -1,5 +1,5 @@
 // Works out which hosts serve which domains. It is pure.
-import { isIP } from 'node:net'
+import { isHostAddress } from '../../node/input/is-host-address.ts'
 import * as shape from '../../node/input/shapes.ts'
 import type { DeploymentStatus, Settings } from '../records/deployment.ts'
 import { isDomain } from '../records/domains.ts'
@@ -46,7 +46,7 @@ export const SITES: shape.Shape<Site[]> = shape.list(
     upstreams: shape.list(
       shape.object({
         host: shape.object({ name: shape.string, id: shape.string }),
-        address: shape.matching('an address', isUpstreamAddress),
+        address: shape.matching('an address', isHostAddress),
         port: shape.integer(1, 65_535),
       }),
       Infinity,
@@ -54,12 +54,6 @@ export const SITES: shape.Shape<Site[]> = shape.list(
     ),
   }),
 )
-
-/** Addresses come from peers, and go into a configuration. An IPv6 zone may hold any character. */
-export function isUpstreamAddress(value: unknown): value is string {
-  if (typeof value !== 'string') return false
-  return isIP(value) === 0 ? /^[a-z0-9][a-z0-9.-]{0,252}$/i.test(value) : !value.includes('%')
-}
 
 /** The sites in the order of their domains. Silence removes none, because it does not show that a deployment has ended. */
 export function sitesOf(sighting: Sighting, before: readonly Site[]): Site[] {

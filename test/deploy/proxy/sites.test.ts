@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { assignChange, undeployChange } from '../../../deploy/policy/changes.ts'
 import { caddyfileOf } from '../../../deploy/proxy/caddyfile.ts'
-import { hostAddress } from '../../../deploy/proxy/host-address.ts'
+import { hostAddress, type HostLocation } from '../../../deploy/proxy/host-address.ts'
 import { importsFile } from '../../../deploy/proxy/local-caddy.ts'
 import { type Site, sitesOf } from '../../../deploy/proxy/sites.ts'
 import type { Settings } from '../../../deploy/records/deployment.ts'
@@ -11,6 +11,7 @@ import { hostNamed } from '../policy/hosts.ts'
 import { sentFor } from '../policy/simulation.ts'
 
 const [alpha, beta] = [hostNamed('alpha'), hostNamed('beta')]
+const NOWHERE = { isHere: false, announced: [], addresses: [], reached: [], ofOthers: [] }
 const WHEN = { stamp: 1, serial: 1 }
 const SETTINGS = { port: 3000, health: '/healthz', domains: ['shop.example.com'] }
 
@@ -91,21 +92,31 @@ describe('text from the mesh stays data', () => {
   })
 
   test('in an address', () => {
-    expect(hostAddress(['/dns4/a {$SECRET}/tcp/1', '/ip4/203.0.113.7/tcp/1'], 'fe80::1%a')).toEqual({
+    const announced = ['/dns4/a {$SECRET}/tcp/1', '/ip4/203.0.113.7/tcp/1']
+    expect(hostAddress({ ...NOWHERE, announced }, 'fe80::1%a')).toEqual({
       address: '203.0.113.7',
     })
   })
 })
 
-test.each([
-  [['/ip4/203.0.113.7/tcp/4001', '/ip4/127.0.0.1/tcp/4001'], '::', '203.0.113.7'],
-  [['/ip6/2001:db8::7/tcp/4001', '/dns4/beta.example/tcp/4001'], '0.0.0.0', 'beta.example'],
-  [['/ip4/203.0.113.7/tcp/4001'], '203.0.113.8', '203.0.113.8'],
-  [['/ip4/127.0.0.1/tcp/4001'], '127.0.0.3', '127.0.0.3'],
-  [['/ip4/203.0.113.7/tcp/4001'], '127.0.0.1', undefined],
-  [['/ip4/203.0.113.7/tcp/4001/p2p/relay/p2p-circuit', '/ip4/127.0.0.1/tcp/4001'], '::', undefined],
-])('a host at %j that listens on %s is reached at %s', (multiaddrs, boundTo, address) => {
-  const found = hostAddress(multiaddrs, boundTo)
+const [PUBLIC, PRIVATE, SHARED] = ['203.0.113.7', '10.203.0.7', '10.204.0.1']
+const at = (...ips: string[]): string[] => ips.map((ip) => `/ip4/${ip}/tcp/4001`)
+
+test.each<[string, Partial<HostLocation>, string, string | undefined]>([
+  ['its named address', { named: 'beta.lan', reached: at(PRIVATE) }, '::', 'beta.lan'],
+  ['a private address where it has answered', { reached: at(PUBLIC, PRIVATE) }, '::', PRIVATE],
+  ['a proven address first', { announced: at(PRIVATE, PUBLIC), reached: at(PUBLIC) }, '::', PUBLIC],
+  ['no hidden address without proof', { announced: at(PUBLIC), addresses: at(PRIVATE) }, '::', PUBLIC],
+  ['no address that another has too', { announced: at(SHARED, PUBLIC), ofOthers: at(SHARED) }, '::', PUBLIC],
+  ['no NAT that it shares', { reached: at(PUBLIC), ofOthers: at(PUBLIC) }, '::', undefined],
+  ['no public address of the own machine', { isHere: true, addresses: at(PUBLIC) }, '::', '127.0.0.1'],
+  ['IPv4 if it listens so', { announced: ['/ip6/2001:db8::7/tcp/1', '/dns4/b.lan/tcp/1'] }, '0.0.0.0', 'b.lan'],
+  ['the one address that it listens on', { announced: at(PUBLIC) }, PRIVATE, PRIVATE],
+  ['loopback on the own machine', { isHere: true }, '127.0.0.3', '127.0.0.3'],
+  ['no loopback on another', { announced: at(PUBLIC) }, '127.0.0.1', undefined],
+  ['no relay', { announced: [`/ip4/${PUBLIC}/tcp/1/p2p/relay/p2p-circuit`, ...at('127.0.0.1')] }, '::', undefined],
+])('a host is dialled at %s', (_title, location, boundTo, address) => {
+  const found = hostAddress({ ...NOWHERE, ...location }, boundTo)
   expect('address' in found ? found.address : undefined).toBe(address)
 })
 
