@@ -8,7 +8,7 @@ import { whyNoNetwork } from '../../hosts/support/network.ts'
 import { pollSlowly } from '../../support/poll-slowly.ts'
 import { hasTools, startTool, type Tool } from '../../support/tool.ts'
 import type { Visit } from './fixtures/visitor.ts'
-import { type HostName, ProxiedHosts, times, WEBSOCKET } from './proxied-hosts.ts'
+import { expectDropsToHarmNobody, type HostName, ProxiedHosts, times, WEBSOCKET } from './proxied-hosts.ts'
 
 const BOTH = ['alpha', 'beta'] as const
 const HEALTH = { path: '/healthz', origin: 'https://shop.localhost' }
@@ -55,7 +55,7 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('caddy'))('Caddy', () 
       const texts = answers.map(({ text }) => text.replace(/alpha|beta/, 'host'))
       expect(texts).toEqual(['200 host 10', '200 host 3000000', '200 first', '101 host', '503 host'])
       expect(hosts.arrivals('/busy')).toHaveLength(1)
-      await hosts.expectDropsToHarmNobody()
+      await expectDropsToHarmNobody(hosts)
     })
 
     test.each(['refuses', 'drops packets'])('moves all new requests off a host that %s', async (how) => {

@@ -5,7 +5,7 @@ import { whyNoNetwork } from '../../hosts/support/network.ts'
 import { execute } from '../../support/installed.ts'
 import { nginxExample, startNginx } from '../../support/nginx.ts'
 import { hasTools } from '../../support/tool.ts'
-import { ProxiedHosts, WEBSOCKET } from './proxied-hosts.ts'
+import { expectDropsToHarmNobody, ProxiedHosts, WEBSOCKET } from './proxied-hosts.ts'
 
 const CERTIFY = 'req -x509 -newkey ed25519 -nodes -keyout site.key -out site.crt -subj /CN=site'
 
@@ -27,7 +27,7 @@ describe.skipIf(whyNoNetwork() !== undefined || !hasTools('nginx', 'openssl'))('
   test.each(['refuses', 'drops packets'])(
     'sends each bad request once, and moves uploads, streams and WebSockets off a host that %s',
     async (how) => {
-      await hosts.expectDropsToHarmNobody()
+      await expectDropsToHarmNobody(hosts)
       const isOnAlpha = (await hosts.answers({})).includes('200 alpha 0')
       const [lost, other] = isOnAlpha ? (['alpha', 'beta'] as const) : (['beta', 'alpha'] as const)
       if (how === 'refuses') hosts.machines.network.killProcesses(hosts[lost])

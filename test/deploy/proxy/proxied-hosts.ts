@@ -47,17 +47,17 @@ export class ProxiedHosts extends AsyncDisposableStack {
     const paths = readFileSync(join(this.machines.directory, 'arrivals'), 'utf8').split('\n')
     return paths.filter((path) => path.startsWith(prefix)).toSorted()
   }
+}
 
-  /** Sends 100 requests that the server drops, among those of a visitor, who must stay on one host. */
-  async expectDropsToHarmNobody(): Promise<void> {
-    const [{ text, cookie = '' }] = (await this.visit({})) as [Answer]
-    const good = { headers: { cookie } }
-    const kinds = times<Visit>(25, {}, { bytes: 10 }, { bytes: 0, headers: { 'idempotency-key': 'a' } }, WEBSOCKET)
-    const bad = kinds.map((kind, index) => ({ ...kind, path: `/drop/${index}` }))
-    // These leave warm connections, if the proxy keeps any.
-    await this.visit(...times(20, {}))
-    const answers = await this.visit(...bad.flatMap((visit) => [visit, good]))
-    expect(this.arrivals('/drop')).toEqual(bad.map(({ path }) => path).toSorted())
-    expect(answers.map((one) => one.text)).toEqual(times<unknown>(bad.length, expect.stringMatching(/^50[23]/), text))
-  }
+/** Sends 100 requests that the server drops, among those of a visitor, who must stay on one host. */
+export async function expectDropsToHarmNobody(hosts: ProxiedHosts): Promise<void> {
+  const [{ text, cookie = '' }] = (await hosts.visit({})) as [Answer]
+  const good = { headers: { cookie } }
+  const kinds = times<Visit>(25, {}, { bytes: 10 }, { bytes: 0, headers: { 'idempotency-key': 'a' } }, WEBSOCKET)
+  const bad = kinds.map((kind, index) => ({ ...kind, path: `/drop/${index}` }))
+  // These leave warm connections, if the proxy keeps any.
+  await hosts.visit(...times(20, {}))
+  const answers = await hosts.visit(...bad.flatMap((visit) => [visit, good]))
+  expect(hosts.arrivals('/drop')).toEqual(bad.map(({ path }) => path).toSorted())
+  expect(answers.map((one) => one.text)).toEqual(times<unknown>(bad.length, expect.stringMatching(/^50[23]/), text))
 }
