@@ -97,7 +97,8 @@ describe.skipIf(!hasTools('caddy'))('a domain', () => {
     const read = async (): Promise<{ problem: string | null }> => {
       const [row]: RowWithDomains[] = await rows()
       const states = row!.domains!.filter((one) => one.domain === domain)
-      expect(states).toMatchObject([{ served, code, remedy: code && expect.any(String) }])
+      expect(states).toMatchObject([{ served, code }])
+      expect(states[0]!.remedy === null).toBe(code === null)
       return states[0]!
     }
     return (await pollSlowly(`${domain} has the code ${code}`, read, 30_000)).problem
