@@ -22,9 +22,12 @@ const KIND =
 
 const up = async (): Promise<Host> => await new Host(studio, 'alpha', []).start()
 
-async function deployMain(serve: string, { top = '', code = 0, flags = [] as string[] } = {}): Promise<Ran> {
+async function deployMain(
+  serve: string,
+  { top = '', code = 0, drain = '30s', flags = [] as string[] } = {},
+): Promise<Ran> {
   const file = studio.project.write('one', { top: `${TOP}; ${top}`, serve })
-  return await command(code, 'deploy', file, '--on', 'alpha', '--main', 'serve', '--drain', '30s', ...flags)
+  return await command(code, 'deploy', file, '--on', 'alpha', '--main', 'serve', '--drain', drain, ...flags)
 }
 
 async function expectPrompt(action: () => Promise<unknown>): Promise<void> {
@@ -111,7 +114,7 @@ describe('clean-up', () => {
     ['a SIGTERM handler', "process.on('SIGTERM', () => delay(1e9))"],
   ] as const)('that never ends in %s is cut off, with a warning that names --drain', async ([, serve]) => {
     await using alpha = await up()
-    await deployMain(serve, { flags: ['--drain', '2s'] })
+    await deployMain(serve, { drain: '2s' })
     await undeploy()
     await expect.poll(() => alpha.program.stderr.join('\n')).toMatch(/\[shop\] greenroom: .*--drain/)
   })
