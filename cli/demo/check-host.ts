@@ -46,7 +46,7 @@ async function checkCode(root: Root, portal: Portal, mesh: string): Promise<stri
   if (answer.silent === undefined) return checkRelease(answer.value.greenroom)
   if (!answer.isRefused) return `${answer.silent}; see 'greenroom doctor'`
   const grant = `greenroom grant ID code spawn observe --at ${visible(root.name)} --mesh ${mesh}`
-  return `it requires a grant: run '${grant}' there, with the id that 'greenroom can' prints here`
+  return `it requires a grant: run '${grant}' there, with the id that 'greenroom can' prints here, and accept it here`
 }
 
 function checkRelease(version: string): string | undefined {

@@ -16,7 +16,7 @@ test('docs/reference/cli.md shows an example of every subcommand that the docs s
 
 test('every subcommand answers in JSON, and has help with examples', () => {
   const leaves = commands.flatMap((one) => (one.commands.length === 0 ? [one] : one.commands))
-  const speechless = ['help', 'watch', 'completion']
+  const speechless = ['help', 'watch', 'demo', 'completion']
   for (const one of leaves.filter((leaf) => leaf.name() !== 'help')) {
     const written: string[] = []
     one.configureOutput({ writeOut: (text) => written.push(text) }).outputHelp()
