@@ -1,5 +1,5 @@
 // A web service for machines with a real systemd, and the packages that those get.
-import { cpSync, linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { fixtureScript } from '../../support/fixture-source.ts'
@@ -22,12 +22,8 @@ export async function prepareShop({ shared }: Datacentre): Promise<string> {
   for (const build of ['first', 'second']) await execute('cp', ['-a', 'node_modules', join(shared, build)], project)
   const file = join(shared, 'second/greenroom/package.json')
   writeFileSync(file, JSON.stringify({ ...(JSON.parse(readFileSync(file, 'utf8')) as object), build: 'second' }))
-  try {
-    linkSync(process.execPath, join(shared, 'node'))
-  } catch {
-    // It is on another disk.
-    cpSync(process.execPath, join(shared, 'node'))
-  }
+  // Each hard link of another test would change this file's time, which `install` takes for an upgrade.
+  cpSync(process.execPath, join(shared, 'node'))
   return project
 }
 
