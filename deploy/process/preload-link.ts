@@ -195,9 +195,11 @@ function showRequests({ count, names }: CutRequests): string {
   return shown.length === 0 ? requests : `${requests} (${shown.join(', ')})`
 }
 
+/** Looked up once, because an upgrade may remove it, and the start must get as far as noticing that. */
+const OWN_FOLDER = packageAround(import.meta.dirname)!.folder
+
 /** The module itself, because its copy in the boot bundle would load the library. */
 function preloadFile(): string {
-  const { folder } = packageAround(import.meta.dirname)!
-  const source = join(folder, 'deploy/preload/preload.ts')
-  return existsSync(source) ? source : join(folder, 'dist/deploy/preload/preload.js')
+  const source = join(OWN_FOLDER, 'deploy/preload/preload.ts')
+  return existsSync(source) ? source : join(OWN_FOLDER, 'dist/deploy/preload/preload.js')
 }
