@@ -28,5 +28,5 @@ function judgeDisk(host: string, stats: DeployStats): Finding[] {
 function judgePackage(host: string, { isPackageReplaced }: DeployStats): Finding[] {
   if (!isPackageReplaced) return []
   const cure = "restart its root, as with 'sudo greenroom install' there; until then, it takes no deploys"
-  return [warning('package', `another build of greenroom was installed on ${host} while its root ran`, cure)]
+  return [warning('package', `another build of greenroom or Node was installed on ${host} while its root ran`, cure)]
 }

@@ -50,7 +50,7 @@ function declare(declaration: Declaration) {
       .option('--no-command', 'runs the start script again')
       .option(
         '--release-command <script>',
-        'runs once for each new release, on one host, before any instance changes; default as before',
+        'runs once in each deploy that changes the release, on one host, before any instance changes; default as before',
       )
       .option('--no-release-command', 'runs no such command any longer')
       .option(
