@@ -18,6 +18,7 @@ export type {
 export type {
   FieldCondition,
   FieldLayout,
+  IndexingOptions,
   StoredFields,
   StoreFilter,
   StoreQuery,

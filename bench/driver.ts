@@ -42,6 +42,11 @@ export type Command =
       readonly windowMs: number
     }
   | {
+      readonly type: 'costs'
+      readonly what: 'list' | 'newest' | 'idle' | 'beside'
+      readonly store: 'sqlite' | 'postgres'
+    }
+  | {
       readonly type: 'workflows'
       readonly what: 'turn' | 'many' | 'children' | 'long' | 'groups' | 'release'
       readonly windowMs: number
@@ -119,6 +124,7 @@ async function measure(subject: Subject, command: Command): Promise<Reading> {
       throw new Error('this pair has no service')
     case 'entity':
     case 'queries':
+    case 'costs':
     case 'workflows':
     case 'jobs':
     case 'sends':

@@ -2,7 +2,7 @@
 import { DatabaseSync } from 'node:sqlite'
 import pg from 'pg'
 import { fieldText } from '../../durable/fields/field-text.ts'
-import { fieldSql, INDEXED_PATH, predicateOf } from '../../durable/store/postgres/layout.ts'
+import { INDEXED_PATH, indexForm, isCutSql, startSql } from '../../durable/store/postgres/indexes.ts'
 import { indexName, tagOf } from '../../durable/store/query-sql.ts'
 import { INDEX, nextFilter, RESULTS } from './bookings.ts'
 
@@ -27,9 +27,9 @@ function openSqlite(file: string, kind: string): DirectQuery {
 async function openPostgres(url: string, kind: string): Promise<DirectQuery> {
   const client = new pg.Client(url)
   await client.connect()
-  const [tenant, status, at] = INDEX.map(fieldSql)
+  const [tenant, status, at] = INDEX.map((field) => startSql(field, INDEX))
   const sql = `select path, state from greenroom.entities
-    where ${predicateOf(kind, INDEX)} and ${tenant} = $1 and ${status} = $2 and ${at} >= $3
+    where ${indexForm(kind, INDEX).predicate} and ${isCutSql(INDEX)} = 0 and ${tenant} = $1 and ${status} = $2 and ${at} >= $3
     order by ${at} desc, ${INDEXED_PATH} desc limit ${RESULTS}`
   return {
     run: async () => check((await client.query(sql, nextValues())).rows),

@@ -34,6 +34,8 @@ export const ENTITY_MEASURES: readonly Measure[] = [
   ]),
   ...measureQueries('sqlite', 'SQLite'),
   ...measureQueries('postgres', 'PostgreSQL'),
+  ...measureCosts('sqlite', 'SQLite'),
+  ...measureCosts('postgres', 'PostgreSQL'),
   measureWorkflows('turn', besideDbos('steps, runs of 10 in turn', 'steps/s', 1.3)),
   measureWorkflows('many', besideDbos('steps, 32 runs at once', 'steps/s', 3)),
   measureWorkflows('children', besideDbos('children of one step', 'runs/s', 2)),
@@ -234,6 +236,35 @@ function measureQueries(store: StoreName, title: string): Measure[] {
     ...(what === 'upkeep' && { once: { timeoutMs: UPKEEP_MS } }),
     command: (windowMs) => ({ type: 'queries', what, store, windowMs: 2 * windowMs }),
     rows: rowsOf(`queries-${what}-${store}`, 'queries', lines[what]),
+  }))
+}
+
+function measureCosts(store: StoreName, title: string): Measure[] {
+  const lines: Record<'list' | 'newest' | 'idle' | 'beside', Line[]> = {
+    list: [
+      ['many', `CPU for each of 200,000 results on ${title}`, 'µs'],
+      ['grown', '    over each of 20,000', '×', atMost(1.3)],
+    ],
+    newest: [
+      ['many', `the newest 50 of 200,000 runs on ${title}`, 'µs'],
+      ['grown', '    over those of 20,000', '×', atMost(1.5)],
+    ],
+    idle: [
+      ['many', `CPU of ${title} with 100 idle workflows`, '%'],
+      ['grown', '    over that with one', '×', atMost(2)],
+    ],
+    beside: [
+      ['many', `inserts beside 100 workflows on ${title}`, 'calls/s'],
+      ['grown', '    over those beside none', '×', atLeast(0.9)],
+    ],
+  }
+  return (['list', 'newest', 'idle', 'beside'] as const).map((what) => ({
+    id: `costs-${what}-${store}`,
+    pairs: ['costs'],
+    whyNot: whyNoPostgres,
+    once: { timeoutMs: UPKEEP_MS },
+    command: () => ({ type: 'costs', what, store }),
+    rows: rowsOf(`costs-${what}-${store}`, 'costs', lines[what]),
   }))
 }
 

@@ -3,11 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-import { readDeclaration, readLayouts } from '../../durable/fields/declaration.ts'
-import { wholeKind } from '../../durable/fields/stale-rows.ts'
-import { type BulkStore, type DumpEntry, pack, pathOf, STORE_PAGE, toBytes } from '../../durable/store/format.ts'
-import { openStore } from '../../durable/store/open-store.ts'
+import { pathOf } from '../../durable/store/format.ts'
 import { type Nursery, openNursery, type Portal, run } from '../../index.ts'
 import { type Reading, serve } from '../driver.ts'
 import { compareRates, ratePerSecond } from '../timing/load.ts'
@@ -15,6 +11,7 @@ import { bookings, findUnpaid, gauges, move, peakMemory, type Role, stateOf, tim
 import type { StoreName } from './counters.ts'
 import { startDatabase } from './database.ts'
 import { openDirectQuery } from './direct-query.ts'
+import { importRows, newStoreUrl, untilIndexed, vacuum } from './query-stores.ts'
 
 const IN_FLIGHT = 64
 const IS_BRIEF = process.env['GREENROOM_BENCH_BRIEF'] !== undefined
@@ -25,7 +22,6 @@ const KEYS: Readonly<Record<Role, number>> = {
   indexed: 1_000,
   plain: 1_000,
 }
-const REPAIR_CHECK_MS = 500
 
 interface Member {
   readonly kind: string
@@ -34,51 +30,17 @@ interface Member {
   readonly repairMs: number
 }
 
-async function* rowsOf(kind: string, keys: number): AsyncGenerator<DumpEntry[]> {
-  for (let first = 0; first < keys; first += STORE_PAGE)
-    yield Array.from({ length: STORE_PAGE }, (_, at) => ({
-      type: 'entity',
-      path: pathOf(kind, String(first + at)),
-      rev: 2 ** 51,
-      version: 0,
-      state: toBytes(pack(stateOf(first + at), 'state')),
-    }))
-}
-
-async function newStore(name: StoreName, kind: string, keys: number): Promise<string> {
-  const url =
-    name === 'sqlite' ? `sqlite:${join(mkdtempSync(join(folder, kind)), 'store.db')}` : await postgres.newDatabase()
-  await using store = (await openStore(url)) as BulkStore
-  await store.restore(rowsOf(kind, keys))
-  return url
-}
-
 /** Starts a member on imported rows, and waits until they have their fields and their index. */
 async function startMember(nursery: Nursery, name: StoreName, role: Role): Promise<Member> {
   const kind = `${name}_${role}`
-  const url = await newStore(name, kind, KEYS[role])
+  const url = await newStoreUrl(name, folder, postgres)
+  await importRows(url, KEYS[role], (at) => [pathOf(kind, String(at)), stateOf(at)])
   const began = performance.now()
   const portal = await nursery.startActor(kind, { modules: [bookings.get(kind)!, gauges], store: url })
-  if (role !== 'plain') await untilRepaired(url, kind)
+  await untilIndexed(url)
   const repairMs = performance.now() - began
-  // The server would otherwise do this during the turns.
-  if (name === 'postgres') for (const sql of ['vacuum analyze', 'checkpoint']) await postgres.sql(sql, url)
+  await vacuum(url, postgres)
   return { kind, url, portal, repairMs }
-}
-
-async function untilRepaired(url: string, kind: string): Promise<void> {
-  await using store = (await openStore(url)) as BulkStore
-  const { declaration } = await readDeclaration(store, kind)
-  const probe = { ...wholeKind(kind, declaration!.version), order: [], limit: 0 }
-  while ((await store.queryByFields(probe)).stale.length > 0) await delay(REPAIR_CHECK_MS)
-  // It has nothing to do once the member has built the indexes, and fails until then.
-  const [layout] = await readLayouts(store)
-  while (!(await store.indexFields(layout!).then(() => true, isTransient))) await delay(REPAIR_CHECK_MS)
-}
-
-function isTransient(error: { isTransient?: boolean }): false {
-  if (error.isTransient !== true) throw error
-  return false
 }
 
 async function microseconds(windowMs: number, query: () => Promise<void>): Promise<number> {

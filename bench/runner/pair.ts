@@ -21,6 +21,7 @@ export const PAIRS = {
   deploy: { file: '../deploy/deploy.ts', env: {} },
   start: { file: '../start/start.ts', env: {} },
   entity: { file: '../entity/entity.ts', env: {} },
+  costs: { file: '../entity/query-costs.ts', env: {} },
   queries: { file: '../entity/queries.ts', env: {} },
   workflows: { file: '../entity/workflows.ts', env: {} },
   jobs: { file: '../entity/jobs/jobs.ts', env: {} },

@@ -2,6 +2,7 @@
 import { hostIdIn } from '../../discovery/records/instance-group.ts'
 import { OPEN_STATUSES } from '../../durable/kind/run-state.ts'
 import { replicaState } from '../../durable/replica/replica-state.ts'
+import type { Replica } from '../../durable/replica/replica.ts'
 import { versionOf } from '../../durable/workflow/run.ts'
 import type { Runs } from '../../durable/workflow/runs.ts'
 import { sampleOpenRuns } from '../../durable/workflow/trial-sample.ts'
@@ -11,12 +12,13 @@ import type { OpenRuns } from '../builtins.ts'
 
 /** @throws NotGranted */
 export function trialWarning(runtime: ActorRuntime, peer: string): string | null {
-  return runsFor(runtime, peer)?.trialWarning ?? null
+  return replicaFor(runtime, peer)?.trialWarnings.join('. ') || null
 }
 
 /** @throws NotGranted, StoreFailed */
 export async function describeOpenRuns(runtime: ActorRuntime, peer: string, workflow: string): Promise<OpenRuns> {
-  const finder = runsFor(runtime, peer)?.finder
+  const runs: Runs | undefined = replicaFor(runtime, peer)?.runs
+  const finder = runs?.finder
   const kind = finder?.workflows.find(({ name }) => name === workflow)
   const open = { count: 0, version: 0 }
   if (finder === undefined || kind === undefined) return open
@@ -27,11 +29,11 @@ export async function describeOpenRuns(runtime: ActorRuntime, peer: string, work
 }
 
 /** A deployed folder is a tree of its own, at which its host holds no grant. @throws NotGranted */
-function runsFor(runtime: ActorRuntime, peer: string): Runs | undefined {
+function replicaFor(runtime: ActorRuntime, peer: string): Replica | undefined {
   const { registry } = runtime.discovery.state
   const root = registry.get(registry.get(runtime.self.id)?.root ?? '')
   const isHost = hostIdIn(root?.meta.groups ?? []) === peer
   const denial = isHost ? undefined : grantsOfActor(runtime).check(peer, 'see')
   if (denial !== undefined) throw denial
-  return replicaState.of(runtime)?.runs
+  return replicaState.of(runtime)
 }

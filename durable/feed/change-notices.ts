@@ -7,15 +7,15 @@ import { ENTITY_CHANGED, MAX_CHANGED_PATHS } from '../kind/builtins.ts'
 import { NoticeSender, type Outbox } from '../routing/notice-sender.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { hasStore } from '../routing/store-group.ts'
-import { splitPath } from '../store/format.ts'
+import { declarationPath, splitPath } from '../store/format.ts'
 
 /** Changed keys that wait to be sent to one replica. Its poll finds any others. @limit Internal */
 const MAX_WAITING_CHANGES = 10_000
 
 class ChangeOutbox implements Outbox {
   readonly label: string
-  /** Set once its answer has shown a release before 0.6.0. */
-  isOld = false
+  /** Whether its answer has shown a release before 0.6.0. Undefined until it answers. */
+  isOld: boolean | undefined
   readonly #replica: Member
   readonly #sender: NoticeSender
   readonly #paths = new Set<string>()
@@ -84,6 +84,15 @@ export class ChangeNotices {
   /** Whether a replica has answered a notice as releases before 0.6.0 do. */
   isOld(replica: Member): boolean {
     return this.#outboxes.get(replica)?.isOld === true
+  }
+
+  /** Whether any other replica of a kind may be older than 0.6.0. It asks those that have not answered yet. */
+  mayHaveOldReplica(kind: string): boolean {
+    const all = this.#directory.replicasOf(kind).router.members.select()
+    const others = all.filter(({ record }) => record.peerId !== this.#runtime.self.id)
+    const unknown = others.filter((replica) => this.#outboxes.get(replica)?.isOld === undefined)
+    for (const replica of unknown) this.#send(declarationPath(kind), replica)
+    return unknown.length > 0 || others.some((replica) => this.isOld(replica))
   }
 
   #send(path: string, replica: Member): void {

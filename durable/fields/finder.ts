@@ -9,6 +9,7 @@ import { compareText, isInRange } from '../store/text-order.ts'
 import { storeRefusal } from '../transaction/batches.ts'
 import { chooseIndex } from './choose-index.ts'
 import { type Page, PageBuilder } from './page-builder.ts'
+import { readPage } from './read-page.ts'
 import { type Query, usedFields } from './read-query.ts'
 import { computeFields, loadRows } from './stale-rows.ts'
 import { canQuery, type FieldUpkeep } from './upkeep.ts'
@@ -44,7 +45,7 @@ export class Finder {
     if (usedFields(query).length === 0) return await this.#pageByKeys(query, limit)
     const { order, after } = query
     const filter = this.#filterOf(query)
-    const { rows, stale } = await this.#ask(this.#store.queryByFields!({ ...filter, order, after, limit }))
+    const { rows, stale } = await this.#ask(readPage(this.#store, { ...filter, order, after, limit }))
     const current = { rows, isLast: !isFullPage(rows, limit) }
     if (stale.length === 0) return current
     const builder = new PageBuilder({ order, limit }, current)

@@ -8,10 +8,10 @@ import { fieldText, tryFieldText } from './field-text.ts'
 
 /** The fields of one kind. @limit Entities */
 export const MAX_FIELDS = 64
-/** All fields of one entity, in UTF-8. @limit Entities */
-const MAX_FIELDS_BYTES = 64 * 1024
-/** An entity's kind and key with the fields of one index, in UTF-8. A number or date takes up to 42 bytes. @limit Entities */
-const MAX_INDEXED_BYTES = 2_400
+/** All fields of one entity, in UTF-8. That is four times the largest state. @limit Entities */
+const MAX_FIELDS_BYTES = 4 * 1024 * 1024
+/** All fields of one run, in UTF-8. Each of its steps writes them again. With more, its own fields are null. @limit Entities */
+const MAX_RUN_FIELDS_BYTES = 64 * 1024
 /** The length of PostgreSQL's names. */
 const MAX_NAME_BYTES = 63
 
@@ -42,7 +42,7 @@ export class KindFields {
   valuesOf(path: string, state: unknown): FieldValues {
     try {
       const values = this.#textsOf(this.#call(state))
-      this.#checkSizes(path, values)
+      this.#checkSize(values)
       return values
     } catch (error) {
       if (this.kind.workflow === undefined) throw error
@@ -108,24 +108,20 @@ export class KindFields {
     }
   }
 
-  /** PostgreSQL would refuse a larger index entry, and with it the other calls of that commit. */
-  #checkSizes(path: string, values: FieldValues): void {
-    const length = this.names.reduce((sum, name) => sum + values[name]!.length, path.length)
-    if (length <= MAX_INDEXED_BYTES / 3) return
-    const bytesOf = (names: readonly string[]): number => Buffer.byteLength(names.map((name) => values[name]).join(''))
-    const cure = 'return only the start of a long text, or a hash of it'
-    if (bytesOf(this.names) > MAX_FIELDS_BYTES)
-      throw new LimitExceeded(
-        'MAX_FIELDS_BYTES',
-        `the fields of a '${this.kind.name}' have ${bytesOf(this.names)} bytes, and at most ${MAX_FIELDS_BYTES} are allowed: ${cure}`,
-      )
-    const index = this.kind.indexes.find((names) => Buffer.byteLength(path) + bytesOf(names) > MAX_INDEXED_BYTES)
-    if (index !== undefined)
-      throw new LimitExceeded(
-        'MAX_INDEXED_BYTES',
-        `the key and the fields ${index.join(', ')} of a '${this.kind.name}' have over ${MAX_INDEXED_BYTES} bytes, which is too much for their index: ${cure}`,
-      )
+  #checkSize(values: FieldValues): void {
+    const max = this.kind.workflow === undefined ? MAX_FIELDS_BYTES : MAX_RUN_FIELDS_BYTES
+    if (lengthOf(values) <= max / 3) return
+    const bytes = Buffer.byteLength(Object.values(values).join(''))
+    if (bytes <= max) return
+    throw new LimitExceeded(
+      'MAX_FIELDS_BYTES',
+      `the fields of a '${this.kind.name}' have ${bytes} bytes, and at most ${max} are allowed: return only the start of a long text, or a hash of it`,
+    )
   }
+}
+
+export function lengthOf(values: FieldValues): number {
+  return Object.values(values).reduce((sum, text) => sum + text.length, 0)
 }
 
 function isFieldName(name: string): boolean {

@@ -2,11 +2,8 @@
 // an owner: the replica that has started last, or any other once that one is gone. Only the owner repairs rows and builds
 // indexes. That is for progress alone. Answers are right whoever owns it, because each row names its version.
 import { isDeepStrictEqual } from 'node:util'
-import { areaLog } from '../../node/actor/log.ts'
-import { BackgroundTask } from '../../node/async/background-task.ts'
+import type { BackgroundTask } from '../../node/async/background-task.ts'
 import { waitAtMost } from '../../node/async/wait-at-most.ts'
-import { describeError } from '../../node/errors/errors.ts'
-import { withoutHiddenValues } from '../../node/errors/hidden-values.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import type { Kind } from '../kind/kind.ts'
 import { ownReplicaId } from '../routing/replica-id.ts'
@@ -16,15 +13,16 @@ import type { FieldLayout, StoredFields } from '../store/store-queries.ts'
 import type { Store } from '../store/store.ts'
 import { chooseVersion } from './choose-version.ts'
 import { type Declaration, layoutOf, readDeclaration, writeDeclaration } from './declaration.ts'
-import { NULL_TEXT } from './field-text.ts'
-import { type FieldValues, KindFields } from './kind-fields.ts'
-import { FIELDS_POLL_MS, Repair, REST_FACTOR } from './repair.ts'
+import { FieldTypes } from './field-types.ts'
+import { KindFields } from './kind-fields.ts'
+import { LayoutTask } from './layout-task.ts'
+import { FIELDS_POLL_MS, Repair } from './repair.ts'
 import { computeFields } from './stale-rows.ts'
 
 /** A starting replica waits this long for a kind's view and indexes. They are then finished in the background. */
 const LAYOUT_AT_START_MS = 1_000
-/** The longest pause before a view or index that has failed at once is tried again. */
-const LAYOUT_RETRY_MS = 30_000
+/** A search for the odd values of a mixed field is followed by a pause this many times as long. */
+const REVIEW_REST_FACTOR = 200
 
 /** One replica's work for the fields of one kind. */
 export class FieldUpkeep {
@@ -34,40 +32,53 @@ export class FieldUpkeep {
   readonly #runtime: ActorRuntime
   readonly #store: Store
   readonly #repair: Repair
-  readonly #polls: BackgroundTask
+  readonly #types: FieldTypes
+  readonly #declaring: BackgroundTask
   readonly #repairs: BackgroundTask
-  readonly #layouts: BackgroundTask
-  /** By field, the first letters of the types that this replica has computed. */
-  readonly #seen = new Map<string, string>()
+  readonly #reviews: BackgroundTask
+  readonly #layouts: LayoutTask
+  readonly #mayHaveOldReplica: () => boolean
   /** As it was last read or written. */
   #declared: Declaration | undefined
+  /** That row's revision, as it was last read. */
+  #declaredRev = 0
   #mustClaim = true
+  #hasJoined = false
   /** Polls in a row that have not found the owner among the replicas. */
   #ownerAbsences = 0
-  #layoutMs = 0
+  /** By `performance.now()`. */
+  #nextReviewAt = 0
 
   /** @throws InvalidArgument if the kind's `fields` or `indexes` are invalid */
-  constructor(runtime: ActorRuntime, kind: Kind, store: Store) {
+  constructor(runtime: ActorRuntime, kind: Kind, store: Store, mayHaveOldReplica: () => boolean) {
     const { scope } = runtime
     this.fields = new KindFields(kind)
     this.#runtime = runtime
     this.#store = store
-    this.#repair = new Repair(store, this.fields, (values) => this.#noteTypes(values))
-    this.#polls = storeTask(scope, `declaring the fields of '${kind.name}'`, FIELDS_POLL_MS, () => this.#poll())
+    this.#mayHaveOldReplica = () => !this.#hasJoined || mayHaveOldReplica()
+    this.#types = new FieldTypes(this.fields, () => this.#declaring.wake())
+    this.#repair = new Repair(store, this.fields, (values) => this.#types.note(values))
+    this.#declaring = storeTask(scope, `declaring the fields of '${kind.name}'`, FIELDS_POLL_MS, () => this.#declare())
     this.#repairs = storeTask(scope, `repairing the fields of '${kind.name}'`, FIELDS_POLL_MS, async () =>
-      this.#isOwner() ? await this.#repair.step(this.version!) : undefined,
+      this.isOwner ? await this.#repair.step(this.version!) : undefined,
     )
-    this.#layouts = new BackgroundTask({
+    this.#reviews = storeTask(scope, `reviewing the types of '${kind.name}'`, FIELDS_POLL_MS, () => this.#reviewTypes())
+    this.#layouts = new LayoutTask({
       scope,
-      work: () => this.#applyLayout(),
-      retryMs: (failures) => Math.max(Math.min(1_000 * 2 ** failures, LAYOUT_RETRY_MS), REST_FACTOR * this.#layoutMs),
-      report: (error) => areaLog('store').warn(this.#describeLayoutFailure(describeError(error))),
+      store,
+      kind: kind.name,
+      layout: () => (this.isOwner ? this.layout : undefined),
+      mayHaveOldReplica: this.#mayHaveOldReplica,
     })
+  }
+
+  get isOwner(): boolean {
+    return this.#declared?.owner === this.#name()
   }
 
   /** Why the version is not known yet. */
   get problem(): string | undefined {
-    return this.#polls.problem
+    return this.#declaring.problem
   }
 
   get layout(): FieldLayout | undefined {
@@ -77,14 +88,15 @@ export class FieldUpkeep {
   /** Declares the fields, and keeps them until the actor is cancelled. A failure is tried again, and is not thrown. */
   async open(): Promise<void> {
     if (!canQuery(this.#store)) return
-    await this.#polls.run()
+    await this.#declaring.run()
     await waitAtMost(LAYOUT_AT_START_MS, this.#layouts.run(), { scopes: [this.#runtime.scope] })
   }
 
   /** Another replica may have taken this one for gone while its `setup` ran. */
   noteJoined(): void {
+    this.#hasJoined = true
     this.#mustClaim = true
-    if (canQuery(this.#store)) this.#polls.wake()
+    if (canQuery(this.#store)) this.#declaring.wake()
   }
 
   /** The fields to commit with a state. @throws what `fields` throws, InvalidArgument or LimitExceeded */
@@ -92,12 +104,31 @@ export class FieldUpkeep {
     if (this.fields.kind.runRows?.lacksArguments(state) === true) return undefined
     const values = this.fields.valuesOf(path, state)
     if (this.version === undefined) return undefined
-    this.#noteTypes(values)
+    this.#types.note(values)
     return { version: this.version, values }
+  }
+
+  /** Call it at each poll. */
+  followReplicas(): void {
+    this.#ownerAbsences = this.#isOwnerPresent() || this.#runtime.drain.hasBegun ? 0 : this.#ownerAbsences + 1
+    if (this.#ownerAbsences > 0) this.#declaring.wake()
+    this.#layouts.followReplicas()
+  }
+
+  /** A poll has found that some row may have changed. @param declaredRev the declaration's revision now */
+  noteStoreChange(declaredRev: number): void {
+    if (declaredRev !== this.#declaredRev) this.#declaring.wake()
+    if (this.#types.needsReview) this.#reviews.wake()
+  }
+
+  /** A poll has found that rows may be stale. */
+  lookForStale(): void {
+    this.#repairs.wake()
   }
 
   /** A query has met stale rows. */
   noteStale(): void {
+    this.#repair.endRest()
     this.#repairs.wake()
   }
 
@@ -110,21 +141,20 @@ export class FieldUpkeep {
   }
 
   warnings(): string[] {
-    if (!this.#isOwner()) return []
-    const { problem } = this.#layouts
-    return [this.#repair.warning ?? [], problem === undefined ? [] : this.#describeLayoutFailure(problem)].flat()
+    return this.isOwner ? [this.#repair.warning, this.#layouts.warning].filter((one) => one !== undefined) : []
   }
 
-  async #poll(): Promise<number> {
+  async #declare(): Promise<void> {
     const { name } = this.fields.kind
     // If another replica writes the row first, the next round reads that.
     for (;;) {
       const { rev, declaration: stored } = await readDeclaration(this.#store, name)
       this.version ??= await this.#chooseVersion(stored)
+      if (stored?.version !== this.version) this.#types.keep()
       const next = this.#takesOver(stored) ? this.#ownDeclaration(stored) : this.#withSeenTypes(stored!)
       if (isDeepStrictEqual(next, stored) || (await writeDeclaration(this.#store, name, rev, next))) {
-        this.#follow(next)
-        return FIELDS_POLL_MS
+        this.#declaredRev = rev
+        return this.#follow(next)
       }
       await this.#runtime.scope.checkpoint()
     }
@@ -135,18 +165,14 @@ export class FieldUpkeep {
     // So the view has the right types from the start.
     for (const row of sample) {
       const computed = await computeFields(this.#store, this.fields, row)
-      if (computed.type === 'computed') this.#noteTypes(computed.values)
+      if (computed.type === 'computed') this.#types.note(computed.values)
     }
     return await chooseVersion(this.#store, this.fields, stored, sample)
   }
 
   #takesOver(stored: Declaration | undefined): boolean {
     if (stored === undefined || this.#mustClaim) return true
-    const { discovery, drain } = this.#runtime
-    const replicas = discovery.directory.members(this.fields.kind.group).filter(hasStore)
-    const isPresent =
-      stored.owner === this.#name() || replicas.some(({ peerId, inc }) => stored.owner === `${peerId} ${inc}`)
-    this.#ownerAbsences = isPresent || drain.hasBegun ? 0 : this.#ownerAbsences + 1
+    if (stored.owner !== this.#declared?.owner) return false
     // Gossip of a new owner takes a moment. A replica with the owner's fields goes first, because it needs no repair.
     return this.#ownerAbsences > (stored.version === this.version ? 1 : 3)
   }
@@ -161,49 +187,38 @@ export class FieldUpkeep {
   }
 
   #withSeenTypes(declaration: Declaration): Declaration {
-    if (declaration.version !== this.version) return declaration
-    const fields = declaration.fields.map((field) => {
-      const letters = new Set(field.seen + (this.#seen.get(field.name) ?? ''))
-      return { ...field, seen: [...letters].toSorted().join('') }
-    })
-    return { ...declaration, fields }
+    return declaration.version === this.version ? this.#types.applyTo(declaration) : declaration
   }
 
   #follow(declaration: Declaration): void {
     const isNew = !isDeepStrictEqual(declaration, this.#declared)
+    if (declaration.owner !== this.#declared?.owner) this.#ownerAbsences = 0
+    if (declaration.version === this.version) this.#types.follow(declaration)
     this.#declared = declaration
     this.#mustClaim = false
-    if (!isNew || !this.#isOwner()) return
+    if (!isNew || !this.isOwner) return
     void this.#layouts.run()
-    this.#repairs.wake()
+    this.noteStale()
+    this.#reviews.wake()
   }
 
-  #noteTypes(values: FieldValues): void {
-    for (const name of this.fields.names) {
-      const letter = values[name]![0]!
-      const seen = this.#seen.get(name) ?? ''
-      if (letter === NULL_TEXT || seen.includes(letter)) continue
-      this.#seen.set(name, seen + letter)
-      this.#polls.wake()
-    }
-  }
-
-  async #applyLayout(): Promise<void> {
-    if (!this.#isOwner()) return
+  /** Gives a mixed field its type back once the odd values are gone. */
+  async #reviewTypes(): Promise<number | undefined> {
+    if (!this.isOwner || !this.#types.needsReview) return undefined
     const began = performance.now()
-    try {
-      await this.#store.indexFields?.(this.layout!)
-    } finally {
-      this.#layoutMs = performance.now() - began
-    }
+    if (began < this.#nextReviewAt) return this.#nextReviewAt - began
+    // A replica of release 0.5.0 would declare each type again that it has ever seen.
+    if (this.#mayHaveOldReplica()) return FIELDS_POLL_MS
+    await this.#types.review(this.#store, this.version!)
+    const ended = performance.now()
+    this.#nextReviewAt = ended + Math.max(2 * FIELDS_POLL_MS, REVIEW_REST_FACTOR * (ended - began))
+    return undefined
   }
 
-  #describeLayoutFailure(why: string): string {
-    return `the indexes or the SQL view of '${this.fields.kind.name}' are not up to date, so queries may be slow: ${withoutHiddenValues(why)}`
-  }
-
-  #isOwner(): boolean {
-    return this.#declared?.owner === this.#name()
+  #isOwnerPresent(): boolean {
+    if (this.isOwner) return true
+    const replicas = this.#runtime.discovery.directory.members(this.fields.kind.group).filter(hasStore)
+    return replicas.some(({ peerId, inc }) => this.#declared?.owner === `${peerId} ${inc}`)
   }
 
   #name(): string {

@@ -31,14 +31,16 @@ export interface EntityOptions<State, Functions = AnyFunctions, Fields = AnyFiel
    * A query never leaves out a stale row. With fewer than 1,000, it computes their fields itself. With more, it waits
    * for the repair, and after 30 s fails with `FIELDS_STALE`. A starting replica compares the first 1,000 entities with
    * their stored fields, which finds most changes of a helper, but not all. If `fields` throws on a stored state,
-   * queries that cover its key fail with `FIELDS_FAILED`.
+   * a deploy that finds it is refused. Otherwise `greenroom doctor` names the key, and queries that cover it fail with
+   * `FIELDS_FAILED`. Calls to that entity go on, so that it can be corrected.
    */
   readonly fields?: (state: State) => Fields
   /**
    * Makes queries quick. Each index lists up to 8 fields: first those that a query compares for equality, and then the one
    * that it sorts by or gives a range. Up to 16 indexes. Default: none, so a query may read all of the kind's rows.
    *
-   * An entity's key and the fields of one index may have 2,400 bytes together. A call that exceeds this fails.
+   * An index never changes an answer, and takes texts of any length. In PostgreSQL it holds 384 characters, shared evenly
+   * by its fields. Longer texts that begin alike are compared one by one.
    *
    * A replica drops the indexes that you remove.
    */

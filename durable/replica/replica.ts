@@ -29,6 +29,7 @@ import {
   type Reply,
   WATCH,
 } from '../kind/protocol.ts'
+import { isOnTrial } from '../kind/trial-variable.ts'
 import { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { hasStore, storeGroupOf, storeIdOf } from '../routing/store-group.ts'
@@ -91,6 +92,7 @@ export class Replica {
   readonly #failing: FailingTimers
   /** By kind, for those that have fields. */
   readonly #upkeeps = new Map<string, FieldUpkeep>()
+  #fieldsWarning: string | undefined
   /** Set if it serves a workflow. */
   #runs: Runs | undefined
   /** Set if it does so from PostgreSQL. */
@@ -175,6 +177,11 @@ export class Replica {
 
   get schema(): StoreSchema | undefined {
     return this.#replicaStore.schema
+  }
+
+  /** What the checks at its start on trial have left out. */
+  get trialWarnings(): string[] {
+    return [this.#fieldsWarning, this.#runs?.trialWarning].filter((warning) => warning !== undefined)
   }
 
   /** Only for a replica of a workflow. */
@@ -416,8 +423,20 @@ export class Replica {
   async #openFields(withFields: readonly Kind[]): Promise<void> {
     if (withFields.length === 0) return
     const { FieldUpkeep } = await import('../fields/upkeep.ts')
-    for (const kind of withFields) this.#upkeeps.set(kind.name, new FieldUpkeep(this.#runtime, kind, this.#store))
+    const { startFieldPolls } = await import('../fields/field-polls.ts')
+    for (const kind of withFields) {
+      const mayHaveOldReplica = (): boolean => this.#notices.mayHaveOldReplica(kind.name)
+      this.#upkeeps.set(kind.name, new FieldUpkeep(this.#runtime, kind, this.#store, mayHaveOldReplica))
+    }
+    if (isOnTrial()) {
+      const { checkStoredRows } = await import('../fields/trial.ts')
+      this.#fieldsWarning = await checkStoredRows(
+        this.#store,
+        [...this.#upkeeps.values()].map(({ fields }) => fields),
+      )
+    }
     await Promise.all(this.#upkeeps.values().map(async (upkeep) => await upkeep.open()))
+    startFieldPolls(this.#runtime.scope, this.#store, this.#upkeeps)
   }
 
   async #openRuns(workflows: readonly Kind[]): Promise<void> {

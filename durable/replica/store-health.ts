@@ -18,7 +18,7 @@ const WARNING_MS = 60_000
 const PURPOSES = {
   load: 'load entities',
   commit: 'commit',
-  changeStamp: 'look for changes of watched entities',
+  changeStamp: 'look for changes',
   time: "read the store's clock",
   due: 'look for due timers',
   failing: 'list failing timers',
@@ -29,6 +29,7 @@ const PURPOSES = {
   purge: 'purge old receipts',
   queryByFields: 'run a query',
   countByFields: 'count entities',
+  staleKinds: 'look for stale fields',
   setFields: 'repair fields',
   eraseTimers: 'erase timers',
   eraseResults: 'erase results',

@@ -18,8 +18,9 @@ export function lazyFields(
     supportsNot: true,
     queryByFields: async (query) => await (await fields()).queryByFields(query),
     countByFields: async (filter) => await (await fields()).countByFields(filter),
+    staleKinds: async (versions) => await (await fields()).staleKinds(versions),
     setFields: async (rows) => await (await fields()).setFields(rows),
-    indexFields: async (layout) => await (await fields()).indexFields(layout),
+    indexFields: async (layout, options) => await (await fields()).indexFields(layout, options),
     async close() {
       isClosed = true
       // A failure to open has gone to the method that caused it.

@@ -1,5 +1,6 @@
 // The parts of a query that SQLite and PostgreSQL share. Values are always parameters.
 import { hash } from 'node:crypto'
+import { isSharedIndex } from './index-use.ts'
 import type { FieldCondition, StoreFilter, StoreQuery, TextRange } from './store-queries.ts'
 import { narrowed, textAfter } from './text-order.ts'
 
@@ -15,7 +16,7 @@ export interface Dialect {
   isAnyOf(expression: string, values: readonly string[]): string
 }
 
-type Selection = StoreFilter & Partial<Pick<StoreQuery, 'order' | 'after'>>
+export type Selection = StoreFilter & Partial<Pick<StoreQuery, 'order' | 'after' | 'maxScanned'>>
 
 /** The conditions on paths and values. The caller adds the one on the version. */
 export function conditionsSql(given: Selection, dialect: Dialect): string {
@@ -27,10 +28,20 @@ export function conditionsSql(given: Selection, dialect: Dialect): string {
   return conditions.join(' and ')
 }
 
+/** Only the condition on paths. */
+export function pathsSql(selection: Selection, dialect: Dialect): string {
+  return inRange(dialect.path, withCursorAsBound(selection), dialect)
+}
+
 export function orderSql(order: StoreQuery['order'], dialect: Dialect): string {
   return columnsOf(order, dialect)
     .map(({ expression, isDescending }) => (isDescending ? `${expression} desc` : expression))
     .join(', ')
+}
+
+/** The kind after which an index is named. No real one has a space. */
+export function ownerOf(kind: string, index: readonly string[]): string {
+  return isSharedIndex(index) ? 'all kinds' : kind
 }
 
 /** Eight characters that stand for a kind, or for one of its indexes, in names. */
@@ -39,9 +50,9 @@ export function tagOf(kind: string, index: readonly string[] = []): string {
 }
 
 /** It ends with the tags of its kind and of itself, and fits PostgreSQL's 63 bytes. */
-export function indexName(kind: string, index: readonly string[]): string {
+export function indexName(kind: string, index: readonly string[], suffix: string = ''): string {
   const words = unreserved([kind, ...index].join('_').replaceAll(/\W/g, '_'))
-  return `${words.slice(0, 45)}_${tagOf(kind)}_${tagOf(kind, index)}`
+  return `${words.slice(0, 45 - suffix.length)}_${tagOf(kind)}_${tagOf(kind, index)}${suffix}`
 }
 
 export function viewName(kind: string): string {
@@ -69,7 +80,7 @@ export function quoteText(text: string): string {
 }
 
 /** An index uses only one bound at each end, so the cursor must be part of the range to skip the earlier pages. */
-function withCursorAsBound(selection: Selection): Selection {
+export function withCursorAsBound(selection: Selection): Selection {
   const { where, order: [first] = [], after } = selection
   if (after === undefined) return selection
   if (first === undefined) return { ...selection, ...narrowed(selection, { from: textAfter(after.path) }) }

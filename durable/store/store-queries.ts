@@ -39,6 +39,8 @@ export interface StoreQuery extends StoreFilter {
   readonly after?: { readonly path: string; readonly values: StoredFields['values'] } | undefined
   /** 0 to 1,000. */
   readonly limit: number
+  /** Only without `order` and `index`. A store may stop after so many rows, matching or not, and return a short page. */
+  readonly maxScanned?: number | undefined
 }
 
 /** The fields of a kind as its code declares them. */
@@ -51,4 +53,12 @@ export interface FieldLayout {
   }[]
   /** Each lists the names of its fields. */
   readonly indexes: readonly (readonly string[])[]
+}
+
+/** How a replica follows the work of `indexFields`. A store may ignore it. */
+export interface IndexingOptions {
+  /** Takes a sentence for `greenroom doctor` on what holds the work up, or undefined when that is over. */
+  readonly onWait?: ((why: string | undefined) => void) | undefined
+  /** Whether a replica of an earlier release may still use its own indexes. `indexFields` is then called again later. */
+  readonly keepsOldIndexes?: (() => boolean) | undefined
 }

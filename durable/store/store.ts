@@ -1,6 +1,6 @@
 // What entities need of a database. docs/internals/store-format.md describes how the built-in stores keep it.
 import { GreenroomError } from '../../node/errors/errors.ts'
-import type { FieldLayout, StoredFields, StoreFilter, StoreQuery, TextRange } from './store-queries.ts'
+import type { FieldLayout, IndexingOptions, StoredFields, StoreFilter, StoreQuery, TextRange } from './store-queries.ts'
 
 /**
  * The durable storage of entities. All text is well formed and has no NUL, and is ordered by its UTF-8 bytes. Times are
@@ -75,15 +75,21 @@ export interface Store extends AsyncDisposable {
   countByFields?(filter: StoreFilter): Promise<{ count: number; stale: string[] }>
   /** Optional. True if `queryByFields` and `countByFields` apply a filter's `not`. Otherwise such queries are refused. */
   readonly supportsNot?: boolean | undefined
+  /**
+   * Optional. Returns those of some kinds that may have stale rows. Without it, a replica polls with one query for each kind.
+   *
+   * @param versions the current one of each kind
+   */
+  staleKinds?(versions: ReadonlyMap<string, number>): Promise<string[]>
   /** Optional. Replaces the fields of the rows that still have these revisions. It may skip a row that is being written. */
   setFields?(
     rows: readonly { readonly path: string; readonly rev: number; readonly fields: StoredFields }[],
   ): Promise<void>
   /**
    * Optional. Creates a kind's indexes, and drops its others, without blocking commits. It alone may take long. Queries
-   * must be right before, during and after it.
+   * must be right before, during and after it, for texts of any length.
    */
-  indexFields?(layout: FieldLayout): Promise<void>
+  indexFields?(layout: FieldLayout, options?: IndexingOptions): Promise<void>
   /**
    * Optional; `erase` needs it and `eraseResults`. Deletes up to 1,000 timers and sends whose paths are in a range, and
    * returns them.
@@ -103,7 +109,9 @@ export interface Store extends AsyncDisposable {
 }
 
 /** The methods for fields, which all built-in stores have. */
-export type FieldStore = Required<Pick<Store, 'queryByFields' | 'countByFields' | 'setFields' | 'indexFields'>>
+export type FieldStore = Required<
+  Pick<Store, 'queryByFields' | 'countByFields' | 'staleKinds' | 'setFields' | 'indexFields'>
+>
 
 /** The state of one entity. */
 export interface StoredRow {

@@ -251,7 +251,7 @@ export class Transaction implements Self<unknown> {
     // The row's revision fences its timers too, so a timer needs a row.
     const needsRow = self.#hasRow || !isSame || timers.values().some((timer) => timer !== undefined)
     const version = self.#kind.runRows?.versionOf(self.state) ?? self.#kind.migrations.length
-    const fields = needsRow ? self.#context.fieldsOf(self.#kind, path, self.state) : undefined
+    const fields = needsRow ? self.#fieldsToCommit(path) : undefined
     self.#starts?.noteReturned()
     return {
       state: needsRow ? state : undefined,
@@ -276,6 +276,26 @@ export class Transaction implements Self<unknown> {
     const page = this.#schedule(this.#turn.of.path, name, 0, { name: '$page', args: items, version: 0 })
     this.#timers ??= new Map()
     this.#timers.set(name, withStatus(page, { type: 'page', lastError: '' }))
+  }
+
+  /** A call may not make `fields` throw. If that has thrown on the stored state too, the row stays stale instead. */
+  #fieldsToCommit(path: string): StoredFields | undefined {
+    try {
+      return this.#context.fieldsOf(this.#kind, path, this.state)
+    } catch (error) {
+      if (this.#hadFields(path)) throw error
+      return undefined
+    }
+  }
+
+  #hadFields(path: string): boolean {
+    try {
+      this.#context.fieldsOf(this.#kind, path, unpack(this.#before))
+      return true
+    } catch {
+      // The repair reports this error.
+      return false
+    }
   }
 
   /** Stores which runs a scheduled call has started, if its schedule waits for them. */

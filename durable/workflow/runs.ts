@@ -1,7 +1,6 @@
 // A replica's part in running workflows. Only an actor that serves one loads this.
 import { warnRarely } from '../../node/actor/warn-rarely.ts'
 import { showActor } from '../../node/errors/errors.ts'
-import { readEnv } from '../../node/input/environment.ts'
 import type { ActorRuntime } from '../../nursery/runtime/actor-runtime.ts'
 import { choose } from '../../patterns/service/balancer.ts'
 import type { Member } from '../../patterns/service/member.ts'
@@ -13,6 +12,7 @@ import { type Kind, kinds } from '../kind/kind.ts'
 import type { Refusal, Reply } from '../kind/protocol.ts'
 import { isQueueKey } from '../kind/run-names.ts'
 import type { RunStatus } from '../kind/run-state.ts'
+import { isOnTrial } from '../kind/trial-variable.ts'
 import type { Liveness } from '../routing/liveness.ts'
 import type { ReplicaDirectory } from '../routing/replica-directory.ts'
 import { isSameReplica, ownReplicaId, type ReplicaId } from '../routing/replica-id.ts'
@@ -37,7 +37,6 @@ import { RunFinder } from './run-finder.ts'
 import { RunStats } from './run-stats.ts'
 import { driverOf, isDrivenBy, isRun, type Run, slotOf } from './run.ts'
 import { Sweeper } from './sweeper.ts'
-import { TRIAL_VARIABLE } from './trial-variable.ts'
 import type { RunHost } from './workflow-row.ts'
 
 /** How often a replica reads the pauses, in case it has missed a hint. @limit Internal */
@@ -114,7 +113,7 @@ export class Runs implements RunHost {
   async open(): Promise<void> {
     // After a failure, runs are queued until a poll has read them.
     await Promise.allSettled(this.#queues.values().map(async ({ pauses }) => await pauses.read()))
-    if (!(Date.now() < Number(readEnv(TRIAL_VARIABLE)))) return
+    if (!isOnTrial()) return
     const { checkOpenRuns } = await import('./trial.ts')
     this.trialWarning = await checkOpenRuns(this)
   }
@@ -230,7 +229,8 @@ export class Runs implements RunHost {
 
   /** The reads of all workflows share one request. */
   async #pollQueues(): Promise<number> {
-    await Promise.all(this.#queues.values().map(async (queue) => await queue.poll()))
+    const stamp = await this.#options.store.changeStamp?.()
+    await Promise.all(this.#queues.values().map(async (queue) => await queue.poll(stamp)))
     return QUEUE_POLL_MS
   }
 

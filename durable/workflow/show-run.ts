@@ -18,11 +18,6 @@ import {
   type Wait,
 } from './run.ts'
 
-export const RUN_INDEXES = [
-  ['status', 'startedAt'],
-  ['group', 'ticket'],
-]
-
 /** The fields by which queries find a row. */
 export function fieldsOf(state: unknown): Record<string, FieldValue> {
   const run = isRun(state) ? state : newRun()

@@ -107,7 +107,7 @@ function guess(error: Error, stack: string): ErrorSource {
 }
 
 function classify(error: Error, stack: unknown): ErrorSource {
-  // That limit's message names fields.
+  // Replicas of release 0.5.0 have that limit, and its message names fields.
   if (error instanceof LimitExceeded && error.limit === 'MAX_INDEXED_BYTES') return 'unforeseen'
   if (error instanceof GreenroomError && REQUEST_CODES.has(error.code)) return 'request'
   const frame = topFrame(error, stack)

@@ -78,6 +78,7 @@ export const QUERY_LAWS: Readonly<Record<string, Law>> = {
     await commit(store, write('a/newer', { fields: fields('s', 's', 8) }), write('a/changed', { base: changed.rev }))
     assert.deepEqual(await stalePaths(store), ['a/changed', 'a/newer', 'a/none', 'a/older'])
     assert.deepEqual(await find(store), ['a/current'])
+    if (store.staleKinds !== undefined) assert.deepEqual(await store.staleKinds(new Map([['a', ALL.version]])), ['a'])
     assert.deepEqual(await store.countByFields!({ ...ALL, version: 0, from: 'a/n' }), { count: 3, stale: [] })
     await commit(store, ...range(STORE_PAGE).map((at) => write(`a/${at}`)))
     assert.equal(new Set(await stalePaths(store)).size, STORE_PAGE)

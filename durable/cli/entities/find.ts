@@ -8,6 +8,7 @@ import { chooseIndex } from '../../fields/choose-index.ts'
 import { cursorOf } from '../../fields/cursor.ts'
 import { layoutOf, readDeclaration } from '../../fields/declaration.ts'
 import { fieldNamed, readFilters } from '../../fields/read-filters.ts'
+import { readPage } from '../../fields/read-page.ts'
 import { type Query, readQuery } from '../../fields/read-query.ts'
 import { describeRepair } from '../../fields/stale-rows.ts'
 import { type BulkStore, STORE_PAGE } from '../../store/format.ts'
@@ -72,7 +73,7 @@ async function currentPage(store: BulkStore, query: StoreQuery): Promise<FoundRo
   const deadline = performance.now() + REPAIR_WAIT_MS
   do {
     await currentScope().checkpoint()
-    const { rows, stale } = await store.queryByFields(query)
+    const { rows, stale } = await readPage(store, query)
     if (stale.length < STORE_PAGE && !stale.some((path) => isInRange(path, query))) return rows
     await pause(REPAIR_CHECK_MS, { scopes: [currentScope()] })
   } while (performance.now() < deadline)

@@ -38,8 +38,11 @@ async function layoutScripts(schema: StoreSchema, openTables: () => Promise<Stor
   if (schema.layoutScript === undefined || (await schema.applied()) === 0) return []
   await using store = await openTables()
   const scripts: string[] = []
+  const printed = new Set<string>()
   for (const layout of await readLayouts(store)) {
-    const statements = await schema.layoutScript(layout)
+    // Kinds share some indexes.
+    const statements = (await schema.layoutScript(layout)).filter((statement) => !printed.has(statement))
+    for (const statement of statements) printed.add(statement)
     if (statements.length > 0)
       scripts.push([`-- The fields of ${layout.kind}. Run this outside a transaction.`, ...statements].join('\n'))
   }
@@ -59,7 +62,10 @@ async function applyPending(
   if (!output.json)
     for (const { number, summary } of applied) await output.line(`applied migration ${number}, which ${summary}`)
   await using store = await openTables()
-  for (const layout of await readLayouts(store)) await store.indexFields!(layout)
+  const onWait = (why: string | undefined): void => {
+    if (why !== undefined) output.note(visible(why))
+  }
+  for (const layout of await readLayouts(store)) await store.indexFields!(layout, { onWait })
   if (output.json) return await output.document({ store: schema.location, migration, applied: applied.map(withoutSql) })
   await output.line(`${visible(schema.location)} is up to date, at migration ${migration}`)
 }

@@ -184,6 +184,7 @@ export function openMemory(name: string, create: boolean = true): BulkStore {
     async setFields(rows) {
       for (const { path, rev, fields } of rows) if (data().rows.get(path)?.rev === rev) data().fields.set(path, fields)
     },
+    staleKinds: async (versions) => [...versions.keys()],
     indexFields: async () => void data(),
     async eraseTimers(paths) {
       const { timers } = data()

@@ -50,7 +50,6 @@ export class Connection {
   #key: readonly number[] | undefined
   #whyEnding: Fault | undefined
   #unconfirmed: Fault | undefined
-  /** Whether no other client shares the session. The first statement with a name finds that out. */
   #ownsSession: boolean | undefined
 
   /** @param client has not yet logged in */
@@ -77,7 +76,7 @@ export class Connection {
    * @param name under which the statement stays prepared, unless a pooler shares the session
    */
   async query<Row>(text: string, values: readonly unknown[] = [], name?: string): Promise<Row[]> {
-    if (name !== undefined) this.#ownsSession ??= (await this.query(KEEP_PLANS, [this.#key?.[0]])).length > 0
+    if (name !== undefined && this.#ownsSession === undefined) await this.ownsSession()
     if (this.#whyEnding !== undefined) throw this.#whyEnding
     const timer = new LoopTimer(this.#settings.queryMs, () => this.#onTimeout())
     try {
@@ -87,6 +86,12 @@ export class Connection {
     } finally {
       timer.stop()
     }
+  }
+
+  /** Whether no other client shares the session. */
+  async ownsSession(): Promise<boolean> {
+    this.#ownsSession ??= (await this.query(KEEP_PLANS, [this.#key?.[0]])).length > 0
+    return this.#ownsSession
   }
 
   /** Starts to end the session. Statements that still run fail with `why`, and are cancelled. */

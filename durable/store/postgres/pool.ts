@@ -33,6 +33,12 @@ const WRONG_SESSION = /^(26000|42P05)$/
 
 type Query = <Row>(text: string, values?: readonly unknown[]) => Promise<Row[]>
 
+interface Reserved extends Disposable {
+  readonly query: Query
+  /** False behind a pooler. @throws StoreFailed */
+  ownsSession(): Promise<boolean>
+}
+
 export interface Pool extends AsyncDisposable {
   /**
    * Runs an unnamed statement, which also works behind PgBouncer. A text without values may have several statements,
@@ -44,7 +50,7 @@ export interface Pool extends AsyncDisposable {
   /** Like `query`, but plans the statement once for each connection that no pooler shares. Only for a fixed set of texts. */
   readonly prepared: Query
   /** Takes a connection for a transaction. Disposal closes it, which rolls back. */
-  reserve(): Promise<{ query: Query } & Disposable>
+  reserve(): Promise<Reserved>
   /** What is wrong with the newest connection, although it works. */
   warnings(): readonly string[]
 }
@@ -111,10 +117,12 @@ class ConnectionPool implements Pool {
     }
   }
 
-  async reserve(): Promise<{ query: Query } & Disposable> {
+  async reserve(): Promise<Reserved> {
     const connection = await this.#take()
     return {
       query: async <Row>(text: string, values?: readonly unknown[]) => await this.#run<Row>(connection, text, values),
+      ownsSession: async () =>
+        await connection.ownsSession().catch((error: unknown) => Promise.reject(this.#explain(error))),
       [Symbol.dispose]: () => connection.end(),
     }
   }

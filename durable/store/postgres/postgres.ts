@@ -3,6 +3,7 @@ import { type BulkStore, type DumpEntry, existsAlready, STORE_PAGE_BYTES } from 
 import { lazyFields } from '../lazy-fields.ts'
 import { migrate, SCHEMA, type StoreSchema } from '../migrations.ts'
 import { type StoredTimer, StoreFailed, type StoreResult, type StoreWrite } from '../store.ts'
+import { hasLongFields, isRefusedByIndex } from './long-fields.ts'
 import { PostgresSchema } from './schema.ts'
 import { statementsFor, tablesIn } from './sql.ts'
 
@@ -54,6 +55,19 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
     const [row] = await ask<{ refusals: number }>(text, ...valuesOfOne(write))
     return row?.refusals === 0
   }
+  async function commitSlice(writes: readonly StoreWrite[]): Promise<string[]> {
+    try {
+      if (writes.length === 1 && (await tryAlone(writes[0]!))) return [writes[0]!.path]
+      const slice = new Slice()
+      for (const write of writes) slice.add(write)
+      const [row] = await ask<{ refused: string[] }>(slice.hasFired ? sql.commitFired : sql.commit, ...slice.values())
+      const refused = new Set(row!.refused)
+      return slice.paths.filter((path) => !refused.has(path))
+    } catch (error) {
+      if (!isRefusedByIndex(error) || !writes.some(hasLongFields)) throw error
+      return await commitSlice(writes.map((write) => (hasLongFields(write) ? { ...write, fields: undefined } : write)))
+    }
+  }
   await ask(sql.verify)
   const { close: closeFields, ...fields } = lazyFields(location, async () => {
     const { PostgresFields } = await import('./fields.ts')
@@ -81,15 +95,8 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
       }))
     },
     async commit(writes) {
-      if (writes.length === 1 && (await tryAlone(writes[0]!))) return [writes[0]!.path]
       const applied: string[] = []
-      for (let next = 0; next < writes.length;) {
-        const slice = new Slice()
-        while (next < writes.length && !slice.isFull) slice.add(writes[next++]!)
-        const [row] = await ask<{ refused: string[] }>(slice.hasFired ? sql.commitFired : sql.commit, ...slice.values())
-        const refused = new Set(row!.refused)
-        applied.push(...slice.paths.filter((path) => !refused.has(path)))
-      }
+      for (const slice of slicesOf(writes)) applied.push(...(await commitSlice(slice)))
       return applied
     },
     changeStamp: async () => (await ask<{ stamp: string }>(sql.changeStamp))[0]!.stamp,
@@ -169,6 +176,21 @@ async function storeIn(schema: PostgresSchema, isReader: boolean): Promise<BulkS
   }
 }
 
+/** Splits a commit into statements of bounded size. */
+function* slicesOf(writes: readonly StoreWrite[]): Generator<StoreWrite[]> {
+  let [first, bytes] = [0, 0]
+  for (const [at, { state, receipts, setTimers }] of writes.entries()) {
+    bytes += state?.length ?? 0
+    for (const { result } of receipts) bytes += result.length
+    for (const { body } of setTimers) bytes += body.length
+    const end = at + 1
+    if (end < writes.length && end - first < COMMIT_WRITES && bytes <= STORE_PAGE_BYTES) continue
+    yield writes.slice(first, end)
+    first = end
+    bytes = 0
+  }
+}
+
 /** Gathers values into one binary parameter. In an array or in JSON they would have twice the size. */
 class Bytes {
   size = 0
@@ -196,10 +218,6 @@ class Slice {
   readonly #withFields: StoreWrite[] = []
   readonly #fired: StoreWrite['fired'][] = []
   readonly #bytes = new Bytes()
-
-  get isFull(): boolean {
-    return this.paths.length === COMMIT_WRITES || this.#bytes.size > STORE_PAGE_BYTES
-  }
 
   get hasFired(): boolean {
     return this.#fired.some((timer) => timer !== undefined)

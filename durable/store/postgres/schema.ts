@@ -96,8 +96,9 @@ export class PostgresSchema implements StoreSchema {
   }
 
   async layoutScript(layout: FieldLayout): Promise<string[]> {
-    const { layoutStatements } = await import('./layout.ts')
-    return await layoutStatements(this.pool, this.name, layout)
+    const { layoutChanges, NO_TIMEOUTS } = await import('./layout.ts')
+    const changes = await layoutChanges(this.pool, this.name, layout)
+    return changes.length === 0 ? [] : [NO_TIMEOUTS, ...changes.flat()]
   }
 
   async inbox(storeId: string): Promise<StoredInbox> {

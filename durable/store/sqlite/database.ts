@@ -202,18 +202,25 @@ export class SqliteDatabase {
   }
 
   query(select: SqliteSelect): { rows: (StoredRow & { data: string })[]; stale: string[] } {
-    return this.#withFields('begin', () => ({
-      rows: this.#firstPage(this.#fields.statementOf(select), select.values),
-      stale: this.#fields.stalePaths(select, this.#settings.pageRows),
-    }))
+    return this.#withFields('begin', () => {
+      const { sql, values } = this.#fields.statementOf(select)
+      return { rows: this.#firstPage(sql, values), stale: this.#fields.stalePaths(select, this.#settings.pageRows) }
+    })
   }
 
   count(select: SqliteSelect): { count: number; stale: string[] } {
-    const read = (): { count: number; stale: string[] } => ({
-      count: this.#sql.get<{ count: number }>(this.#fields.statementOf(select), ...select.values)!.count,
-      stale: this.#fields.stalePaths(select, this.#settings.pageRows),
-    })
+    const read = (): { count: number; stale: string[] } => {
+      const { sql, values } = this.#fields.statementOf(select)
+      const { count } = this.#sql.get<{ count: number }>(sql, ...values)!
+      return { count, stale: this.#fields.stalePaths(select, this.#settings.pageRows) }
+    }
     return select.version === 0 ? this.#within('begin', read) : this.#withFields('begin', read)
+  }
+
+  staleKinds(versions: ReadonlyMap<string, number>): string[] {
+    const hasStale = (kind: string): boolean =>
+      this.#fields.stalePaths({ kind, version: versions.get(kind)! }, 1).length > 0
+    return this.#withFields('begin', () => [...versions.keys()].filter(hasStale))
   }
 
   setFields(rows: Parameters<FieldStore['setFields']>[0]): void {

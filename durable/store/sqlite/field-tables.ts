@@ -6,19 +6,23 @@ import type { StoredFields } from '../store-queries.ts'
 import type { StoredRow } from '../store.ts'
 import type { SqliteStatements } from './statements.ts'
 
-/** A query or count of one kind. Both statements take the same values. */
+export interface SqliteStatement {
+  readonly sql: string
+  readonly values: readonly string[]
+}
+
+/** A query or count of one kind. */
 export interface SqliteSelect {
   readonly kind: string
   readonly version: number
   readonly acceptsAnyVersion?: boolean | undefined
-  readonly sql: string
-  readonly withIndex?: { readonly tag: string; readonly sql: string }
-  readonly values: readonly string[]
+  readonly byKeys: SqliteStatement
+  readonly withIndex?: SqliteStatement & { readonly tag: string }
 }
 
 export interface SqliteLayout {
   readonly kind: string
-  /** Matches the names of all indexes of the kind. */
+  /** Matches the names of the kind's indexes, apart from those that kinds share. */
   readonly indexPattern: string
   readonly indexes: readonly { readonly name: string; readonly tag: string; readonly sql: string }[]
   readonly view: { readonly name: string; readonly sql: string }
@@ -78,11 +82,11 @@ export class SqliteFieldTables {
   }
 
   /** The statement with the index, if that has all rows. */
-  statementOf({ kind, sql, withIndex }: SqliteSelect): string {
-    return withIndex !== undefined && this.#kind(kind)?.filled?.includes(withIndex.tag) === true ? withIndex.sql : sql
+  statementOf({ kind, byKeys, withIndex }: SqliteSelect): SqliteStatement {
+    return withIndex !== undefined && this.#kind(kind)?.filled?.includes(withIndex.tag) === true ? withIndex : byKeys
   }
 
-  stalePaths({ kind, version, acceptsAnyVersion }: SqliteSelect, limit: number): string[] {
+  stalePaths({ kind, version, acceptsAnyVersion }: Omit<SqliteSelect, 'byKeys'>, limit: number): string[] {
     if (version === 0) return []
     const ofVersions = `select path from entity_field_values where kind = ? and version < ?
       union all select path from entity_field_values where kind = ? and version > ? limit ?`

@@ -64,6 +64,8 @@ export class Queue {
   /** The term that this replica's own stop has ended. */
   #lastTerm: Term | undefined
   #hasLoss = false
+  #polledStamp: string | undefined
+  #hasUnauditedChange = false
   /** All by `performance.now()`. */
   #resyncAgainAt = Infinity
   #nextTermAt = 0
@@ -134,21 +136,27 @@ export class Queue {
     if (driver !== undefined && !this.peers.isSelf(driver)) this.peers.tell(driver, ['yield', key])
   }
 
-  /** Call it every few seconds. @throws StoreFailed */
-  async poll(): Promise<void> {
+  /** Call it every few seconds. It reads nothing again while the store's change stamp stays the same. @throws StoreFailed */
+  async poll(stamp: string | undefined): Promise<void> {
     const dispatcher = this.#findDispatcher()
     // It may then not be the poller of timers.
     if (dispatcher !== undefined && this.peers.all.some((one) => this.peers.isOld(one))) this.peers.probe(dispatcher)
     this.worker.prune()
-    await this.pauses.read()
+    if (stamp === undefined || stamp !== this.#polledStamp) {
+      await this.pauses.read()
+      this.#polledStamp = stamp
+      this.#hasUnauditedChange = true
+    }
     if (performance.now() > this.#resyncAgainAt) this.#resync(Infinity)
     if (!this.#isAuditDue()) return
     this.#auditedAt = performance.now()
     this.#takeovers.wake()
     await this.#term?.audit()
+    this.#hasUnauditedChange = false
   }
 
   #isAuditDue(): boolean {
+    if (!this.#hasUnauditedChange && !this.hasLines) return false
     // Without queries, each audit lists all runs.
     if (this.#term === undefined && !this.#context.finder.canFind) return false
     // Tests switch the audits off, because those would hide a lost hint.

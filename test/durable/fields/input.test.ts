@@ -1,10 +1,11 @@
-import { beforeEach, expect, onTestFinished, test } from 'vitest'
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { fieldText } from '../../../durable/fields/field-text.ts'
 import { readFilters } from '../../../durable/fields/read-filters.ts'
 import { entity, InvalidArgument, type Self, StoreFailed } from '../../../index.ts'
 import { watchLeftovers } from '../../support/expect-nothing-left.ts'
 import { failureOf } from '../../support/failure-of.ts'
-import { type Booking, declareBookings, serve } from './support.ts'
+import { newFile, opened } from '../store/support.ts'
+import { type Booking, declareBookings, importStates, manyStates, serve } from './support.ts'
 
 // The meshes end after `afterEach`.
 beforeEach(() => onTestFinished(watchLeftovers()))
@@ -55,16 +56,28 @@ test('a malformed query is refused, and the error names its part', async () => {
 test('a call whose fields are invalid fails, and changes nothing', async () => {
   const bookings = declareBookings({ fields: (state) => ({ ...state }), initial: () => ({ at: null }) })
   const { mesh, put } = await serve(bookings, 'memory:')
-  for (const changes of [
-    { at: Number.NaN },
-    { at: Infinity },
-    { at: [] },
-    { at: new Date('soon') },
-    { other: 1 },
-    { at: 'x'.repeat(70_000) },
-  ])
+  for (const changes of [{ at: Number.NaN }, { at: Infinity }, { at: [] }, { at: new Date('soon') }, { other: 1 }])
     await expect(put('a', changes)).rejects.toMatchObject({ code: 'REMOTE_ACTOR_ERROR' })
   expect(await mesh.act(() => bookings.count())).toBe(0)
+})
+
+test('fields that are far larger than any state are refused', async () => {
+  const { put } = await serve(declareBookings({ fields: ({ at = 0 }) => ({ at: 'x'.repeat(Number(at)) }) }), 'memory:')
+  await expect(put('a', { at: 5e6 })).rejects.toMatchObject({ cause: { limit: 'MAX_FIELDS_BYTES' } })
+})
+
+test('a release on trial does not start if its fields throw on a stored state, and the old one still answers', async () => {
+  const store = `sqlite:${newFile()}`
+  await importStates(await opened(store), [...manyStates(1_100), ['old', { at: 1 }]])
+  const { mesh, count } = await serve(declareBookings(), store)
+  vi.stubEnv('GREENROOM_TRIAL_UNTIL', String(Date.now() + 600_000))
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const changed = declareBookings({
+    initial: () => ({ status: '' }),
+    fields: ({ status }) => ({ status: (status as string).toLowerCase() }),
+  })
+  await expect(mesh.startActor('new', { modules: [changed] })).rejects.toThrow('booking "old"')
+  expect(await count({ at: 1 })).toBe(2)
 })
 
 test('invalid options are refused when the kind is declared, or else when its replica starts', async () => {

@@ -55,7 +55,11 @@ const NUMBERS = [
   2 ** 53,
 ]
 const DATES = [0, 1, -1, 2, 1.8e12, 8.64e15, -8.64e15].map((time) => new Date(time))
-const TYPES: readonly (readonly unknown[])[] = [[false, true], DATES, NUMBERS, [...TEXTS, ...WIDE, ...HALVES]]
+/** Around the lengths at which an index of three fields, or of one, cuts a text. */
+const LONG = [126, 383].flatMap((length) =>
+  ['', '😀', '😀a', '😀b', 'z'.repeat(3_000)].map((end) => 'a'.repeat(length) + end),
+)
+const TYPES: readonly (readonly unknown[])[] = [[false, true], DATES, NUMBERS, [...TEXTS, ...WIDE, ...HALVES, ...LONG]]
 
 const value = fc.oneof(fc.constant(null), ...TYPES.map((values) => fc.constantFrom(...values)))
 const keyPart = fc.constantFrom(...TEXTS, ...WIDE, '/')

@@ -6,6 +6,7 @@ import { recordedSql } from '../../../durable/store/migrations.ts'
 import { moveOnAfter } from '../../../index.ts'
 import { greenroom } from '../../cli/support/greenroom.ts'
 import { eventually } from '../../support/eventually.ts'
+import { deadline } from '../../support/headroom.ts'
 import { type Postgres, postgresProgram, startPostgres, whyNoPostgres } from '../../support/postgres.ts'
 import { useRuntimeDir } from '../../support/runtime-dir.ts'
 import { opened } from '../store/support.ts'
@@ -15,7 +16,7 @@ import { declareBookings, importStates, keysOf, manyStates, range, serve } from 
 useRuntimeDir()
 
 const INDEXES =
-  "select indexrelid::regclass::text name, indisvalid from pg_index where indexrelid::regclass::text like '%booking%' order by 1"
+  "select indexrelid::regclass::text name, indisvalid from pg_index where indexrelid::regclass::text ~ 'booking|all_kinds' order by 1"
 
 describe.skipIf(whyNoPostgres() !== undefined)('fields in PostgreSQL', () => {
   let server: Postgres
@@ -63,6 +64,45 @@ describe.skipIf(whyNoPostgres() !== undefined)('fields in PostgreSQL', () => {
       ['c', true, null, null, null],
     ])
     await expect(server.sql(`delete from ${view}`, url)).rejects.toMatchObject({ code: '55000' })
+  })
+
+  it(
+    'give a column its type back when the odd value is gone, whichever replica has seen that',
+    async () => {
+      const url = await server.newDatabase()
+      const { put } = await serve(declareBookings(), url, 2)
+      const type = 'select pg_typeof(at)::text "type" from greenroom.booking_fields limit 1'
+      const untilType = (wanted: string) =>
+        eventually(`the column is ${wanted}`, async () => (await server.sql(type, url))[0]!['type'] === wanted, 30_000)
+      const putAll = (at: unknown) => Promise.all(range(10).map((key) => put(`key ${key}`, { at })))
+      await put('number', { at: 1 })
+      await putAll('soon')
+      await untilType('text')
+      await putAll(2)
+      await untilType('numeric')
+      await put('key 1', { at: 'again' })
+      await untilType('text')
+    },
+    deadline(60_000),
+  )
+
+  it("get an index despite the role's timeouts, and name the transaction that it waits for", async () => {
+    const url = await server.newDatabase()
+    await opened(url)
+    const role = `role greenroom in database ${new URL(url).pathname.slice(1)}`
+    await server.sql(`alter ${role} set statement_timeout = 1500; alter ${role} set lock_timeout = 1000`)
+    await using blocker = await server.connect(url)
+    await blocker.query("set application_name = 'report'")
+    await blocker.query('begin isolation level repeatable read')
+    const { rows } = await blocker.query('select pg_backend_pid() pid')
+    const { warnings, log } = await serve(declareBookings({ indexes: [['status']] }), url)
+    expect(await eventually('the vitals warn', warnings, 15_000)).toMatch(
+      new RegExp(`process ${rows[0].pid},.*"report"`),
+    )
+    await blocker.query('commit')
+    await untilIndexes(url, 2)
+    await eventually('the warning ends', async () => (await warnings()) === '')
+    expect(log.join()).not.toContain('indexes')
   })
 
   it('get an index while calls go on, also after an interrupted build, and queries then read only its rows', async () => {

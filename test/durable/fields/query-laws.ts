@@ -19,6 +19,7 @@ import {
   importStates,
   later,
   manyStates,
+  noise,
   perform,
   range,
   serve,
@@ -180,7 +181,9 @@ export function describeQueries(name: string, newStore: NewStore): void {
       const failure = { code: 'FIELDS_FAILED', message: expect.stringContaining('"bad/1"') }
       await expect(keys({ where: { status: 'paid' } })).rejects.toMatchObject(failure)
       expect(await keys({ where: { status: 'paid' }, prefix: 'good/' })).toEqual(['good/1'])
-      expect(await eventually('the vitals warn', warnings)).not.toMatch(/secret|bad\/1/)
+      const warning = await eventually('the vitals warn', warnings)
+      expect([warning.includes('"bad/1"'), warning.includes('secret')]).toEqual([true, false])
+      expect(await put('bad/1', { at: 1 })).toMatchObject({ at: 1 })
       await put('bad/1', { status: 'paid' })
       expect(await keys({ where: { status: 'paid' } })).toEqual(['bad/1', 'good/1'])
       await eventually('the warning ends', async () => (await warnings()) === '')
@@ -220,18 +223,24 @@ export function describeQueries(name: string, newStore: NewStore): void {
       expect(await mesh.act(() => Promise.all(kinds.map((kind) => kind.count({ where }))))).toEqual(kinds.map(() => 1))
     })
 
-    it('take the longest key with the longest indexed text, and refuse only the call with a longer one', async () => {
-      const { url } = await newStore()
-      const { put, keys } = await serve(declareBookings({ indexes: [['tenant', 'status']] }), url)
-      // Random text does not shrink in an index.
-      const noise = (length: number) =>
-        Buffer.from(crypto.getRandomValues(new Uint8Array(length)))
-          .toString('base64')
-          .slice(0, length)
-      const [key, tenant, long] = [noise(1_024), noise(1_360), noise(60_000)]
-      const [fits, tooLong] = await Promise.allSettled([put(key, { tenant, at: long }), put('other', { tenant: long })])
-      expect([fits.status, tooLong]).toMatchObject(['fulfilled', { reason: { cause: { limit: 'MAX_INDEXED_BYTES' } } }])
-      expect(await keys({ where: { tenant, at: long } })).toEqual([key])
+    it('index any text that a state can hold, stored before the index or after it', async () => {
+      const { url, store } = await newStore()
+      const [key, start] = [noise(256), noise(250_000)]
+      await using first = await serve(declareBookings(), url)
+      await first.put(key, { tenant: `${start}b` })
+      await first[Symbol.asyncDispose]()
+
+      const bookings = declareBookings({ indexes: [['tenant'], ['tenant', 'status']] })
+      const { mesh, put, keys, warnings } = await serve(bookings, url)
+      const [layout] = await readLayouts(store)
+      await eventually('the indexes are built', () => store.indexFields(layout!).then(() => true), 15_000)
+      const others = ['a', 'c', 'd', 'e', 'f']
+      await Promise.all([...others.map((end) => put(end, { tenant: start + end })), put('short', { tenant: 'acme' })])
+      expect(await stalePaths(store)).toEqual([])
+      expect(await keys({ where: { tenant: `${start}b` } })).toEqual([key])
+      const sorted = await mesh.act(() => pagedKeys(bookings, { orderBy: { tenant: 'asc' } }, 100))
+      expect(sorted).toEqual(['short', 'a', key, ...others.slice(1)])
+      await eventually('nothing warns', async () => (await warnings()) === '', 15_000)
     })
   })
 }

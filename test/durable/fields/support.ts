@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto'
 import { Readable } from 'node:stream'
 import { onTestFinished } from 'vitest'
 import { type BulkStore, pathOf, STORE_PAGE } from '../../../durable/store/format.ts'
@@ -81,4 +82,9 @@ export function manyStates(length: number): [string, Booking][] {
     `key ${at}`,
     { tenant: `t${at % 7}`, status: at % 10 === 0 ? 'unpaid' : 'paid', at },
   ])
+}
+
+/** Random characters of four bytes each, which a database can hardly compress. */
+export function noise(length: number): string {
+  return Array.from({ length }, () => String.fromCodePoint(randomInt(0x1_00_00, 0x10_ff_ff))).join('')
 }

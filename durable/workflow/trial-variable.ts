@@ -1,5 +1,0 @@
-/**
- * A host sets this for a release that must fit the open runs. It holds the time until which a replica that starts is part of that
- * start. Children inherit it, and one that restarts later must not refuse to run.
- */
-export const TRIAL_VARIABLE = 'GREENROOM_TRIAL_UNTIL'
