@@ -57,6 +57,10 @@ function readBulkOptions(act: BulkAct, given: Options): Options {
   const types = act === 'retry' ? { ...BULK_OPTIONS, ...RETRY_OPTIONS } : BULK_OPTIONS
   const options = readOptions(`workflow.${act}`, given, types as OptionTypes<Options>)
   checkFilter(act, given)
+  if ('where' in given && given.where === undefined)
+    throw new InvalidArgument(
+      `'where' of ${act} is undefined, which would select more runs: leave it out if you mean that`,
+    )
   if (given.prefix === '')
     throw new InvalidArgument(
       `the prefix of ${act} is empty, which would select every key: leave it out if you mean that`,

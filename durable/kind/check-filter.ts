@@ -12,12 +12,11 @@ import type { EntityFilter } from './query-types.ts'
 export function checkFilter(taker: string, filter: EntityFilter): void {
   if (!isRecord(filter))
     throw new InvalidArgument(`the options of ${taker} must be an object, got ${showGiven(filter)}`)
-  const unset = (['prefix', 'where'] as const).find((name) => name in filter && (filter[name] ?? null) === null)
-  if (unset !== undefined)
+  if ('prefix' in filter && (filter.prefix ?? null) === null)
     throw new InvalidArgument(
-      `'${unset}' of ${taker} is ${showGiven(filter[unset])}, which would select everything: leave it out if you mean that`,
+      `'prefix' of ${taker} is ${showGiven(filter.prefix)}, which would select everything: leave it out if you mean that`,
     )
-  if ('where' in filter && !isRecord(filter.where))
+  if (filter.where !== undefined && !isRecord(filter.where))
     throw new InvalidArgument(`where must be an object with an entry for each field, got ${showGiven(filter.where)}`)
 }
 

@@ -29,8 +29,8 @@ export interface EntityFilter<Fields = AnyFields> {
   /** Only keys that begin with this. Giving `undefined` is an error, so that a missing tenant cannot select all tenants. Default: all. */
   readonly prefix?: string | undefined
   /**
-   * Only entities whose fields equal these values, or meet these comparisons. Giving `undefined` is an error, for a
-   * field or for the whole option. Default: all.
+   * Only entities whose fields equal these values, or meet these comparisons. A value that is `undefined` is an error, so
+   * that a missing tenant cannot select all tenants. Default: all.
    */
   readonly where?:
     | { readonly [Name in keyof Fields]?: Stored<Fields[Name]> | FieldComparison<Stored<Fields[Name]>> }

@@ -34,7 +34,6 @@ test('a malformed query is refused, and the error names its part', async () => {
     [{ where: { at: 1n } }, 'where.at'],
     [{ orderBy: { at: -1 } }, 'orderBy.at'],
     [{ prefix: undefined }, 'prefix'],
-    [{ where: undefined }, 'where'],
     [{ where: { status: { not: undefined } } }, 'where.status.not'],
     [{ where: { status: { not: { in: ['a'] } } } }, 'where.status.not'],
     [{ limit: '50' }, 'limit'],
@@ -50,7 +49,9 @@ test('a malformed query is refused, and the error names its part', async () => {
     ])
   }
   expect(await keys({ limit: 0 })).toEqual([])
-  expect(await keys({ where: {}, after: undefined, cursor: '', orderBy: { at: 'DESC' as 'desc' } })).toEqual(['a'])
+  expect(await keys({ where: undefined, after: undefined, cursor: '', orderBy: { at: 'DESC' as 'desc' } })).toEqual([
+    'a',
+  ])
 })
 
 test('a call whose fields are invalid fails, and changes nothing', async () => {
