@@ -99,7 +99,10 @@ function declare(declaration: Declaration) {
         'stops the old version before the new one starts, as for a locked file; default as before',
       )
       .option('--no-stop-first', 'starts the new version first again')
-      .option('--ignore-runs', 'goes ahead even if open runs of workflows do not fit the release; not remembered')
+      .option(
+        '--ignore-runs',
+        'goes ahead even if open runs do not fit the release, or its fields fail on stored states; not remembered',
+      )
       .option('--rollback', 'returns to the last good release, with its settings and variables')
       .option('--keep-env', 'with --rollback: keeps the current variables, such as a secret that was replaced')
       .option('--to <release>', "with --rollback: a number or version that 'greenroom releases' lists"),
