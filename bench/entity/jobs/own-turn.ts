@@ -29,7 +29,7 @@ const COUNT_POLL_MS = 50
 
 const TURNS = {
   together: () => compared(job, LOADS.together),
-  deleted: () => compared(deletedJob, LOADS.together),
+  deleted: () => compared(deletedJob, whileDeleting),
   backlog: () => compared(job, LOADS.backlog),
   idle: () => compared(job, LOADS.idle),
   waiting: (count: number) => asReplica(job, () => withWaiting(scaled(count))),
@@ -47,7 +47,7 @@ function queueOf(of: Job, tenants = 1): Queue {
       keys += 1
       return of.get(String(keys)).start(String(keys % tenants))
     },
-    isBusy: async () => (await of.count(of === deletedJob ? {} : { where: { status: 'running' } })) > 0,
+    isBusy: async () => (await of.count({ where: { status: 'running' } })) > 0,
     analyze: () => postgres.sql('analyze'),
   }
 }
@@ -62,6 +62,13 @@ async function compared(of: Job, load: (queue: Queue) => Promise<number>): Promi
     await runJobs(queue, WARM_JOBS)
     return { value: await load(queue) }
   })
+}
+
+/** An ended run stays for some seconds. So this measures once earlier runs are deleted as fast as new ones end. */
+async function whileDeleting(queue: Queue): Promise<number> {
+  const countDeleted = async (): Promise<number> => keys - (await deletedJob.count())
+  while ((await countDeleted()) < WARM_JOBS) await runJobs(queue, WARM_JOBS)
+  return await LOADS.together(queue)
 }
 
 /** Runs jobs from the head of a backlog, and adds as many to its tail. */
