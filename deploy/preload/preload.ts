@@ -105,7 +105,7 @@ class Preload {
         await (await import('./collect-garbage.ts')).collectGarbage()
         return this.#tell({ type: 'preload:collected' })
       case 'preload:drain': {
-        for (const server of this.#servers.values()) server.stopAccepting()
+        await Promise.all(Array.from(this.#servers.values(), async (server) => await server.stopAccepting()))
         const cut = await this.#connections.drain(message.ms, message.idleMs)
         return this.#tell({ type: 'preload:drained', cut })
       }

@@ -1,8 +1,12 @@
 import { rmSync } from 'node:fs'
 import { type AddressInfo, type ListenOptions, Server } from 'node:net'
 import { resolve } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Address, Listener, PreloadMessage, SocketHandle } from './messages.ts'
 import { hasFile, nameBeside, publishSocketFile, removeSocketFile, restoreSocketFile } from './socket-files.ts'
+
+/** An instance that drains takes the connections that wait on its port for at most this long. @limit Internal */
+const EMPTY_BACKLOG_MS = 1_000
 
 /** A call of `listen` with a fixed TCP port, or with the file of a Unix socket. */
 export interface Wanted {
@@ -60,6 +64,7 @@ export class SharedServer {
   #listener: Listener | undefined
   /** Whether it has made a socket file that the root does not hold yet. */
   #ownsFile = false
+  #accepted = 0
 
   static speaksHttp(server: Server): boolean {
     return 'closeIdleConnections' in server || 'updateSettings' in server
@@ -108,8 +113,16 @@ export class SharedServer {
     else this.#listenOn(handle)
   }
 
-  /** Leaves new connections to other instances. */
-  stopAccepting(): void {
+  /** Leaves new connections to other instances. It first takes those that wait, because the last close resets them. */
+  async stopAccepting(): Promise<void> {
+    const deadline = performance.now() + EMPTY_BACKLOG_MS
+    await nextTurn()
+    // Node may accept only one connection in each turn of its loop.
+    let before: number
+    do {
+      before = this.#accepted
+      await nextTurn()
+    } while (this.#accepted > before && performance.now() < deadline)
     this.#acceptor.close()
   }
 
@@ -166,7 +179,10 @@ export class SharedServer {
 
   /** As in `node:cluster`, the server makes the sockets itself, so that its options, counts and limits apply. */
   #passConnections(): void {
-    handleOf(this.#acceptor).onconnection = (status, client) => handleOf(this.#server).onconnection(status, client)
+    handleOf(this.#acceptor).onconnection = (status, client) => {
+      this.#accepted += 1
+      handleOf(this.#server).onconnection(status, client)
+    }
   }
 
   #address(): Address | null {

@@ -54,10 +54,15 @@ class OwnPackage {
     if (this.isReplaced()) throw new GreenroomError('PACKAGE_REPLACED', `${REPLACED}: ${CURE}, and try again`)
   }
 
+  /** Whether the root must restart before an instance can. */
+  blocksStarts(): boolean {
+    return this.restartRoot !== undefined && this.isReplaced()
+  }
+
   /** Call it before an instance starts. @throws GreenroomError `PACKAGE_REPLACED` if the root restarts instead */
   async beforeStart(): Promise<void> {
-    if (this.restartRoot === undefined || !this.isReplaced()) return
-    await this.restartRoot()
+    if (!this.blocksStarts()) return
+    await this.restartRoot!()
     throw new GreenroomError('PACKAGE_REPLACED', `${REPLACED}, so the root restarts first`)
   }
 

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { areaLog } from '../../node/actor/log.ts'
 import { mapConcurrently } from '../../node/async/map-concurrently.ts'
+import { pollUntil } from '../../node/async/poll-until.ts'
 import { Cancelled, describeError, GreenroomError } from '../../node/errors/errors.ts'
 import type { DrainParticipant } from '../../nursery/runtime/drain-participant.ts'
 import type { DeploymentStatus, Release } from '../records/deployment.ts'
@@ -20,7 +21,7 @@ interface Owner {
   prepareCode(): Promise<void>
   /** Adds the files of `--assets` to it. Never rejects. */
   keepAssets(): Promise<void>
-  /** Called at each failed start while all instances are down. */
+  /** Called at each failure after which connections should not wait for a restart. */
   onOutage(): void
 }
 
@@ -136,7 +137,8 @@ export class RunningRelease {
     this.#firstPart.forgetFailure()
     this.#problem = problem
     this.onProblem?.(problem.text)
-    if (this.#instances.every(({ isDown }) => isDown)) this.#owner.onOutage()
+    const cannotRestart = this.#areAllRestarting() && ownPackage.blocksStarts()
+    if (cannotRestart || this.#instances.every(({ isDown }) => isDown)) this.#owner.onOutage()
   }
 
   onOverMemory(instance: Instance, why: string): void {
@@ -204,11 +206,29 @@ export class RunningRelease {
   }
 
   async #drainWithRoot(): Promise<void> {
+    if (this.#holdsConnections()) await this.#awaitRestart()
     // No successor comes, so a proxy should be refused at once and try another host.
     this.context.sockets.closeExcept()
     if (this.release.start !== undefined) return await this.retire('its host is stopping')
     // The root goes on to drain and stop its child actors.
     await Promise.all(this.#allInstances().map(async (instance) => await instance.finishRequests()))
+  }
+
+  #areAllRestarting(): boolean {
+    return this.#instances.every(({ state }) => state === 'restarting')
+  }
+
+  /** Whether connections may be waiting for a folder's restart. Closing the port would reset them. */
+  #holdsConnections(): boolean {
+    if (this.release.start === undefined || this.#stopping.signal.aborted) return false
+    return this.#areAllRestarting() && this.context.sockets.ports().length > 0 && !ownPackage.blocksStarts()
+  }
+
+  /** It gives up at the next failure, and leaves half of the drain time to the requests. */
+  async #awaitRestart(): Promise<void> {
+    const problem = this.#problem
+    const deadline = performance.now() + this.release.drainMs / 2
+    await pollUntil(() => !this.#holdsConnections() || this.#problem !== problem || performance.now() > deadline, 50)
   }
 
   #cancel(reason: Cancelled): void {
