@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { expect, test } from 'vitest'
-import { serviceFaults } from '../../../cli/install/checks/check-service.ts'
-import { Sandbox } from '../../../cli/install/checks/sandbox.ts'
+import { serviceFaults } from '../../../cli/commands/install-checks/check-service.ts'
+import { Sandbox } from '../../../cli/commands/install-checks/sandbox.ts'
 import { parseEnvironmentFile } from '../../../cli/install/environment-file.ts'
 import { AMBIGUOUS_FILES, PLAIN_FILES } from './environment-samples.ts'
 

@@ -4,7 +4,7 @@ import { dirname, isAbsolute, resolve } from 'node:path'
 import { parsePostgresUrl } from '../../../durable/store/postgres/url.ts'
 import { MESH_OPTIONS } from '../../../startup/root/mesh-options.ts'
 import type { MembershipOptions } from '../../declare/membership.ts'
-import { HOME_FOLDER, HOST_VARIABLES } from '../places.ts'
+import { HOME_FOLDER, HOST_VARIABLES } from '../../install/places.ts'
 import { type Access, type Sandbox, TEMPORARY_FOLDERS } from './sandbox.ts'
 
 /** The variables that name a file for greenroom or Node. Those of applications are unknown here. */

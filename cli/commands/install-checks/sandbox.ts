@@ -1,9 +1,9 @@
 // What the service of a host may do, by its unit and the operator's drop-ins.
 import { existsSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { dropInsOf, HOST_USER, HOST_VARIABLES, hostUnit, readIfThere } from '../places.ts'
-import { attempt, hostAccount } from '../system.ts'
-import { hostUnitText, splitCommand } from '../units.ts'
+import { dropInsOf, HOST_USER, HOST_VARIABLES, hostUnit, readIfThere } from '../../install/places.ts'
+import { attempt, hostAccount } from '../../install/system.ts'
+import { hostUnitText, splitCommand } from '../../install/units.ts'
 
 const HOME_FOLDERS = ['/home', '/root', '/run/user']
 export const TEMPORARY_FOLDERS = ['/tmp', '/var/tmp']
