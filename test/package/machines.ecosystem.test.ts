@@ -1,83 +1,21 @@
 // The manual's own commands on machines with a real systemd, under load over HTTPS.
 // Alone: four machines with their databases fill both cores, and Patroni's timeouts are real.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import type { DoctorReport } from '../../cli/commands/doctor.ts'
 import { readProjectFile } from '../docs/sources.ts'
-import { eventually } from '../support/eventually.ts'
 import { deadline } from '../support/headroom.ts'
 import { pollSlowly } from '../support/poll-slowly.ts'
-import type { Write } from './fixtures/https-writes.ts'
+import { DOMAIN, Load } from './support/https-load.ts'
 import { prepareShop, writeEdition } from './support/machine-shop.ts'
 import { Datacentre, IMAGE_MS, type SystemdMachine, whyNoSystemd } from './support/systemd-machines.ts'
 
-/** Caddy signs such a name with its own authority. */
-const DOMAIN = 'shop.localhost'
-const CLIENTS = 6
-/** Until Caddy's check of a silent host has timed out, a request may still take a connection that is open to it. */
-const NOTICED_MS = 8_000
 const MANUAL = ['operations/hosts', 'reference/stores'].map((page) => readProjectFile(`docs/${page}.md`)).join('\n')
 
 /** Checks that the manual has this line, and fills in the test's own names. */
 function manual(line: string, names: Record<string, string> = {}): string {
   assert.ok(MANUAL.includes(`${line}\n`), `the manual does not show: ${line}`)
   return Object.entries(names).reduce((text, [from, to]) => text.replace(from, to), line)
-}
-
-class Load {
-  readonly writes: Write[] = []
-  readonly #child
-  readonly #closed
-
-  constructor({ laptop, folder }: Datacentre, proxy: SystemdMachine, certificate: string) {
-    const file = join(folder, 'root.crt')
-    writeFileSync(file, certificate)
-    const program = fileURLToPath(new URL('fixtures/https-writes.ts', import.meta.url))
-    const [command, ...args] = [
-      ...laptop.command,
-      process.execPath,
-      program,
-      proxy.host.address,
-      DOMAIN,
-      file,
-      `${CLIENTS}`,
-    ]
-    this.#child = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] })
-    this.#closed = once(this.#child, 'close')
-    createInterface(this.#child.stdout).on('line', (line) => this.writes.push(JSON.parse(line) as Write))
-  }
-
-  /** Waits until each client has had an answer to a request that it began after this call. */
-  async untilAllServed(): Promise<void> {
-    const since = Date.now()
-    const served = (): Write[] =>
-      this.writes.filter(({ startedAt, answer }) => startedAt > since && answer !== undefined)
-    await eventually('each client is served', () => new Set(served().map(({ key }) => key)).size === CLIENTS, 120_000)
-  }
-
-  async untilServedBy(answer: string): Promise<void> {
-    const since = this.writes.length
-    await eventually(`${answer} answers`, () => this.writes.slice(since).some((one) => one.answer === answer), 60_000)
-  }
-
-  /** Returns the requests that have failed during a step. */
-  async failuresOf(step: () => Promise<unknown>): Promise<Write[]> {
-    const before = this.writes.length
-    await step()
-    await this.untilAllServed()
-    return this.writes.slice(before).filter(({ error }) => error !== undefined)
-  }
-
-  async stop(): Promise<void> {
-    this.#child.stdin.end()
-    await this.#closed
-  }
 }
 
 interface Member {
@@ -140,25 +78,8 @@ async function setUpPatroni(machines: readonly [SystemdMachine, ...SystemdMachin
   return manual(`GREENROOM_STORE='${url}'`, names)
 }
 
-/** Switches a machine off, and returns the failures that its open connections do not explain. */
-async function unexplainedFailures(load: Load, machine: SystemdMachine): Promise<Write[]> {
-  let offAt = 0
-  const failures = await load.failuresOf(async () => {
-    offAt = Date.now()
-    await machine.switchOff()
-    await eventually(
-      'Caddy has noticed',
-      () => load.writes.some(({ startedAt }) => startedAt > offAt + NOTICED_MS),
-      120_000,
-    )
-  })
-  const wasInFlightThere = ({ startedAt, stickyTo = machine.name }: Write): boolean =>
-    stickyTo === machine.name && startedAt < offAt + NOTICED_MS
-  return failures.filter((one) => !wasInFlightThere(one))
-}
-
 test.skipIf(whyNoSystemd() !== undefined)(
-  'hosts are installed, upgraded, rebooted and added without a failed request, and lose no write when switched off',
+  'hosts are installed, upgraded, rebooted, added and switched off under bad requests, which arrive once, and only requests in flight at a crash fail',
   { timeout: deadline(IMAGE_MS + 1_800_000) },
   async ({ annotate }) => {
     await using centre = await Datacentre.open('alpha', 'beta', 'gamma', 'delta')
@@ -199,16 +120,26 @@ test.skipIf(whyNoSystemd() !== undefined)(
         for (const { name } of three) await load.untilServedBy(`${name} one`)
         writeEdition(project, 'two')
         await laptop('greenroom deploy .')
+        // A crash during its trial would have reverted it.
+        load.crashEdition('two')
       }
-      expect(await load.failuresOf(rollOut)).toEqual([])
+      expect.soft(await load.failuresOf(rollOut)).toEqual([])
 
+      const spare = async ({ name }: SystemdMachine): Promise<void> => {
+        load.crashEdition('two', name)
+        await load.untilAllServed()
+        await load.untilServedBy(`${name} two`)
+      }
       const upgrade = async (): Promise<void> => {
         for (const machine of three) {
+          // No instance can start while its host's package is replaced.
+          await spare(machine)
           await machine.installPackages('second')
           expect(await machine.run('sudo greenroom install')).toContain('restart greenroom@default.service')
         }
+        load.crashEdition('two')
       }
-      expect(await load.failuresOf(upgrade)).toEqual([])
+      expect.soft(await load.failuresOf(upgrade)).toEqual([])
 
       const leader = await untilReplicated(alpha)
       const [leading, following] = leader === 'beta' ? [beta, gamma] : [gamma, beta]
@@ -216,31 +147,39 @@ test.skipIf(whyNoSystemd() !== undefined)(
         await following.reboot()
         await load.untilServedBy(`${following.name} two`)
       }
-      expect(await load.failuresOf(reboot)).toEqual([])
+      expect.soft(await load.failuresOf(reboot)).toEqual([])
 
       const addHost = async (): Promise<void> => {
+        load.crashEdition('two', delta.name)
         await unpack(delta)
         await delta.run('cat >/etc/ssl/store.crt', `${await alpha.run('cat store.crt')}\n`)
         await joinAsHost(delta)
         expect(await delta.run('sudo greenroom deployments')).toMatch(/^shop +delta +\w+ +running/m)
         await load.untilServedBy('delta two')
+        load.crashEdition('two')
       }
-      expect(await load.failuresOf(addHost)).toEqual([])
+      expect.soft(await load.failuresOf(addHost)).toEqual([])
 
       const { findings } = JSON.parse((await alpha.attempt('sudo greenroom doctor --json')).stdout) as DoctorReport
-      expect(findings.filter(({ check }) => check === 'standby')).toMatchObject([{ remedy: null }])
-      expect(findings.filter(({ severity }) => severity === 'problem')).toEqual([])
+      expect.soft(findings.filter(({ check }) => check === 'standby')).toMatchObject([{ remedy: null }])
+      // It rightly reports the instances that have just crashed.
+      expect
+        .soft(findings.filter(({ severity, what }) => severity === 'problem' && !what.startsWith('shop ')))
+        .toEqual([])
 
-      expect(await unexplainedFailures(load, delta)).toEqual([])
+      expect.soft(await load.failuresOf(async () => await load.switchOff(delta))).toEqual([])
       expect(await untilReplicated(alpha)).toBe(leading.name)
-      expect(await unexplainedFailures(load, leading)).toEqual([])
+      expect.soft(await load.failuresOf(async () => await load.switchOff(leading))).toEqual([])
     } finally {
       await load.stop()
     }
 
     const failures = load.writes.filter(({ error }) => error !== undefined)
-    await annotate(`${load.writes.length} requests, of which ${failures.length} were at a host that was switched off`)
-    expect(failures.length).toBeLessThanOrEqual(2 * CLIENTS)
+    const bad = `${load.badRequests.length} bad requests, ${load.arrivals.length} arrivals, ${load.crashes().length} crashes`
+    await annotate(`${load.writes.length} writes, of which ${failures.length} have failed; ${bad}`)
+    expect.soft(load.unexplainedFailures()).toEqual([])
+    expect.soft(load.miscounted()).toEqual([])
+    expect.soft(load.crashes().length).toBeGreaterThanOrEqual(3)
     for (const [key, writes] of Map.groupBy(load.writes, (write) => write.key)) {
       const read = `node -e "fetch('http://localhost:3000/${key}').then((r) => r.text()).then(console.log)"`
       const stored = JSON.parse(await alpha.run(read)) as number[]
