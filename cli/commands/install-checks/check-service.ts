@@ -5,7 +5,7 @@ import { GreenroomError } from '../../../node/errors/errors.ts'
 import { readOptions } from '../../../node/input/read-options.ts'
 import { loadRootConfig } from '../../../startup/root/root-config.ts'
 import { RUN_OPTIONS, type RunOptions } from '../../../startup/root/run.ts'
-import { checkUpOptions } from '../up-flags.ts'
+import { checkUpOptions, isHosting } from '../up-flags.ts'
 import { rootOptions } from '../up.ts'
 import { type MembershipOptions, readUpFlags } from '../../declare/membership.ts'
 import { readEnvironmentFile } from '../../install/environment-file.ts'
@@ -55,7 +55,10 @@ export function whyCannotRun(sandbox: Sandbox): string | undefined {
 /** Runs the root's own checks, which change nothing. */
 async function checkAsAtStart(mesh: string, options: MembershipOptions['up']): Promise<void> {
   checkUpOptions(options)
-  await loadRootConfig(readOptions<RunOptions>('install', rootOptions(mesh, options), RUN_OPTIONS), true)
+  // The service has a working directory of its own, and this user may not be able to enter the present one.
+  const usesOwnFolder = isHosting(options) && !String(options.allowSpawn).startsWith('/')
+  const checked = usesOwnFolder ? { ...options, allowSpawn: '/' } : options
+  await loadRootConfig(readOptions<RunOptions>('install', rootOptions(mesh, checked), RUN_OPTIONS), true)
   await readGivenSecret().catch((error: unknown) => {
     // The superuser distrusts a file of the host's user, but the host does not.
     if (!(error instanceof GreenroomError && error.code === 'RENDEZVOUS_UNSAFE')) throw error
