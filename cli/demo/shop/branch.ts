@@ -30,6 +30,8 @@ export async function runBranch(): Promise<void> {
     async (nursery) => {
       // A host that stops must not wait for the demo.
       onDrain(() => nursery.cancel())
+      // Joined first, so that branches which start together know the oldest before any of them prints.
+      using _printer = joinGroup(ownName('printers'))
       const [catalogue] = await Promise.all(SERVICES.map(async (name) => await startService(nursery, name)))
       using _membership = joinGroup(ownName('shop'))
       nursery.start(() => keepTrying(() => watchStock(catalogue!)))
@@ -76,7 +78,7 @@ async function watchStock(catalogue: Portal): Promise<void> {
 
 /** Only the oldest branch prints receipts, so this work moves when its host is lost. */
 async function printWhileOldest(): Promise<void> {
-  const isOldest = (): boolean => groupMembers(ownName('shop'))[0]?.id === currentActor().id
+  const isOldest = (): boolean => groupMembers(ownName('printers'))[0]?.id === currentActor().id
   if (!isOldest()) return
   await openNursery(async (nursery) => {
     nursery.start(printReceipts)
