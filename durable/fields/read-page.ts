@@ -1,5 +1,5 @@
 // An index may narrow a query without giving the order of keys. Each page would then sort all remaining matches, and a
-// whole list would take quadratic time. So later pages read the rows by key where that is less work.
+// whole list would take quadratic time. So a page reads the rows by key where that is less work.
 import { hash } from 'node:crypto'
 import { setNewest } from '../../node/async/bounded.ts'
 import { givesOrder } from '../store/index-use.ts'
@@ -23,14 +23,16 @@ const counts = new Map<string, { readonly matches: number; readonly at: number }
 export async function readPage(store: Store, query: StoreQuery): Promise<StorePage> {
   const { index, order, after, limit } = query
   const sortsByKey = index !== undefined && order.length === 0 && !givesOrder(index, query)
-  if (!sortsByKey || after === undefined) return await store.queryByFields!(query)
+  if (!sortsByKey) return await store.queryByFields!(query)
 
   const list = hash('sha256', JSON.stringify([store.id, query.from, query.to, query.where]))
   const matches = keptCount(list)
   const byKeys = await tryByKeys(store, query, matches ?? FIRST_ROWS_PER_RESULT * limit)
   if (byKeys !== undefined) return byKeys
   const sorted = await store.queryByFields!(query)
-  if (matches === undefined && isFullPage(sorted.rows, limit)) await keepCount(store, query, list)
+  // Most lists end with their first page, and a count would not pay.
+  if (after !== undefined && matches === undefined && isFullPage(sorted.rows, limit))
+    await keepCount(store, query, list)
   return sorted
 }
 
