@@ -1,7 +1,7 @@
 import { backoffMs, equalJitter } from '../../../node/async/backoff.ts'
 import { evictOldest } from '../../../node/async/bounded.ts'
 import type { ActorRecord } from '../../records/record.ts'
-import { dialLost, keepAddresses } from './lost-roots.ts'
+import { areLocal, dialLost, keepAddresses } from './lost-roots.ts'
 import { dialTimeoutOf } from './overload.ts'
 import { childLinks } from '../state/outbox.ts'
 import { setTimer, clearTimer, emit, ownRecord, type Dial, type Turn } from '../state/state.ts'
@@ -87,6 +87,10 @@ export function onRefused(turn: Turn, dial: Dial): void {
     dropSeed(turn, dial, 'refused')
     return
   }
+  if (mayBeElsewhere(turn, dial)) {
+    onFailed(turn, dial, rng())
+    return
+  }
   dial.refusals++
   dial.urgent ||= dial.verify
   dial.nextAt = now + state.profile.grace / state.limits.refusals
@@ -96,6 +100,15 @@ export function onRefused(turn: Turn, dial: Dial): void {
   evictOldest(refusedBy, state.limits.lost)
   const record = state.registry.get(dial.peerId)
   if (record !== undefined) declareDead(turn, record)
+}
+
+/**
+ * Whether a refusal may only mean that a root's loopback port is on another machine, as that of a program on a laptop.
+ * After a closed connection or another's notice, there is more reason to think it dead.
+ */
+function mayBeElsewhere({ state }: Turn, { addrs, urgent, verify }: Dial): boolean {
+  if (urgent || verify || !areLocal(addrs)) return false
+  return [...state.registry.roots()].some((root) => !areLocal(root.addrs))
 }
 
 /** Handles a dial that failed although the peer may be alive. */

@@ -32,9 +32,14 @@ export function onLostRefused({ state }: Turn, peerId: string): void {
   const lost = state.lost.get(peerId)
   if (lost === undefined || ++lost.refusals < state.limits.refusals) return
   state.lost.delete(peerId)
-  if (lost.addrs.every((address) => localAddress.test(address))) return
+  if (areLocal(lost.addrs)) return
   state.refusing.set(peerId, lost)
   evictOldest(state.refusing, state.limits.refusing)
+}
+
+/** Whether only their own machine can dial these addresses. */
+export function areLocal(addrs: readonly string[]): boolean {
+  return addrs.every((address) => localAddress.test(address))
 }
 
 /** Dials some lost roots. Returns the time of the next attempt. */

@@ -36,6 +36,14 @@ function answer(core: CoreHarness, peerId: string, outcome: DialOutcome, ms: num
 }
 
 describe('roots', () => {
+  test('one with only a loopback address is not taken for dead by a host that has never reached it', () => {
+    const core = root()
+    core.meet('a')
+    core.learn([recordFact('z', { addrs: ['/ip4/127.0.0.1/tcp/4001'] })])
+    expect(answer(core, 'z', 'refused', grace)).toBeGreaterThan(0)
+    expect(core.state.registry.get('z')).toBeDefined()
+  })
+
   test('the lower peer id dials at once, the higher one only when that did not happen', () => {
     const core = root()
     expect(dialled(core.learn([recordFact('z')]))).toEqual(['z'])
