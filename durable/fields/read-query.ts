@@ -106,6 +106,8 @@ function readRange(bounds: readonly [string, unknown][], path: string): TextRang
 }
 
 function readBound(operator: string, value: unknown, path: string): string {
+  if (!Object.hasOwn(BOUNDS, operator) && /^where\.not$/i.test(path))
+    throw new InvalidArgument("'not' goes inside a field, as in { status: { not: 'paid' } }")
   if (!Object.hasOwn(BOUNDS, operator))
     throw new InvalidArgument(
       `${showGiven(operator)} is no comparison of ${path}: use a value, or gt, gte, lt, lte, in or not`,

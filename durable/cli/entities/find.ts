@@ -11,11 +11,12 @@ import { fieldNamed, readFilters } from '../../fields/read-filters.ts'
 import { readPage } from '../../fields/read-page.ts'
 import { type Query, readQuery } from '../../fields/read-query.ts'
 import { describeRepair } from '../../fields/stale-rows.ts'
-import { type BulkStore, STORE_PAGE } from '../../store/format.ts'
+import { type BulkStore, splitPath, STORE_PAGE } from '../../store/format.ts'
 import { type FoundRow, isFullPage } from '../../store/match-rows.ts'
 import type { FieldLayout, StoreQuery } from '../../store/store-queries.ts'
 import type { StoredRow } from '../../store/store.ts'
 import { isInRange } from '../../store/text-order.ts'
+import { showKey } from '../show-stored.ts'
 import type { StoreOptions } from './declare.ts'
 
 /** How long `entities list --where` waits for a replica to repair stale fields. @limit Internal */
@@ -71,14 +72,17 @@ function queryOf({ prefix, after, where = [], orderBy = [], cursor }: Options, l
 /** @throws CommandError `FIELDS_STALE` if a stale row might match */
 async function currentPage(store: BulkStore, query: StoreQuery): Promise<FoundRow[]> {
   const deadline = performance.now() + REPAIR_WAIT_MS
+  let named: string | undefined
   do {
     await currentScope().checkpoint()
     const { rows, stale } = await readPage(store, query)
-    if (stale.length < STORE_PAGE && !stale.some((path) => isInRange(path, query))) return rows
+    named = stale.find((path) => isInRange(path, query))
+    if (stale.length < STORE_PAGE && named === undefined) return rows
     await pause(REPAIR_CHECK_MS, { scopes: [currentScope()] })
   } while (performance.now() < deadline)
   const progress = await describeRepair(store, query.kind, query.version)
   const cure =
-    "a running replica of the kind repairs them, so start one or try again. 'greenroom doctor' shows a repair that fails"
-  throw new CommandError('FIELDS_STALE', EXIT.failed, `${progress}: ${cure}`)
+    "'greenroom doctor' shows if 'fields' fails on a state. Otherwise a running replica of the kind repairs them, so start one or try again"
+  const example = named === undefined ? '' : `, and ${showKey(splitPath(named).key)} has none`
+  throw new CommandError('FIELDS_STALE', EXIT.failed, `${progress}${example}: ${cure}`)
 }

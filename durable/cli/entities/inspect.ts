@@ -37,8 +37,14 @@ export async function list(kind: string | undefined, options: StoreOptions['list
       ? await (await import('./find.ts')).printMatches(store, kind, options, print)
       : await printByKeys(store, { prefix, after, limit: options.limit }, print)
     if (next !== undefined) output.note(`there are more than these ${count}: raise --limit, or continue with ${next}`)
-    else if (count === 0) output.note(`no entity of kind '${kind}' matches`)
+    else if (count === 0) output.note(`no entity of kind '${kind}' matches${patternHint(options.where)}`)
   })
+}
+
+/** Such characters are not refused, because real values have them too. */
+function patternHint(filters: readonly string[] = []): string {
+  if (!filters.some((filter) => /[*%|]/.test(filter))) return ''
+  return ': a filter takes *, % and | as plain text. For several values, write status=open,status=closed'
 }
 
 /** Prints a page at a time, because the limit may be millions. Returns what `printMatches` does. */
