@@ -65,7 +65,7 @@ describe.skipIf(whyNoPostgres() !== undefined)('in PostgreSQL', { timeout: deadl
       const { keys, each } = await blocksFor(() => mesh.act(() => pagedKeys(bookings, { where }, limit)))
       const matches = states.filter(([, { tenant }]) => !('tenant' in where) || tenant === where.tenant)
       expect(keys).toEqual(matches.map(([key]) => key).toSorted())
-      expect(each, JSON.stringify(where)).toBeLessThan(most)
+      expect(each).toBeLessThan(most)
     }
   })
 
@@ -88,7 +88,7 @@ describe.skipIf(whyNoPostgres() !== undefined)('in PostgreSQL', { timeout: deadl
     ] as const) {
       const { keys, each } = await blocksFor(() => served.keys({ ...query, limit: 50 }))
       expect(keys).toEqual(highest.slice(0, 50))
-      expect(each, JSON.stringify(query)).toBeLessThan(8)
+      expect(each).toBeLessThan(8)
     }
   })
 

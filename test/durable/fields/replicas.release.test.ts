@@ -102,8 +102,8 @@ describe.skipIf(whyNoPostgres() !== undefined).each(['SQLite', 'PostgreSQL'])(
       const untilIndexes = async (expected: { old: number; current: number }): Promise<void> => {
         const sql = `select count(*) filter (where name !~ '_2$')::integer "old", count(*) filter (where name ~ '_2$')::integer "current"
           from pg_index, text(indexrelid::regclass) name where indisvalid and name ~ 'booking|all_kinds'`
-        if (type === 'PostgreSQL')
-          await expect.poll(() => server.sql(sql, url), { timeout: deadline(STEP_MS) }).toEqual([expected])
+        if (type === 'SQLite') return
+        await expect.poll(() => server.sql(sql, url), { timeout: deadline(STEP_MS) }).toEqual([expected])
       }
       await inMesh(url, async (start) => {
         const old = await start('old', 'second', '0.5.0')
