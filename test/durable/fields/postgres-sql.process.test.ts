@@ -131,7 +131,8 @@ describe.skipIf(whyNoPostgres() !== undefined)('fields in PostgreSQL', () => {
     await second[Symbol.asyncDispose]()
     const reads =
       "select idx_tup_read::integer n from pg_stat_user_indexes where indexrelname like 'booking_status%' order by indexrelname like '%status_at%'"
-    await expect.poll(() => server.sql(reads, url)).toEqual([{ n: 0 }, { n: 2 }])
+    // One more row shows that none ties with the last.
+    await expect.poll(() => server.sql(reads, url)).toEqual([{ n: 0 }, { n: 3 }])
   })
 
   it('work for a role that may create nothing, once an administrator has run the printed SQL', async () => {
