@@ -14,7 +14,7 @@ test('a filter that a slip would widen is refused by callers and pages, and chan
   const slips = [
     { prefix: undefined },
     { prefix: null, where: { status: 'waiting' } },
-    ...[undefined, () => false, new Map([['user', 'bob']]), Promise.resolve({})].map((where) => ({
+    ...[null, () => false, new Map([['user', 'bob']]), Promise.resolve({})].map((where) => ({
       prefix: 'a',
       where,
     })),
@@ -26,6 +26,7 @@ test('a filter that a slip would widen is refused by callers and pages, and chan
     for (const attempt of [...lists, ...counts, () => approval.cancel(slip), () => approval.retry(slip)])
       await expect(act<unknown>(attempt)).rejects.toThrow(InvalidArgument)
   }
+  await expect(act(() => approval.cancel({ prefix: 'a', where: undefined }))).rejects.toThrow(InvalidArgument)
   for (const slip of [
     { prefix: 'acme/', key: undefined },
     { all: true, prefix: undefined },

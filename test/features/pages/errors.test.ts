@@ -67,7 +67,7 @@ const api = expose(import.meta, { fail, failLater, passOn }, 'api')
 const move = (_self: Self<string>, fault: Fault): never => fail(fault)
 const relay = async (_self: Self<string>, fault: Fault): Promise<void> => await games.get('inner').run(move, fault)
 const hide = (self: Self<string>): void => {
-  self.state = 'x'.repeat(10_000)
+  self.state = 'no number'
 }
 const games = entity(
   import.meta,
@@ -75,8 +75,7 @@ const games = entity(
   { move, relay, hide },
   {
     initial: () => '',
-    fields: (state) => ({ [SECRET]: state }),
-    indexes: [[SECRET]],
+    fields: (state) => ({ [SECRET]: Number(state) }),
     allow: () => true,
     view: () => 'nothing',
   },
