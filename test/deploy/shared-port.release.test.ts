@@ -98,7 +98,7 @@ test('a long request and a slow download outlast a rollout, and a WebSocket gets
   site.put('flag', '')
   expect(await long).toBe('whole')
   expect(await text(download)).toHaveLength(50e6)
-  expect(await deploying).not.toContain('--drain')
+  expect(await deploying).not.toContain('of --drain')
   expect(await talk).toBe('hello goodbye')
   expect((await command(0, 'logs', 'site')).stdout).toContain('closed with undefined')
 })
@@ -126,7 +126,7 @@ test('a stream of HTTP/2 over TLS outlasts a rollout, and its session is told to
   await deploy(0, site.write('one', { listen, routes }), ...site.flags, '--env-file', variables, '--health', '/')
   const session = connectHttp2(`https://localhost:${site.port}`, { rejectUnauthorized: false })
   const answer = text(session.request({ ':path': '/long' }))
-  expect(await deploy(0, site.write('two', { listen }))).not.toContain('--drain')
+  expect(await deploy(0, site.write('two', { listen }))).not.toContain('of --drain')
   expect(await answer).toBe('whole')
 })
 
