@@ -46,7 +46,13 @@ export interface WebJoinOptions {
   readonly signal?: AbortSignal
 }
 
-/** `closed` is final: the page has left, or its login or invitation has ended. */
+/**
+ * The state of a page's connection.
+ *
+ * - `connected`: calls are sent at once.
+ * - `reconnecting`: the connection was lost, and new calls wait for the next one.
+ * - `closed`: the page has left, or its login or invitation has ended. This is final.
+ */
 export type WebStatus = 'connected' | 'reconnecting' | 'closed'
 
 /** `error` says why the page is not connected, unless it left by itself. */

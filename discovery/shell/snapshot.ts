@@ -118,7 +118,10 @@ export interface ElectionSnapshot {
 
 /** A live actor in a snapshot. */
 export interface MemberSnapshot extends ActorRef {
-  /** A `leaving` actor answers calls, but look-ups skip it. A `suspect` may be dead. */
+  /**
+   * An actor that is `up` works normally. A `leaving` one answers calls, but look-ups skip it. A `suspect` may be
+   * dead.
+   */
   readonly status: 'up' | 'leaving' | 'suspect'
   readonly root: string
   readonly parent: string | null

@@ -34,7 +34,15 @@ export interface RunState<Result = unknown> {
   readonly lastStep?: string
   /** The name of the step that has been running for longest, once that has taken about a second. */
   readonly runningStep?: string
-  /** What it is `waiting` for. For `retry`, `error` says why the step has failed. For `delay`, it has not begun, and `until` says when it may. */
+  /**
+   * What it is `waiting` for, by `type`:
+   *
+   * - `sleep`: the end of a `flow.sleep`.
+   * - `signal`: a signal for `flow.receive`.
+   * - `children`: the children of a nursery or a `flow.call`.
+   * - `retry`: a step's next attempt. `error` says why the last one failed.
+   * - `delay`: the end of its start's `delayMs`. `until` says when it may begin.
+   */
   readonly waitingFor?: {
     readonly type: 'sleep' | 'signal' | 'children' | 'retry' | 'delay'
     readonly name: string

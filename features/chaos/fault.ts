@@ -36,7 +36,14 @@ export interface Fault {
 export interface FaultResult extends Fault {
   /** Its place in the schedule, from 1. The history records it as `seed 7, fault 12`. */
   readonly number: number
-  /** `interrupted`: the run ended before the mesh had recovered. */
+  /**
+   * What followed the fault.
+   *
+   * - `recovered`: the mesh recovered within `recoverMs`.
+   * - `unrecovered`: it did not.
+   * - `skipped`: the fault was not injected, for example because its target was gone.
+   * - `interrupted`: the run ended before the mesh had recovered.
+   */
   readonly outcome: 'recovered' | 'unrecovered' | 'skipped' | 'interrupted'
   /** The actor that was hit. */
   readonly actor?: ActorRef

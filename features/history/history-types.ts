@@ -48,7 +48,10 @@ export interface HistoryGap {
 /** The result of `explainActor`. */
 export interface Explanation {
   readonly actor: ActorRef
-  /** `unknown`: no end is recorded, but the actor is not in the mesh either. */
+  /**
+   * `ended`: the history has the actor's end. `running`: it is in the mesh. `unknown`: no end is recorded, but the
+   * actor is not in the mesh either.
+   */
   readonly state: 'ended' | 'running' | 'unknown'
   /** Entries from the actor's end back to its first cause. Empty unless it has ended. */
   readonly chain: readonly HistoryEntry[]

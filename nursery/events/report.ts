@@ -46,7 +46,16 @@ export interface ChildReport {
   /** Milliseconds since the epoch. */
   readonly startedAt: number
   readonly endedAt: number | undefined
-  /** `done`: ended by itself without an error. `cancelled`: ended on request. `failed`: threw or died; see `error`. */
+  /**
+   * The child's state, or how it ended.
+   *
+   * - `starting`: it is not ready yet.
+   * - `running`: it has started.
+   * - `restarting`: its supervisor is replacing it.
+   * - `done`: it ended by itself without an error.
+   * - `cancelled`: it ended on request.
+   * - `failed`: it threw or died; see `error`.
+   */
   readonly outcome: 'starting' | 'running' | 'restarting' | 'done' | 'cancelled' | 'failed'
   readonly error: string | undefined
   /** The latest 32 shutdown steps, across all incarnations. */
