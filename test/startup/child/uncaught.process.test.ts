@@ -23,7 +23,7 @@ import { QUIET } from '../../support/quiet.ts'
 import { cleanUpSecond, patient } from './fixtures/patient.ts'
 import { openPatientNursery } from '../../nursery/support/patient-nursery.ts'
 
-/** The rules of docs/internals/lifetimes.md for what nobody catches. */
+/** The rules of docs/reference/lifetimes.md for what nobody catches. */
 expectNothingLeft()
 
 const modules = [careless]
