@@ -1,9 +1,10 @@
 // A page of docs/reference/api, from the exports of one area and their docstrings.
 import { type Area, type Entry, isMethod, type Kind, locate } from './api-areas.ts'
 import { type Docstring, docstringOf, requireDocstring } from './docstring.ts'
+import { helperTypesOf, type Mention } from './helper-types.ts'
 import { code, generatedPage } from './markdown.ts'
 import type { Member } from './members.ts'
-import { fieldType, signatureOf, signaturesOf } from './signature.ts'
+import { fieldType, MAX_SIGNATURE_LENGTH, signatureOf, signaturesOf } from './signature.ts'
 import { type Declared, resolve, textOf } from './source.ts'
 
 /** The sections of a page, in their order. */
@@ -26,6 +27,7 @@ export function areaPage(area: Area, areas: readonly Area[]): string {
       const entries = area.entries.filter(({ kind }) => kinds.includes(kind))
       return entries.length === 0 ? [] : [`## ${title}`, ...entries.flatMap((entry) => showEntry(entry, areas))]
     }),
+    ...showHelperTypes(area, areas),
     ...showBorrowed(area, areas),
   ])
 }
@@ -35,7 +37,7 @@ function showEntry(entry: Entry, areas: readonly Area[]): string[] {
   if (kind === 'function') return showFunction('###', name, declarations)
   if (kind === 'namespace') return members.flatMap((one) => showFunction('###', `${name}.${one.name}`, [one]))
   const head = [`### ${code(name)}`, ...showDocstring(requireDocstring(declared))]
-  if (kind === 'type' && declared.node.type === 'TSTypeAliasDeclaration') return [...head, showDefinition(entry)]
+  if (isShownAsCode(entry)) return [...head, codeBlock(definitionOf(declared))]
   if (kind === 'options') checkOptions(entry)
   return [...head, ...showMembers(entry, areas)]
 }
@@ -56,10 +58,18 @@ function showDocstring({ blocks, tags }: Docstring): string[] {
   return [...blocks, facts.map((fact) => `- ${fact.replace(/\.?$/, '.')}`).join('\n'), ...texts('example')]
 }
 
-function showDefinition({ name, declared }: Entry): string {
+function isShownAsCode({ kind, declared }: Entry): boolean {
+  return kind === 'type' && declared.node.type === 'TSTypeAliasDeclaration'
+}
+
+function definitionOf(declared: Declared): string {
   const text = textOf(declared.source, declared.node)
+  if (declared.node.type === 'VariableDeclarator') return `const ${text}`
   // A type that is derived from a list is spelled out.
-  const definition = text.endsWith(')[number]') ? `type ${name} = ${fieldType(declared)}` : text
+  return text.endsWith(')[number]') ? `type ${declared.name} = ${fieldType(declared)}` : text
+}
+
+function codeBlock(definition: string): string {
   return `\`\`\`ts\n${definition.replaceAll(/\breadonly (?=\w+\??:)/g, '')}\n\`\`\``
 }
 
@@ -90,11 +100,14 @@ function showInherited(base: Entry, inherited: readonly Member[], areas: readonl
   return omitted.length === 0 ? link : `${link} except ${names(omitted)}`
 }
 
-/** A list item. Further paragraphs are indented below it. */
+/** A list item. Further paragraphs are indented below it, and so is a type that is too long for one line. */
 function showField(field: Member, areas: readonly Area[]): string {
   const docstring = docstringOf(field)
   const text = docstring ? showDocstring(docstring).filter((block) => block !== '') : []
-  const item = [code(fieldSignature(field, areas)), text.join('\n\n')].join(' ').trimEnd()
+  const signature = fieldSignature(field, areas)
+  const isLong = signature.length > MAX_SIGNATURE_LENGTH
+  const line = `${code(isLong ? signature.split(':')[0]! : signature)} ${text.join('\n\n')}`.trimEnd()
+  const item = isLong ? `${line}\n\n${codeBlock(textOf(field.source, field.node).replaceAll('\n  ', '\n'))}` : line
   return `- ${item.replaceAll(/\n(?=.)/g, '\n  ')}`
 }
 
@@ -114,6 +127,30 @@ function checkOptions({ name, declared, members }: Entry): void {
     if ('optional' in field.node && field.node.optional && !DEFAULT.test(text))
       throw new Error(`${field.source.path}: the docstring of ${field.name} must read "Meaning. Default: value."`)
   }
+}
+
+function showHelperTypes({ entries }: Area, areas: readonly Area[]): string[] {
+  const helpers = helperTypesOf(
+    entries.flatMap((entry) => mentionsOf(entry, areas)),
+    areas,
+  )
+  if (helpers.length === 0) return []
+  return [
+    '## Helper types',
+    'The signatures above name these types, which you cannot import.',
+    ...helpers.flatMap((one) => [`### ${code(one.name)}`, docstringOf(one)?.text ?? '', codeBlock(definitionOf(one))]),
+  ]
+}
+
+/** The code that the page shows for an entry. */
+function mentionsOf(entry: Entry, areas: readonly Area[]): Mention[] {
+  const { kind, declared, declarations, members } = entry
+  if (kind === 'function') return [{ source: declared.source, text: signaturesOf(declarations).join(' ') }]
+  if (isShownAsCode(entry)) return [{ source: declared.source, text: definitionOf(declared) }]
+  return members.map((one) => ({
+    source: one.source,
+    text: isMethod(one) ? signaturesOf([one]).join(' ') : fieldSignature(one, areas),
+  }))
 }
 
 function showBorrowed({ specifier, borrowed }: Area, areas: readonly Area[]): string[] {

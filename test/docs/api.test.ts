@@ -3,7 +3,20 @@ import { type Area, readAreas } from '../../scripts/docs/api-areas.ts'
 import { areaPage } from '../../scripts/docs/area-page.ts'
 import { corePage } from '../../scripts/docs/core-page.ts'
 import { deprecatedPage } from '../../scripts/docs/deprecated-page.ts'
+import { typeNamesIn } from '../../scripts/docs/helper-types.ts'
+import { MAX_SIGNATURE_LENGTH } from '../../scripts/docs/signature.ts'
 import { parseSource } from '../../scripts/docs/source.ts'
+
+const PLATFORM_TYPES = `AbortSignal AsyncDisposable AsyncGenerator AsyncIterable AsyncIterableIterator Awaited Date
+  Disposable Error Exclude IncomingMessage Iterable IteratorResult NonNullable Omit Parameters Pick Promise PromiseLike
+  PropertyKey Readonly ReadonlyMap Record ReturnType Server Uint8Array URL Writable`.split(/\s+/)
+
+const TYPE_PARAMETERS = `Args Class F Fields Fn Functions Input Key L Listed Name One Other Outcome R Receive Result S
+  Send Signals Sources Started State T Value View`.split(/\s+/)
+
+/** A line of code of its own, or the code that begins a field's list item. */
+const SIGNATURE = /(?<=^`)[^`\n]+(?=`$)|(?<=^- `)\w+\??[:(][^`\n]+/gm
+const DEFINITION = /(?<=```ts\n)(?:type |interface | +\w+\??:)[^]*?(?=```)/g
 
 /** The areas of a package with one entry file, which may import `./other.ts`. */
 function areasOf(entry: string, other = ''): Area[] {
@@ -15,6 +28,8 @@ function pageOf(entry: string, other = ''): string {
   const areas = areasOf(entry, other)
   return areaPage(areas[0]!, areas)
 }
+
+const realPages = readAreas().map((area, _, areas) => areaPage(area, areas))
 
 test('a function has its signatures and its whole docstring', () => {
   const page = pageOf(
@@ -124,10 +139,44 @@ test("the core page takes each name's signature from the source", () => {
   expect(() => corePage('### `shut`\n\n`shut()`\n\n', areas)).toThrow('shut, which is not exported')
 })
 
+test.each([
+  ['NoInfer<A | B>[]', '(A | B)[]'],
+  ['Map<A, NoInfer<B>>[]', 'Map<A, B>[]'],
+  ['F & ReturnsValue<F>', 'F'],
+  ["Omit<A, 'b'> & Pick<A, 'b'>", 'A'],
+  ["Omit<A, 'b'> & Pick<A, 'c'>", "Omit<A, 'b'> & Pick<A, 'c'>"],
+  ['{ a?: 1 | undefined; b: 2 | undefined }', '{ a?: 1; b: 2 | undefined }'],
+  ['{ a?: { b: 2 | undefined } }', '{ a?: { b: 2 | undefined } }'],
+  ['F extends () => infer R ? R : never', 'R'],
+  ["Kind['~kind']['view']", 'View'],
+])('a signature prints %s as %s', (type, plain) => {
+  const page = pageOf(`/** Opens. */ export function open(key: ${type}): void {}`)
+  expect(page.match(SIGNATURE)).toEqual([`open(key: ${plain})`])
+})
+
+test('a page defines the private types of its signatures, and those that they name', () => {
+  const page = pageOf(`type Tooth = 1 | 2
+    type Key = Tooth[]
+    type Unused = 3
+    /** Opens. */ export function open(key: Key): void {}`)
+  expect(page.match(DEFINITION)).toEqual(['type Key = Tooth[]\n', 'type Tooth = 1 | 2\n'])
+})
+
+test('no signature of the real API is too long', () => {
+  const signatures = realPages.join('\n').match(SIGNATURE)!
+  expect(signatures.filter(({ length }) => length > MAX_SIGNATURE_LENGTH)).toEqual([])
+})
+
+test('the real API defines every type that it names', () => {
+  const pages = realPages.join('\n')
+  const known = new Set([...pages.match(/(?<=^### `)\w+/gm)!, ...PLATFORM_TYPES, ...TYPE_PARAMETERS])
+  const named = [...pages.match(SIGNATURE)!, ...pages.match(DEFINITION)!].flatMap(typeNamesIn)
+  expect(named.filter((name) => !known.has(name))).toEqual([])
+})
+
 test('no heading appears twice on a page of the real API', () => {
-  const areas = readAreas()
-  for (const area of areas) {
-    const headings = areaPage(area, areas).match(/^#.*/gm)!
+  for (const page of realPages) {
+    const headings = page.match(/^#.*/gm)!
     expect(headings).toEqual([...new Set(headings)])
   }
 })
