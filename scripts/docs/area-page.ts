@@ -42,10 +42,15 @@ function showEntry(entry: Entry, areas: readonly Area[]): string[] {
   return [...head, ...showMembers(entry, areas)]
 }
 
+/** If each overload has a docstring, it follows that overload's signature. Otherwise all signatures come first. */
 function showFunction(level: string, title: string, declarations: readonly Declared[]): string[] {
-  const signatures = signaturesOf(declarations.map((one) => ({ ...one, name: title })))
-  const docstring = docstringOf(declarations[0]!)
-  return [`${level} ${code(title)}`, ...signatures.map(code), ...(docstring ? showDocstring(docstring) : [])]
+  const signatures = signaturesOf(declarations.map((one) => ({ ...one, name: title }))).map(code)
+  const texts = declarations.flatMap((one) => docstringOf(one) ?? []).map(showDocstring)
+  const blocks =
+    texts.length === signatures.length
+      ? signatures.flatMap((signature, at) => [signature, ...texts[at]!])
+      : [...signatures, ...texts.flat()]
+  return [`${level} ${code(title)}`, ...blocks]
 }
 
 function showDocstring({ blocks, tags }: Docstring): string[] {

@@ -67,6 +67,15 @@ test('a function has its signatures and its whole docstring', () => {
   ])
 })
 
+test('each overload keeps its own docstring', () => {
+  const page = pageOf(`/** A door. */
+    export interface Door {
+      /** By hand. */ open(): void
+      /** With a key. */ open(key: number): void
+    }`)
+  expect(page).toContain('`Door.open()`\n\nBy hand.\n\n`Door.open(key: number)`\n\nWith a key.')
+})
+
 test('the path of a page becomes a link from the folder of the areas', () => {
   const page = pageOf(`/** See docs/guides/pools.md and docs/reference/api.md#all-areas. */
     export function open(): void {}`)
